@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,7 +18,7 @@ import (
 // replica. For a pattern, it returns the sanctions of all patterns that it matches. The cursor of a page is its last
 // user.
 func (o operatorService) RoomModeration(_ context.Context, req *rpc.HeadRequest) (*rpc.Moderation, error) {
-	return o.s.moderation(req)
+	return o.s.moderation(req, o.s.shards.State().GetSanctions())
 }
 
 // ReadSanctions is RoomModeration for a room's own moderators.
@@ -25,12 +26,17 @@ func (c coreService) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*
 	if _, refusal := c.s.shardToRead(ctx, req); refusal != nil {
 		return &rpc.SanctionsResponse{Refusal: refusal}, nil
 	}
-	page, err := c.s.moderation(&rpc.HeadRequest{Room: req.GetRoom(), Cursor: req.GetCursor(), Limit: req.GetLimit()})
+	patterns := &rpc.PatternSanctions{}
+	for _, x := range c.s.shards.State().GetSanctions().GetSanctions() {
+		if strings.HasPrefix(x.GetUser(), req.GetPrefix()) { // the others are users of other applications
+			patterns.Sanctions = append(patterns.Sanctions, x)
+		}
+	}
+	page, err := c.s.moderation(&rpc.HeadRequest{Room: req.GetRoom(), Cursor: req.GetCursor(), Limit: req.GetLimit()}, patterns)
 	return &rpc.SanctionsResponse{Page: page}, err
 }
 
-func (s *Server) moderation(req *rpc.HeadRequest) (*rpc.Moderation, error) {
-	patterns := s.shards.State().GetSanctions()
+func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions) (*rpc.Moderation, error) {
 	if rpc.IsPattern(req.GetRoom()) {
 		return pageOf(sanctionsOfPatterns(patterns, req.GetRoom()), req), nil
 	}

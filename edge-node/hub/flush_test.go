@@ -78,8 +78,8 @@ func (v *venue) seat(room string, n int, like guest) (g *guest) {
 	return g
 }
 
-func (*guest) Identity() (user, name string) { return "guest", "" }
-func (g *guest) Info() transport.Info        { return g.info }
+func (*guest) Identity(string) (user, name string, profile []byte) { return "guest", "", nil }
+func (g *guest) Info() transport.Info                              { return g.info }
 
 func (g *guest) Joined(m *Member, _ *wire.Joined, _ []byte) {
 	_ = g.Send(nil)

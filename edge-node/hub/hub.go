@@ -21,6 +21,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/filter/spam"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
@@ -32,7 +33,7 @@ type Core interface {
 	Subscribe(room string, feed upstream.Feed)
 	Resubscribe(room string)
 	Unsubscribe(room string)
-	Enter(room, user, name string)
+	Enter(room, user, name string, profile []byte)
 	Exit(room, user string)
 	Crowded(room string, crowded bool)
 	ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error)
@@ -74,10 +75,11 @@ func (c Config) withDefaults() Config {
 
 // A Hub has the rooms of one edge.
 type Hub struct {
-	cfg  Config
-	core Core
-	log  *slog.Logger
-	met  *metrics
+	cfg   Config
+	core  Core
+	log   *slog.Logger
+	guard func() *spam.Guard // made when the first spam rule needs it
+	met   *metrics
 
 	clock  atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
 	tails  atomic.Int64 // bytes of all tails
@@ -111,7 +113,7 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	h := &Hub{
 		cfg: cfg, core: core, log: log, cancel: cancel,
 		work: newQueue[task](), reads: newQueue[job](), window: readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
-		rooms: make(map[string]*Room), late: make(map[*Room]struct{}),
+		rooms: make(map[string]*Room), late: make(map[*Room]struct{}), guard: sync.OnceValue(spam.NewGuard),
 	}
 	met, err := newMetrics(reg, h)
 	if err != nil {

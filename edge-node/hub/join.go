@@ -2,6 +2,7 @@ package hub
 
 import (
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -12,7 +13,7 @@ const maxJoined = maxBatch
 // Join adds a member to a room. The hub calls the owner's Joined or JoinFailed, during
 // the call or later.
 func (h *Hub) Join(m *Member, name string) {
-	user, display := m.owner.Identity()
+	user, display, profile := m.owner.Identity(name)
 	h.mu.Lock()
 	r := h.rooms[name]
 	begin := r == nil
@@ -24,7 +25,7 @@ func (h *Hub) Join(m *Member, name string) {
 	m.room, m.user = r, user
 	h.mu.Unlock()
 
-	h.core.Enter(name, user, display)
+	h.core.Enter(name, user, display, profile)
 	r.mu.Lock()
 	waits := !r.joinable()
 	if waits {
@@ -52,6 +53,10 @@ func (h *Hub) answerJoins(waiters []*Member) {
 
 // answer answers a join to a room whose feed has started, now or later.
 func (h *Hub) answer(m *Member) {
+	if m.Join.Rank == rpc.Rank_MEMBER && m.room.Settings().Appoints(m.user) { // the owner could not know that before the feed started
+		m.Join.Rank = rpc.Rank_MODERATOR
+		m.rank.Store(uint32(m.Join.Rank))
+	}
 	if !h.awaitEarlier(m) {
 		h.answerFromTail(m)
 	}
@@ -193,8 +198,7 @@ func (h *Hub) Leave(m *Member) {
 
 // release undoes the counting that Join did.
 func (h *Hub) release(m *Member) {
-	user, _ := m.owner.Identity()
-	h.core.Exit(m.room.name, user)
+	h.core.Exit(m.room.name, m.user)
 	h.mu.Lock()
 	m.room.refs--
 	if m.room.refs == 0 {

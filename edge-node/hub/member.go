@@ -15,8 +15,8 @@ import (
 // An Owner is the session that a member belongs to. The hub holds no lock when it calls
 // an Owner.
 type Owner interface {
-	// Identity returns the user of the session, and the user's display name.
-	Identity() (user, name string)
+	// Identity returns the user of the session, and the display name and the profile that a room's members see.
+	Identity(room string) (user, name string, profile []byte)
 	// Joined answers a join. The owner adds the member's rights to the reply (InitRights),
 	// sends it with the records, then calls Activate. Until then the member receives nothing.
 	Joined(m *Member, reply *wire.Joined, records []byte)

@@ -82,7 +82,7 @@ func barred(m *Member) *protocol.Error {
 // WireSanction converts a sanction to the frame that its user gets.
 func WireSanction(room string, s *rpc.Sanction) *wire.Sanction {
 	told := &wire.Sanction{Room: room, Action: actionOf(s), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
-	if s == MuteByRole || s.GetAction() == rpc.ActionOut {
+	if byRights(s) || s.GetAction() == rpc.ActionOut {
 		told.Code = uint32(protocol.Forbidden)
 	}
 	return told

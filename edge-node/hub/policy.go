@@ -3,6 +3,7 @@ package hub
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/filter/spam"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -13,13 +14,20 @@ type PolicyTable struct {
 	policies  []*rpc.Policy
 	effective []*rpc.Policy // the effective form of each policy, with defaults
 	fallback  *rpc.Policy   // for rooms that no policy matches
+	version   uint64
+	byPattern map[string]*rpc.Policy
+	spam      map[string]*spam.Rules // by pattern, of the policies that have rules
 }
 
 // NewPolicyTable fills in the defaults of all policies.
 func NewPolicyTable(p *rpc.Policies) *PolicyTable {
-	t := &PolicyTable{policies: p.GetPolicies(), fallback: rpc.EffectivePolicy(nil)}
+	t := &PolicyTable{policies: p.GetPolicies(), fallback: rpc.EffectivePolicy(nil), version: p.GetVersion()}
+	t.byPattern, t.spam = make(map[string]*rpc.Policy), make(map[string]*spam.Rules)
 	for _, policy := range t.policies {
 		t.effective = append(t.effective, rpc.EffectivePolicy(policy))
+		if t.byPattern[policy.GetPattern()] = policy; len(policy.GetSpam()) > 0 {
+			t.spam[policy.GetPattern()] = spam.Compile(policy.GetSpam(), nil, nil, false, nil)
+		}
 	}
 	return t
 }
@@ -79,8 +87,10 @@ func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 		r.policy.Store(is)
 	}
 	is, was := r.policy.Load(), r.state.Load()
-	if was == nil || was.GetSurvive() != r.survive || was.GetSlowModeMs() != is.GetSlowModeMs() || was.GetMessageBytes() != is.GetMessageBytes() {
-		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: is.GetSlowModeMs(), MessageBytes: is.GetMessageBytes()})
+	settings := r.publicSettings()
+	if was == nil || was.GetSurvive() != r.survive || was.GetSlowModeMs() != is.GetSlowModeMs() || was.GetMessageBytes() != is.GetMessageBytes() ||
+		!proto.Equal(was.GetSettings(), settings) {
+		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: is.GetSlowModeMs(), MessageBytes: is.GetMessageBytes(), Settings: settings})
 	}
 	return before
 }

@@ -18,9 +18,13 @@ const (
 	CanHistory
 	CanMembers
 	CanModerate
+	CanReport
+	CanRetractOwn
 )
 
-var abilityNames = [...]string{protocol.CanPublish, protocol.CanReact, protocol.CanHistory, protocol.CanMembers, protocol.CanModerate}
+var abilityNames = [...]string{
+	protocol.CanPublish, protocol.CanReact, protocol.CanHistory, protocol.CanMembers, protocol.CanModerate, protocol.CanReport, protocol.CanRetractOwn,
+}
 
 // Rights is what a member is, and may do, in its room. Every member has one, so it is small.
 type Rights struct {
@@ -33,10 +37,21 @@ type Rights struct {
 // not be changed.
 var MuteByRole = &rpc.Sanction{Action: protocol.Mute, Reason: "neither your token nor the room's policy allows you to publish in this room"}
 
+// The mutes of users whom a room's settings do not allow to publish. They must not be changed.
+var (
+	MuteByTags       = &rpc.Sanction{Action: protocol.Mute, Reason: "only users with certain tags may publish in this room at the moment"}
+	MuteByModerators = &rpc.Sanction{Action: protocol.Mute, Reason: "only moderators may publish in this room at the moment"}
+)
+
+// byRights reports whether a mute follows from a user's rights, and not from a moderator's decision about the user.
+func byRights(s *rpc.Sanction) bool {
+	return s == MuteByRole || s == MuteByTags || s == MuteByModerators
+}
+
 // SameMute reports whether a client would see no difference between the mutes of r and other.
 func (r Rights) SameMute(other Rights) bool {
 	a, b := r.Mute, other.Mute
-	return (a == nil) == (b == nil) && (a == MuteByRole) == (b == MuteByRole) && a.GetUntilMs() == b.GetUntilMs() && a.GetReason() == b.GetReason()
+	return (a == nil) == (b == nil) && byRights(a) == byRights(b) && a.GetUntilMs() == b.GetUntilMs() && a.GetReason() == b.GetReason()
 }
 
 // Wire returns the fields role and rights of joined and of the room push.
@@ -85,6 +100,11 @@ func (m *Member) SetRights(is Rights) {
 	if was.Rank == is.Rank && was.Can == is.Can && was.SameMute(is) {
 		return
 	}
+	m.pushRights()
+}
+
+// pushRights sends the room push with the member's rights, now or when that is possible. Caller holds group.mu.
+func (m *Member) pushRights() {
 	m.stale |= staleRights
 	if m.state != joining && m.state != left {
 		m.sendMissedPushes()
@@ -93,9 +113,21 @@ func (m *Member) SetRights(is Rights) {
 
 // stateWithRights returns the room push that tells the member its rights. Caller holds group.mu.
 func (m *Member) stateWithRights() *wire.RoomState {
-	shared := m.room.State()
-	state := &wire.RoomState{Room: shared.GetRoom(), Survive: shared.GetSurvive(), SlowModeMs: shared.GetSlowModeMs(), MessageBytes: shared.GetMessageBytes()}
+	state := m.room.StateFor(m.rights.Rank)
 	state.Role, state.Rights = m.rights.Wire(m.room.name)
+	return state
+}
+
+// StateFor returns a copy of State. For moderators it has the state of the review queue.
+func (r *Room) StateFor(rank rpc.Rank) *wire.RoomState {
+	shared := r.State()
+	state := &wire.RoomState{
+		Room: shared.GetRoom(), Survive: shared.GetSurvive(), SlowModeMs: shared.GetSlowModeMs(), MessageBytes: shared.GetMessageBytes(),
+		Settings: shared.GetSettings(),
+	}
+	if rank >= rpc.Rank_MODERATOR {
+		state.Review = r.review.Load()
+	}
 	return state
 }
 
@@ -118,7 +150,7 @@ func (r *Room) refreshRights(which func(*Member) bool) {
 // refreshAfterPolicy refreshes the rights that may differ between two policies.
 func (r *Room) refreshAfterPolicy(was, is *rpc.Policy) {
 	reacts := func(p *rpc.Policy) bool { return len(rpc.ReactionKinds(p)) > 0 }
-	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) || reacts(was) != reacts(is) {
+	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) || reacts(was) != reacts(is) || was.GetRetractOwn() != is.GetRetractOwn() {
 		r.refreshRights(everybody)
 		return
 	}

@@ -24,6 +24,8 @@ type Room struct {
 
 	policy     atomic.Pointer[rpc.Policy]
 	moderation atomic.Pointer[rpc.ModerationState] // of the room's name, replaced under mu; nil: none
+	settings   atomic.Pointer[Settings]            // the same
+	review     atomic.Pointer[wire.ReviewState]    // nil: the review queue is empty
 	state      atomic.Pointer[wire.RoomState]      // replaced under mu, never changed
 	announced  atomic.Pointer[wire.RoomState]      // the state that was last pushed
 
@@ -106,6 +108,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	was, known := r.moderation.Load(), r.moderationFeed.known
 	r.moderationFeed.pages = nil
 	fits := r.takeModeration(s.GetModeration(), s.GetModerationChanges())
+	settings := r.settings.Swap(NewSettings(s.GetSettings())) // whatever their version: core may have been restored
 	before := r.choosePolicy(s.GetPolicy())
 	r.scheduleReactions()
 	// The blocks up to the head follow immediately. Joins wait for them, so that the tail
@@ -118,7 +121,9 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.queueFlush()
 	}
 	r.mu.Unlock()
+	r.announceSettings(settings)
 	r.announcePolicy(before)
+	r.setReview(s.GetReview())
 	r.reportCrowded()
 	r.moderated(was, known, fits)
 	r.hub.answerJoins(waiters)
@@ -187,7 +192,9 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.flushed < r.tail.head && !r.flushing {
 		r.schedule(now)
 	}
+	seen := max(r.joinHead, r.tail.head-uint64(added))
 	r.mu.Unlock()
+	r.countRepeats(b.GetRecords(), seen, now)
 	r.hub.answerJoins(waiters)
 }
 
@@ -261,9 +268,14 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 		fits = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
 	}
 	waiters := r.ready()
+	settings := r.takeSettings(u.GetSettings())
 	before := r.choosePolicy(u.GetPolicy())
 	r.scheduleReactions()
 	r.mu.Unlock()
+	r.announceSettings(settings)
+	if review := u.GetReview(); review != nil {
+		r.setReview(review)
+	}
 	r.announcePolicy(before)
 	r.reportCrowded()
 	r.moderated(was, known, fits)
@@ -277,7 +289,7 @@ const maxPresenceNames = 100
 
 func addMembers(list []*wire.Member, users []*rpc.UserPresence) []*wire.Member {
 	for _, u := range users[:min(len(users), max(0, maxPresenceNames-len(list)))] {
-		list = append(list, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions()})
+		list = append(list, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions(), Profile: rpc.DecodeProfile(u.GetProfile())})
 	}
 	return list
 }

@@ -52,9 +52,9 @@ func (a *arena) Subscribe(_ string, feed upstream.Feed) {
 	feed.Subscribed(&rpc.Subscribed{Epoch: 1})
 }
 
-func (*arena) Enter(_, _, _ string) {}
-func (*arena) Exit(_, _ string)     {}
-func (*arena) Crowded(string, bool) {}
+func (*arena) Enter(_, _, _ string, _ []byte) {}
+func (*arena) Exit(_, _ string)               {}
+func (*arena) Crowded(string, bool)           {}
 
 func (a *arena) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	a.mu.Lock()
@@ -110,8 +110,8 @@ func (a *arena) join(user string, rate int, req JoinRequest) *spectator {
 	return s
 }
 
-func (s *spectator) Identity() (user, name string) { return s.user, "" }
-func (*spectator) Info() transport.Info            { return transport.Info{Format: transport.Stream} }
+func (s *spectator) Identity(string) (user, name string, profile []byte) { return s.user, "", nil }
+func (*spectator) Info() transport.Info                                  { return transport.Info{Format: transport.Stream} }
 
 func (s *spectator) Joined(m *Member, reply *wire.Joined, _ []byte) {
 	s.mu.Lock()

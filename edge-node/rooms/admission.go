@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/admission"
+	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -23,12 +24,18 @@ func (s *Service) gates(c Caller, room string, policy *rpc.Policy) (g [2]gate) {
 		return g
 	}
 	if _, is := c.(request); is {
-		g[0] = gate{s.admission.ConnectPolicy(), admission.Question{User: claims.User, Name: claims.Name}}
+		g[0] = gate{s.admission.ConnectPolicy(), admission.Question{User: claims.User, Name: claims.Name, Tags: claims.Tags}}
 	}
-	if room != "" && !protocol.IsFeed(room) {
-		g[1] = gate{policy.GetAdmission(), admission.Question{User: claims.User, Name: claims.Name, Room: room}}
+	if room != "" && policy.GetAdmission() != "" && !protocol.IsFeed(room) {
+		g[1] = gate{policy.GetAdmission(), JoinQuestion(claims, policy, room)}
 	}
 	return g
+}
+
+// JoinQuestion returns what the admission check is asked about a room. The role leaves out the room's settings, which an
+// edge may not have before the join.
+func JoinQuestion(claims *auth.Claims, policy *rpc.Policy, room string) admission.Question {
+	return admission.Question{User: claims.User, Name: claims.Name, Room: room, Role: roleIn(claims, policy, nil, room).Name, Tags: claims.Tags}
 }
 
 // knownAdmission returns the admission check's decision about a caller, if that needs no request.

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -21,11 +22,43 @@ type Backend struct{ svc *Service }
 func (s *Service) Backend() Backend { return Backend{s} }
 
 // A request is a Caller without a connection.
-type request struct{ claims *auth.Claims }
+type request struct {
+	claims   *auth.Claims
+	settings *hub.Settings // of the room that it is about, if they were read for it
+}
 
 func (r request) Claims() *auth.Claims   { return r.claims }
 func (request) RoomOfFeed(string) string { return "" }
 func (request) InRoom(string) bool       { return false }
+
+// requestIn returns the request of a user who may be a moderator by a room's settings. It reads them if the token alone
+// does not allow moderate, and this edge does not follow the room.
+func (b Backend) requestIn(ctx context.Context, claims *auth.Claims, room string) request {
+	r := request{claims: claims}
+	if _, followed := b.svc.settings.current(room); followed || claims.May(token.Moderate, room) || !b.svc.reached(rpc.LevelSettings) {
+		return r
+	}
+	if _, err := b.svc.Allowed(r, token.Join, room); err == nil && b.svc.rates.allowCall(r) == nil {
+		res, _ := b.svc.core.ReadSettings(ctx, &rpc.RoomRequest{Room: room}) // without them the user is no moderator
+		r.settings = hub.NewSettings(res.GetSettings())
+	}
+	return r
+}
+
+// Configure changes or reads a room's settings.
+func (b Backend) Configure(ctx context.Context, claims *auth.Claims, in *wire.Configure) (*wire.Configured, *protocol.Error) {
+	return Prepared(b.svc.Configure(b.requestIn(ctx, claims, in.GetRoom()), in))(ctx)
+}
+
+// Review returns a page of a room's review queue.
+func (b Backend) Review(ctx context.Context, claims *auth.Claims, in *wire.Review) (*wire.ReviewPage, *protocol.Error) {
+	return Prepared(b.svc.Review(b.requestIn(ctx, claims, in.GetRoom()), in))(ctx)
+}
+
+// Sanctions returns a page of a room's mutes and bans.
+func (b Backend) Sanctions(ctx context.Context, claims *auth.Claims, in *wire.Sanctions) (*wire.SanctionsPage, *protocol.Error) {
+	return Prepared(b.svc.Sanctions(b.requestIn(ctx, claims, in.GetRoom()), in))(ctx)
+}
 
 // outFor is how long a user who was taken out of a room cannot come back. Every edge is
 // notified within that time, unless it has no connection to core.
@@ -33,7 +66,7 @@ const outFor = 10 * time.Second
 
 // History returns a page of a room's messages.
 func (b Backend) History(ctx context.Context, claims *auth.Claims, h *wire.History) (*wire.Messages, *protocol.Error) {
-	read, err := b.svc.History(request{claims}, h)
+	read, err := b.svc.History(request{claims: claims}, h)
 	if err != nil {
 		return nil, err
 	}
@@ -55,11 +88,7 @@ func (b Backend) History(ctx context.Context, claims *auth.Claims, h *wire.Histo
 
 // Members returns a page of a room's members.
 func (b Backend) Members(ctx context.Context, claims *auth.Claims, m *wire.Members) (*wire.MembersPage, *protocol.Error) {
-	read, err := b.svc.Members(request{claims}, m)
-	if err != nil {
-		return nil, err
-	}
-	return read(ctx)
+	return Prepared(b.svc.Members(request{claims: claims}, m))(ctx)
 }
 
 // LookAtRooms returns the heads and the numbers of members of rooms, in the order of names.
@@ -69,9 +98,9 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	var at []int // indexes in list of the rooms that core is asked for
 	req := &rpc.LookAtRoomsRequest{}
 	for i, name := range names {
-		_, err := b.svc.Allowed(request{claims}, token.Members, name)
+		_, err := b.svc.Allowed(request{claims: claims}, token.Members, name)
 		if err == nil {
-			err = b.svc.awaitAdmission(ctx, request{claims}, name)
+			err = b.svc.awaitAdmission(ctx, request{claims: claims}, name)
 		}
 		if err != nil {
 			list[i] = &rpc.RoomGlance{Code: uint32(err.Code)}
@@ -79,7 +108,7 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 		}
 		req.Rooms, at = append(req.Rooms, name), append(at, i)
 	}
-	read, err := limited(b.svc, request{claims}, "", func(ctx context.Context) ([]*rpc.RoomGlance, *protocol.Error) {
+	read, err := limited(b.svc, request{claims: claims}, "", func(ctx context.Context) ([]*rpc.RoomGlance, *protocol.Error) {
 		if len(at) == 0 {
 			return list, nil
 		}
@@ -98,14 +127,15 @@ func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []s
 	return read(ctx)
 }
 
-// Moderate carries out a moderator's command, except approve.
+// Moderate carries out a moderator's command.
 func (b Backend) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Moderate) (*wire.Moderated, *protocol.Error) {
-	command, err := b.svc.Moderate(request{claims}, m)
+	r := b.requestIn(ctx, claims, m.GetRoom())
+	command, err := b.svc.Moderate(r, m)
 	if err != nil {
 		return nil, err
 	}
-	if m.GetAction() == protocol.Approve {
-		return nil, protocol.Errorf(protocol.BadArgument, "messages can only be approved over a connection, by a moderator who has read them")
+	if command.Waits() {
+		return Prepared(b.svc.Call(r, command))(ctx)
 	}
 	return b.send(ctx, claims, command)
 }
@@ -113,7 +143,7 @@ func (b Backend) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Mode
 // TakeOut removes a user from a room, on all edges. The user may come back after outFor. The
 // reply has no end if the user is banned.
 func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
-	if _, err := b.svc.Allowed(request{claims}, token.Manage, room); err != nil {
+	if _, err := b.svc.Allowed(request{claims: claims}, token.Manage, room); err != nil {
 		return nil, err
 	}
 	defer b.svc.admission.Forget(user, room)
@@ -129,7 +159,7 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	}
 	// Below rpc.LevelBackEnd it is a short ban. That would replace a longer one, which has taken
 	// the user out already.
-	rank = roleIn(&auth.Claims{User: user}, b.svc.policies.of(room), room).Rank
+	rank = roleIn(&auth.Claims{User: user}, b.svc.policies.of(room), nil, room).Rank
 	page, failed := b.svc.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: user, Rank: uint32(rank)})
 	if failed != nil {
 		return nil, AsError(failed)
@@ -146,33 +176,19 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 
 // send sends a moderator's command to core and waits for the answer.
 func (b Backend) send(ctx context.Context, claims *auth.Claims, command *Command) (*wire.Moderated, *protocol.Error) {
-	if err := b.svc.rates.allowCall(request{claims}); err != nil {
+	if err := b.svc.rates.allowCall(request{claims: claims}); err != nil {
 		return nil, err
 	}
-	if err := b.svc.awaitAdmission(ctx, request{claims}, ""); err != nil {
+	if err := b.svc.awaitAdmission(ctx, request{claims: claims}, ""); err != nil {
 		return nil, err
 	}
-	type outcome struct {
-		reply *wire.Moderated
-		err   *protocol.Error
-	}
-	answer := make(chan outcome, 1)
-	if err := command.Send(func(reply *wire.Moderated, err *protocol.Error) { answer <- outcome{reply, err} }); err != nil {
-		return nil, err
-	}
-	select {
-	case o := <-answer:
-		return o.reply, o.err
-	case <-ctx.Done():
-	case <-b.svc.ctx.Done():
-	}
-	return nil, moderateError(protocol.Timeout, nil)
+	return command.await(ctx)
 }
 
 // Allowed checks whether a user may call an operation on a room. The operations themselves
 // check again, with the user's rank.
 func (b Backend) Allowed(claims *auth.Claims, verb, room string) *protocol.Error {
-	_, err := b.svc.Allowed(request{claims}, verb, room)
+	_, err := b.svc.Allowed(request{claims: claims}, verb, room)
 	return err
 }
 
@@ -192,11 +208,14 @@ type Disconnect struct {
 // Disconnect ends the connections of a user to all edges. The edges are notified within about a
 // second after it returns.
 func (b Backend) Disconnect(ctx context.Context, claims *auth.Claims, d *Disconnect) *protocol.Error {
-	if !claims.May(token.Manage, anyRoom) {
+	if !claims.May(token.Manage, claims.Prefix+anyRoom) {
 		return protocol.Errorf(protocol.Forbidden, "the token does not allow manage in all rooms; a user who is disconnected leaves all of them")
 	}
 	if err := protocol.CheckUser(d.User); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%s", AsError(err).Message)
+	}
+	if !claims.Reaches(d.User) {
+		return outsidePrefix(claims, "users")
 	}
 	if err := protocol.CheckReason(d.Reason); err != nil {
 		return AsError(err)

@@ -2,11 +2,8 @@ package rooms
 
 import (
 	"context"
-	"time"
 
 	"github.com/barrage-im/barrage/edge-node/rules"
-	"github.com/barrage-im/barrage/edge-node/upstream"
-	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -48,7 +45,7 @@ func (j *queuedPublish) askHook() (waits bool) {
 	j.cancel = cancel
 	if svc.hook != nil && svc.hook.Ask(ctx, &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
-		Verdict: j.verdict.Action.String(), Region: svc.region,
+		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd,
 	}, func(a rules.Answer, ok bool) {
 		defer cancel()
 		j.resume(func() { j.hookAnswered(a, ok) })
@@ -60,63 +57,20 @@ func (j *queuedPublish) askHook() (waits bool) {
 	return false
 }
 
+// tags returns those of the author's token. A back end's own say nothing about the user for whom it speaks.
+func (j *queuedPublish) tags() []string {
+	if claims := j.from.caller.Claims(); claims.User == j.message.User {
+		return claims.Tags
+	}
+	return nil
+}
+
 // hookAnswered applies the hook's answer; ok is false if the hook did not answer.
 func (j *queuedPublish) hookAnswered(a rules.Answer, ok bool) {
 	ok = ok && j.verdict.apply(a, int(j.policy.GetMessageBytes()))
 	if !ok && j.policy.GetHook() == hookClosed && !j.verdict.Report {
 		j.err = j.from.svc.unchecked()
 	}
-}
-
-// stop refuses a message that is blocked or held, and writes it to the room's moderation feed.
-// A held one waits until the feed has stored it.
-func (j *queuedPublish) stop() (waits bool) {
-	svc, room, m := j.from.svc, j.out.Room, &j.message
-	switch {
-	case j.verdict.Action < filter.Hold:
-		return false
-	case j.verdict.Action == filter.Block:
-		j.err = blocked()
-		svc.moderationFeed.report(room, svc.moderationFeed.item(room, m, &j.verdict))
-		return false
-	}
-	owner, feed, item := heldPublish{queuedPublish: j}, protocol.FeedRoom(room), svc.moderationFeed.item(room, m, &j.verdict)
-	if !m.Service && svc.reached(rpc.LevelSlowMode) {
-		owner.tooSoon = svc.rates.allowSlow(rateKey(m.User, feed), room, m, j.policy, time.Now())
-	}
-	if owner.tooSoon != nil { // it may be the retry of a message that is held already
-		item = lookUpOf(item)
-	}
-	j.err = svc.core.Publish(upstream.Publish{Room: feed, Deadline: j.out.Deadline, Owner: owner, Doomed: owner.tooSoon != nil}, item)
-	return j.err == nil
-}
-
-// A heldPublish is the upstream.Owner of a held message's item in the moderation feed.
-type heldPublish struct {
-	*queuedPublish
-	tooSoon *protocol.Error // slow mode refuses the message, so the item is only looked up
-}
-
-// Answered implements upstream.Owner: core has stored the item, or refused it.
-func (j heldPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
-	code := protocol.Code(r.GetCode())
-	err := held()
-	switch {
-	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
-		if j.tooSoon == nil {
-			j.from.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
-		}
-	case j.tooSoon != nil && code == protocol.NotFound:
-		err = j.tooSoon
-	case j.tooSoon != nil:
-		err = cannotLookUp()
-	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
-		err = publishError(code, r)
-	default: // no moderator will see it, so it is not "held"
-		j.from.svc.moderationFeed.lost(code)
-		err = blocked()
-	}
-	j.resume(func() { j.err = err })
 }
 
 // Flush implements upstream.Owner.

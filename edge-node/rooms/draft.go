@@ -2,29 +2,41 @@ package rooms
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // A draft is a message that is well formed.
 type draft struct {
-	room    string
-	rateKey string // of the caller in the room
-	message upstream.Message
-	newKey  bool // this edge has made the key, so the message is no retry
-	policy  *rpc.Policy
-	refusal *protocol.Error // why the message is refused, unless it is stored already
-	trace   trace.Context   // the message's span, or else its sender's
+	room     string
+	rateKey  string // of the caller in the room
+	message  upstream.Message
+	newKey   bool // this edge has made the key, so the message is no retry
+	policy   *rpc.Policy
+	settings *hub.Settings
+	role     Role // of the author
+	backEnd  bool // the application's back end publishes it
+	profile  []byte
+	refusal  *protocol.Error // why the message is refused, unless it is stored already
+	trace    trace.Context   // the message's span, or else its sender's
 }
 
 // An author is the user that a message is published as. The zero value is the caller.
-type author struct{ user, name string }
+type author struct {
+	user, name string
+	profile    *wire.Profile
+}
 
 // admit checks a message's form, and whether the user may publish it. It returns an error only if
 // the message cannot have been stored, or if the caller must not learn whether it was.
@@ -37,24 +49,25 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 		verb = token.Speak
 	}
 	may, denied := s.svc.allowed(s.to, verb, d.room)
-	if denied != nil && protocol.IsFeed(d.room) { // its items have the keys of their messages
+	if denied != nil && (protocol.IsFeed(d.room) || !claims.Reaches(d.room)) { // a feed's items have the keys of their messages
 		return d, denied
 	}
-	d.policy, d.rateKey = may.Policy, s.rateKey
+	d.policy, d.settings, d.role, d.rateKey, d.backEnd, d.profile = may.Policy, may.settings, may.Role, s.rateKey, claims.Service, claims.Profile
 	m := &d.message
 	*m = upstream.Message{
 		User: claims.User, Name: claims.Name, Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Rank: uint32(may.Rank),
-		Service: claims.Service && s.svc.reached(rpc.LevelSlowMode),
+		Service: claims.Service && s.svc.reached(rpc.LevelSlowMode), Settings: d.settings.Digest(),
 	}
 	if as.user != "" {
 		if verb != token.Speak {
 			return d, cmp.Or(denied, protocol.Errorf(protocol.Forbidden, "the token does not allow speak in this room, so it can only publish as its own user"))
 		}
-		if err := protocol.CheckUser(as.user); err != nil {
-			return d, protocol.Errorf(protocol.BadArgument, "as: %s", AsError(err).Message)
+		if err := s.speakAs(&d, claims, as); err != nil {
+			return d, err
 		}
-		m.User, m.Name = as.user, protocol.CleanName(as.name)
-		m.Rank = uint32(roleIn(&auth.Claims{User: as.user}, d.policy, d.room).Rank)
+	}
+	if (d.backEnd || len(d.profile) > 0) && s.svc.reached(rpc.LevelSettings) {
+		m.Facts = protocol.AppendFacts(nil, d.backEnd, d.profile)
 	}
 	if err := checkFields(p); err != nil {
 		return d, cmp.Or(denied, err)
@@ -63,6 +76,8 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	size, limit := len(p.Text)+len(p.Data), int(d.policy.GetMessageBytes())
 	switch {
 	case denied != nil:
+	case !d.backEnd && len(p.Kind) > 0 && slices.Contains(d.policy.GetReservedKinds(), string(p.Kind)):
+		d.refusal = protocol.Errorf(protocol.Forbidden, "only the application's back end may publish messages of the kind %s in this room", p.Kind)
 	case size > limit:
 		d.refusal = protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit)
 	default:
@@ -72,6 +87,27 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 		return d, d.refusal
 	}
 	return d, nil
+}
+
+// speakAs makes another user the author of a back end's message.
+func (s *Sender) speakAs(d *draft, claims *auth.Claims, as author) *protocol.Error {
+	if err := protocol.CheckUser(as.user); err != nil {
+		return protocol.Errorf(protocol.BadArgument, "as: %s", AsError(err).Message)
+	}
+	if !claims.Reaches(as.user) {
+		return outsidePrefix(claims, "users")
+	}
+	if err := protocol.CheckProfile(as.profile); err != nil {
+		return AsError(err)
+	}
+	if as.profile != nil && !s.svc.reached(rpc.LevelSettings) {
+		return tooEarly("a profile")
+	}
+	d.role = roleIn(&auth.Claims{User: as.user}, d.policy, d.settings, d.room)
+	d.profile, _ = proto.MarshalOptions{Deterministic: true}.Marshal(as.profile) // CheckProfile allows only ASCII
+	m := &d.message
+	m.User, m.Name, m.Rank = as.user, protocol.CleanName(as.name), uint32(d.role.Rank)
+	return nil
 }
 
 // checkFields validates the fields of a publish.

@@ -32,6 +32,8 @@ type FeedReader interface {
 	Present() bool
 	// Expel ends the membership.
 	Expel(ban *protocol.Error)
+	// Refresh checks the caller's rights again.
+	Refresh()
 }
 
 // GuardFeed lets a reader into the moderation feed of a room unless it is banned from the room, and
@@ -55,6 +57,9 @@ func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 			}
 			if refusal = s.askBan(s.ctx, c.Claims(), room); refusal != nil && refusal.Code == protocol.Banned {
 				reader.Expel(refusal)
+			}
+			if _, followed := s.settings.current(room); !followed { // no feed would say that the settings no longer name the reader
+				reader.Refresh()
 			}
 		}
 	}) {
@@ -92,6 +97,7 @@ func (s *Service) knownBan(claims *auth.Claims, room string) *protocol.Error {
 
 // rankIn returns the rank that decides which of a room's sanctions apply to a user.
 func (s *Service) rankIn(claims *auth.Claims, room string) rpc.Rank {
-	may, _ := s.allowedInRoom(claims, token.Join, room) // a refusal has the rank too
+	settings, _ := s.settings.current(room)
+	may, _ := s.allowedInRoom(claims, settings, token.Join, room) // a refusal has the rank too
 	return may.Rank
 }

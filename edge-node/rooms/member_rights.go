@@ -27,7 +27,7 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom strin
 		if moderatedRoom != "" {
 			return s.AllowedInFeed(claims, verb, r.Name(), moderatedRoom)
 		}
-		return s.allowedInRoom(claims, verb, r.Name())
+		return s.allowedInRoom(claims, r.Settings(), verb, r.Name())
 	}
 	may, err := allowed(token.Join)
 	if err == nil && moderatedRoom != "" {
@@ -40,8 +40,8 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom strin
 		return hub.Rights{}, hub.Refusal(r.Name(), ban)
 	}
 	rights := hub.Rights{Rank: may.Rank, Mute: r.Sanction(protocol.Mute, claims.User, may.Rank)}
-	if may.Name == protocol.RoleMuted { // it outlasts a moderator's mute
-		rights.Mute = hub.MuteByRole
+	if may.mute == hub.MuteByRole || rights.Mute == nil { // a role outlasts a moderator's mute; settings may not
+		rights.Mute = may.mute
 	}
 	for _, a := range abilityVerbs {
 		if _, err := allowed(a.verb); err == nil {
@@ -53,6 +53,11 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom strin
 	}
 	if len(rpc.ReactionKinds(may.Policy)) == 0 || s.core.State().GetLevel() < rpc.LevelReactions {
 		rights.Can &^= hub.CanReact
+	}
+	if moderatedRoom == "" && s.reached(rpc.LevelSettings) {
+		if rights.Can |= hub.CanReport; may.Policy.GetRetractOwn() {
+			rights.Can |= hub.CanRetractOwn
+		}
 	}
 	return rights, nil
 }

@@ -16,6 +16,7 @@ type metrics struct {
 	publishing   prometheus.Histogram
 	refused      *prometheus.CounterVec
 	moderated    *prometheus.CounterVec
+	spam         *prometheus.CounterVec
 	items        *prometheus.CounterVec
 	itemsDropped *prometheus.CounterVec
 }
@@ -35,6 +36,9 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 		moderated: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_edge_moderated_total", Help: "Moderators' commands that were carried out, by action.",
 		}, []string{"action"}),
+		spam: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "barrage_filter_spam_total", Help: "Messages that broke a spam rule or had one of a room's own words, by rule. For the rule hits: users who were muted.",
+		}, []string{"rule"}),
 		items: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_filter_feed_total", Help: "Items for moderation feeds, by kind.",
 		}, []string{"kind"}),
@@ -44,8 +48,11 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 	}
 	// Prometheus does not count the first value of a series as an increase.
 	m.itemsDropped.WithLabelValues("flood")
-	for _, action := range []string{protocol.Retract, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Purge, rpc.ActionOut} {
+	for _, action := range append([]string{protocol.Report, rpc.ActionOut, rpc.ActionConfigure, rpc.ActionRetractOwn}, rpc.Actions...) {
 		m.moderated.WithLabelValues(action)
+	}
+	for _, rule := range append(protocol.SpamRuleNames(), protocol.RuleWords) {
+		m.spam.WithLabelValues(rule)
 	}
 	for _, kind := range []string{kindFlagged, kindShadowed, kindBlocked, kindReported, protocol.KindHeld} {
 		m.items.WithLabelValues(kind)
@@ -63,7 +70,7 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 		return m, nil
 	}
 	for _, c := range []prometheus.Collector{
-		m.published, m.reactions, m.panics, m.publishing, m.refused, m.moderated, m.items, m.itemsDropped,
+		m.published, m.reactions, m.panics, m.publishing, m.refused, m.moderated, m.spam, m.items, m.itemsDropped,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "barrage_filter_waiting", Help: "Messages that are waiting for the moderation hook or for a moderation feed, and the messages queued behind them.",
 		}, func() float64 { return float64(waiting.Load()) }),

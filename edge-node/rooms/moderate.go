@@ -2,12 +2,9 @@ package rooms
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/hub"
@@ -22,20 +19,43 @@ import (
 type Command struct {
 	svc *Service
 	m   *rpc.Moderate
-	// An approval has the message that it publishes.
+	// Below rpc.LevelSettings, an approval has the message that it publishes.
 	held *upstream.Message
 }
 
-// Moderate checks a moderator's command. A command to approve a message needs Approve too.
+// Moderate checks a command of a moderator, or one that members may send too.
 func (s *Service) Moderate(c Caller, m *wire.Moderate) (*Command, *protocol.Error) {
-	may, err := s.Allowed(c, token.Moderate, m.GetRoom())
-	if err != nil {
+	room, action := m.GetRoom(), m.GetAction()
+	may, denied := s.Allowed(c, token.Moderate, room)
+	if denied == nil {
+		return s.command(c.Claims(), s.rankOf(c, room, may), m)
+	}
+	own := action == protocol.Retract && may.Policy.GetRetractOwn()
+	if denied.Code != protocol.Forbidden || protocol.IsFeed(room) || action != protocol.Report && !own {
+		return nil, denied
+	}
+	if _, err := s.allowed(c, token.Join, room); err != nil {
 		return nil, err
 	}
-	if c.Claims().May(token.Manage, m.GetRoom()) {
-		may.Rank = s.rankOfBackEnd()
+	if own && m.GetReason() != "" {
+		return nil, protocol.Errorf(protocol.BadArgument, "only moderators can give a reason for a retraction; leave it out")
 	}
-	return s.command(c.Claims(), may.Rank, m)
+	command, err := s.command(c.Claims(), rpc.Rank_MEMBER, m)
+	if own && err == nil {
+		command.m.Action = rpc.ActionRetractOwn
+	}
+	return command, err
+}
+
+// Waits reports whether the command is carried out by Call. All others are by Send.
+func (c *Command) Waits() bool { return rpc.NeedsLeader(c.m.GetAction()) }
+
+// rankOf returns the rank with which a caller moderates.
+func (s *Service) rankOf(c Caller, room string, may Permission) rpc.Rank {
+	if c.Claims().May(token.Manage, room) {
+		return s.rankOfBackEnd()
+	}
+	return may.Rank
 }
 
 // rankOfBackEnd returns the rank with which a token with the verb manage moderates.
@@ -55,8 +75,8 @@ func (s *Service) command(claims *auth.Claims, rank rpc.Rank, m *wire.Moderate) 
 		return nil, protocol.Errorf(protocol.Forbidden, "a %s applies only to users with a lower role than yours, so this one would have no effect; ask an owner or the operator", action)
 	}
 	return &Command{svc: s, m: &rpc.Moderate{
-		Room: m.GetRoom(), Actor: claims.User, Name: claims.Name, Rank: uint32(rank), Action: m.GetAction(), User: m.GetUser(),
-		Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(),
+		Room: m.GetRoom(), Actor: claims.User, Name: s.ShownName(m.GetRoom(), claims.Name), Rank: uint32(rank), Action: m.GetAction(), User: m.GetUser(),
+		Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(), Item: m.GetItem(),
 	}}, nil
 }
 
@@ -68,11 +88,12 @@ func (s *Service) immune(actor *auth.Claims, rank rpc.Rank, room, user string) b
 		target = actor
 	}
 	r := s.hub.Room(room)
-	return roleIn(target, s.policies.of(room), room).Rank >= rank || r != nil && r.Immune(user, rank)
+	settings, _ := s.settings.current(room)
+	return roleIn(target, s.policies.of(room), settings, room).Rank >= rank || r != nil && r.Immune(user, rank)
 }
 
 func (s *Service) checkModerate(m *wire.Moderate) *protocol.Error {
-	if err := protocol.CheckModeration(m.GetAction(), m.GetUser(), m.GetPurge(), m.GetSeq(), m.GetDurationMs(), m.GetReason()); err != nil {
+	if err := protocol.CheckModerateCommand(m); err != nil {
 		return AsError(err)
 	}
 	if (m.GetPurge() || m.GetAction() == protocol.Purge) && s.core.State().GetLevel() < rpc.LevelPurge {
@@ -111,6 +132,25 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 	return s.core.Moderate(m, answered)
 }
 
+// await is Send for a caller that can wait.
+func (c *Command) await(ctx context.Context) (*wire.Moderated, *protocol.Error) {
+	type outcome struct {
+		reply *wire.Moderated
+		err   *protocol.Error
+	}
+	answer := make(chan outcome, 1)
+	if err := c.Send(func(reply *wire.Moderated, err *protocol.Error) { answer <- outcome{reply, err} }); err != nil {
+		return nil, err
+	}
+	select {
+	case o := <-answer:
+		return o.reply, o.err
+	case <-ctx.Done():
+	case <-c.svc.ctx.Done():
+	}
+	return nil, moderateError(protocol.Timeout, nil)
+}
+
 // refusal returns the error for a command that core did not carry out.
 func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 	code := protocol.Code(r.GetCode())
@@ -132,60 +172,3 @@ type approvedPublish struct{ answered func(*rpc.Result) }
 
 func (a *approvedPublish) Answered(_ *upstream.Publish, r *rpc.Result) { a.answered(r) }
 func (*approvedPublish) Flush()                                        {}
-
-// Approve prepares to read the held message that an approval names. The command that the read
-// returns publishes the message under its author's name and original key, so a second approval
-// does not publish it twice while core remembers the key.
-func (s *Service) Approve(c Caller, approval *Command) (Read[*Command], *protocol.Error) {
-	return limited(s, c, "", func(ctx context.Context) (*Command, *protocol.Error) {
-		held, about, err := s.readHeld(ctx, approval.m)
-		if err != nil {
-			return nil, err
-		}
-		return &Command{svc: s, m: approval.m, held: &upstream.Message{
-			User: held.GetSender(), Name: held.GetName(), Key: []byte(about.Key), Kind: []byte(about.Kind), Text: []byte(held.GetText()), Data: about.Data,
-			Service: s.reached(rpc.LevelSlowMode),
-		}}, nil
-	})
-}
-
-// readHeld reads a message that waits for approval from a room's moderation feed.
-func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.Message, *moderationItem, *protocol.Error) {
-	room, seq := approval.GetRoom(), approval.GetSeq()
-	// Core sees an approval as a publish of the author, so it is asked here whether the moderator is banned.
-	members, err := s.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: approval.GetActor(), Rank: approval.GetRank()})
-	if err != nil {
-		return nil, nil, AsError(err)
-	}
-	if members.GetBan() != nil {
-		return nil, nil, hub.Refusal(room, members.GetBan())
-	}
-	moderationFeed := protocol.FeedRoom(room)
-	page, err := s.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: moderationFeed, From: seq, Limit: 1, MaxBytes: pageBytes})
-	if err != nil {
-		return nil, nil, AsError(err)
-	}
-	if code := protocol.Code(page.GetCode()); code == protocol.NotFound {
-		return nil, nil, protocol.Errorf(code, "no message is held in this room; seq is that of a held message in %s", moderationFeed)
-	} else if code != protocol.OK {
-		return nil, nil, pageError(code, page)
-	}
-	_, b, _, ok := protocol.NextRecord(page.GetRecords())
-	held, about := &wire.Message{}, &moderationItem{}
-	if !ok || proto.Unmarshal(b, held) != nil || held.GetSeq() != seq {
-		return nil, nil, DamagedPage()
-	}
-	if held.GetKind() != protocol.KindHeld {
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was not held", seq, moderationFeed)
-	}
-	if err := json.Unmarshal(held.GetData(), about); err != nil || protocol.CheckKey(about.Key) != nil || protocol.CheckKind(about.Kind) != nil {
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "the data that %s has about message %d cannot be read", moderationFeed, seq)
-	}
-	switch {
-	case about.Room != room:
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was sent to another room", seq, moderationFeed)
-	case about.Cut:
-		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was too large to be stored completely; ask its sender to send it again", seq, moderationFeed)
-	}
-	return held, about, nil
-}

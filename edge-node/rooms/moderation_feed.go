@@ -43,6 +43,9 @@ type moderationItem struct {
 	Set        string   `json:"set"`
 	Rules      uint64   `json:"rules,omitempty"`
 	Reason     string   `json:"reason,omitempty"`
+	Rule       string   `json:"rule,omitempty"`  // the spam rule, if one decided
+	Match      string   `json:"match,omitempty"` // the part of the text that matched
+	Item       uint64   `json:"item,omitempty"`  // id in the review queue
 	Data       []byte   `json:"data,omitempty"`
 	Cut        bool     `json:"cut,omitempty"` // the text, the reason or the data was shortened or left out
 }
@@ -59,8 +62,8 @@ type moderationFeed struct {
 
 // item returns a message's item for the moderation feed, or nil if moderators need not see
 // it. It reports the action that was taken or, if there was none, what rules in report mode
-// would have done.
-func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict) *upstream.Message {
+// would have done. queued is the id of a held message in the review queue, or 0.
+func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict, queued uint64) *upstream.Message {
 	kind, finding := "", &v.Finding
 	switch v.Action {
 	case filter.Flag:
@@ -86,11 +89,12 @@ func (f *moderationFeed) item(room string, m *upstream.Message, v *verdict) *ups
 	n := &moderationItem{
 		Room: room, Key: string(m.Key), Kind: string(m.Kind), Action: finding.Action.String(), Severity: finding.Severity,
 		Categories: finding.Categories, Set: finding.Set, Rules: finding.Rules, Reason: v.reason, Data: m.Data,
+		Rule: v.rule(), Match: finding.Match, Item: queued,
 	}
 	text, data := n.fit(string(m.Text), f.size(room))
 	// The item has the message's key, so that a retry by the sender does not add a second
 	// item.
-	return &upstream.Message{User: m.User, Name: m.Name, Key: []byte(n.Key), Kind: []byte(kind), Text: []byte(text), Data: data}
+	return &upstream.Message{User: m.User, Name: m.Name, Key: []byte(n.Key), Kind: []byte(kind), Text: []byte(text), Data: data, Facts: m.Facts}
 }
 
 // size returns the largest message that a room's moderation feed accepts, in bytes.

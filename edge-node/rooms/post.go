@@ -6,6 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // A Post is a message that is published without a connection, by an application's server.
@@ -14,8 +15,9 @@ type Post struct {
 	Key, Kind, Text []byte
 	NewKey          bool // the edge has made Key for this request
 	Data            []byte
-	As, Name        string    // the author and its display name, if it is not the user of the token
-	Made            time.Time // when the message was made; zero: now
+	As, Name        string        // the author and its display name, if it is not the user of the token
+	Profile         *wire.Profile // of As
+	Made            time.Time     // when the message was made; zero: now
 	Traceparent     []byte
 }
 
@@ -43,10 +45,45 @@ type posts struct {
 	stuck map[string]bool // rooms in which a message was refused temporarily
 }
 
+// settingsWaits are the pauses before messages are sent again because their rooms' settings have changed. The room's lane
+// accepts none until core has answered those that were on their way.
+var settingsWaits = [...]time.Duration{time.Millisecond, 20 * time.Millisecond, 200 * time.Millisecond, time.Second}
+
 // Post publishes messages, and returns when all outcomes are known. That takes a little
-// longer than Limits.PublishTimeout at most.
+// longer than Limits.PublishTimeout at most, unless settings change meanwhile.
 func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
-	r := &posts{request: request{claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), open: 1}
+	outcomes := b.post(ctx, claims, list)
+	for _, wait := range settingsWaits {
+		again, at := refusedForSettings(list, outcomes)
+		if len(again) == 0 {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return outcomes
+		case <-time.After(wait):
+		}
+		for i, o := range b.post(ctx, claims, again) {
+			outcomes[at[i]] = o
+		}
+	}
+	return outcomes
+}
+
+// refusedForSettings returns the messages that were judged by outdated settings, and those behind them, with their indexes.
+func refusedForSettings(list []Post, outcomes []Outcome) (again []Post, at []int) {
+	rooms := map[string]bool{}
+	for i, o := range outcomes {
+		if o.Err != nil && (o.Err.Code == protocol.SettingsChanged || o.Err.Code == protocol.OutOfOrder && rooms[list[i].Room]) {
+			rooms[list[i].Room] = true
+			again, at = append(again, list[i]), append(at, i)
+		}
+	}
+	return again, at
+}
+
+func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []Outcome {
+	r := &posts{request: request{claims: claims}, now: time.Now(), done: make(chan struct{}), list: make([]post, len(list)), open: 1}
 	r.sender = Sender{svc: b.svc, to: r, caller: r.request, request: true, maxWaiting: maxWaitingPosts}
 	for i := range list {
 		p := &r.list[i]
@@ -54,7 +91,7 @@ func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []O
 		fields := p.fields(i)
 		fields.Room = []byte(p.Room)
 		var err *protocol.Error
-		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name}); err == nil {
+		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name, p.Profile}); err == nil {
 			p.newKey = p.NewKey
 			err = r.sender.limitRate(&p.draft, r.now)
 		}

@@ -38,6 +38,7 @@ type Outcome struct {
 	Survive   string
 	Duplicate bool
 	Masked    string          // the stored text, if the filter has changed it
+	Rule      string          // the spam rule that has changed it, if one has
 	Err       *protocol.Error // the message is not stored, or the outcome is unknown
 }
 
@@ -45,7 +46,7 @@ type Outcome struct {
 //
 //	admit       fields, rights, sanctions
 //	limitRate   rate limit
-//	send        filter rules, order
+//	send        filter rules, spam rules, order
 //	forward     admission check, moderation hook, key look-up or moderation feed, if the message needs them
 //	sendToCore  masks the text, and queues the message for its shard
 //	Answered    reports core's answer to the publisher
@@ -121,7 +122,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	}
 	var v verdict
 	if d.refusal == nil {
-		v.Outcome = svc.rules.Judge(d.room, d.policy, p.Text)
+		v = svc.judge(d, now)
 	}
 	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
 	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Doomed: tooSoon != nil}
@@ -152,19 +153,21 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 	if out.Trace != nil {
 		traceChecked(out.Trace, v, time.Now())
 	}
-	m.Rules = v.Rules
+	if m.Rules = v.Rules; v.name != "" {
+		m.Origin, m.Name = bodyHash(m), v.name
+	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
 		return s.svc.core.Publish(*out, m)
 	}
-	item := s.svc.moderationFeed.item(out.Room, m, v) // made before the text is masked
+	item := s.svc.moderationFeed.item(out.Room, m, v, 0) // made before the text is masked
 	switch v.Action {
 	case filter.Flag:
 		m.Verdict = rpc.VerdictFlag
 	case filter.Mask:
 		m.Verdict = rpc.VerdictMask
-		m.Origin = bodyHash(m)
+		m.Origin = cmp.Or(m.Origin, bodyHash(m))
 		m.Text = v.masked(m.Text)
-		out.Masked = string(m.Text)
+		out.Masked, out.Rule = string(m.Text), v.rule()
 	case filter.Shadow:
 		m.Verdict = rpc.VerdictShadow // the sender gets the usual answer
 	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
@@ -179,6 +182,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 func (s *Sender) Answered(p *upstream.Publish, r *rpc.Result) {
 	defer s.guard()
 	s.svc.noteSlowMode(p.Room, r.GetSlowModeMs())
+	s.svc.settings.learn(p.Room, r.GetSettings())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch code := protocol.Code(r.GetCode()); {
@@ -197,10 +201,10 @@ func (s *Sender) acknowledgeLocked(p *upstream.Publish, r *rpc.Result) {
 	svc.met.published.Inc()
 	took := time.Since(p.Taken)
 	trace.Observe(svc.met.publishing, took.Seconds(), svc.tracer.end(p, r, protocol.OK, took))
-	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked}
+	o := Outcome{Seq: r.GetSeq(), TimeMS: r.GetTimeMs(), Epoch: r.GetEpoch(), Survive: svc.survive(p.Room), Duplicate: r.GetDuplicate(), Masked: p.Masked, Rule: p.Rule}
 	if o.Duplicate && svc.reached(rpc.LevelLookUp) { // the rules may have changed since the first copy
 		if !r.GetMasked() {
-			o.Masked = ""
+			o.Masked, o.Rule = "", ""
 		} else if s.settleMasked(p, o) {
 			return
 		}

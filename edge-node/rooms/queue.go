@@ -43,6 +43,9 @@ type queuedPublish struct {
 	from    *Sender
 	queue   *checkQueue
 	policy  *rpc.Policy
+	role    string // of the author
+	backEnd bool
+	profile []byte
 	size    int
 	newKey  bool
 	trace   trace.Context // for the external checks
@@ -106,9 +109,10 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
 	j := &queuedPublish{from: s, policy: d.policy, newKey: d.newKey, trace: d.trace, out: *out, message: d.message, verdict: *v, err: d.refusal}
+	j.role, j.backEnd, j.profile = d.role.Name, d.backEnd, d.profile
 	m := &j.message
 	m.Key, m.Kind, m.Text, m.Data = slices.Clone(m.Key), slices.Clone(m.Kind), slices.Clone(m.Text), slices.Clone(m.Data)
-	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data)
+	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data) + len(m.Facts)
 	return j
 }
 

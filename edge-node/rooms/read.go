@@ -15,6 +15,14 @@ import (
 // block.
 type Read[T any] func(context.Context) (T, *protocol.Error)
 
+// Prepared returns a read, or one that fails with the error of preparing it.
+func Prepared[T any](read Read[T], err *protocol.Error) Read[T] {
+	if err != nil {
+		return func(context.Context) (none T, _ *protocol.Error) { return none, err }
+	}
+	return read
+}
+
 // A Page is a page of history, without the messages that the user may not see.
 type Page struct {
 	Reply   *wire.Messages // without its messages
@@ -158,7 +166,7 @@ func (s *Service) readMembers(ctx context.Context, c Caller, req *rpc.MembersReq
 	}
 	reply := &wire.MembersPage{Room: req.GetRoom(), Cursor: page.GetCursor(), Total: page.GetTotal(), CountsOnly: page.GetCountsOnly()}
 	for _, u := range page.GetUsers() {
-		reply.Members = append(reply.Members, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions()})
+		reply.Members = append(reply.Members, &wire.Member{User: u.GetUser(), Name: u.GetName(), Sessions: u.GetSessions(), Profile: rpc.DecodeProfile(u.GetProfile())})
 	}
 	return reply, nil
 }

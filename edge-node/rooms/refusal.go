@@ -15,17 +15,19 @@ const firstInternalCode = 300
 // What clients are told when core refuses a publish, a moderator's command or a page.
 var (
 	publishRefusals = map[protocol.Code]string{
-		protocol.KeyConflict: "this key was used for a different message; use a new key for each message",
-		protocol.Expired:     "the message was not stored before its timeout",
-		protocol.Timeout:     "core did not answer in time, so it is unknown whether the message was stored; send it again with the same key",
-		protocol.RateLimited: "this room has reached its message rate limit; try again later",
-		protocol.SlowMode:    "this room is in slow mode",
-		protocol.OutOfOrder:  "an earlier message was refused temporarily; send that one first",
-		protocol.KeysFull:    "the room has reached its limit of message keys; try again later",
-		protocol.Muted:       "you are muted in this room",
-		protocol.Banned:      "you are banned from this room",
-		protocol.TooLarge:    "the message is larger than this room allows",
-		protocol.Unavailable: "core cannot be reached at the moment; send the message again",
+		protocol.KeyConflict:     "this key was used for a different message; use a new key for each message",
+		protocol.Expired:         "the message was not stored before its timeout",
+		protocol.Timeout:         "core did not answer in time, so it is unknown whether the message was stored; send it again with the same key",
+		protocol.RateLimited:     "this room has reached its message rate limit; try again later",
+		protocol.SettingsChanged: "the room's settings have just changed; send the message again",
+		protocol.QueueFull:       "the message needs a moderator's approval, and too many are waiting for one; send it later",
+		protocol.SlowMode:        "this room is in slow mode",
+		protocol.OutOfOrder:      "an earlier message was refused temporarily; send that one first",
+		protocol.KeysFull:        "the room has reached its limit of message keys; try again later",
+		protocol.Muted:           "you are muted in this room",
+		protocol.Banned:          "you are banned from this room",
+		protocol.TooLarge:        "the message is larger than this room allows",
+		protocol.Unavailable:     "core cannot be reached at the moment; send the message again",
 	}
 	moderateRefusals = map[protocol.Code]string{
 		protocol.Forbidden:   "a user with a higher role, the application or an operator made this decision; ask them to change it",

@@ -13,11 +13,11 @@ import (
 // would refuse: see docs/adr/0045-a-refusal-asks-core-first.md.
 
 // lookUp asks core whether a message that this edge refuses is stored. It sends only the key and a
-// hash, on the lane of the room, behind a first copy that may still be there. Caller holds the
-// sender's mu.
+// hash, on the lane of the room, behind a first copy that may still be there. Core also says
+// whether the settings behind the refusal still hold. Caller holds the sender's mu.
 func (j *queuedPublish) lookUp() (waits bool) {
 	svc := j.from.svc
-	if j.newKey || svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
+	if j.newKey && j.message.Settings == 0 || svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
 		return false
 	}
 	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Doomed: true}
@@ -30,20 +30,21 @@ func (j *queuedPublish) lookUp() (waits bool) {
 
 // lookUpOf returns the publish that asks whether a message is stored.
 func lookUpOf(m *upstream.Message) *upstream.Message {
-	return &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m)}
+	return &upstream.Message{User: m.User, Key: m.Key, Verdict: rpc.VerdictRefused, Origin: bodyHash(m), Settings: m.Settings}
 }
 
 // A keyLookUp is the upstream.Owner of a look-up.
 type keyLookUp struct{ *queuedPublish }
 
 // Answered implements upstream.Owner.
-func (j keyLookUp) Answered(_ *upstream.Publish, r *rpc.Result) {
+func (j keyLookUp) Answered(p *upstream.Publish, r *rpc.Result) {
+	j.from.svc.settings.learn(p.Room, r.GetSettings())
 	j.resume(func() {
 		switch code := protocol.Code(r.GetCode()); code {
 		case protocol.NotFound: // the refusal stands
 		case protocol.OK:
 			j.stored, j.next = r, stepNone
-		case protocol.KeyConflict:
+		case protocol.KeyConflict, protocol.SettingsChanged:
 			j.err = publishError(code, r)
 		default:
 			j.err = cannotLookUp()

@@ -32,7 +32,7 @@ func (s *Service) Allowed(c Caller, verb, room string) (Permission, *protocol.Er
 // allowed is Allowed for a name that is known to be valid.
 func (s *Service) allowed(c Caller, verb, room string) (Permission, *protocol.Error) {
 	if !protocol.IsFeed(room) {
-		return s.allowedInRoom(c.Claims(), verb, room)
+		return s.allowedInRoom(c.Claims(), s.settingsFor(c, verb, room), verb, room)
 	}
 	of := ModeratedRoom(c, room)
 	if of == "" {
@@ -63,15 +63,15 @@ func (r Role) moderates() bool {
 	return r.Name == protocol.RoleModerator || r.Name == protocol.RoleOwner
 }
 
-// roleIn returns the highest role that the user's claims or the room's policy give it in
+// roleIn returns the highest role that the user's claims, the room's policy or its settings give it in
 // a room. A member that either of them mutes may not publish; muting has no effect on
 // moderators and owners.
-func roleIn(claims *auth.Claims, policy *rpc.Policy, room string) Role {
+func roleIn(claims *auth.Claims, policy *rpc.Policy, settings *hub.Settings, room string) Role {
 	role, named := claims.Role(room), named(policy, claims.User)
 	switch {
 	case role == protocol.RoleOwner || named == protocol.RoleOwner:
 		return Role{protocol.RoleOwner, rpc.Rank_OWNER}
-	case role == protocol.RoleModerator || named == protocol.RoleModerator:
+	case role == protocol.RoleModerator || named == protocol.RoleModerator || settings.Appoints(claims.User):
 		return Role{protocol.RoleModerator, rpc.Rank_MODERATOR}
 	case role == protocol.RoleMuted || policy.GetRole() == protocol.RoleMuted:
 		return Role{protocol.RoleMuted, rpc.Rank_MEMBER}
@@ -91,34 +91,66 @@ func named(policy *rpc.Policy, user string) string {
 }
 
 // A Permission is the result of a successful check: the user's role in the room and the
-// room's policy.
+// room's policy and settings.
 type Permission struct {
 	Role
-	Policy *rpc.Policy
+	Policy   *rpc.Policy
+	settings *hub.Settings
+	mute     *rpc.Sanction // why the role or the settings do not let the user publish, or nil
 }
 
 // allowedInRoom checks whether a user may use verb in a room that is not a moderation feed. The
 // user's claims, its role or the room's policy can allow it. Muted users may not publish.
-func (s *Service) allowedInRoom(claims *auth.Claims, verb, room string) (Permission, *protocol.Error) {
+func (s *Service) allowedInRoom(claims *auth.Claims, settings *hub.Settings, verb, room string) (Permission, *protocol.Error) {
+	if !claims.Reaches(room) {
+		return Permission{}, outsidePrefix(claims, "rooms")
+	}
 	policy := s.policies.of(room)
-	p := Permission{roleIn(claims, policy, room), policy}
+	p := Permission{Role: roleIn(claims, policy, settings, room), Policy: policy, settings: settings}
 	if claims.Service && claims.May(token.Manage, room) {
 		p.Rank = rpc.Rank_OWNER // no sanction by a user of the room applies to it
 	}
+	why := "you may read this room, but not publish in it"
+	if p.Name == protocol.RoleMuted {
+		p.mute = hub.MuteByRole
+	} else if mute := muteOf(claims, settings); mute != nil && !p.moderates() && grants(claims, policy, token.Publish, room) {
+		p.mute, why = mute, mute.GetReason()
+	}
 	switch {
-	case p.Name == protocol.RoleMuted && (verb == token.Publish || verb == token.Speak):
-		return p, &protocol.Error{Code: protocol.Muted, Message: "you may read this room, but not publish in it", Sanction: hub.WireSanction(room, hub.MuteByRole)}
-	case claims.May(verb, room), slices.Contains(policy.GetVerbs(), verb), slices.Contains(token.Implied(named(policy, claims.User)), verb):
+	case p.mute != nil && (verb == token.Publish || verb == token.Speak):
+		return p, &protocol.Error{Code: protocol.Muted, Message: why, Sanction: hub.WireSanction(room, p.mute)}
+	case grants(claims, policy, verb, room):
 		return p, nil
+	case settings.Appoints(claims.User) && slices.Contains(token.Implied(protocol.RoleModerator), verb) && grants(claims, policy, token.Join, room):
+		return p, nil
+	case verb == token.Moderate && settings == nil && !claims.Service:
+		return p, protocol.Errorf(protocol.Forbidden, "the token does not allow moderate in this room; if the room's settings make you a moderator, join it first")
 	}
 	return p, protocol.Errorf(protocol.Forbidden, "the token does not allow %s in this room", verb)
+}
+
+// grants reports whether the user's claims or the room's policy allow a verb.
+func grants(claims *auth.Claims, policy *rpc.Policy, verb, room string) bool {
+	return claims.May(verb, room) || slices.Contains(policy.GetVerbs(), verb) || slices.Contains(token.Implied(named(policy, claims.User)), verb)
+}
+
+// outsidePrefix is the error for rooms or users that belong to another application.
+func outsidePrefix(claims *auth.Claims, what string) *protocol.Error {
+	return protocol.Errorf(protocol.Forbidden, "the token's issuer is confined to the %s that begin with %s", what, claims.Prefix)
 }
 
 // AllowedInFeed is Allowed for the moderation feed of a known room: only the room's moderators may
 // read the feed, and no client may publish to it.
 func (s *Service) AllowedInFeed(claims *auth.Claims, verb, moderationFeed, room string) (Permission, *protocol.Error) {
-	p := Permission{roleIn(claims, s.policies.of(room), room), s.policies.of(moderationFeed)}
+	policy := s.policies.of(room)
+	settings, _ := s.settings.current(room)
+	if !grants(claims, policy, token.Join, room) {
+		settings = nil
+	}
+	p := Permission{Role: roleIn(claims, policy, settings, room), Policy: s.policies.of(moderationFeed)}
 	switch {
+	case !claims.Reaches(room):
+		return Permission{}, outsidePrefix(claims, "rooms")
 	case !p.moderates():
 		return p, protocol.Errorf(protocol.Forbidden, "this is the moderation feed of a room; it is for the room's moderators")
 	case verb == token.Publish || verb == token.Speak:

@@ -56,6 +56,7 @@ type Service struct {
 	met       *metrics
 
 	policies       *policies
+	settings       *roomSettings
 	rates          *rates
 	tracer         *tracer
 	moderationFeed *moderationFeed
@@ -78,7 +79,7 @@ func New(limits Limits, o Options) (*Service, error) {
 	s := &Service{
 		limits: limits, core: o.Core, hub: o.Hub, rules: o.Rules, hook: o.Hook, admission: o.Admission, region: o.Region, leeway: o.Leeway, log: o.Log,
 		policies: &policies{core: o.Core, hub: o.Hub}, rates: newRates(limits), reading: make(chan struct{}, limits.Reads),
-		searching: make(chan struct{}, maxSearches),
+		searching: make(chan struct{}, maxSearches), settings: &roomSettings{hub: o.Hub},
 	}
 	var err error
 	if s.met, err = newMetrics(o.Registry, &s.waitingPublishes); err != nil {

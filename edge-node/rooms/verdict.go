@@ -4,6 +4,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/filter/spam"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -14,6 +15,18 @@ type verdict struct {
 	rules.Outcome
 	text   []byte // from the hook: the text that replaces the message's
 	reason string // from the hook
+
+	spam *spam.Rules // the room's, if they apply to the sender
+	hit  spam.Hit
+	name string // the sender's display name, if it is masked
+}
+
+// rule returns the spam rule that decides about the message, or "".
+func (v *verdict) rule() string {
+	if v.hit.Action != v.Action {
+		return ""
+	}
+	return v.hit.Rule
 }
 
 // masked returns the masked text. A replacement text from the hook is masked by the
@@ -22,7 +35,10 @@ func (v *verdict) masked(text []byte) []byte {
 	if len(v.text) > 0 {
 		text = v.text
 	}
-	return v.AppendMasked(nil, text)
+	if text = v.AppendMasked(nil, text); v.hit.Action == filter.Mask {
+		text = v.spam.Mask(text, v.hit)
+	}
+	return text
 }
 
 // apply applies the hook's answer if it is stricter than the rules' verdict. It returns
@@ -66,12 +82,19 @@ func (w *reportedPublish) Answered(p *upstream.Publish, r *rpc.Result) {
 	}
 }
 
-func blocked() *protocol.Error {
-	return protocol.Errorf(protocol.Blocked, "the message breaks the rules of this room")
+func (v *verdict) blocked() *protocol.Error {
+	return v.refusal(protocol.Blocked, "the message breaks the rules of this room")
 }
 
-func held() *protocol.Error {
-	return protocol.Errorf(protocol.Held, "the message is waiting for approval by a moderator")
+func (v *verdict) held() *protocol.Error {
+	return v.refusal(protocol.Held, "the message is waiting for approval by a moderator")
+}
+
+func (v *verdict) refusal(code protocol.Code, message string) *protocol.Error {
+	if advice := spamAdvice[v.rule()]; advice != "" {
+		message += ": " + advice
+	}
+	return &protocol.Error{Code: code, Message: message, Rule: v.rule()}
 }
 
 func (s *Service) unchecked() *protocol.Error {

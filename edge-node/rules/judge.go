@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -21,6 +22,7 @@ type Finding struct {
 	Set        string
 	Categories []string
 	Rules      uint64 // version of the set
+	Match      string // the part of the text that decided, if the message is reported to moderators
 }
 
 // An Outcome is the result of the rules for a message.
@@ -67,6 +69,9 @@ func (s *Enforcer) Judge(room string, policy *rpc.Policy, text []byte) (o Outcom
 		case v.Action > to.Action:
 			entry := set.filter.Entry(v.Entry)
 			*to = Finding{Action: v.Action, Severity: v.Severity, Set: set.name, Categories: entry.Categories, Rules: set.version()}
+			if v.Action != filter.Mask || to == &o.Reported {
+				to.Match = set.match(text, v.Entry)
+			}
 		case to.Action == filter.Pass: // no set has matched so far, and there is room for only one version: report the highest
 			to.Rules = max(to.Rules, set.version())
 		}
@@ -79,6 +84,39 @@ func (s *Enforcer) Judge(room string, policy *rpc.Policy, text []byte) (o Outcom
 		s.met.reported[o.Reported.Action].Inc()
 	}
 	return o
+}
+
+// maxMatch bounds Finding.Match, in bytes.
+const maxMatch = 128
+
+// match returns the part of a text that an entry has found. If another match overlaps it, that is the entry's word.
+func (s *set) match(text []byte, entry uint32) string {
+	for _, span := range s.filter.Scan(nil, text) {
+		if span.Entry == entry {
+			return CutText(string(text[span.Start:span.End]), maxMatch)
+		}
+	}
+	return CutText(s.filter.Entry(entry).Word, maxMatch)
+}
+
+// MaskName returns a display name with asterisks for the words that the room's rules would mask or stop in a message.
+func (s *Enforcer) MaskName(room string, policy *rpc.Policy, name string) string {
+	if s == nil || name == "" || policy.GetFilter() == policyOff || policy.GetFilter() == policyReport {
+		return name
+	}
+	r := s.inForce.Load()
+	if len(r.sets) == 0 {
+		return name
+	}
+	var buffer [protocol.MaxName]byte
+	text := append(buffer[:0], name...)
+	o := Outcome{sets: r.covering(room), severity: uint8(min(policy.GetFilterSeverity(), filter.MaxSeverity+1))}
+	for _, set := range o.sets {
+		if !set.reports() && set.filter.Judge(text, o.severity).Action >= filter.Mask {
+			return string(o.AppendMasked(nil, text))
+		}
+	}
+	return name
 }
 
 // AppendMasked appends text, with asterisks in place of the parts that the enforced sets

@@ -35,10 +35,12 @@ func (s *Session) command(f *wire.ClientFrame) {
 			ID: id, Room: []byte(p.GetRoom()), Key: []byte(p.GetKey()), Kind: []byte(p.GetKind()), Text: []byte(p.GetText()), Data: p.GetData(),
 			Order: p.GetOrder(), TimeoutMS: p.GetTimeoutMs(), Traceparent: []byte(p.GetTraceparent()),
 		})
-	case *wire.ClientFrame_History, *wire.ClientFrame_Members:
+	case *wire.ClientFrame_History, *wire.ClientFrame_Members, *wire.ClientFrame_Review, *wire.ClientFrame_Sanctions:
 		s.queuePage(f)
 	case *wire.ClientFrame_Moderate:
 		s.moderate(id, c.Moderate)
+	case *wire.ClientFrame_Configure:
+		s.configure(id, c.Configure)
 	case *wire.ClientFrame_React:
 		s.react(id, c.React)
 	case *wire.ClientFrame_WatchReactions:

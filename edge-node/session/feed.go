@@ -31,3 +31,6 @@ func (r feedReader) Expel(ban *protocol.Error) {
 		s.expel(r.member, ban.Sanction)
 	}
 }
+
+// Refresh implements rooms.FeedReader.
+func (r feedReader) Refresh() { r.session.RefreshRights(r.member) }

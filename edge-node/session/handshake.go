@@ -32,7 +32,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(err)
 		return
 	}
-	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Question{User: claims.User, Name: claims.Name}); err != nil {
+	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Question{User: claims.User, Name: claims.Name, Tags: claims.Tags}); err != nil {
 		s.end(err)
 		return
 	}

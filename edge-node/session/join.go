@@ -3,7 +3,6 @@ package session
 import (
 	"slices"
 
-	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
@@ -85,8 +84,7 @@ func (s *Server) samples(j *wire.Join) bool {
 // enter joins a room in the hub, after the application's back end has admitted the user
 // if the room's policy asks for that. The client's other commands do not wait.
 func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
-	user, name := s.Identity()
-	s.srv.Admission.Join(s.srv.ctx, policy.GetAdmission(), admission.Question{User: user, Name: name, Room: room}, func(refusal *protocol.Error) {
+	s.srv.Admission.Join(s.srv.ctx, policy.GetAdmission(), rooms.JoinQuestion(s.Claims(), policy, room), func(refusal *protocol.Error) {
 		s.enterHub(m, room, refusal)
 	})
 }
@@ -143,9 +141,15 @@ func (s *Session) removeRoom(i int) {
 }
 
 // Identity implements hub.Owner.
-func (s *Session) Identity() (user, name string) {
+func (s *Session) Identity(room string) (user, name string, profile []byte) {
 	c := s.Claims()
-	return c.User, c.Name
+	return c.User, s.srv.Rooms.ShownName(room, c.Name), c.Profile
+}
+
+// showIn updates what a room's members see of the user, after a new token or new words of the room.
+func (s *Session) showIn(room string) {
+	user, name, profile := s.Identity(room)
+	s.srv.Core.Rename(room, user, name, profile)
 }
 
 // Joined implements hub.Owner. The member is in the room by now, so every change of its rights
@@ -173,6 +177,12 @@ func (s *Session) Joined(m *hub.Member, reply *wire.Joined, records []byte) {
 	}
 	m.InitRights(rights)
 	reply.Role, reply.Rights = rights.Wire(seat.room)
+	if rights.Rank >= rpc.Rank_MODERATOR {
+		reply.State = m.Room().StateFor(rights.Rank)
+	}
+	if m.Room().Settings().Digest() != 0 { // its words may not have been known when the join began
+		s.showIn(seat.room)
+	}
 	if !s.admitted(m, reply, records) {
 		s.srv.Hub.Leave(m) // the client has disconnected or left in the meantime
 	}

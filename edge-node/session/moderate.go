@@ -1,6 +1,8 @@
 package session
 
 import (
+	"context"
+
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -15,12 +17,52 @@ func (s *Session) moderate(id uint64, m *wire.Moderate) {
 		s.refuse(id, err)
 	case !s.afford(moderateCost):
 		s.refuse(id, &protocol.Error{Code: protocol.RateLimited, Message: "too many moderation commands; slow down", RetryAfter: 200})
-	case m.GetAction() == protocol.Approve:
-		read, err := s.srv.Rooms.Approve(s, command)
-		goRead(s, id, read, err, func(command *rooms.Command) { s.sendCommand(id, command) })
+	case command.Waits():
+		call, err := s.srv.Rooms.Call(s, command)
+		callInOrder(s, id, call, err, func(reply *wire.Moderated) *wire.ServerFrame {
+			return &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Moderated{Moderated: reply}}
+		})
 	default:
 		s.sendCommand(id, command)
 	}
+}
+
+// configure changes or reads a room's settings.
+func (s *Session) configure(id uint64, c *wire.Configure) {
+	call, err := s.srv.Rooms.Configure(s, c)
+	callInOrder(s, id, call, err, func(reply *wire.Configured) *wire.ServerFrame {
+		return &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Configured{Configured: reply}}
+	})
+}
+
+// callInOrder makes a call after the session's earlier ones, and replies with its result. err is the error of preparing it.
+// Only OnFrame may call it.
+func callInOrder[T any](s *Session, id uint64, call rooms.Read[T], err *protocol.Error, frame func(T) *wire.ServerFrame) {
+	if err == nil {
+		err = s.countCommand()
+	}
+	if err != nil {
+		s.refuse(id, err)
+		return
+	}
+	p, done := s.publishing(), make(chan struct{})
+	earlier := p.lastCall
+	p.lastCall = done
+	s.srv.done.Go(func() {
+		defer s.guard()
+		defer close(done)
+		defer s.countAnswer()
+		if earlier != nil {
+			<-earlier
+		}
+		ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
+		defer cancel()
+		if result, err := call(ctx); err != nil {
+			s.refuse(id, err)
+		} else {
+			s.reply(frame(result))
+		}
+	})
 }
 
 func (s *Session) sendCommand(id uint64, command *rooms.Command) {

@@ -12,6 +12,8 @@ type publisher struct {
 	*Session
 	sender *rooms.Sender // its lock is taken before Session.mu
 	orders []order       // rooms in which the client uses order numbers; guarded by Session.mu
+
+	lastCall chan struct{} // closed when the newest of callInOrder has ended; owned by OnFrame
 }
 
 // An order is the state of a client's order numbers in one room. next is the expected
@@ -167,6 +169,13 @@ func (p *publisher) Settled(id uint64, room string, n uint64, result rooms.Outco
 	verdict := ""
 	if result.Masked != "" {
 		verdict = protocol.VerdictMask
+	}
+	if result.Rule != "" {
+		p.out = protocol.AppendServer(p.out, p.format.Encoding(), &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Published{Published: &wire.Published{
+			Room: room, Seq: result.Seq, TimeMs: result.TimeMS, Survive: result.Survive, Epoch: protocol.FormatEpoch(result.Epoch), Duplicate: result.Duplicate,
+			Verdict: verdict, Text: result.Masked, Rule: result.Rule,
+		}}})
+		return
 	}
 	p.out = protocol.AppendPublished(p.out, p.format.Encoding(), id, room, result.Seq, result.TimeMS, result.Survive, result.Epoch, result.Duplicate, verdict, result.Masked)
 }

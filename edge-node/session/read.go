@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A pageQueue holds a connection's requests for history and members. A request is read only
+// A pageQueue holds a connection's requests for pages. A request is read only
 // when the earlier replies have been passed to the connection. So a client on a slow line gets
 // all its pages, and occupies neither memory nor the edge's Limits.Reads in the meantime.
 type pageQueue struct {
@@ -21,7 +21,7 @@ type pageQueue struct {
 
 func pageCost(f *wire.ClientFrame) int { return pageOverhead + proto.Size(f) }
 
-// queuePage handles the commands history and members.
+// queuePage handles the commands history, members, review and sanctions.
 func (s *Session) queuePage(f *wire.ClientFrame) {
 	s.mu.Lock()
 	if s.pages == nil {
@@ -66,39 +66,39 @@ func (s *Session) startPages() {
 	}
 }
 
-// readPage returns the encoded reply to history or members.
+// readPage returns the encoded reply to a request for a page.
 func (s *Session) readPage(f *wire.ClientFrame) []byte {
-	enc, id := s.format.Encoding(), f.GetId()
-	refusal := func(err *protocol.Error) []byte {
-		s.srv.Rooms.CountRefusal(err)
-		return protocol.AppendError(nil, enc, id, err)
-	}
 	ctx, cancel := context.WithTimeout(s.srv.ctx, readTimeout)
 	defer cancel()
-	if m := f.GetMembers(); m != nil {
-		read, err := s.srv.Rooms.Members(s, m)
-		if err != nil {
-			return refusal(err)
+	enc, svc, reply := s.format.Encoding(), s.srv.Rooms, &wire.ServerFrame{Id: f.GetId()}
+	var err *protocol.Error
+	switch c := f.GetCommand().(type) {
+	case *wire.ClientFrame_Members:
+		body := &wire.ServerFrame_Members{}
+		body.Members, err = rooms.Prepared(svc.Members(s, c.Members))(ctx)
+		reply.Body = body
+	case *wire.ClientFrame_Review:
+		body := &wire.ServerFrame_Review{}
+		body.Review, err = rooms.Prepared(svc.Review(s, c.Review))(ctx)
+		reply.Body = body
+	case *wire.ClientFrame_Sanctions:
+		body := &wire.ServerFrame_Sanctions{}
+		body.Sanctions, err = rooms.Prepared(svc.Sanctions(s, c.Sanctions))(ctx)
+		reply.Body = body
+	default:
+		var page rooms.Page
+		if page, err = rooms.Prepared(svc.History(s, f.GetHistory()))(ctx); err == nil {
+			if encoded, damage := protocol.AppendMessages(nil, enc, f.GetId(), page.Reply, page.Records); damage == nil {
+				return encoded
+			}
+			err = rooms.DamagedPage()
 		}
-		page, err := read(ctx)
-		if err != nil {
-			return refusal(err)
-		}
-		return protocol.AppendServer(nil, enc, &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Members{Members: page}})
 	}
-	read, err := s.srv.Rooms.History(s, f.GetHistory())
 	if err != nil {
-		return refusal(err)
+		svc.CountRefusal(err)
+		return protocol.AppendError(nil, enc, f.GetId(), err)
 	}
-	page, err := read(ctx)
-	if err != nil {
-		return refusal(err)
-	}
-	encoded, damage := protocol.AppendMessages(nil, enc, id, page.Reply, page.Records)
-	if damage != nil {
-		return refusal(rooms.DamagedPage())
-	}
-	return encoded
+	return protocol.AppendServer(nil, enc, reply)
 }
 
 // goRead runs a read in a new goroutine, and passes its result to reply. err is the error of

@@ -154,7 +154,7 @@ func (s *Server) followed(askedAt rebalance.Time, claims *auth.Claims, seats []j
 	var stays []lingerer
 	for _, seat := range seats {
 		if seat.joined && seat.member.Room().Policy().GetPresenceEvents() {
-			s.Core.Enter(seat.room, claims.User, claims.Name)
+			s.Core.Enter(seat.room, claims.User, s.Rooms.ShownName(seat.room, claims.Name), claims.Profile)
 			stays = append(stays, lingerer{seat.room, claims.User})
 		}
 	}

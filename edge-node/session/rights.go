@@ -84,6 +84,7 @@ func (s *Session) updateRights(seat joinedRoom) {
 		s.pushSanction(&wire.Sanction{Room: seat.room, Action: protocol.Unmute})
 	}
 	m.SetRights(is)
+	s.showIn(seat.room)
 }
 
 // expel removes the client from a room. It is told afterwards, so that it gets no message of

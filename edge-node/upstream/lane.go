@@ -110,6 +110,8 @@ type lane struct {
 	// received them, and the Release command is queued. Slow mode holds up only one user:
 	// then the key is rpc.UserInRoom.
 	held map[string]int
+	// reconfigured has those of held whose settings have changed. They accept publishes again in a moment.
+	reconfigured map[string]bool
 	// dropping is true while publishes have been given up and their owners have not been
 	// notified yet. New publishes are refused until then.
 	dropping bool
@@ -138,6 +140,9 @@ func (l *lane) push(o *op) *protocol.Error {
 	if o.kind == opPublish {
 		if l.dropping {
 			return unavailable()
+		}
+		if l.reconfigured[o.room] {
+			return &protocol.Error{Code: protocol.SettingsChanged, Message: "the room's settings have just changed; send the message again", RetryAfter: 10}
 		}
 		if len(l.heldBy(o)) > 0 {
 			return &protocol.Error{Code: protocol.RateLimited, Message: "the room refuses messages temporarily; send the message again", RetryAfter: 100}
@@ -298,9 +303,11 @@ func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
 		}
 	}
 	if l.held == nil {
-		l.held = make(map[string]int)
+		l.held, l.reconfigured = make(map[string]int), make(map[string]bool)
 	}
-	l.held[key] = left
+	if l.held[key] = left; code == protocol.SettingsChanged {
+		l.reconfigured[key] = true
+	}
 }
 
 // heldBy returns the keys of held that apply to a command.
@@ -330,6 +337,7 @@ func (l *lane) release() {
 			continue
 		}
 		delete(l.held, room)
+		delete(l.reconfigured, room)
 		_ = l.push(&op{kind: opRelease, room: room, data: encodeRelease(room)}) // only clients' commands are refused
 	}
 }

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"sync"
@@ -13,7 +14,7 @@ import (
 // Limits of one presence command.
 const (
 	maxPresenceRooms = 64  // changes in more rooms are sent in several commands
-	maxPresenceUsers = 256 // about 16 KiB of names
+	maxPresenceUsers = 256 // about 16 KiB of names, and at most 150 KiB of profiles
 )
 
 // maxPresenceBytes bounds a lane's unanswered presence commands. That is about 15,000 rooms
@@ -58,8 +59,17 @@ type roomRoster struct {
 
 type userRoster struct {
 	name     string
+	profile  []byte
 	sessions uint32
 	stated   uint32
+	renamed  bool // core has another name or profile
+}
+
+// show sets what others see of a user, and reports whether it has changed.
+func (u *userRoster) show(name string, profile []byte) bool {
+	changed := u.name != name || !bytes.Equal(u.profile, profile)
+	u.name, u.profile, u.renamed = name, profile, u.renamed || changed && u.stated > 0
+	return changed
 }
 
 func (r *roster) init() {
@@ -70,7 +80,7 @@ func (r *roster) init() {
 
 // Enter adds a session of a user to a room. The first member of a room is sent to core
 // immediately, or after gatherRooms if other rooms are new too. Later members are collected.
-func (c *Client) Enter(room, user, name string) {
+func (c *Client) Enter(room, user, name string, profile []byte) {
 	shard, known := c.shard(room)
 	r := &c.roster
 	r.mu.Lock()
@@ -88,7 +98,7 @@ func (c *Client) Enter(room, user, name string) {
 		u = &userRoster{}
 		rr.users[user] = u
 	}
-	u.name = name
+	u.show(name, profile)
 	u.sessions++
 	rr.changed[user] = u
 	if known {
@@ -100,6 +110,21 @@ func (c *Client) Enter(room, user, name string) {
 	}
 	if first {
 		r.hurryUnsent()
+	}
+}
+
+// Rename changes the display name and the profile of a user who is in a room.
+func (c *Client) Rename(room, user, name string, profile []byte) {
+	shard, known := c.shard(room)
+	r := &c.roster
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	rr := r.rooms[room]
+	if rr == nil || rr.users[user] == nil || !rr.users[user].show(name, profile) {
+		return
+	}
+	if rr.changed[user] = rr.users[user]; known {
+		r.mark(shard, rr)
 	}
 }
 
@@ -296,9 +321,9 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 		if len(p.Users) == limit {
 			break
 		}
-		if u.sessions != u.stated {
-			p.Users = append(p.Users, &rpc.UserPresence{User: name, Name: u.name, Sessions: u.sessions})
-			u.stated = u.sessions
+		if u.sessions != u.stated || u.renamed {
+			p.Users = append(p.Users, &rpc.UserPresence{User: name, Name: u.name, Sessions: u.sessions, Profile: u.profile})
+			u.stated, u.renamed = u.sessions, false
 			changed = true
 		}
 		rr.settle(name, u)

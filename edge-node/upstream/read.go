@@ -87,3 +87,23 @@ func (c *Client) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsRequest) (
 func (c *Client) ShareHeartbeats(ctx context.Context, told *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
 	return ask(ctx, c, "heartbeat measurements", rpc.CoreClient.ShareHeartbeats, told)
 }
+
+// ModerateRoom has the room's leader carry out an action of rpc.NeedsLeader. After an error the outcome is unknown.
+func (c *Client) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
+	return ask(ctx, c, m.GetAction(), rpc.CoreClient.ModerateRoom, m)
+}
+
+// ReadSettings reads a room's settings from the region's replica.
+func (c *Client) ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
+	return ask(ctx, c, "settings", rpc.CoreClient.ReadSettings, req)
+}
+
+// ReadReview reads a page of a review queue from the region's replica.
+func (c *Client) ReadReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.ReviewResponse, error) {
+	return ask(ctx, c, "the review queue", rpc.CoreClient.ReadReview, req)
+}
+
+// ReadSanctions reads a page of a room's sanctions from the region's replica.
+func (c *Client) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*rpc.SanctionsResponse, error) {
+	return ask(ctx, c, "sanctions", rpc.CoreClient.ReadSanctions, req)
+}

@@ -109,6 +109,7 @@ type Publish struct {
 	// Masked is the stored text if a filter has changed it. It is for the owner's use
 	// too.
 	Masked string
+	Rule   string // the spam rule that has masked it
 	// Trace is the owner's span of the message. It gets an event when the message is
 	// sent; nil: not traced.
 	Trace *trace.Span

@@ -34,7 +34,8 @@ type RoomRequest struct {
 	Rank          uint32                 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"` // of user
 	Cursor        string                 `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"` // ReadReview: as in barrage.v1.Review
+	State         string                 `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`   // ReadReview: as in barrage.v1.Review
+	Prefix        string                 `protobuf:"bytes,7,opt,name=prefix,proto3" json:"prefix,omitempty"` // ReadSanctions: of the sanctions of patterns, only those of users who begin with it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -107,6 +108,13 @@ func (x *RoomRequest) GetLimit() uint32 {
 func (x *RoomRequest) GetState() string {
 	if x != nil {
 		return x.State
+	}
+	return ""
+}
+
+func (x *RoomRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
 	}
 	return ""
 }
@@ -5488,14 +5496,15 @@ var File_protocol_rpc_core_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x18protocol/wire/wire.proto\"\x8d\x01\n" +
+	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x18protocol/wire/wire.proto\"\xa5\x01\n" +
 	"\vRoomRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
 	"\x04rank\x18\x03 \x01(\rR\x04rank\x12\x16\n" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x14\n" +
-	"\x05state\x18\x06 \x01(\tR\x05state\"c\n" +
+	"\x05state\x18\x06 \x01(\tR\x05state\x12\x16\n" +
+	"\x06prefix\x18\a \x01(\tR\x06prefix\"c\n" +
 	"\aRefusal\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +

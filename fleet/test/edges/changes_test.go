@@ -67,7 +67,7 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	for i := range n {
 		<-spread.C
 		edges, feeds = append(edges, c.startLight(i, roundTrip)), append(feeds, &countingFeed{room: "busy"})
-		edges[i].Enter("busy", "ann", "")
+		edges[i].Enter("busy", "ann", "", nil)
 		edges[i].Subscribe("busy", feeds[i])
 	}
 	allKnow := func(count int) {

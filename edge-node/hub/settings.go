@@ -1,0 +1,164 @@
+package hub
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/filter/spam"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Settings are one version of a room's settings. A nil *Settings has none.
+type Settings struct {
+	stored   *rpc.RoomSettings
+	compiled atomic.Pointer[compiledRules]
+}
+
+// compiledRules are a room's spam rules and words, together with those of one policy.
+type compiledRules struct {
+	policies uint64 // version of the table
+	pattern  string
+	rules    *spam.Rules
+}
+
+// NewSettings wraps what core has sent. It must not be changed afterwards.
+func NewSettings(stored *rpc.RoomSettings) *Settings {
+	if stored == nil {
+		return nil
+	}
+	return &Settings{stored: stored}
+}
+
+func (s *Settings) fromCore() *rpc.RoomSettings {
+	if s == nil {
+		return nil
+	}
+	return s.stored
+}
+
+// Values returns the settings, without the slow mode, which is in the room's policy. It may be nil.
+func (s *Settings) Values() *wire.Settings { return s.fromCore().GetSettings() }
+
+// Digest returns what core compares to see that a message was judged by the current settings.
+func (s *Settings) Digest() uint64 { return s.fromCore().GetDigest() }
+
+// Appoints reports whether the settings name a user as a moderator.
+func (s *Settings) Appoints(user string) bool {
+	return slices.Contains(s.Values().GetModerators(), user)
+}
+
+// Spam returns the spam rules and the words of a room with this policy and these settings; nil: it has none.
+func (t *PolicyTable) Spam(policy *rpc.Policy, s *Settings) *spam.Rules {
+	pattern := policy.GetPattern()
+	if s.Digest() == 0 {
+		return t.spam[pattern]
+	}
+	c := s.compiled.Load()
+	if c == nil || c.policies != t.version || c.pattern != pattern {
+		own, base := s.Values(), t.byPattern[pattern] // policy itself may be of another version
+		c = &compiledRules{t.version, pattern, spam.Compile(base.GetSpam(), own.GetSpam(), base.GetRaid(), own.GetRaid(), own.GetWords())}
+		s.compiled.Store(c)
+	}
+	return c.rules
+}
+
+// Guard returns the edge's memory of repeated texts and of users whose messages were stopped.
+func (h *Hub) Guard() *spam.Guard { return h.guard() }
+
+// Settings returns the room's settings. They are known once Policy is not nil.
+func (r *Room) Settings() *Settings { return r.settings.Load() }
+
+// LearnSettings takes settings from an answer of core, which may be ahead of the feed. It returns false if the feed has not
+// started.
+func (r *Room) LearnSettings(stored *rpc.RoomSettings) bool {
+	r.mu.Lock()
+	if !r.live || r.closed {
+		r.mu.Unlock()
+		return false
+	}
+	was := r.takeSettings(stored)
+	before := r.choosePolicy(nil)
+	r.mu.Unlock()
+	r.announceSettings(was)
+	r.announcePolicy(before)
+	return true
+}
+
+// takeSettings stores settings unless the room has newer ones, and returns those from before. stored may be nil. Caller
+// holds mu, and calls choosePolicy and later announceSettings.
+func (r *Room) takeSettings(stored *rpc.RoomSettings) (was *Settings) {
+	was = r.settings.Load()
+	if stored == nil || stored.Version() != 0 && stored.Version() <= was.fromCore().Version() {
+		return was
+	}
+	is := NewSettings(stored)
+	if is.Digest() == was.Digest() && was != nil {
+		is.compiled.Store(was.compiled.Load())
+	}
+	r.settings.Store(is)
+	return was
+}
+
+// publicSettings returns what members see of the settings and the room's own slow mode, or nil.
+func (r *Room) publicSettings() *wire.Settings {
+	stored, slow := r.settings.Load().fromCore(), r.moderation.Load().SlowModeMs()
+	if stored.Empty() && slow == 0 {
+		return nil
+	}
+	return protocol.PublicSettings(stored.Whole(slow))
+}
+
+// announceSettings refreshes the rights that may differ from those under earlier settings.
+func (r *Room) announceSettings(was *Settings) {
+	is := r.settings.Load()
+	if is.Digest() == was.Digest() {
+		return
+	}
+	a, b := was.Values(), is.Values()
+	appointed := func(m *Member) bool { return was.Appoints(m.user) != is.Appoints(m.user) }
+	if a.GetWriters() != b.GetWriters() || !slices.Equal(a.GetTags(), b.GetTags()) || !slices.Equal(a.GetWords(), b.GetWords()) {
+		r.refreshRights(everybody) // words also mask names
+	} else if !slices.Equal(a.GetModerators(), b.GetModerators()) {
+		r.refreshRights(appointed)
+	}
+	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil {
+		feed.refreshRights(appointed)
+	}
+}
+
+// setReview stores the state of the review queue, and tells the moderators if it has changed. is may be nil.
+func (r *Room) setReview(is *wire.ReviewState) {
+	if is.GetVersion() == 0 {
+		is = nil
+	}
+	if r.review.Swap(is).GetVersion() == is.GetVersion() {
+		return
+	}
+	for _, m := range r.matching(func(m *Member) bool { return m.Rank() >= rpc.Rank_MODERATOR }) {
+		m.group.mu.Lock()
+		m.pushRights()
+		m.group.mu.Unlock()
+	}
+}
+
+// countRepeats shows the guard the messages after a seq. So repeats count over all edges, although each judges alone.
+func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
+	table := r.hub.policies.Load()
+	if table == nil {
+		return
+	}
+	rules := table.Spam(r.policy.Load(), r.settings.Load())
+	if !rules.CountsRepeats() {
+		return
+	}
+	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, record []byte) bool { // the tail has checked them
+		if seq > after && mark.Retracts == 0 && !mark.Moderator {
+			_, text := protocol.RecordBody(record)
+			r.hub.Guard().Saw(rules, r.name, string(protocol.RecordSender(record)), text, now)
+		}
+		return true
+	})
+}

@@ -1,0 +1,117 @@
+package rooms
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// stop is the last step of a queuedPublish. It refuses a message that is blocked or held, and writes it to the room's
+// moderation feed. A held one enters the review queue first, and waits until both have stored it.
+func (j *queuedPublish) stop() (waits bool) {
+	svc, room, m := j.from.svc, j.out.Room, &j.message
+	switch {
+	case j.verdict.Action < filter.Hold:
+		return false
+	case j.verdict.Action == filter.Block:
+		j.err = j.verdict.blocked()
+		svc.moderationFeed.report(room, svc.moderationFeed.item(room, m, &j.verdict, 0))
+		svc.strike(room, m, &j.verdict)
+		return false
+	}
+	h := &heldPublish{queuedPublish: j}
+	if !svc.reached(rpc.LevelSettings) {
+		j.err = h.tellFeed()
+		return j.err == nil
+	}
+	if !m.Service {
+		h.tooSoon = svc.rates.allowSlow(rateKey(m.User, protocol.FeedRoom(room)), room, m, j.policy, time.Now())
+	}
+	j.err = svc.core.Moderate(h.command(), h.queued)
+	return j.err == nil
+}
+
+// A heldPublish is a held message on its way into the review queue. Then it is the upstream.Owner of its message in the
+// moderation feed.
+type heldPublish struct {
+	*queuedPublish
+	tooSoon *protocol.Error // slow mode refuses the message, unless it is the retry of a held one
+	item    uint64          // its id in the queue; 0 below rpc.LevelSettings
+}
+
+func (j *heldPublish) command() *rpc.Moderate {
+	m, v := &j.message, &j.verdict
+	return &rpc.Moderate{
+		Room: j.out.Room, Actor: m.User, Rank: m.Rank, Action: rpc.ActionHold, DeadlineMs: j.out.Deadline.UnixMilli(),
+		Held: &rpc.Held{Key: string(m.Key), LookUp: j.tooSoon != nil, Item: &wire.ReviewItem{
+			Message: &wire.Message{
+				Sender: m.User, Name: cmp.Or(v.name, m.Name), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
+				BackEnd: j.backEnd, Profile: rpc.DecodeProfile(j.profile),
+			},
+			Rule: v.Set, Match: validText(v.Match), Categories: v.Categories, Reason: validText(v.reason),
+		}},
+	}
+}
+
+// queued continues with the answer of the review queue.
+func (j *heldPublish) queued(r *rpc.Result) {
+	defer j.from.guard()
+	j.from.mu.Lock()
+	defer j.from.mu.Unlock()
+	svc, code, item := j.from.svc, protocol.Code(r.GetCode()), r.GetItem()
+	if code == protocol.OK && !r.GetDuplicate() || code == protocol.QueueFull {
+		svc.strike(j.out.Room, &j.message, &j.verdict)
+	}
+	switch {
+	case r.GetSanction() != nil:
+		j.err = hub.Refusal(j.out.Room, r.GetSanction())
+	case code == protocol.NotFound && j.tooSoon != nil:
+		j.err = j.tooSoon
+	case code != protocol.OK:
+		j.err = publishError(code, r)
+	case item.GetState() == protocol.StateApproved:
+		j.stored = &rpc.Result{Seq: item.GetMessage().GetSeq(), TimeMs: item.GetMessage().GetTimeMs(), Epoch: r.GetEpoch(), Duplicate: true}
+	case item.GetState() == protocol.StateDenied:
+		j.err = protocol.Errorf(protocol.Blocked, "a moderator has denied the message")
+	default: // also if the sender has gone meanwhile
+		j.item = item.GetId()
+		if j.err = j.tellFeed(); j.err == nil {
+			return
+		}
+	}
+	if !j.gone && j.proceed() {
+		j.release()
+	}
+}
+
+func (j *heldPublish) tellFeed() *protocol.Error {
+	svc, room := j.from.svc, j.out.Room
+	return svc.core.Publish(upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j}, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item))
+}
+
+// Answered implements upstream.Owner: the moderation feed has stored the message, or refused it.
+func (j *heldPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
+	code := protocol.Code(r.GetCode())
+	err := j.verdict.held()
+	switch {
+	case code == protocol.OK || code == protocol.KeyConflict: // a conflict means that it was stored earlier, under other rules
+		j.from.svc.met.items.WithLabelValues(protocol.KindHeld).Inc()
+	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
+		err = publishError(code, r)
+	default:
+		if j.from.svc.moderationFeed.lost(code); j.item == 0 { // no moderator will see it, so it is not "held"
+			err = j.verdict.blocked()
+		}
+	}
+	j.resume(func() { j.err = err })
+}
+
+// validText returns a text that can be encoded. Parts of texts, and those of the hook, may not be valid UTF-8.
+func validText(text string) string { return strings.ToValidUTF8(text, "") }

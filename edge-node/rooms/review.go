@@ -1,0 +1,201 @@
+package rooms
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Review prepares to read a page of a room's review queue.
+func (s *Service) Review(c Caller, in *wire.Review) (Read[*wire.ReviewPage], *protocol.Error) {
+	may, err := s.Allowed(c, token.Moderate, in.GetRoom())
+	if err != nil {
+		return nil, err
+	}
+	req := &rpc.RoomRequest{Room: in.GetRoom(), User: c.Claims().User, Rank: uint32(may.Rank), State: in.GetState(), Cursor: in.GetCursor(), Limit: in.GetLimit()}
+	return limited(s, c, "", func(ctx context.Context) (*wire.ReviewPage, *protocol.Error) {
+		res, err := s.core.ReadReview(ctx, req)
+		return res.GetPage(), readRefusal(req.GetRoom(), res.GetRefusal(), err)
+	})
+}
+
+// rolesOfRanks name who has given a sanction.
+var rolesOfRanks = map[rpc.Rank]string{
+	rpc.Rank_MODERATOR: protocol.RoleModerator, rpc.Rank_OWNER: protocol.RoleOwner, rpc.Rank_BACK_END: "back_end", rpc.Rank_OPERATOR: "operator",
+}
+
+// Sanctions prepares to read a page of a room's mutes and bans.
+func (s *Service) Sanctions(c Caller, in *wire.Sanctions) (Read[*wire.SanctionsPage], *protocol.Error) {
+	may, err := s.Allowed(c, token.Moderate, in.GetRoom())
+	if err != nil {
+		return nil, err
+	}
+	if in.GetLimit() > protocol.MaxSanctionsPage {
+		return nil, protocol.Errorf(protocol.BadArgument, "limit must be at most %d", protocol.MaxSanctionsPage)
+	}
+	claims := c.Claims()
+	req := &rpc.RoomRequest{Room: in.GetRoom(), User: claims.User, Rank: uint32(may.Rank), Cursor: in.GetCursor(), Limit: cmp.Or(in.GetLimit(), protocol.MaxSanctionsPage)}
+	req.Prefix = claims.Prefix
+	return limited(s, c, "", func(ctx context.Context) (*wire.SanctionsPage, *protocol.Error) {
+		res, err := s.core.ReadSanctions(ctx, req)
+		if refusal := readRefusal(req.GetRoom(), res.GetRefusal(), err); refusal != nil {
+			return nil, refusal
+		}
+		page := &wire.SanctionsPage{Room: req.GetRoom(), Cursor: res.GetPage().GetCursor()}
+		for _, x := range res.GetPage().GetSanctions() {
+			rank := rpc.Rank(x.GetRank())
+			shown := &wire.UserSanction{User: x.GetUser(), Action: x.GetAction(), UntilMs: x.GetUntilMs(), Reason: x.GetReason(), Role: rolesOfRanks[rank]}
+			if rank != rpc.Rank_OPERATOR {
+				shown.By = x.GetActor()
+			}
+			page.Sanctions = append(page.Sanctions, shown)
+		}
+		return page, nil
+	})
+}
+
+// tooEarly is the error for what the cluster cannot do before rpc.LevelSettings.
+func tooEarly(what string) *protocol.Error {
+	return protocol.Errorf(protocol.Unsupported, "%s needs level %d of the cluster; try again when its upgrade is finished", what, rpc.LevelSettings)
+}
+
+// readRefusal returns the error of an answer to a rpc.RoomRequest, or nil.
+func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
+	switch {
+	case status.Code(err) == codes.Unimplemented, status.Code(err) == codes.PermissionDenied:
+		return tooEarly("this")
+	case err != nil:
+		return AsError(err)
+	case refusal.GetBan() != nil:
+		return hub.Refusal(room, refusal.GetBan())
+	}
+	return refusal.Err()
+}
+
+// askLeader has core carry out an action of rpc.NeedsLeader.
+func (s *Service) askLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, *protocol.Error) {
+	if !s.reached(rpc.LevelSettings) && s.core.State() != nil {
+		return nil, tooEarly(m.GetAction())
+	}
+	answer, err := s.core.ModerateRoom(ctx, m)
+	res := answer.GetResult()
+	switch code := protocol.Code(res.GetCode()); {
+	case err != nil:
+		return nil, moderateError(protocol.Timeout, nil)
+	case code == protocol.OK:
+		s.met.moderated.WithLabelValues(m.GetAction()).Inc()
+		return res, nil
+	case res.GetSanction() != nil && res.GetItem() == nil:
+		return nil, hub.Refusal(m.GetRoom(), res.GetSanction())
+	default:
+		refusal := moderateError(code, res)
+		if refusal.Message = cmp.Or(answer.GetMessage(), refusal.Message); code == protocol.Decided {
+			refusal.Item = res.GetItem()
+		}
+		return nil, refusal
+	}
+}
+
+// Call prepares a command that Waits.
+func (s *Service) Call(c Caller, command *Command) (Read[*wire.Moderated], *protocol.Error) {
+	m, admitted := command.m, ""
+	if m.GetRank() == uint32(rpc.Rank_MEMBER) {
+		admitted = m.GetRoom()
+	}
+	return limited(s, c, admitted, func(ctx context.Context) (*wire.Moderated, *protocol.Error) {
+		decides := m.GetAction() == protocol.Approve || m.GetAction() == protocol.Deny
+		if decides && m.GetItem() == 0 {
+			if err := s.findHeld(ctx, m); err != nil {
+				return nil, err
+			}
+		}
+		if held := m.GetHeld(); held != nil && m.GetAction() == protocol.Approve && !s.reached(rpc.LevelSettings) {
+			// There is no queue yet. The message's key keeps a second approval from publishing it, while core remembers it.
+			x := held.GetItem().GetMessage()
+			command.held = &upstream.Message{
+				User: x.GetSender(), Name: x.GetName(), Key: []byte(held.GetKey()), Kind: []byte(x.GetKind()), Text: []byte(x.GetText()), Data: x.GetData(),
+			}
+			return command.await(ctx)
+		}
+		res, err := s.askLeader(ctx, m)
+		if err != nil {
+			return nil, err
+		}
+		reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction(), Seq: res.GetSeq()}
+		if decides {
+			reply.Seq, reply.Item = res.GetItem().GetMessage().GetSeq(), res.GetItem()
+		} else if m.GetAction() == rpc.ActionRetractOwn {
+			reply.Action = protocol.Retract
+		}
+		return reply, nil
+	})
+}
+
+// findHeld completes a decision that names a message of the moderation feed: with the id of its item or, if it was held
+// before the cluster had review queues, with the message.
+func (s *Service) findHeld(ctx context.Context, m *rpc.Moderate) *protocol.Error {
+	held, about, err := s.readHeld(ctx, m)
+	if err != nil {
+		return err
+	}
+	if m.Item = about.Item; m.GetItem() != 0 {
+		return nil
+	}
+	if about.Cut && m.GetAction() == protocol.Approve {
+		return protocol.Errorf(protocol.BadArgument, "message %d of %s was too large to be stored completely; ask its sender to send it again", m.GetSeq(), protocol.FeedRoom(m.GetRoom()))
+	}
+	m.Held = &rpc.Held{Key: about.Key, Item: &wire.ReviewItem{
+		Message: &wire.Message{Sender: held.GetSender(), Name: held.GetName(), Kind: about.Kind, Text: held.GetText(), Data: about.Data},
+		Rule:    about.Set, Match: about.Match, Categories: about.Categories, Reason: about.Reason,
+	}}
+	return nil
+}
+
+// readHeld reads a message that waits for approval from a room's moderation feed.
+func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.Message, *moderationItem, *protocol.Error) {
+	room, seq := approval.GetRoom(), approval.GetSeq()
+	// Core sees an approval as a publish of the author, so it is asked here whether the moderator is banned.
+	members, err := s.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: approval.GetActor(), Rank: approval.GetRank()})
+	if err != nil {
+		return nil, nil, AsError(err)
+	}
+	if members.GetBan() != nil {
+		return nil, nil, hub.Refusal(room, members.GetBan())
+	}
+	moderationFeed := protocol.FeedRoom(room)
+	page, err := s.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: moderationFeed, From: seq, Limit: 1, MaxBytes: pageBytes})
+	if err != nil {
+		return nil, nil, AsError(err)
+	}
+	if code := protocol.Code(page.GetCode()); code == protocol.NotFound {
+		return nil, nil, protocol.Errorf(code, "no message is held in this room; seq is that of a held message in %s", moderationFeed)
+	} else if code != protocol.OK {
+		return nil, nil, pageError(code, page)
+	}
+	_, b, _, ok := protocol.NextRecord(page.GetRecords())
+	held, about := &wire.Message{}, &moderationItem{}
+	if !ok || proto.Unmarshal(b, held) != nil || held.GetSeq() != seq {
+		return nil, nil, DamagedPage()
+	}
+	if held.GetKind() != protocol.KindHeld {
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was not held", seq, moderationFeed)
+	}
+	if err := json.Unmarshal(held.GetData(), about); err != nil || protocol.CheckKey(about.Key) != nil || protocol.CheckKind(about.Kind) != nil {
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "the data that %s has about message %d cannot be read", moderationFeed, seq)
+	}
+	if about.Room != room {
+		return nil, nil, protocol.Errorf(protocol.BadArgument, "message %d of %s was sent to another room", seq, moderationFeed)
+	}
+	return held, about, nil
+}

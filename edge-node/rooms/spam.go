@@ -1,0 +1,83 @@
+package rooms
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/rules"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/filter/spam"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// spamAdvice tells a sender what each rule objects to.
+var spamAdvice = map[string]string{
+	protocol.RuleWords:     "it has a word that this room blocks",
+	protocol.RuleRepeats:   "you have just sent the same text",
+	protocol.RuleCrowd:     "many users have just sent the same text",
+	protocol.RuleLinks:     "it has a link that this room does not allow",
+	protocol.RuleCapitals:  "it has too many capital letters",
+	protocol.RuleEmoji:     "it has too many emoji",
+	protocol.RuleMarks:     "it has too many combining marks",
+	protocol.RuleLines:     "it has too many lines",
+	protocol.RuleMentions:  "it mentions too many users",
+	protocol.RuleInvisible: "it has invisible characters",
+}
+
+// judge applies the word lists, the room's own words and the spam rules to a message, and masks its sender's name.
+// Moderators pass all but the lists. A back end passes the spam rules, but the text that it sends may be a user's.
+func (s *Service) judge(d *draft, now time.Time) (v verdict) {
+	m, own := &d.message, s.policies.table().Spam(d.policy, d.settings)
+	v.Outcome = s.rules.Judge(d.room, d.policy, m.Text)
+	if name := s.maskName(d.room, d.policy, own, m.Name); name != m.Name {
+		v.name = name
+	}
+	if own == nil || d.role.moderates() && !d.backEnd {
+		return v
+	}
+	v.hit = own.Words(m.Text)
+	if v.spam = own; v.hit.Action == filter.Pass && !d.backEnd {
+		v.hit = s.hub.Guard().Check(own, spam.Message{Room: d.room, User: m.User, Key: m.Key, Text: m.Text}, now)
+	}
+	if v.hit.Action > filter.Pass {
+		s.met.spam.WithLabelValues(v.hit.Rule).Inc()
+	}
+	if v.hit.Action > v.Action {
+		v.Finding = rules.Finding{Action: v.hit.Action, Set: v.hit.Rule, Rules: v.Rules, Match: v.hit.Match}
+	}
+	return v
+}
+
+func (s *Service) maskName(room string, policy *rpc.Policy, own *spam.Rules, name string) string {
+	name = s.rules.MaskName(room, policy, name)
+	if own != nil && name != "" && own.Words([]byte(name)).Action != filter.Pass {
+		name = string(own.MaskWords([]byte(name)))
+	}
+	return name
+}
+
+// strike counts a stopped message against its sender, and mutes a sender who has had too many.
+func (s *Service) strike(room string, m *upstream.Message, v *verdict) {
+	if v.spam == nil || m.Service {
+		return
+	}
+	now := time.Now()
+	mute := s.hub.Guard().Strike(v.spam, spam.Message{Room: room, User: m.User, Key: m.Key, Text: m.Text}, now)
+	if mute == 0 {
+		return
+	}
+	done := func(r *rpc.Result) {
+		if code := protocol.Code(r.GetCode()); code == protocol.OK {
+			s.met.spam.WithLabelValues(protocol.RuleHits).Inc()
+		} else if code != protocol.Forbidden { // the user has a mute from above
+			s.log.Warn("cannot mute a user for the spam rule hits", "room", room, "user", m.User, "reason", code)
+		}
+	}
+	if err := s.core.Moderate(&rpc.Moderate{
+		Room: room, Actor: rpc.SpamActor, Rank: uint32(rpc.Rank_MODERATOR), Action: protocol.Mute, User: m.User,
+		DurationMs: uint64(mute.Milliseconds()), Reason: "too many of your messages were stopped", DeadlineMs: now.Add(s.limits.PublishTimeout).UnixMilli(),
+	}, done); err != nil {
+		done(&rpc.Result{Code: uint32(err.Code)})
+	}
+}
