@@ -96,7 +96,9 @@ func WebhookAllowed(level uint32, w *rpc.Webhook) *protocol.Error {
 		return nil
 	}
 	what := "webhooks"
-	if w.Level() > rpc.LevelWebhooks {
+	if kind := w.EventOfSettings(); kind != "" {
+		what = "webhooks for the event " + kind
+	} else if w.Level() > rpc.LevelWebhooks {
 		what = "webhooks with headers or a body limit"
 	}
 	return protocol.Errorf(protocol.Forbidden,

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -29,7 +30,18 @@ type Message struct {
 	Shadow   bool   `json:"shadow,omitempty" doc:"shown to its sender and to moderators only"`
 	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them"`
 
-	Moderator bool `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
+	Moderator bool              `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
+	BackEnd   bool              `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
+	Profile   *roomjson.Profile `json:"profile,omitempty"`
+}
+
+// ProfileOf decodes a profile. It returns nil if there is none, or if it is damaged.
+func ProfileOf(encoded []byte) *roomjson.Profile {
+	var p wire.Profile
+	if len(encoded) == 0 || proto.Unmarshal(encoded, &p) != nil {
+		return nil
+	}
+	return roomjson.ProfileOf(&p)
 }
 
 // OfRecords decodes a page of history.
@@ -42,7 +54,7 @@ func OfRecords(records []byte) ([]Message, error) {
 	for _, m := range batch.GetMessages() {
 		messages = append(messages, Message{
 			m.GetSeq(), time.UnixMilli(m.GetTimeMs()).UTC(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(),
-			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(),
+			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(), m.GetBackEnd(), roomjson.ProfileOf(m.GetProfile()),
 		})
 	}
 	return messages, nil

@@ -10,9 +10,13 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Payload is the body of every request.
@@ -46,11 +50,19 @@ type Event struct {
 	Message   json.RawMessage `json:"message,omitempty" holds:"message" doc:"the message, as clients receive it in JSON"`
 	Action    string          `json:"action,omitempty" enum:"sanction" doc:"of a sanction: mute or ban"`
 	Until     *time.Time      `json:"until,omitempty" doc:"end of a sanction; absent: until it is lifted"`
-	By        string          `json:"by,omitempty" doc:"moderator who did it"`
+	By        string          `json:"by,omitempty" doc:"moderator who did it; of message.reported: who reported it"`
 	Region    string          `json:"region,omitempty"`
 	State     string          `json:"state,omitempty" enum:"state" doc:"new state of the region"`
 	Previous  string          `json:"previous,omitempty" enum:"state" doc:"previous state of the region"`
 	Reason    string          `json:"reason,omitempty" doc:"text of a moderator or an operator; of events.lost: behind, filter, off, too_large or refused"`
+
+	Profile *roomjson.Profile `json:"profile,omitempty" doc:"member.joined: from the user's token"`
+	Item    uint64            `json:"item,omitempty" doc:"message.held, .reported, .approved, .denied: id in the room's review queue"`
+	Source  string            `json:"source,omitempty" enum:"review_source" doc:"message.reported, .approved, .denied: how the item entered the queue"`
+	Rule    string            `json:"rule,omitempty" doc:"message.held: the spam rule, the set of word lists, words for the room's own, or hook"`
+	Match   string            `json:"match,omitempty" doc:"message.held: the part of the text that matched"`
+	Fields  []string          `json:"fields,omitempty" doc:"room.configured: the settings that have changed"`
+	Version uint64            `json:"version,omitempty" doc:"room.configured: of the settings"`
 }
 
 // EventTypes lists the values of Event.Type.
@@ -68,6 +80,13 @@ func eventOf(e *rpc.RoomEvent) Event {
 		ID: e.GetId(), Type: e.GetType(), Time: time.UnixMilli(e.GetTimeMs()).UTC(), Room: e.GetRoom(), Seq: e.GetSeq(), Last: e.GetLast(),
 		User: e.GetUser(), Name: e.GetName(), Action: e.GetAction(), By: e.GetActor(), Reason: e.GetReason(),
 		Region: e.GetRegion(), State: e.GetState(), Previous: e.GetPrevious(),
+		Profile: view.ProfileOf(e.GetProfile()), Item: e.GetItem(), Fields: e.GetFields(), Version: e.GetVersion(),
+	}
+	if out.Item != 0 {
+		out.Source, out.Action = out.Action, ""
+	}
+	if e.GetType() == rpc.EventMessageHeld {
+		out.describeHold(e.GetMessage())
 	}
 	if e.GetType() == rpc.EventLost {
 		out.First, out.Seq = out.Seq, 0
@@ -75,7 +94,7 @@ func eventOf(e *rpc.RoomEvent) Event {
 	if e.GetEpoch() != 0 {
 		out.Epoch = protocol.FormatEpoch(e.GetEpoch())
 	}
-	if strings.HasPrefix(e.GetType(), "room.") || strings.HasPrefix(e.GetType(), "member") {
+	if e.GetType() == rpc.EventRoomOccupied || e.GetType() == rpc.EventRoomVacated || strings.HasPrefix(e.GetType(), "member") {
 		out.Members = new(e.GetMembers()) // 0 is meaningful here
 	}
 	if e.GetUntilMs() != 0 {
@@ -90,6 +109,18 @@ func eventOf(e *rpc.RoomEvent) Event {
 		}
 	}
 	return out
+}
+
+// describeHold adds what a message of the moderation feed says about its item. Older edges say nothing.
+func (e *Event) describeHold(encoded []byte) {
+	var m wire.Message
+	var data struct {
+		Item        uint64
+		Rule, Match string
+	}
+	if proto.Unmarshal(encoded, &m) == nil && json.Unmarshal(m.GetData(), &data) == nil {
+		e.Item, e.Rule, e.Match = data.Item, data.Rule, data.Match
+	}
 }
 
 // lost returns the event that is sent in place of e. It has an id of its own, so that a receiver

@@ -20,6 +20,12 @@ func TestEveryFieldOfAMessageIsPassedOn(t *testing.T) {
 	m, want := (&wire.Message{}).ProtoReflect(), map[string]any{}
 	for i := range m.Descriptor().Fields().Len() {
 		field := m.Descriptor().Fields().Get(i)
+		if field.Name() == "profile" {
+			profile := &wire.Profile{Badges: []string{"vip"}, Color: "#ff0000", Avatar: "/a.png"}
+			m.Set(field, protoreflect.ValueOf(profile.ProtoReflect()))
+			want["profile"] = profile
+			continue
+		}
 		value, known := map[protoreflect.Kind]any{
 			protoreflect.Uint64Kind: uint64(i + 1), protoreflect.Int64Kind: int64(i + 1), protoreflect.BoolKind: true,
 			protoreflect.StringKind: string(field.Name()), protoreflect.BytesKind: []byte(field.Name()),
@@ -40,6 +46,25 @@ func TestEveryFieldOfAMessageIsPassedOn(t *testing.T) {
 		delete(got, "time")
 		if !reflect.DeepEqual(got, members(t, want)) {
 			t.Errorf("%s:\ngot  %v\nwant %v", way, got, members(t, want))
+		}
+	}
+}
+
+func TestEventsOfSettingsAndOfTheReviewQueue(t *testing.T) {
+	profile, _ := proto.Marshal(&wire.Profile{Badges: []string{"vip"}})
+	held := recordOf(t, (&wire.Message{Seq: 1, Data: []byte(`{"item":7,"rule":"links","match":"x.example"}`)}).ProtoReflect())
+	for want, e := range map[string]*rpc.RoomEvent{
+		`{"members":1,"profile":{"badges":["vip"]}}`:    {Type: rpc.EventMemberJoined, Members: 1, Profile: profile},
+		`{"item":7,"match":"x.example","rule":"links"}`: {Type: rpc.EventMessageHeld, Message: held},
+		`{"by":"mia","item":7,"source":"report"}`:       {Type: rpc.EventMessageDenied, Item: 7, Action: "report", Actor: "mia"},
+		`{"fields":["raid"],"version":3}`:               {Type: rpc.EventRoomConfigured, Fields: []string{"raid"}, Version: 3},
+	} {
+		got := members(t, eventOf(e))
+		for _, name := range []string{"id", "type", "time", "message"} {
+			delete(got, name)
+		}
+		if text, _ := json.Marshal(got); string(text) != want {
+			t.Errorf("%s: got %s, want %s", e.GetType(), text, want)
 		}
 	}
 }

@@ -94,10 +94,20 @@ func (w *Webhook) BodyBytes() uint32 { return cmp.Or(w.GetMaxBodyBytes(), Defaul
 // KeepsEvents reports whether the shards keep events for the webhook.
 func (w *Webhook) KeepsEvents() bool { return w.GetOff() == "" || w.GetPaused() }
 
+// EventOfSettings returns the first type of event that the webhook names and that needs LevelSettings, or "".
+func (w *Webhook) EventOfSettings() string {
+	for _, kind := range w.GetEvents() {
+		if slices.Contains(eventsOfSettings, kind) {
+			return kind
+		}
+	}
+	return ""
+}
+
 // Level returns the level that a log needs before it may contain the webhook.
 func (w *Webhook) Level() uint32 {
 	switch {
-	case slices.ContainsFunc(w.GetEvents(), func(kind string) bool { return slices.Contains(eventsOfSettings, kind) }):
+	case w.EventOfSettings() != "":
 		return LevelSettings
 	case w.GetPaused():
 		return LevelWebhookPause

@@ -151,11 +151,15 @@ func (r *receiver) print(raw json.RawMessage) error {
 	}
 	at, _ := time.Parse(time.RFC3339, text("time")) // an event without a time shows the year 1
 	line := []string{human.Time(at), fmt.Sprintf("%-17s", text("type")), text("room")}
-	for _, key := range []string{"seq", "first", "last", "event_id", "event_type", "user", "members", "region", "state", "previous", "action", "until", "by", "reason"} {
+	for _, key := range []string{
+		"seq", "first", "last", "event_id", "event_type", "user", "members", "region", "state", "previous",
+		"action", "until", "item", "source", "rule", "match", "fields", "version", "by", "reason",
+	} {
 		if v, has := e[key]; has {
 			line = append(line, key+"="+operator.Printable(fmt.Sprint(v)))
 		}
 	}
+	line = append(line, describeProfile(e)...)
 	if m, ok := e["message"].(map[string]any); ok {
 		line = append(line, describeMessage(m)...)
 	}
@@ -174,16 +178,28 @@ func (r *receiver) print(raw json.RawMessage) error {
 // describeMessage returns the parts of a line for a message: what it has besides its text, and
 // then the text, if there is one.
 func describeMessage(m map[string]any) (parts []string) {
-	for _, key := range []string{"kind", "moderator", "gone"} {
+	for _, key := range []string{"kind", "moderator", "back_end", "gone"} {
 		if v, has := m[key]; has {
 			parts = append(parts, key+"="+operator.Printable(fmt.Sprint(v)))
 		}
 	}
+	parts = append(parts, describeProfile(m)...)
 	if data, ok := m["data"].(string); ok {
 		parts = append(parts, "data="+human.Size(base64.RawStdEncoding.DecodedLen(len(strings.TrimRight(data, "=")))))
 	}
 	if text, ok := m["text"].(string); ok {
 		parts = append(parts, operator.Printable(text))
+	}
+	return parts
+}
+
+// describeProfile returns the parts of a line for the profile of an event or a message.
+func describeProfile(owner map[string]any) (parts []string) {
+	profile, _ := owner["profile"].(map[string]any)
+	for _, key := range []string{"badges", "color", "avatar"} {
+		if v, has := profile[key]; has {
+			parts = append(parts, key+"="+operator.Printable(fmt.Sprint(v)))
+		}
 	}
 	return parts
 }
