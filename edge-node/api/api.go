@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -45,6 +46,8 @@ type API struct {
 	document []byte
 	turns    chan struct{} // holds one element for each request being served
 	requests *prometheus.CounterVec
+
+	downloads export.Downloads
 }
 
 // New makes the API. ready returns why the edge should get no requests, or nil.
@@ -113,6 +116,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 	out, err := a.call(w, r, to)
 	if err != nil {
 		status = asRefusal(err).write(w)
+	} else if download, ok := out.(rest.Download); ok {
+		defer download.Send(w, r) // after it is counted, because it may abort the request
 	} else {
 		rest.Answer(w, status, out)
 	}

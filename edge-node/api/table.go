@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -36,6 +37,7 @@ func (a *API) table() []route {
 
 		op(token.History, "GET /v1/rooms/{room}/messages", "Read a room's history.", a.history,
 			protocol.Banned, protocol.NotFound, protocol.Future, protocol.EpochChanged, protocol.Unsupported, protocol.Trimmed),
+		op(token.History, "GET /v1/rooms/{room}/export", export.Summary, a.export, protocol.Banned, protocol.NotFound),
 		op(token.Members, "GET /v1/rooms/{room}/members", "List the members of a room, in pages.", a.members, protocol.Banned, protocol.NotFound),
 		op(token.Members, "GET /v1/rooms", "The newest message and the number of members of up to 500 rooms.", a.rooms),
 		op(token.Members, "POST /v1/rooms/query", "The same as GET /v1/rooms, for more names than proxies allow in a URL.", a.queryRooms),

@@ -17,6 +17,8 @@ type API struct {
 	Enums  map[string][]string
 	Limits map[string]int64
 	Types  map[string]any
+
+	Names map[reflect.Type]string // for types whose own name is taken
 }
 
 // A Callback is a request that the server sends to a URL, after a route has been given that URL.
@@ -89,8 +91,16 @@ func (s *schemas) parameters(takes *fields) (list []any) {
 
 func (s *schemas) responses(r *Route) object {
 	failure := content(s.of(reflect.TypeOf(s.api.Failure), inAnswer))
+	answer := object{}
+	if d, ok := reflect.Zero(r.out).Interface().(Download); ok {
+		for _, mediaType := range d.MediaTypes() {
+			answer[mediaType] = object{"schema": object{"type": "string", "format": "binary"}}
+		}
+	} else {
+		answer = content(s.of(r.out, inAnswer))
+	}
 	responses := object{
-		"200":     object{"description": "Done.", "content": content(s.of(r.out, inAnswer))},
+		"200":     object{"description": "Done.", "content": answer},
 		"default": object{"description": "What went wrong, and what to do.", "content": failure},
 	}
 	for status, meaning := range r.Statuses {

@@ -25,6 +25,12 @@ type Route struct {
 	in, out reflect.Type
 }
 
+// A Download is an answer that is not JSON, and writes itself.
+type Download interface {
+	Send(w http.ResponseWriter, r *http.Request)
+	MediaTypes() []string // called on a nil pointer, for the document
+}
+
 // Method returns the HTTP method of the route's pattern.
 func (r *Route) Method() string { m, _, _ := strings.Cut(r.Pattern, " "); return m }
 

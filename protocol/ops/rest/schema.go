@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
 	"reflect"
@@ -87,7 +88,7 @@ func (s *schemas) request(fields []reflect.StructField, required []string) objec
 
 // answer adds a struct to the components, and returns a reference to it.
 func (s *schemas) answer(t reflect.Type) object {
-	name := strings.ToUpper(t.Name()[:1]) + t.Name()[1:]
+	name := cmp.Or(s.api.Names[t], strings.ToUpper(t.Name()[:1])+t.Name()[1:])
 	reference := object{"$ref": "#/components/schemas/" + name}
 	if known := s.types[name]; known == t {
 		return reference

@@ -1,0 +1,165 @@
+// Package export streams a room's messages of a span of time as JSON Lines or CSV, a page of
+// history at a time. The server API, the admin API and "barrage room export" share it. It does
+// not decide who may read a room.
+package export
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+const (
+	// patience is how long a page is asked for again while core does not answer. It outlasts an
+	// election, and the move to another core node.
+	patience   = 20 * time.Second
+	retryEvery = 250 * time.Millisecond
+	// year2000 tells a time in milliseconds from one in seconds.
+	year2000 = 946_684_800_000
+	year9999 = 253_402_300_800_000
+)
+
+// Read returns a page of history. A refusal is a *protocol.Error; any other error counts as temporary.
+type Read func(context.Context, *wire.History) (*wire.Messages, error)
+
+// A Query says what to export. Its tags make it the input of a route of package rest.
+type Query struct {
+	Room   string `path:"room"`
+	FromMS uint64 `query:"from_ms" doc:"begin at this time, in Unix milliseconds; absent: at the oldest message"`
+	ToMS   uint64 `query:"to_ms" doc:"end before this time; absent: after the newest message"`
+	Format string `query:"format" doc:"jsonl (the default) or csv"`
+}
+
+// Check refuses a query that cannot work, with a *protocol.Error.
+func (q *Query) Check() error {
+	if _, err := protocol.CanonicalRoom(q.Room); err != nil {
+		return err
+	}
+	outside := func(ms uint64) bool { return ms != 0 && (ms < year2000 || ms >= year9999) }
+	switch {
+	case protocol.IsFeed(q.Room):
+		return protocol.Errorf(protocol.BadArgument, "a moderation feed has text that was withheld, so it cannot be exported; export its room")
+	case formats[cmp.Or(q.Format, JSONLines)] == nil:
+		return protocol.Errorf(protocol.BadArgument, "format %.40q: use jsonl or csv", q.Format)
+	case outside(q.FromMS) || outside(q.ToMS):
+		return protocol.Errorf(protocol.BadArgument, "the span must be between the years 2000 and 9999; from_ms and to_ms count milliseconds since 1970, not seconds")
+	case q.ToMS != 0 && q.ToMS <= q.FromMS:
+		return protocol.Errorf(protocol.BadArgument, "the span must end after it begins")
+	}
+	return nil
+}
+
+// An Export has read its first page, and can be written once.
+type Export struct {
+	// MissingBefore is the seq of the oldest message in history, if the span may have had older
+	// ones; otherwise it is 0.
+	MissingBefore uint64
+
+	query  Query
+	read   Read
+	format *format
+	page   *wire.Messages
+}
+
+// Open reads the first page. The export ends with the message that is the newest one now.
+func Open(ctx context.Context, read Read, q Query) (*Export, error) {
+	if err := q.Check(); err != nil {
+		return nil, err
+	}
+	first := &wire.History{Room: q.Room, TimeMs: q.FromMS}
+	page, err := read(ctx, first)
+	for try := 0; try < 3 && codeOf(err) == protocol.Trimmed; try++ { // the oldest message has just gone
+		page, err = read(ctx, first)
+	}
+	switch code := codeOf(err); {
+	case code == protocol.Trimmed:
+		return nil, protocol.Errorf(protocol.Unavailable, "the room's oldest messages are being deleted; try again")
+	case code == protocol.Unsupported:
+		return nil, protocol.Errorf(protocol.Unavailable, "an export can begin at a time once the core nodes are upgraded; until then, leave the beginning out")
+	case err != nil:
+		return nil, err
+	}
+	e := &Export{query: q, read: read, format: formats[cmp.Or(q.Format, JSONLines)], page: page}
+	if page.GetFirst() > 1 && page.GetTimeSeq() <= page.GetFirst() {
+		e.MissingBefore = page.GetFirst()
+	}
+	return e, nil
+}
+
+// Write writes the messages that members can see, with one call of w for each page. If the rest
+// cannot be read, it writes a last line that says so, and returns the error.
+func (e *Export) Write(ctx context.Context, w io.Writer) error {
+	head, epoch, end := e.page.GetHead(), e.page.GetEpoch(), int64(cmp.Or(e.query.ToMS, math.MaxInt64))
+	out, page := []byte(e.format.header), e.page
+	for e.page = nil; ; out = out[:0] {
+		var last uint64
+		done := !page.GetMore()
+		for _, m := range page.GetMessages() {
+			if last = m.GetSeq(); last > head || m.GetTimeMs() >= end {
+				done = true
+				break
+			}
+			if m.GetGone() == "" && !m.GetShadow() && m.GetRetracts() == 0 && m.GetPurge() == "" {
+				out = e.format.message(out, m)
+			}
+		}
+		if _, err := w.Write(out); err != nil || done || last >= head {
+			return err
+		}
+		var err error
+		if page, err = e.next(ctx, last, epoch); err != nil {
+			err = fmt.Errorf("the export is incomplete: it ends after message %d, because %w", last, err)
+			_, _ = w.Write(e.format.cut(nil, err.Error())) // the first error says more
+			return err
+		}
+	}
+}
+
+// next reads the page after a message. It waits for rate limits, and for a while for core.
+func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Messages, error) {
+	if after == 0 {
+		return nil, errors.New("core has sent an empty page")
+	}
+	for giveUp := time.Now().Add(patience); ; {
+		page, err := e.read(ctx, &wire.History{Room: e.query.Room, From: after + 1, Epoch: epoch})
+		if err == nil && len(page.GetMessages()) > 0 {
+			return page, nil
+		}
+		wait := retryEvery
+		refusal, _ := errors.AsType[*protocol.Error](err)
+		switch code := codeOf(err); {
+		case code == protocol.RateLimited:
+			wait, giveUp = max(time.Duration(refusal.RetryAfter)*time.Millisecond, time.Millisecond), time.Now().Add(patience)
+		case code == protocol.Trimmed:
+			return nil, errors.New("the following messages have left the history meanwhile")
+		case code == protocol.NotFound, code == protocol.EpochChanged:
+			return nil, errors.New("the room was dropped meanwhile")
+		case code != protocol.OK && code != protocol.Future && !code.Temporary(): // a replica that lags has no page, or says Future
+			return nil, fmt.Errorf("the rest was refused: %w", err)
+		case time.Now().After(giveUp):
+			return nil, errors.New("core does not answer; try again")
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return nil, errors.New("it was interrupted")
+		}
+	}
+}
+
+func codeOf(err error) protocol.Code {
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok {
+		return refusal.Code
+	}
+	if err != nil {
+		return protocol.Unavailable
+	}
+	return protocol.OK
+}
