@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/federation/webhook"
+	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -66,7 +67,8 @@ type API struct {
 	document []byte
 	rates    *rates
 
-	events eventsPage
+	events    eventsPage
+	downloads export.Downloads
 
 	requests *prometheus.CounterVec
 	refused  *prometheus.CounterVec
@@ -141,7 +143,11 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 		}
 	}
 	if err != nil {
-		problemOf(err).Write(w)
+		writeProblem(w, err)
+		return
+	}
+	if download, ok := out.(rest.Download); ok {
+		download.Send(w, r) // without callTimeout
 		return
 	}
 	rest.Answer(w, code, out)

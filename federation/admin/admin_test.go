@@ -201,7 +201,7 @@ func TestTheDocumentIsThatOfTheRoutes(t *testing.T) {
 	}
 	seen, ids := 0, map[any]bool{}
 	for path, operations := range document["paths"].(map[string]any) {
-		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete} {
+		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 			operation, described := operations.(map[string]any)[strings.ToLower(method)].(map[string]any)
 			full := strings.NewReplacer("{region}", "eu", "{room}", "lobby", "{shard}", "1", "{webhook}", "shop", "{event}", "final").Replace(path)
 			got, _, _ := x.ask(t, "", method, full, "")

@@ -3,6 +3,7 @@ package admin
 import (
 	"encoding/json"
 	"net/http"
+	"reflect"
 	"strings"
 
 	"github.com/barrage-im/barrage/federation/access"
@@ -12,8 +13,8 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // describe makes the OpenAPI document of the routes.
@@ -32,24 +33,24 @@ func describe(routes []route) ([]byte, error) {
 		Title: "Barrage admin API", Version: ops.Version().Version,
 		Description: "Shows and runs the regions, rooms and policies of a cluster. Every operation names the role that it needs: viewer, moderator, operator or admin, each of which may do all that those before it may. " +
 			"Later versions may add values to the enums of answers.",
-		Token: "A token with the claim admin.", Failure: Problem{},
-		Enums: map[string][]string{
-			"action":   {protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Retract, protocol.Purge, protocol.Slow},
+		Token: "A token with the claim admin.", Failure: problem{},
+		Enums: roomjson.WithEnums(map[string][]string{
+			"action":   {protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Retract, protocol.Purge, protocol.Slow, protocol.Approve, protocol.Deny},
 			"sanction": {protocol.Mute, protocol.Ban},
-			"gone":     {protocol.GoneRetracted, protocol.GoneWithheld},
 			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
 			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoMajority},
 			"health":   {region.Healthy, region.Degraded, region.Down, region.Unknown},
 			"part":     drillParts,
 			"mode":     {bundle.Enforce, bundle.Report},
 			"event":    webhook.EventTypes(),
-		},
+		}),
 		Types: map[string]any{"message": (*eventMessage)(nil)},
+		Names: map[reflect.Type]string{reflect.TypeFor[roomjson.Message](): "MessageCopy"},
 	}, list))
 }
 
 // An eventMessage is a message in a webhook's event.
-type eventMessage wire.Message
+type eventMessage roomjson.Message
 
 // signedBy has the headers of a webhook's request.
 type signedBy struct {

@@ -12,11 +12,30 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Problem is the body of every error.
 type Problem = rest.Problem
+
+// problem is a Problem with what only some have. It gives them their name in the OpenAPI document.
+type problem struct {
+	Problem
+	Item *roomjson.ReviewItem `json:"item,omitempty" doc:"decided: the item, with the decision that was made first"`
+}
+
+func writeProblem(w http.ResponseWriter, err error) {
+	p := problem{Problem: *problemOf(err)}
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
+		p.Item = roomjson.ReviewItemOf(e.Item)
+		if e.RetryAfter > 0 {
+			w.Header().Set("Retry-After", fmt.Sprint((e.RetryAfter+999)/1000))
+		}
+	}
+	p.Name = p.Code
+	rest.Answer(w, p.Status, p)
+}
 
 func notFound(format string, args ...any) *Problem {
 	return &Problem{Status: http.StatusNotFound, Code: "not_found", Message: fmt.Sprintf(format, args...)}
@@ -37,6 +56,7 @@ func coreTooOld() *Problem {
 var statuses = map[protocol.Code]int{
 	protocol.NotFound: http.StatusNotFound, protocol.Trimmed: http.StatusNotFound, protocol.Future: http.StatusNotFound,
 	protocol.EpochChanged: http.StatusConflict, protocol.Forbidden: http.StatusConflict,
+	protocol.Decided: http.StatusConflict, protocol.SettingsConflict: http.StatusConflict, protocol.Muted: http.StatusConflict, protocol.Banned: http.StatusConflict,
 	protocol.TooLarge: http.StatusRequestEntityTooLarge, protocol.RateLimited: http.StatusTooManyRequests,
 	protocol.NotLeader: http.StatusServiceUnavailable, protocol.NoLeader: http.StatusServiceUnavailable,
 }

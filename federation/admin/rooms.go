@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -93,6 +94,8 @@ type member struct {
 	User     string `json:"user"`
 	Name     string `json:"name,omitempty"`
 	Sessions uint32 `json:"sessions"`
+
+	Profile *roomjson.Profile `json:"profile,omitempty"`
 }
 
 func (a *API) members(ctx context.Context, in *membersIn) (*memberPage, error) {
@@ -105,7 +108,7 @@ func (a *API) members(ctx context.Context, in *membersIn) (*memberPage, error) {
 	}
 	out := &memberPage{Members: []member{}, Total: res.GetTotal(), Cursor: res.GetCursor(), Counted: res.GetCountsOnly()}
 	for _, u := range res.GetUsers() {
-		out.Members = append(out.Members, member{u.GetUser(), u.GetName(), u.GetSessions()})
+		out.Members = append(out.Members, member{u.GetUser(), u.GetName(), u.GetSessions(), view.ProfileOf(u.GetProfile())})
 	}
 	return out, nil
 }
@@ -153,35 +156,33 @@ func (a *API) moderation(ctx context.Context, in *moderationIn) (*view.Moderatio
 
 type moderateIn struct {
 	Room       string `path:"room" doc:"with mute, unmute, ban and unban also a pattern, such as live:*, for all rooms that match it"`
-	Action     string `json:"action" enum:"action" doc:"mute, unmute, ban, unban, retract, purge or slow"`
+	Action     string `json:"action" enum:"action" doc:"mute, unmute, ban, unban, retract, purge, slow, approve or deny"`
 	User       string `json:"user,omitempty" doc:"user to mute, ban or purge"`
 	Purge      bool   `json:"purge,omitempty" doc:"ban: also retract everything that the user has written in the room, as purge does"`
 	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract"`
+	Item       uint64 `json:"item,omitempty" doc:"approve, deny: id of an item of the review queue"`
 	DurationMS uint64 `json:"duration_ms,omitempty" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`
 	Reason     string `json:"reason,omitempty" doc:"shown to users"`
 }
 
 type moderated struct {
-	Seq  uint64    `json:"seq,omitempty" doc:"seq of the retraction or purge"`
+	Seq  uint64    `json:"seq,omitempty" doc:"seq of the retraction or purge, or of the approved message"`
 	Time time.Time `json:"time"`
 	Note string    `json:"note,omitempty" doc:"says that the room does not exist at the moment"`
+
+	Item *roomjson.ReviewItem `json:"item,omitempty" doc:"approve, deny"`
 }
 
 func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) {
-	if _, err := protocol.CanonicalRoom(in.Room); err != nil && !rpc.IsPattern(in.Room) {
+	m := &rpc.Moderate{
+		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
+	}
+	if err := view.CheckModerate(m); err != nil {
 		return nil, err
 	}
-	if err := protocol.CheckModeration(in.Action, in.User, in.Purge, in.Seq, in.DurationMS, in.Reason); err != nil {
-		return nil, err
-	}
-	res, err := a.core.ModerateRoom(ctx, &rpc.Moderate{
-		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge,
-	})
+	res, err := view.Moderate(ctx, a.core, m)
 	if err != nil {
 		return nil, err
 	}
-	if err := refused(res.GetResult().GetCode(), res.GetMessage()); err != nil {
-		return nil, err
-	}
-	return &moderated{res.GetResult().GetSeq(), time.UnixMilli(res.GetResult().GetTimeMs()).UTC(), view.NoteOn(in.Room, res.GetResult())}, nil
+	return &moderated{res.GetSeq(), time.UnixMilli(res.GetTimeMs()).UTC(), view.NoteOn(in.Room, res), roomjson.ReviewItemOf(res.GetItem())}, nil
 }

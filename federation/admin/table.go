@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/federation/access"
+	"github.com/barrage-im/barrage/protocol/ops/export"
 )
 
 const (
@@ -50,7 +51,11 @@ func (a *API) table() []route {
 		op(access.Moderator, "GET /v1/rooms/{room}/members", "Members of a room, in pages.", a.members),
 		op(access.Moderator, "GET /v1/rooms/{room}/history", "Messages of a room.", a.history),
 		op(access.Moderator, "GET /v1/rooms/{room}/moderation", "Muted and banned users of a room.", a.moderation),
-		op(access.Moderator, "POST /v1/rooms/{room}/moderation", "Mute or ban a user, retract a message, or set a room's slow mode.", a.moderate),
+		op(access.Moderator, "POST /v1/rooms/{room}/moderation", "Mute or ban a user, retract a message, set a room's slow mode, or decide an item of its review queue.", a.moderate),
+		op(access.Moderator, "GET /v1/rooms/{room}/review", "The messages that wait for a moderator, or were decided by one, in pages.", a.review),
+		op(access.Moderator, "GET /v1/rooms/{room}/settings", "A room's own settings.", a.settings),
+		strictOp(access.Moderator, "PATCH /v1/rooms/{room}/settings", "Change the settings that the body has; null resets one. The answer has all of them.", a.configure),
+		op(access.Moderator, "GET /v1/rooms/{room}/export", export.Summary, a.export),
 		op(access.Operator, "POST /v1/users/{user}/erase", "Retract everything that a user has written, in all rooms or in those of a pattern. It may be repeated.", a.erase),
 
 		op(access.Moderator, "POST /v1/users/{user}/disconnect", "End a user's connections to all edges and, with revoke, refuse the user's tokens from before.", a.disconnect),

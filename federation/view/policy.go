@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -36,14 +37,7 @@ func (s *Size) UnmarshalText(text []byte) error {
 func (s *Size) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, (*uint64)(s)) }
 
 // SpamRule is a rule of a policy against spam. Zero means the rule's default.
-type SpamRule struct {
-	Rule     string   `json:"rule" yaml:"rule"`
-	Action   string   `json:"action,omitempty" yaml:"action"`
-	Limit    uint32   `json:"limit,omitempty" yaml:"limit"`
-	WindowMS uint32   `json:"window_ms,omitempty" yaml:"window_ms"`
-	Allow    []string `json:"allow,omitempty" yaml:"allow"`
-	MuteMS   uint64   `json:"mute_ms,omitempty" yaml:"mute_ms"`
-}
+type SpamRule = roomjson.SpamRule
 
 // SetPolicies replaces the table of policies. It checks the cluster's level itself, because older
 // core nodes would store the fields that they do not know, and ignore them.
@@ -73,7 +67,9 @@ func OfPolicy(p *rpc.Policy) *Policy {
 			if rules, ok := to.Addr().Interface().(*[]SpamRule); ok {
 				for i := range from.List().Len() {
 					r, _ := from.List().Get(i).Message().Interface().(*wire.SpamRule)
-					*rules = append(*rules, SpamRule{r.GetRule(), r.GetAction(), r.GetLimit(), r.GetWindowMs(), r.GetAllow(), r.GetMuteMs()})
+					*rules = append(*rules, SpamRule{
+						Rule: r.GetRule(), Action: r.GetAction(), Limit: r.GetLimit(), WindowMS: r.GetWindowMs(), Allow: r.GetAllow(), MuteMS: r.GetMuteMs(),
+					})
 				}
 				return
 			}

@@ -78,7 +78,7 @@ func OfModeration(room string, m *rpc.Moderation) Moderation {
 // NoteOn returns a remark on a moderation of a room that does not exist, or "". Such a
 // moderation works, but the room's name may be mistyped.
 func NoteOn(room string, res *rpc.Result) string {
-	if rpc.IsPattern(room) || res.GetEpoch() != 0 {
+	if rpc.IsPattern(room) || res.GetEpoch() != 0 || res.GetItem() != nil {
 		return ""
 	}
 	return fmt.Sprintf("there is no room %s at the moment; the change applies when it is created", room)

@@ -1,7 +1,6 @@
 package room
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -172,23 +171,18 @@ func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Resul
 		if err := rpc.CheckModerate(m); err != nil {
 			return nil, &ops.UsageError{Err: err}
 		}
-	} else if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil {
+	}
+	if err := view.CheckModerate(m); err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
-	if err := protocol.CheckModeration(m.GetAction(), m.GetUser(), m.GetPurge(), m.GetSeq(), m.GetDurationMs(), m.GetReason()); err != nil {
-		return nil, &ops.UsageError{Err: err}
-	}
-	res, err := c.Core.ModerateRoom(ctx, m)
+	res, err := view.Moderate(ctx, c.Core, m)
 	if err != nil {
 		return nil, err
 	}
-	if code := protocol.Code(res.GetResult().GetCode()); code != protocol.OK {
-		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused the request")}
-	}
-	if note := view.NoteOn(m.GetRoom(), res.GetResult()); note != "" {
+	if note := view.NoteOn(m.GetRoom(), res); note != "" {
 		c.Warnf("%s", operator.Printable(note))
 	}
-	return res.GetResult(), nil
+	return res, nil
 }
 
 func sanctions(ctx context.Context, c operator.Call, _ *operator.Options) error {

@@ -7,12 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -42,6 +44,12 @@ func Command() *cli.Command {
 				Action:   operator.Do(historyOptions{limitOptions: limited}, history),
 			},
 			{
+				Name: "export", Args: "ROOM", Summary: "Print a room's messages of a span of time, as JSON Lines or CSV",
+				About:    "Retracted and withheld messages are left out. A time without a zone is local. --timeout\napplies to each page. If the export is cut, its last line says so, and the command fails.",
+				Examples: "barrage room export lobby --from 2h > lobby.jsonl\nbarrage room export lobby --from '2026-05-01 20:00' --to 2026-05-02 --format csv > lobby.csv",
+				Action:   cli.Do(func() exportOptions { return exportOptions{Options: plain, Format: export.JSONLines} }, exportRoom),
+			},
+			{
 				Name: "trace", Args: "ROOM SEQ", Summary: "Show the path of a message through edges and core nodes",
 				About:    "Edges trace slow messages, and the share of all messages that tracing.share sets.",
 				Examples: "barrage room trace lobby 42",
@@ -62,6 +70,27 @@ func Command() *cli.Command {
 				Name: "audit", Summary: "Show who changed what",
 				Examples: "barrage room audit --room lobby",
 				Action:   operator.Do(auditOptions{limitOptions: limited}, audit),
+			},
+			{
+				Name: "settings", Args: "ROOM", Summary: "Show or change a room's own settings", Group: moderation,
+				About:    "Each flag replaces one setting, and an empty value resets it. The others stay as they are.",
+				Examples: "barrage room settings lobby\nbarrage room settings lobby --writers tags --tags subscriber --pin 42\nbarrage room settings lobby --raid=false --words ''",
+				Action:   operator.Do(settingsOptions{Options: plain}, settings),
+			},
+			{
+				Name: "review", Args: "ROOM", Summary: "List the messages that wait for a moderator", Group: moderation,
+				Examples: "barrage room review lobby\nbarrage room review lobby --decided",
+				Action:   operator.Do(reviewOptions{limitOptions: limited}, review),
+			},
+			{
+				Name: "approve", Args: "ROOM ITEM", Summary: "Publish a held message, or keep a reported one", Group: moderation,
+				Examples: "barrage room approve lobby 7",
+				Action:   operator.Do(reasoned, decide(protocol.Approve)),
+			},
+			{
+				Name: "deny", Args: "ROOM ITEM", Summary: "Refuse a held message, or retract a reported one", Group: moderation,
+				Examples: "barrage room deny lobby 7 --reason advertising",
+				Action:   operator.Do(reasoned, decide(protocol.Deny)),
 			},
 			{
 				Name: "mute", Args: "ROOM USER", Summary: "Stop a user from publishing", About: patternNote, Group: moderation,
@@ -142,23 +171,26 @@ type historyOptions struct {
 
 // sinceMS returns --since in Unix milliseconds, or 0 if it is not given.
 func (o *historyOptions) sinceMS(now time.Time) (uint64, error) {
-	if o.Since == "" {
-		return 0, nil
-	}
-	if o.From != 0 {
+	if o.Since != "" && o.From != 0 {
 		return 0, errors.New("give either --from or --since, not both")
 	}
-	at, err := time.Parse(time.RFC3339, o.Since)
-	if err != nil {
-		at, err = time.Parse("2006-01-02T15:04Z07:00", o.Since) // without seconds
+	return parseTime("--since", o.Since, now)
+}
+
+// parseTime returns a flag's time in Unix milliseconds, or 0 if it is empty. A time without a zone is local.
+func parseTime(flag, text string, now time.Time) (uint64, error) {
+	if text == "" {
+		return 0, nil
 	}
-	if ago, notDuration := time.ParseDuration(o.Since); notDuration == nil && ago >= 0 {
-		at, err = now.Add(-ago), nil
+	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
+		return uint64(max(now.Add(-ago).UnixMilli(), 1)), nil
 	}
-	if err != nil {
-		return 0, fmt.Errorf("--since %q: give a time such as 2026-05-01T20:00:00Z, or a duration such as 15m", o.Since)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if at, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), now.Location()); err == nil {
+			return uint64(max(at.UnixMilli(), 1)), nil
+		}
 	}
-	return uint64(max(at.UnixMilli(), 1)), nil
+	return 0, fmt.Errorf("%s %q: give a time such as 2026-05-01T20:00:00Z, or a duration such as 15m", flag, text)
 }
 
 func list(ctx context.Context, c operator.Call, o *limitOptions) error {

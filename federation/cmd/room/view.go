@@ -131,6 +131,12 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 		if m.Moderator {
 			sender += " (moderator)"
 		}
+		if m.BackEnd {
+			sender += " (back end)"
+		}
+		if m.Profile != nil && len(m.Profile.Badges) > 0 {
+			sender += " [" + operator.Printable(strings.Join(m.Profile.Badges, " ")) + "]"
+		}
 		_, _ = fmt.Fprintf(t, "%d\t%s\t%s\t%s\t%s\n", m.Seq, human.Time(m.Time), sender, operator.Printable(m.Kind), text)
 	}
 	return t.Flush()

@@ -38,12 +38,12 @@ func SettingsOf(s *wire.Settings) *Settings {
 
 // SpamRule is a wire.SpamRule.
 type SpamRule struct {
-	Rule     string   `json:"rule" enum:"spam_rule"`
-	Action   string   `json:"action,omitempty" enum:"spam_action" doc:"default: block; pass switches the rule off"`
-	Limit    uint32   `json:"limit,omitempty" doc:"how much is allowed; 0: the rule's default"`
-	WindowMS uint32   `json:"window_ms,omitempty" doc:"repeats, crowd, hits: for how long messages are counted"`
-	Allow    []string `json:"allow,omitempty" doc:"links: allowed hosts, with their subdomains"`
-	MuteMS   uint64   `json:"mute_ms,omitempty" doc:"hits: for how long the user is muted"`
+	Rule     string   `json:"rule" yaml:"rule" enum:"spam_rule"`
+	Action   string   `json:"action,omitempty" yaml:"action" enum:"spam_action" doc:"default: block; pass switches the rule off"`
+	Limit    uint32   `json:"limit,omitempty" yaml:"limit" doc:"how much is allowed; 0: the rule's default"`
+	WindowMS uint32   `json:"window_ms,omitempty" yaml:"window_ms" doc:"repeats, crowd, hits: for how long messages are counted"`
+	Allow    []string `json:"allow,omitempty" yaml:"allow" doc:"links: allowed hosts, with their subdomains"`
+	MuteMS   uint64   `json:"mute_ms,omitempty" yaml:"mute_ms" doc:"hits: for how long the user is muted"`
 }
 
 // A SettingsPatch is a change of settings, to be embedded in the input of an operation. A member that is present

@@ -1,0 +1,14 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/federation/access"
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops/export"
+)
+
+func (a *API) export(ctx context.Context, q *export.Query) (*export.Download, error) {
+	caller, _ := ctx.Value(callerKey{}).(*access.Caller)
+	return a.downloads.Open(ctx, caller.User, view.ExportPages(a.core, callTimeout), *q)
+}

@@ -1,0 +1,40 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func (a *API) settings(ctx context.Context, in *roomIn) (*roomjson.Settings, error) {
+	return view.ReadSettings(ctx, a.core, in.Room)
+}
+
+type configureIn struct {
+	Room string `path:"room"`
+	roomjson.SettingsPatch
+}
+
+func (a *API) configure(ctx context.Context, in *configureIn) (*roomjson.Settings, error) {
+	change, err := in.Configure(in.Room)
+	if err != nil {
+		return nil, err
+	}
+	return view.Configure(ctx, a.core, change)
+}
+
+type reviewIn struct {
+	Room   string `path:"room"`
+	State  string `query:"state" doc:"waiting (the default): the oldest first; decided: the latest decision first"`
+	Cursor string `query:"cursor" doc:"cursor of the previous page"`
+	Limit  uint32 `query:"limit" doc:"100 unless given, and at most"`
+}
+
+func (a *API) review(ctx context.Context, in *reviewIn) (*roomjson.ReviewPage, error) {
+	limit := min(cmp.Or(in.Limit, protocol.MaxReviewPage), protocol.MaxReviewPage)
+	return view.ReadReview(ctx, a.core, &rpc.RoomRequest{Room: in.Room, State: in.State, Cursor: in.Cursor, Limit: limit})
+}
