@@ -210,7 +210,7 @@ func TestRequestsOfBackEndsThatAreRefused(t *testing.T) {
 	b.call(http.MethodGet, "/v1/room", "").want(t, 404, "not_found", "nothing at this path")
 	b.call(http.MethodGet, "/v1/rooms", "").want(t, 400, "bad_argument", "?name=a")
 	b.call(http.MethodGet, "/v1/rooms/nowhere/messages", "").want(t, 404, "not_found", "does not exist")
-	b.post("/v1/rooms/lobby/moderation", `{"action":"approve","seq":1}`).want(t, 400, "bad_argument", "connection")
+	b.post("/v1/rooms/lobby/moderation", `{"action":"approve","seq":1}`).want(t, 404, "not_found", "no message is held")
 
 	with("").post(lobby, hi).want(t, 401, "token_invalid", "no token")
 	with(sign("shop", -time.Minute, in("*", token.Publish))).post(lobby, hi).want(t, 401, "token_invalid", "expired")

@@ -582,8 +582,9 @@ func TestSlowModeOfModerators(t *testing.T) {
 	}
 }
 
-func TestApprovingAHeldMessage(t *testing.T) {
+func TestApprovingAHeldMessageWithoutAReviewQueue(t *testing.T) {
 	core := moderated(t)
+	core.Level(rpc.LevelSettings - 1)
 	e := startEdge(t, core)
 	mia, bob := enter(t, e, "ws-json", "mia"), enter(t, e, "tcp", "bob")
 	bob.join("lobby")

@@ -76,24 +76,24 @@ func TestAConnectionKnowsWhatANewJoinWouldSay(t *testing.T) {
 		annToken = sign("ann", time.Hour, grant)
 		ann.call(refresh(annToken))
 	}
-	const member = "member/member publish,react,history,members"
+	const member = "member/member publish,react,history,members,report"
 	knows("the join", member)
 	sanction(protocol.Mute, "spam", 0)
-	knows("a mute", "muted/member history,members spam until 0")
+	knows("a mute", "muted/member history,members,report spam until 0")
 	until := sanction(protocol.Mute, "noise", 60_000)
-	knows("another mute", fmt.Sprint("muted/member history,members noise until ", until))
+	knows("another mute", fmt.Sprint("muted/member history,members,report noise until ", until))
 	if err := ann.call(publish("lobby", "k", "hi")).GetError(); err.GetSanction().GetUntilMs() != until || err.GetSanction().GetReason() != "noise" || err.GetRetryAfterMs() == 0 {
 		t.Errorf("refused with %v", err)
 	}
 	core.PolicyAhead(func(p *rpc.Policy) { p.Moderators, p.SlowModeMs = []string{"ann"}, 500 })
-	knows("a promotion below the mute's rank", fmt.Sprint("muted/moderator history,members,moderate noise until ", until))
+	knows("a promotion below the mute's rank", fmt.Sprint("muted/moderator history,members,moderate,report noise until ", until))
 	core.PolicyAhead(func(p *rpc.Policy) { p.Moderators, p.Role = nil, protocol.RoleMuted })
-	knows("a policy that mutes", "muted/member history,members forbidden")
+	knows("a policy that mutes", "muted/member history,members,report forbidden")
 	sanction(protocol.Unmute, "", 0)
 	core.PolicyAhead(func(p *rpc.Policy) { p.Role = "" })
 	knows("the end of both", member)
 	core.Sanction(&rpc.Sanction{User: "ann", Action: protocol.Mute, Rooms: "lob*", Rank: uint32(rpc.Rank_OPERATOR), Reason: "everywhere"})
-	knows("a mute for a pattern", "muted/member history,members everywhere until 0")
+	knows("a mute for a pattern", "muted/member history,members,report everywhere until 0")
 	core.Sanction()
 	knows("its end", member)
 	newToken(token.Grant{Pattern: "*", Verbs: []string{token.Join}})

@@ -56,6 +56,12 @@ func goldenFrames() []golden {
 		{"client_join_sample", client(16, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: &wire.Join{Room: "lobby", Samples: true, DeliverRate: 20}}})},
 		{"client_react", client(14, &wire.ClientFrame{Command: &wire.ClientFrame_React{React: &wire.React{Room: "lobby", Kind: "heart", Count: 3}}})},
 		{"client_watch_reactions", client(15, &wire.ClientFrame{Command: &wire.ClientFrame_WatchReactions{WatchReactions: &wire.WatchReactions{Room: "lobby"}}})},
+		{"client_configure", client(16, &wire.ClientFrame{Command: &wire.ClientFrame_Configure{Configure: &wire.Configure{
+			Room: "lobby", Clear: []string{"raid"}, IfVersion: proto.Uint64(1_790_000_000_000),
+			Set: &wire.Settings{Writers: protocol.WritersTags, Tags: []string{"sub"}, Pinned: &wire.Message{Seq: 42}, Spam: []*wire.SpamRule{{Rule: protocol.RuleLinks, Action: "hold", Allow: []string{"example.com"}}}},
+		}}})},
+		{"client_review", client(17, &wire.ClientFrame{Command: &wire.ClientFrame_Review{Review: &wire.Review{Room: "lobby", State: protocol.StateDecided, Limit: 20}}})},
+		{"client_sanctions", client(18, &wire.ClientFrame{Command: &wire.ClientFrame_Sanctions{Sanctions: &wire.Sanctions{Room: "lobby", Cursor: "ada"}}})},
 		{"client_moderate_mute", client(10, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{Room: "lobby", Action: protocol.Mute, User: "eve", DurationMs: 600_000, Reason: "spam"}}})},
 		{"client_moderate_retract", client(11, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{Room: "lobby", Action: protocol.Retract, Seq: 42, Reason: "off topic"}}})},
 		{"client_moderate_ban_purge", client(12, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{Room: "lobby", Action: protocol.Ban, User: "eve", Seq: 44, Reason: "spam", Purge: true}}})},
@@ -93,6 +99,16 @@ func goldenFrames() []golden {
 		}}})},
 		{"server_moderated", server(10, &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: &wire.Moderated{Room: "lobby", Action: protocol.Mute, UntilMs: 1_790_000_600_000}}})},
 		{"server_moderated_retract", server(11, &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: &wire.Moderated{Room: "lobby", Action: protocol.Retract, Seq: 45}}})},
+		{"server_configured", server(16, &wire.ServerFrame{Body: &wire.ServerFrame_Configured{Configured: &wire.Configured{
+			Room: "lobby", Settings: &wire.Settings{Version: 1_790_000_000_100, Writers: protocol.WritersTags, Tags: []string{"sub"}, Pinned: hello},
+		}}})},
+		{"server_review", server(17, &wire.ServerFrame{Body: &wire.ServerFrame_Review{Review: &wire.ReviewPage{Room: "lobby", Waiting: 2, Items: []*wire.ReviewItem{{
+			Id: 7, State: protocol.StateDenied, Source: protocol.SourceHeld, TimeMs: 1_790_000_000_000, Rule: protocol.RuleLinks, Match: "coins.example",
+			Message: &wire.Message{Sender: "eve", Text: "see coins.example", Profile: &wire.Profile{Badges: []string{"new"}}}, DecidedBy: "mia", DecidedMs: 1_790_000_000_100,
+		}}}}})},
+		{"server_sanctions", server(18, &wire.ServerFrame{Body: &wire.ServerFrame_Sanctions{Sanctions: &wire.SanctionsPage{
+			Room: "lobby", Sanctions: []*wire.UserSanction{{User: "eve", Action: protocol.Ban, Reason: "spam", By: "mia", Role: protocol.RoleModerator}},
+		}}})},
 		{"server_sanction", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: &wire.Sanction{Room: "lobby", Action: protocol.Ban, UntilMs: 1_790_000_600_000, Reason: "spam"}}})},
 		{"server_sanction_forbidden", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: &wire.Sanction{Room: "lobby", Action: protocol.Ban, Reason: "ask for another token", Code: uint32(protocol.Forbidden)}}})},
 		{"server_batch_moderated", server(0, &wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{Room: "lobby", Epoch: "2s", Messages: []*wire.Message{tombstone, sticker, withheld, retracts}}}})},

@@ -32,6 +32,14 @@ func (s *Shard) SetPauseLimit(users int) { s.limits.pauses = users }
 // SetWindowLimit sets the limit of the memory for the key window, in bytes.
 func (s *Shard) SetWindowLimit(bytes int) { s.limits.window = bytes }
 
+// SetSettingsLimit sets the limit of the names with settings.
+func (s *Shard) SetSettingsLimit(names int) { s.limits.settings = names }
+
+// SetReviewLimits sets the limits of a review queue.
+func (s *Shard) SetReviewLimits(waiting, decided uint64) {
+	s.limits.waiting, s.limits.decided = waiting, decided
+}
+
 // QueueOf returns the queue of a room's events.
 func QueueOf(room string) uint32 { return uint32(queueOf(room)) }
 

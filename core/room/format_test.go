@@ -36,7 +36,7 @@ func TestFormatOnDisk(t *testing.T) {
 func TestFormatOfWebhooks(t *testing.T) {
 	r := newReplica()
 	entries := [][]byte{
-		room.AppendEntry(nil, 1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Url: "https://w", Events: rpc.EventTypes()}))),
+		room.AppendEntry(nil, 1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Url: "https://w", Events: eventsOfLevel2}))),
 		room.AppendEntry(nil, 1001, section(7, 1, 1, lease("edge", 5000), publish("a", "u", "k1", "one"),
 			presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "u", Name: "U", Sessions: 1}}}),
 			moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "mute", User: "u", DurationMs: 5000, Reason: "rude"}))),

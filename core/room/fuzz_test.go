@@ -32,7 +32,7 @@ func seeds() [][]byte {
 // prepared returns a replica with a lane, rooms, a member and moderations.
 func prepared() *replica {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: rpc.EventTypes()})))
+	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: eventsOfLevel2})))
 	r.must(1000, section(1, 1, 1, lease("e", 5000), publish("a", "u", "k", "hi"),
 		presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "u", Sessions: 1}}})))
 	r.must(1000, section(0, 0, 0,

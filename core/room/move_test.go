@@ -14,7 +14,7 @@ import (
 // and no new event gets an id that the old cluster could still have used.
 func TestEventsMoveWithTheirRooms(t *testing.T) {
 	r := newReplica()
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: rpc.EventTypes()})))
+	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: eventsOfLevel2})))
 	r.must(1000, section(1, 1, 1, lease("e", 5000), publish("a", "u", "k", "hi"), moderate(&rpc.Moderate{Room: "b", Actor: "m", Rank: 1, Action: "ban", User: "v"}),
 		presence(&rpc.RoomPresence{Room: "a", Sessions: 1, Users: []*rpc.UserPresence{{User: "u", Sessions: 1}}})))
 	r.must(1000, section(1, 1, 5, presence(&rpc.RoomPresence{Room: "a"})))

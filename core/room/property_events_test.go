@@ -30,7 +30,7 @@ func (g *generator) webhooks() []byte {
 			w := &rpc.Webhook{Name: name, Off: rapid.SampledFrom([]string{"", "", "off"}).Draw(g.t, "off")}
 			w.Paused = w.Off != "" && rapid.Bool().Draw(g.t, "paused")
 			w.Rooms = rapid.SliceOfN(rapid.SampledFrom(roomNames), 0, 2).Draw(g.t, "rooms")
-			w.Events = rapid.SliceOfNDistinct(rapid.SampledFrom(rpc.EventTypes()), 0, 3, rapid.ID).Draw(g.t, "events")
+			w.Events = rapid.SliceOfNDistinct(rapid.SampledFrom(eventsOfLevel2), 0, 3, rapid.ID).Draw(g.t, "events")
 			w.ReplayMs = rapid.SampledFrom([]uint64{0, 5000, hourMS}).Draw(g.t, "replay for")
 			list = append(list, w)
 		}
@@ -72,7 +72,7 @@ func TestEventsTellWhatHappened(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, hooked: true}
 		r := newReplica()
-		r.must(0, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: rpc.EventTypes()})))
+		r.must(0, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "all", Events: eventsOfLevel2})))
 		m := &eventModel{
 			r: r, seen: map[string]string{}, messages: map[string][]string{}, got: map[string][]string{}, shadowed: map[place]bool{},
 			inside: map[string]int64{}, reported: map[string]bool{}, vague: map[string]bool{},

@@ -79,7 +79,7 @@ func (o *observer) moderate(e *room.Effects, edge bool, m *rpc.Moderate, r *rpc.
 	}
 	backEnd := m.Rank == uint32(rpc.Rank_BACK_END)
 	switch {
-	case m.Rank == 3 && edge, backEnd && (!edge || o.level < 3):
+	case m.Rank == 3 && edge, backEnd && o.level < 3:
 		return fault(protocol.BadCommand)
 	case m.Rank == 0:
 		return fault(protocol.Forbidden)

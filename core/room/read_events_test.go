@@ -18,7 +18,7 @@ func followed() *replica {
 	r := newReplica()
 	policy := bigRate()
 	policy.MessageBytes = protocol.MaxMessage
-	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: rpc.EventTypes()}), policies(1, policy)))
+	r.must(1000, section(0, 0, 0, raiseLevel(2), webhooks(1, &rpc.Webhook{Name: "w", Events: eventsOfLevel2}), policies(1, policy)))
 	r.must(1000, section(1, 1, 1, lease("e", 5000)))
 	return r
 }

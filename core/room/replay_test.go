@@ -183,7 +183,7 @@ func TestAReplayIsIncompleteBeforeAWiderFilter(t *testing.T) {
 	want := r.events("w")
 	r.must(11_000, r.receipt(t, "a"))
 	r.must(20_000, section(0, 0, 0, raiseLevel(3), webhooks(2, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}, ReplayMs: hourMS})))
-	r.must(30_000, section(0, 0, 0, webhooks(3, &rpc.Webhook{Name: "w", Events: rpc.EventTypes(), ReplayMs: hourMS})))
+	r.must(30_000, section(0, 0, 0, webhooks(3, &rpc.Webhook{Name: "w", Events: eventsOfLevel2, ReplayMs: hourMS})))
 	r.reload(t)
 	res := r.must(40_000, section(0, 0, 0, replayLast("w", 35_000))).Sections[0].Results[0]
 	if got := r.events("w"); got != want || res.TimeMs != 30_000 || res.Seq == 1 {

@@ -2,11 +2,15 @@ package room_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
+
+// eventsOfLevel2 are all types of events that release 0.2.0 has.
+var eventsOfLevel2 = rpc.EventTypes()[:slices.Index(rpc.EventTypes(), rpc.EventLost)+1]
 
 func webhooks(version uint64, list ...*rpc.Webhook) []byte {
 	return encode(&rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: &rpc.Webhooks{Version: version, Webhooks: list}}})

@@ -102,11 +102,11 @@ func (c *quietCore) publish() {
 	synctest.Wait()
 }
 
-func (*quietCore) Resubscribe(string)           {}
-func (*quietCore) Unsubscribe(string)           {}
-func (*quietCore) Enter(string, string, string) {}
-func (*quietCore) Exit(string, string)          {}
-func (*quietCore) Crowded(string, bool)         {}
+func (*quietCore) Resubscribe(string)                   {}
+func (*quietCore) Unsubscribe(string)                   {}
+func (*quietCore) Enter(string, string, string, []byte) {}
+func (*quietCore) Exit(string, string)                  {}
+func (*quietCore) Crowded(string, bool)                 {}
 
 func (*quietCore) ReadHistory(context.Context, *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	return nil, errors.ErrUnsupported
