@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/barrage-im/barrage/federation/access"
+	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
@@ -26,6 +27,7 @@ type Config struct {
 
 	Proxy    proxy.Config   `yaml:"proxy"`
 	Auth     access.Config  `yaml:"auth"`
+	OIDC     signin.Config  `yaml:"oidc"`
 	Webhooks webhook.Config `yaml:"webhooks"`
 	Ops      ops.Config     `yaml:"ops"`
 	Log      ops.LogConfig  `yaml:"log"`
@@ -39,7 +41,7 @@ func Default() Config {
 	}
 	return Config{
 		Name: name, Region: "local", Core: []string{"127.0.0.1:7000"}, TLS: "federation-tls",
-		Listen: "127.0.0.1:8070", Ops: ops.Config{Listen: "127.0.0.1:8090"}, Log: ops.DefaultLog(),
+		Listen: "127.0.0.1:8070", OIDC: signin.Default(), Ops: ops.Config{Listen: "127.0.0.1:8090"}, Log: ops.DefaultLog(),
 	}
 }
 
@@ -75,5 +77,5 @@ func (c Config) Validate() error {
 	case c.Cert == "" && !c.BehindProxy && host != "localhost" && (ip == nil || !ip.IsLoopback()):
 		bad("listen %s: tokens would be sent unencrypted: set cert and key, or behind_proxy if a proxy terminates TLS", c.Listen)
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.OIDC.Validate())...)
 }

@@ -24,6 +24,7 @@
 //	region    evaluates core's state: what prevents a drain, whether it is complete, the endpoints
 //	view      the JSON form of rooms, shared by the API and the commands
 //	console   a web page; an ordinary client of the API, with no rights of its own
+//	signin    the console's sign-in by OpenID Connect; its sessions are tokens that access accepts
 //
 // # Webhooks
 //

@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/federation/admin"
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/console"
+	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -90,6 +91,7 @@ type Service struct {
 	nodes    *cluster.Nodes
 	watcher  *cluster.Watcher
 	verifier *access.Verifier
+	signIn   *signin.Service
 	webhooks *webhook.Service
 	proxies  *proxy.Proxies
 	listener net.Listener
@@ -119,8 +121,12 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if s.verifier, err = access.New(cfg.Auth, log); err != nil {
 		return nil, fmt.Errorf("auth: %w", err)
 	}
-	if !cfg.Auth.Configured() {
-		log.Warn("no token issuer is configured, so only GET /v1/endpoints works; set auth.keys, auth.jwks_file or auth.jwks_url")
+	if s.signIn, err = signin.New(cfg.OIDC, secure, log); err != nil {
+		return nil, err
+	}
+	s.verifier.Sessions = s.signIn.Verify
+	if !cfg.Auth.Configured() && cfg.OIDC.Issuer == "" {
+		log.Warn("no token issuer is configured, so only GET /v1/endpoints works; set auth.keys, auth.jwks_file, auth.jwks_url or oidc.issuer")
 	}
 	if s.nodes, err = cluster.Dial(cfg.Core, secure); err != nil {
 		return nil, fmt.Errorf("core: %w", err)
@@ -164,6 +170,7 @@ func (s *Service) listen(ctx context.Context, cfg Config, api http.Handler, log 
 	s.listener = netutil.LimitListener(ln, maxConns)
 	mux := http.NewServeMux()
 	mux.Handle("/v1/", api)
+	mux.Handle("/signin/", s.signIn.Handler())
 	mux.Handle("/", console.Handler())
 	s.server = &http.Server{
 		Handler: mux, TLSConfig: secure, MaxHeaderBytes: headerBytes, ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout,

@@ -71,7 +71,14 @@ type Verifier struct {
 	// Set by New, never changed.
 	parser  *jwt.Parser
 	issuers map[string]*issuer // by iss; "" is for tokens without iss
+
+	// Sessions verifies the rest of a token that begins with SessionPrefix. It is set before the
+	// first call of Verify, or stays nil.
+	Sessions func(raw string) (*Caller, error)
 }
+
+// SessionPrefix begins the token of somebody who has signed in to the console. No JWT begins with it.
+const SessionPrefix = "session~"
 
 // New reads the key files. Run fetches the key set at jwks_url.
 func New(cfg Config, log *slog.Logger) (*Verifier, error) {
@@ -104,6 +111,9 @@ func (v *Verifier) Reload() {
 func (v *Verifier) Verify(raw string) (*Caller, error) {
 	if len(raw) > protocol.MaxToken {
 		return nil, &Refusal{Reason: "too_large", Message: fmt.Sprintf("the token has more than %d bytes", protocol.MaxToken)}
+	}
+	if session, ok := strings.CutPrefix(raw, SessionPrefix); ok && v.Sessions != nil {
+		return v.Sessions(session)
 	}
 	var c token.Payload
 	var from *issuer

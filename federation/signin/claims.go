@@ -1,0 +1,108 @@
+package signin
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
+)
+
+// maxListed is how many groups or claims a refusal lists.
+const maxListed = 30
+
+// claims are what the provider says about a user.
+type claims map[string]any
+
+// find returns a claim, or nil. A dot leads into an object, unless it is part of a name, as in
+// https://example.com/groups. An address that the provider has not verified does not count,
+// because the user may have typed somebody else's.
+func (c claims) find(path string) any {
+	if verified := c["email_verified"]; path == "email" && (verified == false || verified == "false") {
+		return nil
+	}
+	if value, ok := c[path]; ok {
+		return value
+	}
+	for i, r := range path {
+		if inner, ok := c[path[:i]].(map[string]any); ok && r == '.' {
+			return claims(inner).find(path[i+1:])
+		}
+	}
+	return nil
+}
+
+func (c claims) text(path string) string {
+	text, _ := c.find(path).(string)
+	return text
+}
+
+// texts reads a list, a single text, or the names in an object. Providers give groups in all three forms.
+func (c claims) texts(path string) (all []string) {
+	switch value := c.find(path).(type) {
+	case string:
+		return []string{value}
+	case map[string]any:
+		return slices.Sorted(maps.Keys(value))
+	case []any:
+		for _, item := range value {
+			if text, ok := item.(string); ok {
+				all = append(all, text)
+			}
+		}
+	}
+	return all
+}
+
+// complete reports whether there is no need to ask for userinfo.
+func (c claims) complete(cfg Config) bool {
+	return len(c.texts(cfg.GroupsClaim)) > 0 && c.text(cmp.Or(cfg.UserClaim, "email")) != ""
+}
+
+// user returns the person's name for the audit log, which must be a valid user id.
+func (c claims) user(claim string) (string, error) {
+	tried := []string{"email", "preferred_username", "sub"}
+	if claim != "" {
+		tried = []string{claim}
+	}
+	for _, name := range tried {
+		if user := protocol.Canonical(c.text(name)); protocol.CheckUser(user) == nil {
+			return user, nil
+		}
+	}
+	return "", &rest.Problem{
+		Status: http.StatusForbidden, Code: "no_user",
+		Message: fmt.Sprintf("the identity provider gave no usable user id in %s; it sent the claims %s", strings.Join(tried, ", "), c.names()),
+		Hint:    "an operator can set oidc.user_claim to a claim without spaces, or add a scope to oidc.scopes",
+	}
+}
+
+// noRole explains why a user has no role, with all that an operator needs to correct the settings.
+func (c claims) noRole(user, claim string) error {
+	p := &rest.Problem{Status: http.StatusForbidden, Code: "no_role"}
+	switch groups := c.texts(claim); {
+	case len(groups) > 0:
+		p.Message = fmt.Sprintf("you are signed in as %s, but none of your groups has a role here: %s", user, listed(groups))
+		p.Hint = "ask an operator to add one of them to oidc.roles"
+	case c.find("_claim_names."+claim) != nil:
+		p.Message = fmt.Sprintf("you are signed in as %s, but the identity provider left your groups out, as some do if there are many", user)
+		p.Hint = "an operator can have it send only the groups that are assigned to this application"
+	default:
+		p.Message = fmt.Sprintf("you are signed in as %s, but the claim %q has no groups; the identity provider sent the claims %s", user, claim, c.names())
+		p.Hint = "ask an operator to add you to a group, or to check oidc.groups_claim and oidc.scopes"
+	}
+	return p
+}
+
+func (c claims) names() string { return listed(slices.Sorted(maps.Keys(c))) }
+
+func listed(all []string) string {
+	if len(all) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
+	}
+	return strings.Join(all, ", ")
+}

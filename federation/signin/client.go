@@ -1,0 +1,218 @@
+package signin
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/token/keys"
+)
+
+const (
+	callTimeout = 8 * time.Second
+	maxAnswer   = 1 << 20 // bytes; userinfo may list thousands of groups
+	maxSecret   = 8 << 10 // bytes
+	leeway      = time.Minute
+)
+
+// A client talks to the identity provider. People rarely sign in, so it caches nothing: new keys,
+// endpoints and secrets apply at once.
+type client struct {
+	cfg  Config
+	http *http.Client
+}
+
+func newClient(cfg Config) (*client, error) {
+	secure := &tls.Config{MinVersion: tls.VersionTLS12}
+	if cfg.CA != "" {
+		var err error
+		if secure.RootCAs, err = pki.LoadRoots(cfg.CA); err != nil {
+			return nil, fmt.Errorf("oidc.ca: %w", err)
+		}
+	}
+	c := &client{cfg, &http.Client{
+		Timeout:       callTimeout,
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, DisableKeepAlives: true, ForceAttemptHTTP2: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+	_, err := c.secret()
+	return c, err
+}
+
+func (c *client) secret() (string, error) {
+	if c.cfg.SecretFile == "" {
+		return "", nil
+	}
+	text, err := textfile.ReadFile(c.cfg.SecretFile, maxSecret)
+	secret := strings.TrimSpace(string(text))
+	if err == nil && secret == "" {
+		err = errors.New("the file is empty; for a public client, leave the key out")
+	}
+	if err != nil {
+		return "", fmt.Errorf("oidc.client_secret_file: %w", err)
+	}
+	return secret, nil
+}
+
+// endpoints are what the provider says about itself (OpenID Connect Discovery 1.0, section 3).
+type endpoints struct {
+	Issuer        string   `json:"issuer"`
+	Authorization string   `json:"authorization_endpoint"`
+	Token         string   `json:"token_endpoint"`
+	Keys          string   `json:"jwks_uri"`
+	UserInfo      string   `json:"userinfo_endpoint"`
+	EndSession    string   `json:"end_session_endpoint"`
+	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
+}
+
+func (c *client) discover(ctx context.Context) (*endpoints, error) {
+	var p endpoints
+	if err := c.call(ctx, strings.TrimSuffix(c.cfg.Issuer, "/")+"/.well-known/openid-configuration", "", nil, &p); err != nil {
+		return nil, err
+	}
+	if p.Issuer != c.cfg.Issuer {
+		return nil, unavailable("the identity provider calls itself %.200q, but oidc.issuer is %q; they must be equal", p.Issuer, c.cfg.Issuer)
+	}
+	optional := slices.DeleteFunc([]string{p.UserInfo, p.EndSession}, func(address string) bool { return address == "" })
+	for _, address := range append(optional, p.Authorization, p.Token, p.Keys) {
+		if !safeURL(address) {
+			return nil, unavailable("the identity provider names the endpoint %.200q, which is not an https URL", address)
+		}
+	}
+	return &p, nil
+}
+
+// identify redeems a code. It returns the user's claims, and the address that ends their session
+// at the provider, if there is one.
+func (c *client) identify(ctx context.Context, in *finishIn) (_ claims, signOut string, _ error) {
+	p, err := c.discover(ctx)
+	if err != nil {
+		return nil, "", err
+	}
+	got, err := c.redeem(ctx, p, in)
+	if err != nil {
+		return nil, "", err
+	}
+	who, err := c.verify(ctx, p, got.ID, in.Nonce)
+	if err != nil {
+		return nil, "", err
+	}
+	if p.EndSession != "" {
+		signOut = withQuery(p.EndSession, url.Values{"client_id": {c.cfg.ClientID}, "id_token_hint": {got.ID}})
+	}
+	if p.UserInfo == "" || who.complete(c.cfg) {
+		return who, signOut, nil
+	}
+	var info claims
+	if err := c.call(ctx, p.UserInfo, "Bearer "+got.Access, nil, &info); err != nil {
+		return nil, "", err
+	}
+	if info.text("sub") != who.text("sub") {
+		return nil, "", refused("the identity provider's userinfo is about another user than its ID token")
+	}
+	maps.Copy(info, who)
+	return info, signOut, nil
+}
+
+type tokens struct {
+	ID     string `json:"id_token"`
+	Access string `json:"access_token"`
+}
+
+func (c *client) redeem(ctx context.Context, p *endpoints, in *finishIn) (*tokens, error) {
+	secret, err := c.secret()
+	if err != nil {
+		return nil, err
+	}
+	form := url.Values{"grant_type": {"authorization_code"}, "code": {in.Code}, "redirect_uri": {in.RedirectURI}, "code_verifier": {in.Verifier}}
+	authorization := ""
+	switch {
+	case secret == "":
+		form.Set("client_id", c.cfg.ClientID)
+	case slices.Contains(p.AuthMethods, "client_secret_post") && !slices.Contains(p.AuthMethods, "client_secret_basic"):
+		form.Set("client_id", c.cfg.ClientID)
+		form.Set("client_secret", secret)
+	default: // RFC 6749, 2.3.1
+		authorization = "Basic " + base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(c.cfg.ClientID)+":"+url.QueryEscape(secret)))
+	}
+	var got tokens
+	return &got, c.call(ctx, p.Token, authorization, form, &got)
+}
+
+// verify checks an ID token (OpenID Connect Core 1.0, 3.1.3.7).
+func (c *client) verify(ctx context.Context, p *endpoints, raw, nonce string) (claims, error) {
+	var set json.RawMessage
+	if err := c.call(ctx, p.Keys, "", nil, &set); err != nil {
+		return nil, err
+	}
+	known, _, err := keys.ParseSet(set, false)
+	if err != nil {
+		return nil, unavailable("the key set of the identity provider: %v", err)
+	}
+	found := jwt.MapClaims{}
+	_, err = jwt.ParseWithClaims(raw, found, func(t *jwt.Token) (any, error) {
+		id, _ := t.Header["kid"].(string)
+		return jwt.VerificationKeySet{Keys: keys.Match(known, t.Method.Alg(), id)}, nil
+	}, jwt.WithValidMethods([]string{token.RS256, token.ES256, token.EdDSA}), jwt.WithIssuer(c.cfg.Issuer), jwt.WithAudience(c.cfg.ClientID),
+		jwt.WithExpirationRequired(), jwt.WithLeeway(leeway))
+	switch who := claims(found); {
+	case err != nil:
+		return nil, refused("the ID token is not valid: %v", err)
+	case who.text("nonce") != nonce:
+		return nil, refused("the ID token belongs to another sign-in (nonce)")
+	case who.text("azp") != "" && who.text("azp") != c.cfg.ClientID:
+		return nil, refused("the ID token was issued to another client (azp)")
+	case who.text("sub") == "":
+		return nil, refused("the ID token names no user (sub)")
+	default:
+		return who, nil
+	}
+}
+
+// call posts a form, or gets the address if form is nil, and decodes the JSON of the answer.
+func (c *client) call(ctx context.Context, address, authorization string, form url.Values, into any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, strings.NewReader(form.Encode()))
+	if err != nil {
+		return err
+	}
+	if form != nil {
+		req.Method = http.MethodPost
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	if authorization != "" {
+		req.Header.Set("Authorization", authorization)
+	}
+	req.Header.Set("Accept", "application/json")
+	res, err := c.http.Do(req)
+	if err != nil {
+		return unavailable("the identity provider cannot be reached: %v", err)
+	}
+	defer func() { _ = res.Body.Close() }()
+	body := json.NewDecoder(io.LimitReader(res.Body, maxAnswer))
+	if res.StatusCode == http.StatusOK {
+		if body.Decode(into) != nil {
+			return unavailable("the identity provider's answer from %s is not the expected JSON", address)
+		}
+		return nil
+	}
+	var why claims
+	if res.StatusCode < http.StatusInternalServerError && body.Decode(&why) == nil && why.text("error") != "" {
+		return refused("the identity provider refused a request to %s: %.80q, %.300q", address, why.text("error"), why.text("error_description"))
+	}
+	return unavailable("the identity provider answered %d at %s", res.StatusCode, address)
+}
