@@ -20,7 +20,7 @@ func ask(t *testing.T, method, path string) *httptest.ResponseRecorder {
 func TestTheConsoleLoadsNothingFromElsewhere(t *testing.T) {
 	foreign := regexp.MustCompile(`(src|href|url\(|import .*from|fetch)[ =("'` + "`" + `]*(https?:)?//`)
 	markup := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|eval\(`)
-	for path, kind := range map[string]string{"/": "text/html", "/main.js": "javascript", "/webhooks.js": "javascript", "/style.css": "text/css", "/icon.svg": "image/svg"} {
+	for path, kind := range map[string]string{"/": "text/html", "/main.js": "javascript", "/style.css": "text/css", "/icon.svg": "image/svg"} {
 		w := ask(t, http.MethodGet, path)
 		if w.Code != http.StatusOK || !strings.Contains(w.Header().Get("Content-Type"), kind) {
 			t.Errorf("%s: %d, %s", path, w.Code, w.Header().Get("Content-Type"))

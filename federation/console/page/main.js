@@ -1,306 +1,1771 @@
-// The console shows the cluster, as the admin API reports it, and has buttons for
-// draining regions and returning them.
-import { webhookSection } from "./webhooks.js";
-
-const $ = (id) => document.getElementById(id);
-const KEY = "barrage-admin-token";
-const ROLES = ["viewer", "moderator", "operator", "admin"];
-const LOOK = 3000; // ms between two requests for the regions
-const AUDIT = 15_000; // ms; the audit log is more expensive for core
-const RECORDS = 50; // records of the audit log that are shown
-
-let me = null; // user and role of the token
-let shown = null; // data of the regions that are on the page
-
-// el makes an element; text is text, never markup.
-const el = (tag, attributes = {}, ...children) => {
-  const e = document.createElement(tag);
-  for (const [k, v] of Object.entries(attributes)) {
-    if (k === "onclick") e.addEventListener("click", v);
-    else if (v !== false && v != null) e.setAttribute(k, v);
-  }
-  e.append(...children.filter((c) => c != null));
-  return e;
-};
-
-const api = async (method, path, body) => {
-  const response = await fetch(path, {
-    method,
-    body: body && JSON.stringify(body),
-    cache: "no-store",
-    headers: { Authorization: `Bearer ${sessionStorage.getItem(KEY)}` },
-  });
-  const answer = await response.json().catch(() => ({ code: "unavailable", message: `the server answered ${response.status}` }));
-  if (response.ok) return answer;
-  if (response.status === 401) leave(answer.message);
-  throw Object.assign(new Error(answer.message), answer);
-};
-
-const may = (role) => ROLES.indexOf(me?.role) >= ROLES.indexOf(role);
-const number = (n) => n.toLocaleString("en");
-const plural = (n, one) => `${number(n)} ${one}${n === 1 ? "" : "s"}`;
-const ago = (time) => {
-  const s = Math.max(0, (Date.now() - new Date(time)) / 1000);
-  for (const [unit, size] of [
-    ["d", 86400],
-    ["h", 3600],
-    ["min", 60],
-  ])
-    if (s >= size) return `${Math.floor(s / size)} ${unit} ago`;
-  return "just now";
-};
-
-// Regions.
-
-const IN_SHORT = {
-  last_active: "the last active region",
-  no_edge: "no other region has an edge for its clients",
-  no_leader: "some shards can only have a leader here",
-  no_majority: "needed for a majority: its core nodes must keep running",
-};
-
-const notes = (r) => {
-  const list = [];
-  if (r.reason) list.push(["plain", r.reason]);
-  if (r.state === "draining") {
-    const left = [r.sessions && plural(r.sessions, "client"), r.leads && plural(r.leads, "leader")].filter(Boolean);
-    list.push(["plain", `remaining: ${left.join(", ") || "nothing; its edges still accept clients"}`]);
-  }
-  for (const n of r.nodes) {
-    if (!n.reachable) list.push(["bad", `core node ${n.id} does not answer`]);
-    else if (n.problem) list.push(["bad", `core node ${n.id}: ${n.problem}`]);
-  }
-  if (r.state === "active" && r.edges.length === 0) list.push(["bad", "no edge is attached: no client can connect"]);
-  for (const o of r.obstacles) list.push(["", IN_SHORT[o.kind] ?? o.message]);
-  return list;
-};
-
-const drawRegions = ({ regions, problem }) => {
-  $("alarm").hidden = !problem;
-  $("alarm").textContent = problem ? `${problem}. The page shows the last known state.` : "";
-  $("status").dataset.phase = problem ? "away" : "live";
-  $("phase").textContent = problem ? "core not reachable" : "live";
-  const total = regions.reduce((sum, r) => sum + r.sessions, 0);
-  $("total").textContent = `${plural(total, "client")} in ${plural(regions.length, "region")}`;
-  const text = JSON.stringify([regions, me?.role, Math.floor(Date.now() / 60_000)]);
-  if (text === shown) return; // redrawing could replace a button while the user clicks it
-  shown = text;
-  $("regions").replaceChildren(
-    ...regions.map((r) => {
-      const away = r.nodes.filter((n) => !n.reachable).length;
-      const value = (label, v, wrong = false) => el("div", { class: wrong ? "wrong" : "" }, el("dt", {}, label), el("dd", {}, v));
-      return el(
-        "article",
-        { class: "panel region", "data-state": r.state, "data-region": r.name },
-        el(
-          "div",
-          { class: "top" },
-          el("h3", {}, r.name),
-          el("span", { class: "state" }, r.state),
-          r.since ? el("time", { class: "soft", datetime: r.since, title: r.since }, ago(r.since)) : null,
-        ),
-        el(
-          "dl",
-          { class: "numbers" },
-          value("clients", number(r.sessions)),
-          value("leads", number(r.leads)),
-          value("edges", number(r.edges.length), r.state === "active" && r.edges.length === 0),
-          value("core nodes", away ? `${r.nodes.length - away}/${r.nodes.length}` : number(r.nodes.length), away > 0),
-        ),
-        el("meter", {
-          min: 0,
-          max: Math.max(total, 1),
-          value: r.sessions,
-          title: "share of all clients",
-          "aria-label": "share of all clients",
-        }),
-        el("ul", { class: "notes" }, ...notes(r).map(([kind, text]) => el("li", { class: kind }, text))),
-        may("operator")
-          ? el(
-              "div",
-              { class: "buttons" },
-              r.state === "active"
-                ? el("button", { type: "button", onclick: () => ask(r, "drain") }, "drain")
-                : el("button", { type: "button", onclick: () => ask(r, "return") }, "return"),
-            )
-          : null,
-      );
-    }),
-  );
-};
-
-// The dialog asks for confirmation before each change.
-
-const QUESTIONS = {
-  drain: (r) => [
-    `Drain ${r.name}?`,
-    `${plural(r.sessions, "client")} will be moved to other regions${r.leads ? `, and so will the leaders of ${plural(r.leads, "shard")}` : ""}.`,
-  ],
-  return: (r) => [`Return ${r.name}?`, "Clients and leaders may use this region again."],
-};
-let todo = null;
-
-const ask = (region, verb) => {
-  todo = { region, verb };
-  const [question, effect] = QUESTIONS[verb](region);
-  const obstacles = verb === "drain" ? region.obstacles : [];
-  $("question").textContent = question;
-  $("effect").textContent = effect;
-  $("obstacles").replaceChildren(...obstacles.map((o) => el("li", {}, o.message)));
-  $("force").checked = false;
-  $("force-label").hidden = obstacles.length === 0;
-  $("reason").value = "";
-  $("failure").textContent = "";
-  $("do").textContent = verb;
-  $("do").disabled = obstacles.length > 0;
-  $("dialog").showModal();
-  $("reason").focus();
-};
-$("force").addEventListener("change", () => {
-  $("do").disabled = !$("force").checked;
-});
-$("cancel").addEventListener("click", () => $("dialog").close());
-$("confirm").addEventListener("submit", async (event) => {
-  event.preventDefault();
-  const { region, verb } = todo;
-  $("do").disabled = true;
-  try {
-    const body = { reason: $("reason").value.trim() };
-    if ($("force").checked) body.force = true;
-    await api("POST", `/v1/regions/${encodeURIComponent(region.name)}/${verb}`, body);
-    $("dialog").close();
-    look();
-    audit();
-  } catch (e) {
-    $("failure").textContent = [e.message, e.hint].filter(Boolean).join(". ");
-    $("do").disabled = false;
-  }
-});
-
-// Rooms and the audit log.
-
-const fill = (list, items, none) => list.replaceChildren(...(items.length ? items : [el("li", { class: "soft" }, none)]));
-
-const rooms = async () => {
-  const name = $("pattern").value.trim();
-  const pattern = name && !name.includes("*") ? `*${name}*` : name;
-  try {
-    const page = await api("GET", `/v1/rooms?limit=50&pattern=${encodeURIComponent(pattern)}`);
-    if ($("pattern").value.trim() !== name) return; // the user has typed more in the meantime
-    const items = page.rooms.map((r) =>
-      el(
-        "li",
-        {},
-        el("b", {}, r.room),
-        el("span", { class: "right" }, plural(r.members, "member")),
-        el(
-          "span",
-          { class: "wide" },
-          `${plural(r.head, "message")} · ${r.leader ? `led by ${r.leader}` : "no leader"} · survives the loss of a ${r.survive} · active ${ago(r.active)}`,
-        ),
-      ),
-    );
-    if (page.cursor) items.push(el("li", { class: "soft" }, "There are more rooms: type more of the name."));
-    fill($("rooms"), items, name ? "No room of this name now." : "No rooms yet.");
-  } catch (e) {
-    fill($("rooms"), [], e.message);
+// session.ts
+var KEY = "barrage-admin-token";
+var ROLES = ["viewer", "moderator", "operator", "admin"];
+var session = {
+  me: void 0,
+  /** Called when the API refuses the token. */
+  onExpired() {
+  },
+  get token() {
+    return sessionStorage.getItem(KEY) ?? "";
+  },
+  set token(token) {
+    if (token) sessionStorage.setItem(KEY, token);
+    else sessionStorage.removeItem(KEY);
   }
 };
-let typing;
-$("pattern").addEventListener("input", () => {
-  clearTimeout(typing);
-  typing = setTimeout(rooms, 250);
-});
+var may = (role) => session.me !== void 0 && ROLES.indexOf(session.me.role) >= ROLES.indexOf(role);
 
-const audit = async () => {
-  if (!may("moderator")) return fill($("audit"), [], "This needs the role moderator.");
-  try {
-    const { records } = await api("GET", "/v1/audit?limit=500");
-    // Edges connect and disconnect all the time, and would hide the actions of users.
-    const wanted = records
-      .reverse()
-      .filter((r) => $("edges").checked || !r.action.includes("edge"))
-      .slice(0, RECORDS);
-    fill(
-      $("audit"),
-      wanted.map((r) =>
-        el(
-          "li",
-          {},
-          el("b", { title: r.actor }, r.actor.split("/").pop()),
-          el("span", { class: "soft" }, r.action.replaceAll("_", " ")),
-          el("time", { class: "right", datetime: r.time, title: r.time }, ago(r.time)),
-          r.detail ? el("span", { class: "detail" }, r.detail) : null,
-        ),
-      ),
-      "Nothing yet.",
-    );
-  } catch (e) {
-    fill($("audit"), [], e.message);
-  }
-};
-
-$("edges").addEventListener("change", audit);
-
-const webhooks = webhookSection({ api, el, fill, may, plural, audit });
-
-// Signing in and out.
-
-const look = async () => {
-  try {
-    drawRegions(await api("GET", "/v1/regions"));
-  } catch (e) {
-    if (!me) return;
-    $("alarm").hidden = false;
-    $("alarm").textContent = e.message;
-    $("status").dataset.phase = "away";
-    $("phase").textContent = "away";
-  }
-};
-
-const leave = (why = "") => {
-  sessionStorage.removeItem(KEY);
-  me = shown = null;
-  webhooks.clear();
-  $("refusal").textContent = why;
-  if ($("dialog").open) $("dialog").close();
-  for (const id of ["main", "me", "leave", "status"]) $(id).hidden = true;
-  $("enter").hidden = false;
-  $("token").focus();
-};
-
-const enter = async () => {
-  try {
-    me = await api("GET", "/v1/me");
-  } catch (e) {
-    return leave(e.message);
-  }
-  $("enter").hidden = true;
-  $("token").value = "";
-  for (const id of ["main", "me", "leave", "status"]) $(id).hidden = false;
-  $("me").textContent = `${me.name || me.user} · ${me.role}`;
-  await look();
-  rooms();
-  audit();
-  webhooks.refresh();
-};
-
-$("enter").addEventListener("submit", (event) => {
-  event.preventDefault();
-  sessionStorage.setItem(KEY, $("token").value.trim());
-  enter();
-});
-$("leave").addEventListener("click", () => leave());
-const every = (pause, what) => setInterval(() => me && !document.hidden && what(), pause);
-every(LOOK, look);
-every(LOOK, webhooks.refresh);
-every(AUDIT, audit);
-// On the same machine, a link may contain the token, as the one of "barrage dev"
-// does. Elsewhere, a malicious link could sign a user in with another user's token.
-const brought = new URLSearchParams(location.hash.slice(1)).get("token");
-if (brought && ["127.0.0.1", "localhost", "[::1]"].includes(location.hostname)) {
-  sessionStorage.setItem(KEY, brought);
-  history.replaceState(null, "", location.pathname);
+// ui/format.ts
+var SECOND = 1e3;
+var MINUTE = 60 * SECOND;
+var HOUR = 60 * MINUTE;
+var DAY = 24 * HOUR;
+function number(n, unit = "") {
+  if (n === null || n === void 0) return "–";
+  return n.toLocaleString("en", { maximumFractionDigits: n < 10 ? 1 : 0 }) + unit;
 }
-if (sessionStorage.getItem(KEY)) enter();
-else leave();
+var short = (n) => n.toLocaleString("en", { notation: "compact", maximumFractionDigits: 1 });
+var plural = (n, one) => `${number(n)} ${one}${n === 1 ? "" : "s"}`;
+var capital = (text2) => text2.charAt(0).toUpperCase() + text2.slice(1);
+function duration(ms) {
+  if (ms >= 2 * DAY) return `${Math.floor(ms / DAY)} days`;
+  if (ms >= 2 * HOUR) return `${Math.floor(ms / HOUR)} h`;
+  if (ms >= 2 * MINUTE) return `${Math.floor(ms / MINUTE)} min`;
+  return `${Math.max(0, Math.round(ms / SECOND))} s`;
+}
+var ago = (time2) => `${duration(Date.now() - new Date(time2).getTime())} ago`;
+function clock(time2) {
+  const date = new Date(time2);
+  const today = date.toDateString() === (/* @__PURE__ */ new Date()).toDateString();
+  return date.toLocaleString(void 0, { dateStyle: today ? void 0 : "medium", timeStyle: "medium", hourCycle: "h23" });
+}
+function actor(id) {
+  const parts = id.split("/");
+  return id.startsWith("spiffe://") ? parts.slice(6).join("/") || (parts.at(-1) ?? id) : id;
+}
+var words = (text2) => text2.split(/[\s,]+/).filter(Boolean);
+var lines = (text2) => text2.split("\n").map((line) => line.trim()).filter(Boolean);
+
+// api.ts
+var READ_TIMEOUT = 12 * SECOND;
+var CHANGE_TIMEOUT = 30 * SECOND;
+var ApiError = class extends Error {
+  constructor(status, code, message, hint) {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.hint = hint;
+  }
+  status;
+  code;
+  hint;
+};
+function explain(error) {
+  const parts = error instanceof ApiError ? [error.message, error.hint] : [error instanceof Error ? error.message : `${error}`];
+  return parts.flatMap((part) => part ? capital(part.replace(/\.?$/, ".")) : []).join(" ");
+}
+async function send(path2, init = {}, token = session.token) {
+  const headers = { "Content-Type": "application/json", ...token && { Authorization: `Bearer ${token}` } };
+  const response = await fetch(path2, { cache: "no-store", headers, ...init }).catch((error) => {
+    const cause = error.name === "TimeoutError" ? "the server did not answer in time" : "the server cannot be reached";
+    throw new ApiError(0, "unreachable", cause, init.method && token && "check whether the change was made before you try again");
+  });
+  if (response.ok) return response;
+  const problem = await response.json().catch(() => ({}));
+  if (response.status === 401 && token && token === session.token) session.onExpired();
+  throw new ApiError(response.status, problem.code, problem.message ?? `the server answered ${response.status}`, problem.hint);
+}
+function withQuery(path2, query) {
+  const given = Object.entries(query).flatMap(([name, value]) => value ? [[name, String(value)]] : []);
+  return given.length ? `${path2}?${new URLSearchParams(given)}` : path2;
+}
+async function get(path2, query = {}, token) {
+  return (await send(withQuery(path2, query), { signal: AbortSignal.timeout(READ_TIMEOUT) }, token)).json();
+}
+async function change(method, path2, body, token) {
+  return (await send(path2, { method, body: JSON.stringify(body), signal: AbortSignal.timeout(CHANGE_TIMEOUT) }, token)).json();
+}
+var ifMissing = (value) => (error) => {
+  if (error instanceof ApiError && error.status === 404) return value;
+  throw error;
+};
+var roomPath = (room, part = "") => `v1/rooms/${encodeURIComponent(room)}${part && `/${part}`}`;
+
+// oidc.ts
+var ATTEMPT = "barrage-sign-in";
+var SIGN_OUT = "barrage-sign-out";
+var redirect_uri = location.origin + location.pathname;
+var channel = new BroadcastChannel(ATTEMPT);
+async function start(again) {
+  return { ...await change("POST", "signin/start", { redirect_uri, again }, ""), hash: location.hash };
+}
+async function finish({ nonce, verifier }, answer) {
+  if (answer.has("error")) {
+    const cause = [answer.get("error"), answer.get("error_description")].filter(Boolean).join(": ");
+    throw new Error(`The identity provider did not sign you in (${cause})`);
+  }
+  const body = { redirect_uri, nonce, verifier, code: answer.get("code"), iss: answer.get("iss") ?? "" };
+  const { token, sign_out_url } = await change("POST", "signin/finish", body, "");
+  if (sign_out_url) sessionStorage.setItem(SIGN_OUT, sign_out_url);
+  return token;
+}
+async function signInHere(again) {
+  const attempt = await start(again);
+  sessionStorage.setItem(ATTEMPT, JSON.stringify(attempt));
+  location.assign(attempt.url);
+}
+async function signInBeside() {
+  const popup = window.open("", "_blank", "popup,width=520,height=680");
+  if (!popup) throw new Error("The browser has blocked the sign-in window. Allow pop-ups for this page, or reload it");
+  const attempt = await start(false).catch((error) => {
+    popup.close();
+    throw error;
+  });
+  popup.opener = null;
+  popup.location.assign(attempt.url);
+  return new Promise((resolve) => {
+    channel.onmessage = ({ data: data2 }) => {
+      const answer = new URLSearchParams(data2);
+      if (answer.get("state") !== attempt.state) return;
+      channel.onmessage = null;
+      channel.postMessage(`taken ${attempt.state}`);
+      resolve(finish(attempt, answer));
+    };
+  });
+}
+var HANDOVER = 2e3;
+async function returned() {
+  const answer = new URLSearchParams(location.search);
+  if (!answer.has("state")) return void 0;
+  const attempt = JSON.parse(sessionStorage.getItem(ATTEMPT) ?? "null");
+  sessionStorage.removeItem(ATTEMPT);
+  history.replaceState(null, "", location.pathname + (attempt?.hash ?? ""));
+  if (attempt && attempt.state === answer.get("state")) return finish(attempt, answer);
+  channel.postMessage(answer.toString());
+  const taken = await new Promise((resolve) => {
+    channel.onmessage = ({ data: data2 }) => data2 === `taken ${answer.get("state")}` && resolve(true);
+    setTimeout(resolve, HANDOVER, false);
+  });
+  if (!taken) throw new Error("This sign-in was not started in this tab, or is over. Sign in again");
+  window.close();
+  throw new Error("The sign-in continues in the console's first tab. You can close this window");
+}
+function takeSignOutAddress() {
+  const address = sessionStorage.getItem(SIGN_OUT);
+  sessionStorage.removeItem(SIGN_OUT);
+  return address;
+}
+
+// ui/dom.ts
+function nodes(child) {
+  if (Array.isArray(child)) return child.flatMap(nodes);
+  if (!child) return [];
+  return [typeof child === "string" ? document.createTextNode(child) : child];
+}
+function build(element, attributes, children) {
+  for (const [name, value] of Object.entries(attributes)) {
+    if (typeof value === "function") Object.assign(element, { [name]: value });
+    else if (value === true) element.setAttribute(name, "");
+    else if (value !== false && value !== null && value !== void 0) element.setAttribute(name, String(value));
+  }
+  element.append(...nodes(children));
+  return element;
+}
+var el = (tag2, attributes = {}, ...children) => build(document.createElement(tag2), attributes, children);
+var svg = (tag2, attributes = {}, ...children) => build(document.createElementNS("http://www.w3.org/2000/svg", tag2), attributes, children);
+var fill = (parent, ...children) => parent.replaceChildren(...nodes(children));
+function update(parent, ...children) {
+  const focused = document.activeElement;
+  const inside = focused instanceof HTMLElement && parent.contains(focused);
+  patchChildren(parent, nodes(children));
+  if (inside && document.activeElement !== focused) {
+    (focused.isConnected ? focused : parent.closest("section"))?.focus({ preventScroll: true });
+  }
+}
+var keyOf = (node) => `${node.nodeName} ${node instanceof Element ? node.getAttribute("data-key") ?? "" : ""}`;
+function patchChildren(parent, wanted) {
+  const unused = /* @__PURE__ */ new Map();
+  for (const node of parent.childNodes) unused.set(keyOf(node), [...unused.get(keyOf(node)) ?? [], node]);
+  const result = wanted.map((next) => {
+    const old = unused.get(keyOf(next))?.shift();
+    return old ? patch(old, next) : next;
+  });
+  for (const node of [...unused.values()].flat()) node.remove();
+  for (const [i, node] of result.entries()) {
+    if (parent.childNodes[i] !== node) parent.insertBefore(node, parent.childNodes[i] ?? null);
+  }
+}
+function patch(old, next) {
+  if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
+  if (!(old instanceof Element && next instanceof Element)) return old;
+  for (const name of old.getAttributeNames()) if (!next.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name, value } of next.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  if (old instanceof HTMLElement && next instanceof HTMLElement) old.onclick = next.onclick;
+  patchChildren(old, [...next.childNodes]);
+  return old;
+}
+
+// ui/parts.ts
+var button = (label, onclick, attributes = {}) => el("button", { type: "button", onclick, ...attributes }, label);
+var tag = (text2, tone = "plain") => el("span", { class: `tag ${tone}` }, text2);
+var note = (...text2) => el("p", { class: "soft" }, text2);
+var empty = (text2) => el("p", { class: "empty" }, text2);
+var buttons = (...all2) => el("div", { class: "buttons" }, all2);
+var time = (at) => el("time", { datetime: new Date(at).toISOString() }, clock(at));
+var userText = (text2, kind = "") => text2 ? el("bdi", { class: kind }, text2) : null;
+var roomAddress = (room) => `#/rooms/${encodeURIComponent(room).replaceAll("%3A", ":")}`;
+var roomLink = (room) => el("a", { href: roomAddress(room) }, room);
+var field = (label, control, help) => el("div", { class: "field" }, el("label", {}, el("span", {}, label), control), help && el("small", {}, help));
+var input = (attributes = {}) => el("input", { spellcheck: "false", autocomplete: "off", ...attributes });
+var check = (label, box) => el("label", { class: "check" }, box, label);
+var select = (options, attributes = {}) => el(
+  "select",
+  attributes,
+  Object.entries(options).map(([value, label]) => el("option", { value }, label))
+);
+var list = (items, none) => items.length ? el("ol", { class: "list" }, items) : empty(none);
+function table(headings, rows, none) {
+  if (rows.length === 0) return empty(none);
+  const columns = headings.map((h) => ({ label: h.replace("#", ""), kind: h.startsWith("#") && "number" }));
+  const head = columns.map((c) => el("th", { scope: "col", class: c.kind }, c.label));
+  const cell = (content2, i) => el("td", { class: columns[i]?.kind, "data-label": columns[i]?.label }, content2);
+  const body = rows.map((row4) => el("tr", { "data-key": row4.key }, row4.cells.map(cell)));
+  return el("table", {}, el("thead", {}, el("tr", {}, head)), el("tbody", {}, body));
+}
+
+// ui/live.ts
+var GRACE = 4 * SECOND;
+var sources = /* @__PURE__ */ new Set();
+var painters = /* @__PURE__ */ new Set();
+function refreshAll() {
+  for (const source of sources) source.refresh();
+}
+function paintAll() {
+  for (const paint of painters) paint();
+}
+setInterval(paintAll, SECOND);
+document.addEventListener("visibilitychange", () => {
+  paintAll();
+  if (!document.hidden) refreshAll();
+});
+function register(set, item, life) {
+  set.add(item);
+  life.addEventListener("abort", () => set.delete(item));
+}
+var Source = class {
+  constructor(life, every, load, outdated = () => void 0) {
+    this.life = life;
+    this.every = every;
+    this.load = load;
+    this.outdated = outdated;
+    register(sources, this, life);
+    queueMicrotask(() => this.refresh());
+  }
+  life;
+  every;
+  load;
+  outdated;
+  data;
+  /** When the request for data was sent, by the wall clock, which also runs while the computer sleeps. */
+  at = Date.now();
+  failure = "";
+  turn = 0;
+  timer = 0;
+  listeners = [];
+  /** Reads now. The answers to earlier requests are ignored. */
+  async refresh() {
+    clearTimeout(this.timer);
+    if (this.life.aborted || document.hidden) return;
+    const [turn, began] = [++this.turn, Date.now()];
+    try {
+      const data2 = await this.load();
+      if (turn !== this.turn) return;
+      this.data = data2;
+      this.failure = this.outdated(data2) ?? "";
+      if (!this.failure) this.at = began;
+    } catch (error) {
+      if (turn !== this.turn) return;
+      this.failure = explain(error);
+    }
+    if (this.life.aborted) return;
+    this.timer = setTimeout(() => this.refresh(), this.every);
+    for (const listener of this.listeners) listener();
+    paintAll();
+  }
+  /** Drops the data, which no longer answers the question, and reads again. */
+  restart() {
+    [this.data, this.failure, this.at] = [void 0, "", Date.now()];
+    paintAll();
+    this.refresh();
+  }
+  /** Calls listener after every request. */
+  listen(listener) {
+    this.listeners.push(listener);
+  }
+  /** Why the data is stale; empty if it is not. */
+  get problem() {
+    return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to answer." : "");
+  }
+};
+function frame({ title, sources: sources2, tools, kind = "" }, body, draw = () => {
+}) {
+  const age = el("span", { class: "age" });
+  const reason = el("p", { class: "reason" });
+  const head = el("header", {}, el("h2", {}, title), age, el("div", { class: "tools" }, tools));
+  const content2 = el("div", { class: "body" }, body);
+  const section = el("section", { class: `panel ${kind}`, "aria-label": title, tabindex: -1 }, head, reason, content2);
+  function paint() {
+    const stale = sources2.find((s) => s.problem);
+    const loading = sources2.some((s) => s.data === void 0);
+    section.dataset.fresh = stale ? "stale" : loading ? "loading" : "live";
+    if (!stale) update(age, loading ? "Loading" : "Live");
+    else update(age, stale.data === void 0 ? "No data" : `Stale: ${duration(Date.now() - stale.at)} old`);
+    update(reason, stale?.problem);
+    draw();
+  }
+  register(painters, paint, sources2[0].life);
+  paint();
+  return section;
+}
+function panel(title, source, draw, more = {}) {
+  const body = el("div", { class: "content" });
+  return frame(
+    { title, sources: [source], ...more },
+    body,
+    () => update(body, source.data === void 0 ? empty(source.problem ? "Nothing to show." : "Loading…") : draw(source.data))
+  );
+}
+
+// ui/pages.ts
+var Pages = class {
+  constructor(changed) {
+    this.changed = changed;
+  }
+  changed;
+  cursors = [];
+  get cursor() {
+    return this.cursors.at(-1);
+  }
+  reset() {
+    this.go([]);
+  }
+  /** next is the cursor of the following page, if there is one. */
+  controls(next, back = "Previous", forward = "Next") {
+    const { cursors } = this;
+    if (!next && cursors.length === 0) return null;
+    return buttons(
+      cursors.length > 0 && button(back, () => this.go(cursors.slice(0, -1)), { "data-key": "back" }),
+      next && button(forward, () => this.go([...cursors, next]), { "data-key": "forward" })
+    );
+  }
+  go(cursors) {
+    this.cursors = cursors;
+    this.changed();
+  }
+};
+
+// audit.ts
+var PAGE = 100;
+var ACTIONS = ["ban", "unban", "mute", "unmute", "retract", "purge", "approve", "deny", "configure", "put_region", "put_drill"];
+function auditPage(life, query) {
+  const box = (name, more = {}) => input({ name, value: query.get(name), ...more });
+  const boxes = { room: box("room"), user: box("user"), actor: box("actor"), action: box("action", { list: "actions" }) };
+  const read = () => Object.fromEntries(Object.values(boxes).map((b) => [b.name, b.value.trim()]));
+  let filters = read();
+  const pages2 = new Pages(() => source.restart());
+  const source = new Source(
+    life,
+    15 * SECOND,
+    () => get("v1/audit", { ...filters, limit: PAGE, before_ms: pages2.cursor })
+  );
+  const onsubmit = (event) => {
+    event.preventDefault();
+    filters = read();
+    history.replaceState(null, "", withQuery("#/audit", filters));
+    pages2.reset();
+  };
+  const row4 = (r) => ({
+    key: `${r.shard}.${r.index}`,
+    cells: [time(r.time_ms), el("bdi", { title: r.actor }, r.summary), el("code", {}, r.action)]
+  });
+  return [
+    el(
+      "form",
+      { class: "panel filters", role: "search", onsubmit },
+      field("Room", boxes.room),
+      field("Affected user", boxes.user),
+      field("Done by", boxes.actor),
+      field("Action", boxes.action),
+      el(
+        "datalist",
+        { id: "actions" },
+        ACTIONS.map((value) => el("option", { value }))
+      ),
+      el("button", { type: "submit", class: "main" }, "Filter")
+    ),
+    panel("Records", source, ({ records, more }) => [
+      table(["Time", "What", "Action"], records.toReversed().map(row4), "No record matches."),
+      pages2.controls(more ? `${records[0]?.time_ms}` : void 0, "Newer", "Older")
+    ])
+  ];
+}
+
+// cluster/activity.ts
+var SAMPLE_EVERY = 2 * SECOND;
+var SPAN = 5 * MINUTE;
+function watchActivity(life) {
+  const source = new Source(life, SAMPLE_EVERY, () => get("v1/activity"));
+  const activity = { source, samples: [] };
+  source.listen(() => {
+    const sample = { at: Date.now(), regions: source.problem ? [] : source.data?.regions ?? [] };
+    activity.samples = [...activity.samples.filter((s) => s.at > sample.at - SPAN), sample];
+  });
+  return activity;
+}
+
+// ui/dialog.ts
+function ask(first) {
+  const section = document.activeElement?.closest("section");
+  const dialog = el("dialog", { "aria-labelledby": "dialog-title" });
+  dialog.onclose = () => {
+    dialog.remove();
+    if (document.activeElement === document.body) section?.focus({ preventScroll: true });
+  };
+  document.body.append(dialog);
+  function show({ title, content: content2, action }) {
+    if (!dialog.isConnected) return;
+    const failure = el("p", { class: "alarm", role: "alert" });
+    const close = button(action ? "Cancel" : "Close", () => dialog.close());
+    const submit = action && el("button", { type: "submit", class: action.danger ? "danger" : "main" }, action.label);
+    const form = el("form", {}, el("h2", { id: "dialog-title" }, title), content2, failure, buttons(close, submit));
+    form.onsubmit = async (event) => {
+      event.preventDefault();
+      if (!action || form.ariaBusy) return;
+      form.ariaBusy = "true";
+      failure.textContent = "";
+      try {
+        const next = await action.run();
+        if (next) show(next);
+        else dialog.close();
+      } catch (error) {
+        if (dialog.open) failure.textContent = explain(error);
+        else announce(explain(error), "bad");
+      }
+      form.ariaBusy = null;
+      refreshAll();
+    };
+    fill(dialog, form);
+    if (!dialog.open) dialog.showModal();
+    (form.querySelector("input, select, textarea") ?? close).focus();
+  }
+  if (typeof first !== "function") return show(first);
+  show({ title: "One moment", content: note("Waiting for the server.") });
+  first().then(show, (error) => show({ title: "That did not work", content: el("p", { class: "alarm" }, explain(error)) }));
+}
+function closeDialogs() {
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+}
+var NOTICE_MS = { good: 4e3, bad: 12e3 };
+function announce(text2, tone = "good") {
+  const notice2 = el("p", { class: tone }, text2);
+  document.getElementById("notices")?.replaceChildren(notice2);
+  setTimeout(() => notice2.remove(), NOTICE_MS[tone]);
+}
+async function act(done, change2) {
+  await change2.then(
+    () => announce(done),
+    (error) => announce(explain(error), "bad")
+  );
+  refreshAll();
+}
+
+// cluster/regions.ts
+var watchRegions = (life) => new Source(
+  life,
+  2 * SECOND,
+  () => get("v1/regions"),
+  ({ problem }) => problem && `${capital(problem)}. This is the last known state.`
+);
+var TONES = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
+function confirm(region, verb, label, title, effect) {
+  const obstacles = verb === "drain" ? region.obstacles : [];
+  const force = input({ type: "checkbox", required: true });
+  const reason = input({ maxlength: 200, required: verb === "lose" });
+  const path2 = `v1/regions/${encodeURIComponent(region.name)}/${verb}`;
+  ask({
+    title,
+    content: [
+      note(effect),
+      obstacles.map((o) => el("p", { class: "warning" }, capital(o.message))),
+      field("Reason", reason, "It is shown in the audit log."),
+      obstacles.length > 0 && check("Continue anyway", force)
+    ],
+    action: {
+      label,
+      danger: verb !== "return",
+      async run() {
+        await change("POST", path2, { reason: reason.value.trim(), force: force.checked || void 0 });
+      }
+    }
+  });
+}
+function controls(r) {
+  const drain = "Its clients and leaders move to other regions. No messages are lost.";
+  const lose = "Use this when the region cannot be reached. Clients and leaders are no longer sent there, and nothing waits for it.";
+  const back = "Clients and leaders may use this region again.";
+  return buttons(
+    r.state === "active" ? button("Drain", () => confirm(r, "drain", "Drain", `Drain ${r.name}?`, drain)) : button("Return", () => confirm(r, "return", "Return", `Return ${r.name} to service?`, back)),
+    r.state !== "lost" && button("Lose", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
+  );
+}
+function card(r, now) {
+  const health = now?.health ?? "unknown";
+  const figure = (label, value) => el("div", {}, el("dt", {}, label), el("dd", {}, value));
+  const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
+  return el(
+    "article",
+    { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
+    el("header", {}, el("h3", {}, r.name), tag(health, TONES[health]), tag(r.state, r.state === "active" ? "plain" : "accent")),
+    el(
+      "dl",
+      {},
+      figure("Clients", number(now?.clients)),
+      figure("Messages/s", number(now?.published_per_s)),
+      figure("Latency, p50", number(now?.latency_p50_ms, " ms")),
+      figure("Edges", number(now?.edges)),
+      figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
+      figure("Shards led", number(r.leads))
+    ),
+    el(
+      "ul",
+      {},
+      now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
+      r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
+      r.state === "draining" && el("li", {}, remaining)
+    ),
+    may("operator") && controls(r)
+  );
+}
+function regionsPanel(regions, { source }) {
+  const now = (r) => source.problem ? void 0 : source.data?.regions.find((a) => a.name === r.name);
+  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r))), {
+    kind: "regions",
+    sources: [regions, source]
+  });
+}
+
+// cluster/machines.ts
+var GIB = 1 << 30;
+var BEHIND = SECOND;
+function edgesPanel(regions, { source }) {
+  function row4(edge) {
+    const now = source.data?.edges.find((e) => e.name === edge.name);
+    const reports = typeof now?.clients === "number";
+    const state = !reports ? tag("no report", "bad") : edge.draining ? tag("draining", "warn") : tag("serving", "good");
+    const age = typeof now?.age_ms === "number" ? `${duration(now.age_ms)} ago` : "–";
+    const cells = [el("b", {}, edge.name), edge.region, state, number(now?.clients), number(now?.published_per_s), age];
+    return { key: edge.name, cells };
+  }
+  const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
+  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row4), "No edge is attached.");
+  return panel("Edges", regions, draw, { sources: [regions, source] });
+}
+function lag({ lag_ms, state }) {
+  if (lag_ms === void 0) return tag(state === "stopped" ? state : "no leader", "bad");
+  return lag_ms > BEHIND ? tag(number(lag_ms, " ms"), "warn") : number(lag_ms, " ms");
+}
+function nodesPanel(regions, replicas) {
+  function row4(node) {
+    const now = replicas.data?.nodes?.find((n) => n.id === node.id);
+    const problem = now?.problem ?? node.problem;
+    const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
+    const state = !node.reachable ? tag("does not answer", "bad") : problem ? tag("has a problem", "warn") : tag("answers", "good");
+    const cells = [
+      el("b", {}, node.id),
+      node.region,
+      [state, problem && el("small", {}, capital(problem))],
+      node.voter ? "voter" : "learner",
+      node.version ?? "–",
+      number(node.leads),
+      worst ? lag(worst) : "–",
+      number(now?.disk_total_bytes ? now.disk_free_bytes / GIB : null, " GiB")
+    ];
+    return { key: node.id, cells };
+  }
+  const headings = ["Node", "Region", "State", "Role", "Version", "#Shards led", "#Highest lag", "#Free disk"];
+  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row4), "No core nodes.");
+  return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
+}
+function shards({ nodes: nodes2 }) {
+  const all2 = (nodes2 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
+  const rows = [...new Set(all2.map((r) => r.shard))].sort((a, b) => a - b).map((shard) => {
+    const own = all2.filter((r) => r.shard === shard);
+    const leader = own.find((r) => r.state === "leader");
+    const others = own.filter((r) => r !== leader);
+    const cells = [
+      el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
+      leader?.node ?? tag("no leader answers", "bad"),
+      others.length ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`)) : "–"
+    ];
+    return { key: `${shard}`, cells };
+  });
+  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node answers.");
+}
+function machinesPage(life, activity) {
+  const regions = watchRegions(life);
+  const replicas = new Source(life, 4 * SECOND, () => get("v1/replicas"));
+  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), panel("Shards", replicas, shards)];
+}
+
+// rooms.ts
+var BUSIEST = 10;
+var PAGE2 = 50;
+var TYPING_PAUSE = 250;
+var busiestPanel = ({ source }) => panel(
+  "Busiest rooms",
+  source,
+  ({ rooms }) => table(
+    ["Room", "#Messages/s", "#Members"],
+    rooms.slice(0, BUSIEST).map((r) => ({ key: r.room, cells: [roomLink(r.room), number(r.messages_per_s), number(r.members)] })),
+    "Nobody is writing now."
+  )
+);
+function searchPanel(life) {
+  const search = input({ type: "search", required: true, "aria-label": "Room name", placeholder: "Name, or a part of it" });
+  const pages2 = new Pages(() => source.restart());
+  const source = new Source(life, 5 * SECOND, () => {
+    const name = search.value.trim();
+    const pattern = name && !name.includes("*") ? `*${name}*` : name;
+    return get("v1/rooms", { pattern, limit: PAGE2, cursor: pages2.cursor });
+  });
+  let typing = 0;
+  search.oninput = () => {
+    clearTimeout(typing);
+    typing = setTimeout(() => pages2.reset(), TYPING_PAUSE);
+  };
+  const onsubmit = (event) => {
+    event.preventDefault();
+    location.hash = roomAddress(search.value.trim());
+  };
+  const row4 = (r) => ({ key: r.room, cells: [roomLink(r.room), number(r.members), number(r.head), ago(r.active)] });
+  const none = () => search.value ? "No such room exists now. You can still open it by its full name, for its settings and queue." : "No rooms yet.";
+  return panel(
+    "All rooms",
+    source,
+    ({ rooms, cursor }) => [
+      table(["Room", "#Members", "#Messages", "#Last active"], rooms.map(row4), none()),
+      pages2.controls(cursor)
+    ],
+    { tools: el("form", { role: "search", onsubmit }, search, el("button", { type: "submit" }, "Open")) }
+  );
+}
+var roomsPage = (life, activity) => el("div", { class: "columns wide-first" }, searchPanel(life), busiestPanel(activity));
+
+// cluster/drills.ts
+var FAULTS = {
+  region: "Take a region off the network",
+  core: "Take a core node off the network",
+  edge: "Take an edge off the network",
+  partition: "Cut the link between two regions",
+  slow: "Slow down the link between two regions"
+};
+function describe({ part, name, other, delay_ms, for_ms, reason }) {
+  const link = `The link between ${name} and ${other}`;
+  const fault = { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ?? `${name} (${part}) off the network`;
+  return `${fault} for ${duration(for_ms)}${reason ? `: ${reason}` : ""}`;
+}
+function start2(regions) {
+  const [part, name, other] = [select(FAULTS), select({}, { required: true }), select({})];
+  const seconds = input({ type: "number", required: true, min: 1, max: 120, value: 10 });
+  const delay = input({ type: "number", required: true, min: 1, max: 2e3, value: 300 });
+  const reason = input({ maxlength: 200 });
+  const [otherField, delayField] = [field("Second region", other), field("Added to each round trip, in ms", delay)];
+  const options = (names2) => names2.map((n) => el("option", {}, n));
+  const names = regions.map((r) => r.name);
+  function adapt() {
+    const core = regions.flatMap((r) => r.nodes.map((n) => n.id));
+    const edge = regions.flatMap((r) => r.edges.map((e) => e.name));
+    fill(name, options({ core, edge }[part.value] ?? names));
+    otherField.hidden = !["partition", "slow"].includes(part.value);
+    delayField.hidden = delay.disabled = part.value !== "slow";
+  }
+  fill(other, options(names.toReversed()));
+  part.onchange = adapt;
+  adapt();
+  ask({
+    title: "Start a drill?",
+    content: [
+      el(
+        "p",
+        { class: "warning" },
+        "This is a real outage, and real users are affected. Only a drill of a link can be ended early."
+      ),
+      field("Fault", part),
+      field("Target", name),
+      otherField,
+      delayField,
+      field("Length, in seconds", seconds),
+      field("Reason", reason, "It is shown in the audit log.")
+    ],
+    action: {
+      label: "Start the drill",
+      danger: true,
+      async run() {
+        await change("POST", "v1/drill", {
+          part: part.value,
+          name: name.value,
+          other: otherField.hidden ? void 0 : other.value,
+          for_ms: seconds.valueAsNumber * SECOND,
+          delay_ms: delayField.hidden ? void 0 : delay.valueAsNumber,
+          reason: reason.value.trim()
+        });
+      }
+    }
+  });
+}
+function drillsPanel(life, regions) {
+  const source = new Source(life, 4 * SECOND, () => get("v1/drill"));
+  const end = () => act("The drill has ended.", change("DELETE", "v1/drill"));
+  const tools = may("operator") && button("Start a drill", () => start2(regions.data?.regions ?? []));
+  return panel(
+    "Drills",
+    source,
+    ({ running, left_ms, drill }) => {
+      if (!drill) return empty("There has been no drill yet.");
+      if (!running) return note(`No drill is running. The last one: ${describe(drill)}`);
+      return [
+        el("p", {}, tag(`running, ${duration(left_ms)} left`, "warn"), ` ${describe(drill)}`),
+        may("operator") && drill.other && buttons(button("End the drill", end))
+      ];
+    },
+    { tools }
+  );
+}
+
+// cluster/graphs.ts
+var WIDTH = 300;
+var HEIGHT = 100;
+var COLORS = 7;
+var LONGEST_STEP = 3 * SAMPLE_EVERY;
+var GRAPHS = [
+  { title: "Messages published", figure: "published_per_s", unit: "/s" },
+  { title: "Messages delivered", figure: "delivered_per_s", unit: "/s" },
+  { title: "Clients", figure: "clients", unit: "" },
+  { title: "Publish latency, p99", figure: "latency_p99_ms", unit: " ms", worst: true },
+  { title: "Errors", figure: "errors_per_s", unit: "/s" },
+  { title: "Refused messages", figure: "refused_per_s", unit: "/s" }
+];
+function ceiling(n) {
+  const power = 10 ** Math.floor(Math.log10(Math.max(n, 1)));
+  return power * ([1, 2, 4, 6].find((step) => step * power >= n) ?? 10);
+}
+function graph({ title, figure, unit, worst }, regions, samples) {
+  const now = Date.now();
+  const shown = samples.filter((s) => s.at > now - SPAN);
+  const span = Math.max(1, Math.ceil((now - (shown[0]?.at ?? now)) / MINUTE)) * MINUTE;
+  const top = ceiling(Math.max(0, ...shown.flatMap((s) => s.regions.map((r) => r[figure] ?? 0))));
+  function line({ name }, i) {
+    let [d, previous] = ["", 0];
+    for (const { at, regions: regions2 } of shown) {
+      const value = regions2.find((r) => r.name === name)?.[figure] ?? null;
+      if (value !== null) {
+        const point = `${(WIDTH * (1 - (now - at) / span)).toFixed(1)} ${(HEIGHT * (1 - value / top)).toFixed(1)}`;
+        d += at - previous > LONGEST_STEP ? `M${point}h0` : `L${point}`;
+      }
+      previous = value === null ? 0 : at;
+    }
+    return svg("path", { d, class: `series-${i % COLORS}`, "data-key": name });
+  }
+  const known = regions.flatMap((r) => r[figure] ?? []);
+  const headline = known.length ? known.reduce((a, b) => worst ? Math.max(a, b) : a + b) : null;
+  const label = `${title} in the last ${duration(span)}, on a scale up to ${number(top, unit)}`;
+  const entry = (r, i) => el("li", { class: `series-${i % COLORS}` }, `${r.name} `, el("b", {}, number(r[figure])));
+  return el(
+    "figure",
+    { "data-figure": figure },
+    el("figcaption", {}, el("span", {}, title), el("b", {}, number(headline, unit))),
+    el(
+      "div",
+      { class: "plot" },
+      el(
+        "div",
+        { class: "scale", "aria-hidden": "true" },
+        [top, top / 2, 0].map((n) => el("span", {}, short(n)))
+      ),
+      svg(
+        "svg",
+        { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
+        svg("path", { class: "grid", d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0 ${y}H${WIDTH}`).join("") }),
+        regions.map(line)
+      ),
+      el("div", { class: "times", "aria-hidden": "true" }, el("span", {}, `${span / MINUTE} min ago`), el("span", {}, "now"))
+    ),
+    el("ul", { class: "legend" }, regions.map(entry))
+  );
+}
+var graphsPanel = (activity) => panel("Traffic", activity.source, ({ regions }) => GRAPHS.map((g) => graph(g, regions, activity.samples)), { kind: "graphs" });
+
+// cluster/overview.ts
+function overviewPage(life, activity) {
+  const regions = watchRegions(life);
+  return [
+    regionsPanel(regions, activity),
+    graphsPanel(activity),
+    el("div", { class: "columns" }, busiestPanel(activity), drillsPanel(life, regions))
+  ];
+}
+
+// room/export.ts
+function exportMessages(room) {
+  const [from, to] = [input({ type: "datetime-local" }), input({ type: "datetime-local" })];
+  const format = select({ csv: "CSV, for spreadsheets", jsonl: "JSON Lines" });
+  const ms = (box) => box.value ? Date.parse(box.value) : void 0;
+  async function run() {
+    const response = await send(withQuery(roomPath(room, "export"), { from_ms: ms(from), to_ms: ms(to), format: format.value }));
+    const file = await response.blob().catch(() => {
+      throw new Error("The export broke off, so nothing was saved. Try again");
+    });
+    const href = URL.createObjectURL(file);
+    el("a", { href, download: `${room.replace(/[^\p{L}\p{N}.-]/gu, "_")}.${format.value}` }).click();
+    setTimeout(() => URL.revokeObjectURL(href), MINUTE);
+  }
+  ask({
+    title: `Export the messages of ${room}`,
+    content: [
+      note("Times are in your time zone. Without them, you get all that the room still has."),
+      field("From", from),
+      field("To", to),
+      field("Format", format)
+    ],
+    action: { label: "Export", run }
+  });
+}
+
+// room/message.ts
+var person = (user = "", name, profile) => el(
+  "span",
+  { class: "person" },
+  profile?.color && svg("svg", { viewBox: "0 0 2 2", "aria-hidden": "true" }, svg("circle", { cx: 1, cy: 1, r: 1, fill: profile.color })),
+  userText(name || user, "name"),
+  name && name !== user && userText(user, "soft"),
+  profile?.badges?.map((badge) => el("span", { class: "badge" }, badge))
+);
+var author = (m) => [
+  person(m.sender, m.name, m.profile),
+  m.back_end && tag("back end", "accent"),
+  m.moderator && tag("moderator", "good"),
+  m.shadow && tag("shadowed", "warn"),
+  m.kind && el("code", {}, m.kind)
+];
+function content(m, match) {
+  if (m.gone) return el("p", { class: "text gone" }, `The text is gone: ${m.gone}.`);
+  if (!m.text) return el("p", { class: "text gone" }, m.data ? `No text, ${atob(m.data).length} bytes of data.` : "No text.");
+  const at = match ? m.text.indexOf(match) : -1;
+  const parts = match && at >= 0 ? [m.text.slice(0, at), el("mark", {}, match), m.text.slice(at + match.length)] : m.text;
+  return el("p", { class: "text" }, el("bdi", {}, parts));
+}
+
+// room/moderate.ts
+var LENGTHS = {
+  [MINUTE]: "1 minute",
+  [10 * MINUTE]: "10 minutes",
+  [HOUR]: "1 hour",
+  [DAY]: "1 day",
+  [7 * DAY]: "1 week",
+  "": "Until it is lifted"
+};
+var moderate = (room, body) => change("POST", roomPath(room, "moderation"), body);
+function reasonField() {
+  const box = input({ maxlength: 200 });
+  return { box, field: field("Reason", box, "Users can see it.") };
+}
+function retract(room, m) {
+  const reason = reasonField();
+  async function run() {
+    await moderate(room, { action: "retract", seq: m.seq, reason: reason.box.value });
+    announce("The message is retracted.");
+  }
+  ask({
+    title: "Retract this message?",
+    content: [el("blockquote", {}, el("div", { class: "head" }, author(m)), content(m)), reason.field],
+    action: { label: "Retract", danger: true, run }
+  });
+}
+function purge(room, user) {
+  const reason = reasonField();
+  async function run() {
+    await moderate(room, { action: "purge", user, reason: reason.box.value });
+    announce(`The messages of ${user} are purged.`);
+  }
+  ask({
+    title: `Purge the messages of ${user}?`,
+    content: [note(`Everything that this user has written in ${room} is retracted. This cannot be undone.`), reason.field],
+    action: { label: "Purge", danger: true, run }
+  });
+}
+var SANCTIONS = {
+  mute: { label: "Mute", effect: "can still read, but not write", done: "muted", length: `${10 * MINUTE}` },
+  ban: { label: "Ban", effect: "has to leave, and cannot join", done: "banned", length: "" }
+};
+function sanction(room, action, user) {
+  const { label, effect, done, length } = SANCTIONS[action];
+  const who = input({ required: true, value: user });
+  const lasts = select(LENGTHS);
+  const alsoPurge = input({ type: "checkbox" });
+  const reason = reasonField();
+  lasts.value = length;
+  async function run() {
+    const user2 = who.value.trim();
+    await moderate(room, { action, user: user2, duration_ms: Number(lasts.value), purge: alsoPurge.checked, reason: reason.box.value });
+    announce(`User ${user2} is ${done}.`);
+  }
+  ask({
+    title: `${label} ${user ?? "a user"}?`,
+    content: [
+      note(`In ${room}, the user ${effect}.`),
+      !user && field("User id", who),
+      reason.field,
+      field("For how long", lasts),
+      action === "ban" && check("Also purge the user's messages", alsoPurge)
+    ],
+    action: { label, danger: true, run }
+  });
+}
+
+// room/messages.ts
+var NEWEST = 100;
+var HELD = 300;
+var NEAR_END = 24;
+function notice(m) {
+  const what = m.purge ? `purged the messages of ${m.purge}` : `retracted message ${m.retracts}`;
+  return el("p", { class: "text" }, userText(actor(m.sender ?? "")), ` ${what}`, m.text && [": ", userText(m.text)]);
+}
+function row(room, m, current) {
+  const tabindex = current ? 0 : -1;
+  const attributes = { "data-key": m.seq, tabindex, title: `Message ${m.seq}` };
+  if (m.retracts || m.purge) return el("li", { ...attributes, class: "notice" }, time(m.time_ms), notice(m));
+  const control = (label, run) => button(label, run, { tabindex, "data-key": label });
+  const pin = () => act("The message is pinned.", change("PATCH", roomPath(room, "settings"), { pinned: m.seq }));
+  const user = m.sender;
+  return el(
+    "li",
+    attributes,
+    time(m.time_ms),
+    el("div", { class: "head" }, author(m)),
+    content(m),
+    el(
+      "div",
+      { class: "buttons" },
+      !m.gone && control("Retract", () => retract(room, m)),
+      !m.gone && !m.shadow && control("Pin", pin),
+      user && control("Mute", () => sanction(room, "mute", user)),
+      user && control("Ban", () => sanction(room, "ban", user)),
+      user && control("Purge", () => purge(room, user))
+    )
+  );
+}
+function moveFocus(list2, event) {
+  const item = event.target.closest("li");
+  const to = {
+    ArrowUp: item?.previousElementSibling,
+    ArrowDown: item?.nextElementSibling,
+    Home: list2.firstElementChild,
+    End: list2.lastElementChild
+  }[event.key];
+  if (!(to instanceof HTMLElement)) return;
+  event.preventDefault();
+  to.focus();
+}
+function messagesPanel(life, room) {
+  const list2 = el("ol", { "aria-label": "Messages, the oldest first. Use the arrow keys." });
+  const scroller = el("div", { class: "scroller", tabindex: -1 }, list2);
+  const footer = el("div", { class: "buttons" });
+  let from;
+  let scrolledUp = false;
+  let drawn;
+  const inUse = () => scrolledUp || list2.contains(document.activeElement) || list2.matches(":hover") && matchMedia("(hover: hover)").matches || document.querySelector("dialog") !== null;
+  const hiddenBelow = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
+  const source = new Source(life, SECOND, async () => {
+    const path2 = roomPath(room, "history");
+    from = inUse() ? from ?? drawn?.messages[0]?.seq : void 0;
+    const held = from && await get(path2, { from, limit: HELD }).catch(ifMissing(void 0));
+    if (held) return held;
+    from = void 0;
+    return get(path2, { limit: NEWEST }).catch(ifMissing({ first: 0, head: 0, messages: [] }));
+  });
+  function older() {
+    from = Math.max(drawn?.first ?? 1, (drawn?.messages[0]?.seq ?? 1) - NEWEST);
+    scrolledUp = true;
+    source.refresh();
+  }
+  function follow() {
+    scrolledUp = false;
+    scroller.scrollTop = scroller.scrollHeight;
+    source.refresh();
+  }
+  function drawList() {
+    const messages = drawn?.messages ?? [];
+    const focused = list2.querySelector("li:focus-within")?.getAttribute("data-key");
+    const current = messages.find((m) => `${m.seq}` === focused) ?? messages.at(-1);
+    update(
+      list2,
+      messages.map((m) => row(room, m, m === current))
+    );
+  }
+  function draw() {
+    if (source.data !== drawn) {
+      const [before, anchor] = [drawn, list2.firstElementChild];
+      drawn = source.data;
+      drawList();
+      if (!inUse() || !before) scroller.scrollTop = scroller.scrollHeight;
+      else if (anchor instanceof HTMLElement && anchor.previousElementSibling)
+        scroller.scrollTop = anchor.offsetTop - scroller.clientHeight / 2;
+    }
+    if (!drawn) return;
+    const newer = drawn.head - (drawn.messages.at(-1)?.seq ?? drawn.head);
+    const behind = newer > 0 || hiddenBelow() > NEAR_END;
+    const status = drawn.messages.length === 0 ? "No messages." : newer > 0 ? `Paused: ${plural(newer, "newer message")}` : behind && "Paused";
+    update(
+      footer,
+      el("span", { class: "soft grow" }, status),
+      (drawn.messages[0]?.seq ?? 0) > drawn.first && button("Older messages", older, { "data-key": "older" }),
+      behind && button("Go to the newest", follow, { "data-key": "follow", class: "main" })
+    );
+  }
+  scroller.onscroll = () => {
+    scrolledUp = hiddenBelow() > NEAR_END;
+  };
+  list2.onkeydown = (event) => moveFocus(list2, event);
+  list2.addEventListener("focusin", drawList);
+  return frame({ title: "Messages", sources: [source], kind: "messages" }, [scroller, footer], draw);
+}
+
+// room/people.ts
+var PAGE3 = 50;
+function membersPanel(life, room) {
+  const pages2 = new Pages(() => source.restart());
+  const source = new Source(
+    life,
+    3 * SECOND,
+    () => get(roomPath(room, "members"), { limit: PAGE3, cursor: pages2.cursor }).catch(
+      ifMissing({ members: [], total: 0 })
+    )
+  );
+  const row4 = (m) => el(
+    "li",
+    { "data-key": m.user },
+    el(
+      "div",
+      { class: "head grow" },
+      person(m.user, m.name, m.profile),
+      m.sessions > 1 && tag(plural(m.sessions, "connection"))
+    ),
+    buttons(
+      button("Mute", () => sanction(room, "mute", m.user), { class: "quiet" }),
+      button("Ban", () => sanction(room, "ban", m.user), { class: "quiet" })
+    )
+  );
+  return panel("Members", source, ({ members, total, cursor, counted }) => [
+    note(total > 0 && plural(total, "member")),
+    list(members.map(row4), counted ? "This room only counts its members." : "Nobody is listed."),
+    pages2.controls(cursor)
+  ]);
+}
+function lift(room, { user, action, rooms }) {
+  const run = () => moderate(rooms ?? room, { action: `un${action}`, user });
+  if (!rooms) return act(`The ${action} of ${user} is lifted.`, run());
+  ask({
+    title: `Lift the ${action} of ${user}?`,
+    content: note(`It applies to all rooms that match ${rooms}, and ends in all of them.`),
+    action: { label: "Lift", run: () => run().then(() => void 0) }
+  });
+}
+function sanctionsPanel(life, room) {
+  const pages2 = new Pages(() => source.restart());
+  const source = new Source(
+    life,
+    3 * SECOND,
+    () => get(roomPath(room, "moderation"), { limit: PAGE3, cursor: pages2.cursor })
+  );
+  const row4 = (s) => el(
+    "li",
+    { "data-key": [s.user, s.action, s.rank, s.rooms].join(" ") },
+    el(
+      "div",
+      { class: "grow" },
+      el("div", { class: "head" }, person(s.user), s.action === "ban" ? tag("banned", "bad") : tag("muted", "warn")),
+      note(
+        `By ${actor(s.by) || s.rank}, until ${s.until ? clock(s.until) : "it is lifted"}`,
+        s.rooms && `, in ${s.rooms}`,
+        s.reason && [": ", userText(s.reason)]
+      )
+    ),
+    button("Lift", () => lift(room, s))
+  );
+  const tools = [button("Mute a user", () => sanction(room, "mute")), button("Ban a user", () => sanction(room, "ban"))];
+  return panel(
+    "Sanctions",
+    source,
+    ({ sanctions, cursor }) => [list(sanctions.map(row4), "Nobody is muted or banned."), pages2.controls(cursor)],
+    { tools }
+  );
+}
+
+// room/queue.ts
+var why = (item) => note(
+  item.source === "report" ? `Reported by ${item.reporters?.join(", ") || "a member"}` : `Held by ${item.rule ?? "the filter"}`,
+  item.categories && ` (${item.categories.join(", ")})`,
+  item.match && [", matched “", userText(item.match), "”"],
+  item.reason && [": ", userText(item.reason)]
+);
+var decision = (item) => note(
+  tag(item.state, item.state === "approved" ? "good" : "bad"),
+  ` by ${actor(item.decided_by || "an operator")}`,
+  item.decided_ms ? [", ", time(item.decided_ms)] : null,
+  item.decision_reason && [": ", userText(item.decision_reason)]
+);
+function controls2(room, { id, source, message }) {
+  const decide = (label, action, title) => button(label, () => act(`Done: ${title.toLowerCase()}.`, moderate(room, { action, item: id })), { title });
+  const [approve, deny] = source === "held" ? ["The message is published", "The message is not published"] : ["The message stays", "The message is retracted"];
+  const user = message?.sender;
+  return buttons(
+    decide("Approve", "approve", approve),
+    decide("Deny", "deny", deny),
+    user && button("Mute", () => sanction(room, "mute", user), { class: "quiet" }),
+    user && button("Ban", () => sanction(room, "ban", user), { class: "quiet" })
+  );
+}
+var row2 = (room, item) => el(
+  "li",
+  { "data-key": item.id },
+  el("div", { class: "head grow" }, item.message && author(item.message)),
+  time(item.time_ms),
+  item.message && content(item.message, item.match),
+  why(item),
+  item.state === "waiting" ? controls2(room, item) : decision(item)
+);
+function queuePanel(life, room) {
+  const state = select({ waiting: "Waiting", decided: "Decided" }, { "aria-label": "Items to show" });
+  const pages2 = new Pages(() => source.restart());
+  const source = new Source(
+    life,
+    2 * SECOND,
+    () => get(roomPath(room, "review"), {
+      state: state.value,
+      cursor: pages2.cursor
+    })
+  );
+  state.onchange = () => pages2.reset();
+  const none = () => state.value === "waiting" ? "Nothing waits for a decision." : "Nothing has been decided yet.";
+  return panel(
+    "Review queue",
+    source,
+    ({ items, cursor, waiting }) => [
+      el("p", { class: "soft" }, waiting > 0 && `${number(waiting)} waiting`),
+      list(
+        items.map((item) => row2(room, item)),
+        none()
+      ),
+      pages2.controls(cursor)
+    ],
+    { tools: state, kind: "queue" }
+  );
+}
+
+// room/editors.ts
+function text(label, control, help, parse, show) {
+  const write = (value) => {
+    control.value = show(value);
+  };
+  return { label, view: field(label, control, help), read: () => parse(control.value), write };
+}
+var area = () => el("textarea", { spellcheck: "false", rows: 3 });
+var secondsBox = (more = {}) => input({ type: "number", min: 0, step: "any", ...more });
+var toMs = (seconds) => Math.round(Number(seconds) * SECOND);
+var toSeconds = (ms) => ms ? `${ms / SECOND}` : "";
+function raid() {
+  const box = input({ type: "checkbox" });
+  const view = el("div", { class: "field" }, check("Raid mode", box), el("small", {}, "Switches on the policy's raid rules."));
+  const write = (on) => {
+    box.checked = on;
+  };
+  return { label: "Raid mode", view, read: () => box.checked, write };
+}
+function data() {
+  const [box, raw] = [area(), input({ type: "checkbox" })];
+  return {
+    label: "Application data",
+    view: el(
+      "div",
+      { class: "field" },
+      field("Application data", box, "Up to 4 KiB, for your clients."),
+      check("This is base64", raw)
+    ),
+    read: () => raw.checked ? box.value.trim() : btoa(String.fromCharCode(...new TextEncoder().encode(box.value))),
+    write(base64 = "") {
+      const decoded = new TextDecoder("utf-8", { ignoreBOM: true }).decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
+      raw.checked = /[\uFFFD\0-\x08\x0B-\x1F]/.test(decoded);
+      box.value = raw.checked ? base64 : decoded;
+    }
+  };
+}
+var RULES = {
+  repeats: "One user repeats a text",
+  crowd: "Many users send one text",
+  links: "Links",
+  capitals: "Capitals",
+  emoji: "Emoji",
+  marks: "Combining marks",
+  lines: "Line breaks",
+  mentions: "Mentions",
+  invisible: "Invisible text",
+  hits: "Mute after many hits"
+};
+var INHERIT = { "": "As in the policy", pass: "Off" };
+var ACTIONS2 = { ...INHERIT, flag: "Flag", mask: "Mask", shadow: "Shadow", hold: "Hold", block: "Block" };
+function spamRule(rule, label) {
+  const action = select(rule === "hits" ? { ...INHERIT, block: "Mute" } : ACTIONS2);
+  const limit = input({ type: "number", min: 0, placeholder: "default" });
+  const [span, mute] = [secondsBox({ placeholder: "default" }), secondsBox({ placeholder: "default" })];
+  const allow = input({ placeholder: "example.com" });
+  const details = el(
+    "div",
+    { class: "details" },
+    field("Limit", limit),
+    ["repeats", "crowd", "hits"].includes(rule) && field("Within seconds", span),
+    rule === "hits" && field("Mute for seconds", mute),
+    rule === "links" && field("Allowed hosts", allow)
+  );
+  const adapt = () => {
+    details.hidden = action.value in INHERIT;
+  };
+  action.onchange = adapt;
+  return {
+    view: el("div", { class: "rule", role: "group", "aria-label": `Rule ${rule}` }, field(label, action), details),
+    read() {
+      if (!action.value) return [];
+      const verdict = rule === "hits" && action.value === "block" ? void 0 : action.value;
+      return [
+        {
+          rule,
+          action: verdict,
+          limit: Number(limit.value),
+          window_ms: toMs(span.value),
+          mute_ms: toMs(mute.value),
+          allow: words(allow.value)
+        }
+      ];
+    },
+    write(rules) {
+      const r = rules.find((r2) => r2.rule === rule);
+      action.value = r ? r.action || "block" : "";
+      [limit.value, span.value, mute.value] = [`${r?.limit || ""}`, toSeconds(r?.window_ms), toSeconds(r?.mute_ms)];
+      allow.value = r?.allow?.join(" ") ?? "";
+      adapt();
+    }
+  };
+}
+function spam() {
+  const rules = Object.entries(RULES).map(([rule, label]) => spamRule(rule, label));
+  return {
+    label: "Spam rules",
+    view: el(
+      "fieldset",
+      {},
+      el("legend", {}, "Spam rules"),
+      rules.map((r) => r.view)
+    ),
+    read: () => rules.flatMap((r) => r.read()),
+    write(all2) {
+      for (const r of rules) r.write(all2);
+    }
+  };
+}
+var newEditors = () => ({
+  writers: text(
+    "Who may write",
+    select({ everybody: "Everybody", tags: "Holders of a tag", moderators: "Moderators" }),
+    "",
+    String,
+    String
+  ),
+  tags: text("Tags", input(), "For “Holders of a tag”, such as: subscriber vip", words, (tags) => tags.join(" ")),
+  slow_mode_ms: text("Slow mode, in seconds", secondsBox({ placeholder: "as in the policy" }), "", toMs, toSeconds),
+  raid: raid(),
+  moderators: text("Moderators", area(), "One user id on each line.", lines, (users) => users.join("\n")),
+  words: text("Blocked words", area(), "One word or phrase on each line.", lines, (all2) => all2.join("\n")),
+  data: data(),
+  spam: spam()
+});
+
+// room/settings.ts
+var json = (value) => JSON.stringify(value ?? null);
+var Field = class {
+  constructor(name, editor) {
+    this.name = name;
+    this.editor = editor;
+    this.shown = json(editor.read());
+  }
+  name;
+  editor;
+  /** What the server had, and what the editor showed, before the edit. */
+  stored;
+  shown;
+  get edited() {
+    return json(this.editor.read()) !== this.shown;
+  }
+  differsFrom(settings) {
+    return json(settings[this.name]) !== this.stored;
+  }
+  /** Keeps the edit, as a change of these settings. */
+  rebase(settings) {
+    this.stored = json(settings[this.name]);
+  }
+  reset(settings) {
+    this.rebase(settings);
+    this.editor.write(settings[this.name]);
+    this.shown = json(this.editor.read());
+  }
+};
+function pinned(path2, m) {
+  if (!m) return null;
+  const unpin = button("Unpin", () => act("The message is no longer pinned.", change("PATCH", path2, { pinned: null })));
+  return el("blockquote", {}, el("div", { class: "head" }, tag("pinned", "accent"), author(m), unpin), content(m));
+}
+function settingsPanel(life, room) {
+  const path2 = roomPath(room, "settings");
+  const source = new Source(life, 2 * SECOND, () => get(path2));
+  const fields = Object.entries(newEditors()).map(([name, editor]) => new Field(name, editor));
+  const [pin, status] = [el("div"), el("div", { class: "grow", role: "status" })];
+  const failure = el("p", { class: "alarm", role: "alert" });
+  let saving = false;
+  const conflicts = () => fields.filter((f) => source.data && f.edited && f.differsFrom(source.data));
+  function each(step) {
+    for (const f of fields) if (source.data) f[step](source.data);
+    failure.textContent = "";
+    draw();
+  }
+  function draw() {
+    const settings = source.data;
+    form.hidden = !settings;
+    if (!settings || saving) return;
+    for (const f of fields) if (!f.edited && f.differsFrom(settings)) f.reset(settings);
+    const lost = conflicts().map((f) => f.editor.label);
+    update(pin, pinned(path2, settings.pinned));
+    update(
+      status,
+      lost.length > 0 ? el(
+        "p",
+        { class: "warning" },
+        `Somebody else has changed: ${lost.join(", ")}. `,
+        button("Keep my edit", () => each("rebase"))
+      ) : el("span", { class: "soft" }, fields.some((f) => f.edited) && "Not saved yet.")
+    );
+  }
+  async function save(event) {
+    event.preventDefault();
+    if (saving) return;
+    const edited = fields.filter((f) => f.edited);
+    failure.textContent = conflicts().length > 0 ? "Not saved. Keep your edit or discard it first." : "";
+    if (failure.textContent) return;
+    if (edited.length === 0) return announce("Nothing was changed.");
+    const sent = new Map(edited.map((f) => [f, json(f.editor.read())]));
+    const body = { ...Object.fromEntries(edited.map((f) => [f.name, f.editor.read()])), if_version: source.data?.version };
+    saving = true;
+    try {
+      const saved = await change("PATCH", path2, body);
+      source.data = saved;
+      for (const [f, value] of sent) f[json(f.editor.read()) === value ? "reset" : "rebase"](saved);
+      announce("The settings are saved.");
+    } catch (error) {
+      failure.textContent = `Not saved. ${explain(error)}`;
+    }
+    saving = false;
+    source.refresh();
+  }
+  const form = el(
+    "form",
+    { onsubmit: save, oninput: draw },
+    pin,
+    el(
+      "div",
+      { class: "fields" },
+      fields.map((f) => f.editor.view)
+    ),
+    failure,
+    buttons(
+      status,
+      button("Discard", () => each("reset")),
+      el("button", { type: "submit", class: "main" }, "Save")
+    )
+  );
+  addEventListener("beforeunload", (event) => fields.some((f) => f.edited) && event.preventDefault(), { signal: life });
+  return frame({ title: "Settings", sources: [source], kind: "settings" }, form, draw);
+}
+
+// room/page.ts
+function facts(r) {
+  if (!r)
+    return note("This room does not exist now: it is created when a user joins. Its settings, queue and sanctions are kept.");
+  const leader = r.leader ? `led by ${r.leader}` : "no leader";
+  const all2 = [
+    plural(r.members, "member"),
+    plural(r.head, "message"),
+    `active ${ago(r.active)}`,
+    leader,
+    `survives the loss of a ${r.survive}`
+  ];
+  return note(all2.join(" · "));
+}
+function roomPage(life, room) {
+  const source = new Source(life, 3 * SECOND, () => get(roomPath(room)).catch(ifMissing(null)));
+  const tools = may("moderator") && [
+    el("a", { href: withQuery("#/audit", { room }) }, "Audit log of this room"),
+    button("Export", () => exportMessages(room))
+  ];
+  const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
+  if (!may("moderator")) return [top, empty("Messages, members and settings need the role moderator.")];
+  return [
+    top,
+    el("div", { class: "columns wide-first even" }, messagesPanel(life, room), queuePanel(life, room)),
+    el("div", { class: "columns people" }, membersPanel(life, room), sanctionsPanel(life, room)),
+    settingsPanel(life, room)
+  ];
+}
+
+// webhooks.ts
+var KIB = 1 << 10;
+var MIB = 1 << 20;
+var path = (name) => `v1/webhooks/${encodeURIComponent(name)}`;
+var all = async () => (await get("v1/webhooks")).webhooks;
+var amount = (box, unit) => box.value ? Math.round(box.valueAsNumber * unit) : void 0;
+function header(line) {
+  const [name = "", ...rest] = line.split(":");
+  return { name: name.trim(), value: rest.join(":").trim() };
+}
+async function amend(name, changes) {
+  const { url, rooms, events, off } = await get(path(name));
+  await change("PUT", path(name), { url, rooms, events, off, ...changes });
+}
+async function add(name, settings) {
+  if ((await all()).some((w) => w.name === name)) throw new Error(`A webhook named ${name} already exists. Choose another name`);
+  return keys(await change("PUT", path(name), settings));
+}
+function edit(w) {
+  const size = (min, value) => input({ type: "number", min, step: "any", value, placeholder: "default" });
+  const name = input({ required: true, pattern: "[\\w\\-]+" });
+  const url = input({ required: true, value: w?.url, placeholder: "https://example.com/barrage" });
+  const rooms = input({ value: w?.rooms.join(" "), placeholder: "all" });
+  const events = input({ value: w?.events.join(" "), placeholder: "all but message.*" });
+  const keep = size(1, w && w.keep_bytes / MIB);
+  const age = size(0, w && w.replay_ms / MINUTE);
+  const body = size(4, w && w.max_body_bytes / KIB);
+  const headers = el("textarea", { spellcheck: "false" }, w?.headers.map((h) => `${h.name}: ${h.value}`).join("\n"));
+  return {
+    title: w ? `Change ${w.name}` : "Add a webhook",
+    content: [
+      !w && field("Name", name, "Letters, digits, - and _"),
+      field("Receiver URL", url),
+      field("Rooms", rooms, "Such as: live:* lobby"),
+      field("Event types", events, "Such as: member.left message.published"),
+      field("Events kept per shard, in MiB", keep),
+      field("Replay window, in minutes", age),
+      field("Largest request, in KiB", body),
+      field("Headers", headers, "One Name: value on each line. REDACTED keeps a value.")
+    ],
+    action: {
+      label: "Save",
+      run() {
+        const settings = {
+          url: url.value.trim(),
+          rooms: words(rooms.value),
+          events: words(events.value),
+          keep_bytes: amount(keep, MIB),
+          replay_ms: amount(age, MINUTE),
+          max_body_bytes: amount(body, KIB),
+          headers: lines(headers.value).map(header)
+        };
+        return w ? amend(w.name, settings) : add(name.value, settings);
+      }
+    }
+  };
+}
+var keys = (w) => ({
+  title: `Keys for ${w.name}`,
+  content: [
+    note("The receiver verifies signatures with either key."),
+    field("Public key", input({ readonly: true, value: w.public_key })),
+    field("Secret", input({ readonly: true, value: w.secret }))
+  ]
+});
+function switchOff(w) {
+  const reason = input({ maxlength: 80 });
+  return {
+    title: `Switch ${w.name} off?`,
+    content: [note("Its events wait for up to 24 hours, and are sent when you switch it on again."), field("Reason", reason)],
+    action: { label: "Switch off", run: () => amend(w.name, { off: reason.value.trim() || "switched off in the console" }) }
+  };
+}
+var switchOn = (w) => ({
+  title: `Switch ${w.name} on?`,
+  content: note("It will first receive the events that have waited."),
+  action: { label: "Switch on", run: () => amend(w.name, { off: "" }) }
+});
+var remove = (w) => ({
+  title: `Delete ${w.name}?`,
+  content: note("Undelivered events will be lost."),
+  action: { label: "Delete", danger: true, run: () => change("DELETE", path(w.name)).then(() => void 0) }
+});
+function attempts(made) {
+  const item = (a) => el(
+    "li",
+    {},
+    tag(`${a.status ?? "no response"}`, a.error ? "bad" : "good"),
+    el("span", { class: "grow" }, `${plural(a.events, "event")} · ${a.took_ms} ms`),
+    time(a.time),
+    a.error && el("p", { class: "alarm" }, a.error)
+  );
+  return list(made.map(item), "None yet.");
+}
+async function test(w) {
+  const a = await change("POST", `${path(w.name)}/test`);
+  return { title: `The test event was ${a.error ? "not " : ""}delivered`, content: attempts([a]) };
+}
+async function deliveries(w) {
+  const answer = await get(`${path(w.name)}/deliveries`);
+  return {
+    title: `Deliveries to ${w.name}`,
+    content: [note("The most recent requests from this federation process."), attempts(answer.deliveries)]
+  };
+}
+function replay(w) {
+  const last = input({ type: "number", required: true, min: 1, max: 24 * 60, value: 10 });
+  async function run() {
+    const body = { last_ms: amount(last, MINUTE) };
+    const { since, missing } = await change("POST", `${path(w.name)}/replay`, body);
+    return {
+      title: "Replay started",
+      content: [el("p", {}, `Resending events since ${clock(since)}.`), missing && note(missing)]
+    };
+  }
+  return {
+    title: `Replay events to ${w.name}?`,
+    content: [
+      note("Events are resent with the same ids. New events are queued behind them."),
+      field("How many minutes back?", last)
+    ],
+    action: { label: "Replay", run }
+  };
+}
+function row3(w) {
+  const control = (role, label, open) => may(role) && button(label, open, { "data-key": label.split(" ")[0] });
+  const skipped = w.skipped?.[0];
+  return el(
+    "li",
+    { "data-key": w.name },
+    el(
+      "div",
+      { class: "grow" },
+      el("p", {}, el("b", {}, w.name), " ", w.off ? [tag("off", "warn"), ` ${w.off}`] : tag("on", "good")),
+      el("p", {}, w.url),
+      skipped && el("p", { class: "alarm" }, `Last skipped event: ${skipped.id} (${skipped.reason})`),
+      note(`${w.rooms.join(" ") || "all rooms"} · ${w.events.join(" ") || "all events but message.*"}`)
+    ),
+    buttons(
+      control("operator", "Test", () => ask(() => test(w))),
+      control("operator", "Deliveries", () => ask(() => deliveries(w))),
+      !w.off && control("operator", "Replay", () => ask(replay(w))),
+      control("admin", "Keys", () => ask(async () => keys(await get(path(w.name))))),
+      control("admin", "Change", () => ask(edit(w))),
+      w.off ? control("admin", "Switch on", () => ask(switchOn(w))) : control("admin", "Switch off", () => ask(switchOff(w))),
+      control("admin", "Delete", () => ask(remove(w)))
+    )
+  );
+}
+var webhooksPage = (life) => panel("Receivers", new Source(life, 3 * SECOND, all), (webhooks) => list(webhooks.map(row3), "No webhooks yet."), {
+  tools: may("admin") && button("Add a webhook", () => ask(edit()))
+});
+
+// routes.ts
+function decode(text2) {
+  try {
+    return decodeURIComponent(text2);
+  } catch {
+    return text2;
+  }
+}
+function showPages(nav2, main2, signedIn) {
+  const activity = watchActivity(signedIn);
+  const routes = [
+    { path: "", title: "Overview", role: "viewer", page: (life) => overviewPage(life, activity) },
+    { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
+    { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
+    { path: "audit", title: "Audit log", role: "moderator", page: auditPage },
+    { path: "webhooks", title: "Webhooks", role: "operator", page: webhooksPage }
+  ];
+  let current = new AbortController();
+  function show() {
+    current.abort();
+    current = new AbortController();
+    closeDialogs();
+    const [, path2 = "", name = "", query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
+    const route = routes.find((r) => r.path === path2);
+    const room = path2 === "rooms" && decode(name);
+    const title = room || route?.title || "No such page";
+    const link = (r) => el("a", { href: `#/${r.path}`, "aria-current": r === route && "page" }, r.title);
+    update(nav2, routes.filter((r) => may(r.role)).map(link));
+    document.title = `${title} · Barrage`;
+    if (room) return fill(main2, roomPage(current.signal, room));
+    const heading = el("h1", {}, title);
+    if (!route) fill(main2, heading, empty("Choose a page above."));
+    else if (!may(route.role)) fill(main2, heading, empty(`This page needs the role ${route.role}.`));
+    else fill(main2, heading, route.page(current.signal, new URLSearchParams(query)));
+  }
+  function navigate() {
+    show();
+    scrollTo(0, 0);
+    main2.focus({ preventScroll: true });
+  }
+  addEventListener("hashchange", navigate, { signal: signedIn });
+  signedIn.addEventListener("abort", () => current.abort());
+  navigate();
+}
+
+// signin.ts
+function signInForm({ title, intro, refusal, mode, enter: enter2 }) {
+  const failure = el("p", { class: "alarm", role: "alert" }, refusal);
+  const provider = el("div", { class: "provider" });
+  const token = input({ id: "token", type: "password", required: true, pattern: "\\s*[!-~]+\\s*" });
+  async function attempt(step) {
+    failure.textContent = "";
+    await step().catch((error) => fill(failure, explain(error)));
+  }
+  const viaProvider = async () => mode === "beside" ? enter2(await signInBeside()) : signInHere(mode === "again");
+  const onsubmit = (event) => {
+    event.preventDefault();
+    attempt(() => enter2(token.value.trim()));
+  };
+  offerProvider();
+  async function offerProvider() {
+    const { name } = await get("signin/provider", {}, "").catch(() => ({ name: void 0 }));
+    if (!name) return token.focus();
+    const go = button(`Sign in with ${name}`, () => attempt(viaProvider), { class: "main" });
+    fill(provider, go, note("or"));
+    if (!token.value) go.focus();
+  }
+  return el(
+    "form",
+    { class: "sign-in", onsubmit },
+    el("h1", {}, title),
+    intro,
+    failure,
+    provider,
+    field("Admin token", token, "An operator makes one with: barrage token sign --admin ROLE --user NAME"),
+    el("button", { type: "submit" }, "Sign in with the token")
+  );
+}
+
+// ui/theme.ts
+var KEY2 = "barrage-theme";
+function themeChoice() {
+  const choice = select({ "": "Auto", light: "Light", dark: "Dark" }, { "aria-label": "Theme", class: "theme" });
+  choice.value = document.documentElement.dataset.theme = localStorage.getItem(KEY2) ?? "";
+  choice.onchange = () => {
+    document.documentElement.dataset.theme = choice.value;
+    localStorage.setItem(KEY2, choice.value);
+  };
+  return choice;
+}
+
+// main.ts
+var WARN_BEFORE_EXPIRY = 10 * MINUTE;
+var nav = el("nav", { "aria-label": "Pages" });
+var account = el("div", { class: "account" });
+var main = el("main", { tabindex: -1 });
+var pages = new AbortController();
+var renewal;
+async function enter(token) {
+  const before = session.me;
+  const me = await get("v1/me", {}, token);
+  [session.me, session.token] = [me, token];
+  renewal?.close();
+  drawAccount();
+  if (before?.user === me.user && before.role === me.role) return refreshAll();
+  pages.abort();
+  pages = new AbortController();
+  showPages(nav, main, pages.signal);
+}
+function leave(mode, refusal, intro) {
+  session.me = void 0;
+  pages.abort();
+  closeDialogs();
+  drawAccount();
+  fill(nav);
+  fill(main, signInForm({ title: "Sign in", intro, refusal, mode, enter }));
+  document.title = "Sign in · Barrage";
+}
+function signOut() {
+  const href = takeSignOutAddress();
+  session.token = "";
+  leave("again", "", note("You are signed out. ", href && el("a", { href }, "Sign out of the identity provider too")));
+}
+function renew(title) {
+  if (renewal || !session.me) return;
+  const intro = note("Sign in again to continue. This page keeps what you have typed.");
+  const form = signInForm({ title, intro, mode: "beside", enter });
+  form.append(button("Sign out", signOut));
+  renewal = el("dialog", { "aria-label": title }, form);
+  renewal.onclose = () => {
+    renewal?.remove();
+    renewal = void 0;
+  };
+  document.body.append(renewal);
+  renewal.showModal();
+}
+function drawAccount() {
+  const { me } = session;
+  if (!me) return update(account);
+  const left = Date.parse(me.expires) - Date.now();
+  const warning = left > 0 ? `Session ends in ${duration(left)}` : "Session has ended";
+  update(
+    account,
+    left < WARN_BEFORE_EXPIRY && button(warning, () => renew("Renew your session"), { class: "warn", "data-key": "renew" }),
+    el("bdi", { title: me.user }, me.name || me.user),
+    tag(me.role),
+    button("Sign out", signOut)
+  );
+}
+function takeTokenFromLink() {
+  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (!token) return void 0;
+  history.replaceState(null, "", location.pathname);
+  return ["127.0.0.1", "localhost", "[::1]"].includes(location.hostname) ? token : void 0;
+}
+async function start3() {
+  try {
+    const token = takeTokenFromLink() ?? await returned() ?? session.token;
+    if (token) await enter(token);
+    else leave("first");
+  } catch (error) {
+    const status = error instanceof ApiError ? error.status : 0;
+    if (status === 401) session.token = "";
+    leave(status === 403 ? "again" : "first", explain(error));
+  }
+}
+session.onExpired = () => renew("Your session has ended");
+document.body.prepend(
+  button("Skip to the content", () => main.focus(), { class: "skip" }),
+  el(
+    "header",
+    { class: "top" },
+    el("a", { class: "brand", href: "#/" }, el("img", { src: "icon.svg", alt: "" }), "Barrage"),
+    nav,
+    account,
+    themeChoice()
+  ),
+  main
+);
+setInterval(drawAccount, SECOND);
+addEventListener("hashchange", () => location.hash.startsWith("#token=") && start3());
+start3();

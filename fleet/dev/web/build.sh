@@ -9,7 +9,7 @@ tools=../../../protocol/js/node_modules/.bin
 fresh=$(mktemp)
 trap 'rm -f "$fresh"' EXIT
 
-for entry in fleet/dev/main federation/console/webhooks; do
+for entry in fleet/dev/main federation/console/main; do
 	part=${entry%/*} name=${entry##*/}
 	cd "../../../$part/web"
 	"$tools/esbuild" "$name.ts" --bundle --format=esm --target=es2022 --charset=utf8 --external:/sdk/barrage.js --log-level=warning >"$fresh"

@@ -1,0 +1,102 @@
+// The running drill, and the dialog that starts one.
+import { change, get } from "../api.ts";
+import { may } from "../session.ts";
+import { act, ask } from "../ui/dialog.ts";
+import { el, fill } from "../ui/dom.ts";
+import { duration, SECOND } from "../ui/format.ts";
+import { panel, Source } from "../ui/live.ts";
+import { button, buttons, empty, field, input, note, select, tag } from "../ui/parts.ts";
+import type { Region, Regions } from "./regions.ts";
+
+interface Drill {
+  part: string;
+  name: string;
+  other?: string;
+  for_ms: number;
+  delay_ms?: number;
+  reason?: string;
+}
+
+const FAULTS = {
+  region: "Take a region off the network",
+  core: "Take a core node off the network",
+  edge: "Take an edge off the network",
+  partition: "Cut the link between two regions",
+  slow: "Slow down the link between two regions",
+};
+
+function describe({ part, name, other, delay_ms, for_ms, reason }: Drill) {
+  const link = `The link between ${name} and ${other}`;
+  const fault =
+    { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ?? `${name} (${part}) off the network`;
+  return `${fault} for ${duration(for_ms)}${reason ? `: ${reason}` : ""}`;
+}
+
+function start(regions: Region[]) {
+  const [part, name, other] = [select(FAULTS), select({}, { required: true }), select({})];
+  const seconds = input({ type: "number", required: true, min: 1, max: 120, value: 10 });
+  const delay = input({ type: "number", required: true, min: 1, max: 2000, value: 300 });
+  const reason = input({ maxlength: 200 });
+  const [otherField, delayField] = [field("Second region", other), field("Added to each round trip, in ms", delay)];
+  const options = (names: string[]) => names.map((n) => el("option", {}, n));
+  const names = regions.map((r) => r.name);
+  function adapt() {
+    const core = regions.flatMap((r) => r.nodes.map((n) => n.id));
+    const edge = regions.flatMap((r) => r.edges.map((e) => e.name));
+    fill(name, options({ core, edge }[part.value] ?? names));
+    otherField.hidden = !["partition", "slow"].includes(part.value);
+    delayField.hidden = delay.disabled = part.value !== "slow";
+  }
+  fill(other, options(names.toReversed()));
+  part.onchange = adapt;
+  adapt();
+  ask({
+    title: "Start a drill?",
+    content: [
+      el(
+        "p",
+        { class: "warning" },
+        "This is a real outage, and real users are affected. Only a drill of a link can be ended early.",
+      ),
+      field("Fault", part),
+      field("Target", name),
+      otherField,
+      delayField,
+      field("Length, in seconds", seconds),
+      field("Reason", reason, "It is shown in the audit log."),
+    ],
+    action: {
+      label: "Start the drill",
+      danger: true,
+      async run() {
+        await change("POST", "v1/drill", {
+          part: part.value,
+          name: name.value,
+          other: otherField.hidden ? undefined : other.value,
+          for_ms: seconds.valueAsNumber * SECOND,
+          delay_ms: delayField.hidden ? undefined : delay.valueAsNumber,
+          reason: reason.value.trim(),
+        } satisfies Drill);
+      },
+    },
+  });
+}
+
+export function drillsPanel(life: AbortSignal, regions: Regions) {
+  const source = new Source(life, 4 * SECOND, () => get<{ running: boolean; left_ms: number; drill?: Drill }>("v1/drill"));
+  const end = () => act("The drill has ended.", change("DELETE", "v1/drill"));
+  const tools = may("operator") && button("Start a drill", () => start(regions.data?.regions ?? []));
+  return panel(
+    "Drills",
+    source,
+    ({ running, left_ms, drill }) => {
+      if (!drill) return empty("There has been no drill yet.");
+      if (!running) return note(`No drill is running. The last one: ${describe(drill)}`);
+      return [
+        el("p", {}, tag(`running, ${duration(left_ms)} left`, "warn"), ` ${describe(drill)}`),
+        may("operator") && drill.other && buttons(button("End the drill", end)),
+      ];
+    },
+    { tools },
+  );
+}

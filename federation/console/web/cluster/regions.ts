@@ -1,0 +1,107 @@
+// The regions: their health, their state, and the dialogs that change the state.
+import { change, get } from "../api.ts";
+import { may } from "../session.ts";
+import { ask } from "../ui/dialog.ts";
+import { type Child, el } from "../ui/dom.ts";
+import { ago, capital, number, plural, SECOND } from "../ui/format.ts";
+import { panel, Source } from "../ui/live.ts";
+import { button, buttons, check, field, input, note, type Tone, tag } from "../ui/parts.ts";
+import type { Activity, RegionActivity } from "./activity.ts";
+
+export interface Region {
+  name: string;
+  state: "active" | "draining" | "drained" | "lost";
+  since?: string;
+  reason?: string;
+  sessions: number;
+  leads: number;
+  obstacles: { message: string }[];
+  nodes: { id: string; region: string; version?: string; reachable: boolean; voter: boolean; leads: number; problem?: string }[];
+  edges: { name: string; region: string; endpoints: string[]; draining?: boolean }[];
+}
+
+export type Regions = Source<{ regions: Region[]; problem?: string }>;
+
+export const watchRegions = (life: AbortSignal): Regions =>
+  new Source(
+    life,
+    2 * SECOND,
+    () => get<{ regions: Region[]; problem?: string }>("v1/regions"),
+    ({ problem }) => problem && `${capital(problem)}. This is the last known state.`,
+  );
+
+const TONES: Record<RegionActivity["health"], Tone> = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
+
+function confirm(region: Region, verb: "drain" | "return" | "lose", label: string, title: string, effect: string) {
+  const obstacles = verb === "drain" ? region.obstacles : [];
+  const force = input({ type: "checkbox", required: true });
+  const reason = input({ maxlength: 200, required: verb === "lose" });
+  const path = `v1/regions/${encodeURIComponent(region.name)}/${verb}`;
+  ask({
+    title,
+    content: [
+      note(effect),
+      obstacles.map((o) => el("p", { class: "warning" }, capital(o.message))),
+      field("Reason", reason, "It is shown in the audit log."),
+      obstacles.length > 0 && check("Continue anyway", force),
+    ],
+    action: {
+      label,
+      danger: verb !== "return",
+      async run() {
+        await change("POST", path, { reason: reason.value.trim(), force: force.checked || undefined });
+      },
+    },
+  });
+}
+
+function controls(r: Region) {
+  const drain = "Its clients and leaders move to other regions. No messages are lost.";
+  const lose =
+    "Use this when the region cannot be reached. Clients and leaders are no longer sent there, and nothing waits for it.";
+  const back = "Clients and leaders may use this region again.";
+  return buttons(
+    r.state === "active"
+      ? button("Drain", () => confirm(r, "drain", "Drain", `Drain ${r.name}?`, drain))
+      : button("Return", () => confirm(r, "return", "Return", `Return ${r.name} to service?`, back)),
+    r.state !== "lost" && button("Lose", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose)),
+  );
+}
+
+function card(r: Region, now: RegionActivity | undefined) {
+  const health = now?.health ?? "unknown";
+  const figure = (label: string, value: Child) => el("div", {}, el("dt", {}, label), el("dd", {}, value));
+  const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
+  return el(
+    "article",
+    { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
+    el("header", {}, el("h3", {}, r.name), tag(health, TONES[health]), tag(r.state, r.state === "active" ? "plain" : "accent")),
+    el(
+      "dl",
+      {},
+      figure("Clients", number(now?.clients)),
+      figure("Messages/s", number(now?.published_per_s)),
+      figure("Latency, p50", number(now?.latency_p50_ms, " ms")),
+      figure("Edges", number(now?.edges)),
+      figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
+      figure("Shards led", number(r.leads)),
+    ),
+    el(
+      "ul",
+      {},
+      now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
+      r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
+      r.state === "draining" && el("li", {}, remaining),
+    ),
+    may("operator") && controls(r),
+  );
+}
+
+export function regionsPanel(regions: Regions, { source }: Activity) {
+  // Without a fresh report, health is unknown: a card must not stay green.
+  const now = (r: Region) => (source.problem ? undefined : source.data?.regions.find((a) => a.name === r.name));
+  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r))), {
+    kind: "regions",
+    sources: [regions, source],
+  });
+}

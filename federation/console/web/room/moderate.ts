@@ -1,0 +1,80 @@
+// What a moderator can do to a message or a user.
+import { change, roomPath } from "../api.ts";
+import { announce, ask } from "../ui/dialog.ts";
+import { el } from "../ui/dom.ts";
+import { DAY, HOUR, MINUTE } from "../ui/format.ts";
+import { check, field, input, note, select } from "../ui/parts.ts";
+import { author, content, type Message } from "./message.ts";
+
+const LENGTHS = {
+  [MINUTE]: "1 minute",
+  [10 * MINUTE]: "10 minutes",
+  [HOUR]: "1 hour",
+  [DAY]: "1 day",
+  [7 * DAY]: "1 week",
+  "": "Until it is lifted",
+};
+
+export const moderate = (room: string, body: object) => change("POST", roomPath(room, "moderation"), body);
+
+function reasonField() {
+  const box = input({ maxlength: 200 });
+  return { box, field: field("Reason", box, "Users can see it.") };
+}
+
+export function retract(room: string, m: Message) {
+  const reason = reasonField();
+  async function run() {
+    await moderate(room, { action: "retract", seq: m.seq, reason: reason.box.value });
+    announce("The message is retracted.");
+  }
+  ask({
+    title: "Retract this message?",
+    content: [el("blockquote", {}, el("div", { class: "head" }, author(m)), content(m)), reason.field],
+    action: { label: "Retract", danger: true, run },
+  });
+}
+
+export function purge(room: string, user: string) {
+  const reason = reasonField();
+  async function run() {
+    await moderate(room, { action: "purge", user, reason: reason.box.value });
+    announce(`The messages of ${user} are purged.`);
+  }
+  ask({
+    title: `Purge the messages of ${user}?`,
+    content: [note(`Everything that this user has written in ${room} is retracted. This cannot be undone.`), reason.field],
+    action: { label: "Purge", danger: true, run },
+  });
+}
+
+const SANCTIONS = {
+  mute: { label: "Mute", effect: "can still read, but not write", done: "muted", length: `${10 * MINUTE}` },
+  ban: { label: "Ban", effect: "has to leave, and cannot join", done: "banned", length: "" },
+};
+
+/** Without a user, the dialog asks for one. */
+export function sanction(room: string, action: "mute" | "ban", user?: string) {
+  const { label, effect, done, length } = SANCTIONS[action];
+  const who = input({ required: true, value: user });
+  const lasts = select(LENGTHS);
+  const alsoPurge = input({ type: "checkbox" });
+  const reason = reasonField();
+  lasts.value = length;
+  async function run() {
+    const user = who.value.trim();
+    await moderate(room, { action, user, duration_ms: Number(lasts.value), purge: alsoPurge.checked, reason: reason.box.value });
+    announce(`User ${user} is ${done}.`);
+  }
+  ask({
+    title: `${label} ${user ?? "a user"}?`,
+    content: [
+      note(`In ${room}, the user ${effect}.`),
+      !user && field("User id", who),
+      reason.field,
+      field("For how long", lasts),
+      action === "ban" && check("Also purge the user's messages", alsoPurge),
+    ],
+    action: { label, danger: true, run },
+  });
+}
