@@ -47,6 +47,7 @@
 //	health    whether this node can serve edges
 //	tracing   the spans of traced messages
 //	networks  what edges have learned for their adaptive heartbeats
+//	activity  live figures for the console: the edges' reports, and the busiest rooms
 //	cmd       the command "barrage core"
 //
 // These parts, and lane, feed and events, do not know the server. Where one needs another, api.New passes it a

@@ -21,7 +21,7 @@
 // Draining a region only changes its state in core. Edges and leaders see the new state and move on
 // their own, so a drain finishes even if this process stops.
 //
-//	region    evaluates core's state: what prevents a drain, whether it is complete, the endpoints
+//	region    evaluates core's state: what prevents a drain, whether it is complete, the endpoints, health
 //	view      the JSON form of rooms, shared by the API and the commands
 //	console   a web page; an ordinary client of the API, with no rights of its own
 //	signin    the console's sign-in by OpenID Connect; its sessions are tokens that access accepts

@@ -158,3 +158,10 @@ func TestAWebhookIsPausedAndHasHeadersFromLevel3(t *testing.T) {
 		t.Errorf("at level 3: %s, %v", got, r.State().GetWebhooks())
 	}
 }
+
+func TestTheRefusalOfAWebhookNamesTheEventThatNeedsLevel3(t *testing.T) {
+	w := &rpc.Webhook{Events: []string{rpc.EventMessageHeld, rpc.EventMessageDenied}}
+	if err := control.WebhookAllowed(2, w); err == nil || !strings.Contains(err.Message, "the event message.denied need level 3") {
+		t.Errorf("got %v", err)
+	}
+}

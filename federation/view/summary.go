@@ -23,8 +23,6 @@ var sentences = map[string]string{
 	"retract_own": "{who} removed their own {message} in {room}{rest}",
 	"slow":        "{who} set the slow mode of {room} to {pause}{rest}",
 	"configure":   "{who} changed the settings of {room}{rest}",
-	"hold":        "The filter held {message} in {room} for review{rest}",
-	"report":      "{who} reported {message} in {room}{rest}",
 	"approve":     "{who} approved {message} in {room}{rest}",
 	"deny":        "{who} denied {message} in {room}{rest}",
 
@@ -114,7 +112,7 @@ func parseDetail(r *rpc.AuditRecord) (d detail) {
 			d.pattern = value
 		case "user":
 			d.user = cmp.Or(d.user, value)
-		case "message":
+		case "message", "item":
 			d.message = part
 		case "for":
 			d.duration = value

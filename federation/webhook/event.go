@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -115,11 +116,11 @@ func eventOf(e *rpc.RoomEvent) Event {
 func (e *Event) describeHold(encoded []byte) {
 	var m wire.Message
 	var data struct {
-		Item        uint64
-		Rule, Match string
+		Item             uint64
+		Rule, Set, Match string
 	}
-	if proto.Unmarshal(encoded, &m) == nil && json.Unmarshal(m.GetData(), &data) == nil {
-		e.Item, e.Rule, e.Match = data.Item, data.Rule, data.Match
+	if proto.Unmarshal(encoded, &m) == nil && json.Unmarshal(m.GetData(), &data) == nil && data.Item != 0 {
+		e.Item, e.Rule, e.Match = data.Item, cmp.Or(data.Rule, data.Set), data.Match
 	}
 }
 

@@ -42,8 +42,9 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook
 		return nil, unknown(state)
 	}
 	before := cmp.Or(find(state, name), &rpc.Webhook{ReplayMs: defaultReplayMS})
+	level := rpc.AsLevel(state.State.GetLevel())
 	w := &rpc.Webhook{
-		Name: name, Url: c.URL, Rooms: c.Rooms, Events: expand(c.Events), Key: before.GetKey(), Off: c.Off,
+		Name: name, Url: c.URL, Rooms: c.Rooms, Events: expand(c.Events, level), Key: before.GetKey(), Off: c.Off,
 		KeepBytes: *cmp.Or(c.KeepBytes, &before.KeepBytes), ReplayMs: *cmp.Or(c.ReplayMS, &before.ReplayMs),
 		MaxBodyBytes: *cmp.Or(c.MaxBodyBytes, &before.MaxBodyBytes),
 	}
@@ -60,9 +61,13 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook
 		return nil, err
 	}
 	// A core node of the previous release would not refuse it.
-	if level := rpc.AsLevel(state.State.GetLevel()); w.Level() > max(level, rpc.LevelWebhooks) {
-		return nil, protocol.Errorf(protocol.Forbidden, "headers and max_body_bytes need level %d of the cluster, which uses level %d: "+
-			"upgrade all core nodes, then see barrage core level", w.Level(), level)
+	if w.Level() > max(level, rpc.LevelWebhooks) {
+		what := "headers and max_body_bytes need"
+		if kind := w.EventOfSettings(); kind != "" {
+			what = "the event " + kind + " needs"
+		}
+		return nil, protocol.Errorf(protocol.Forbidden, "%s level %d of the cluster, which uses level %d: "+
+			"upgrade all core nodes, then see barrage core level", what, w.Level(), level)
 	}
 	pair := s.keys.pair(name, before.GetKey())
 	if c.PublicKey != "" && c.PublicKey != pair.PublicText() || c.Secret != "" && c.Secret != pair.SecretText() {
@@ -86,11 +91,14 @@ func badArgument(format string, args ...any) error {
 	return protocol.Errorf(protocol.BadArgument, format, args...)
 }
 
-// expand replaces each pattern, such as message.*, by the types of events that it matches.
-// Core refuses what is unknown or named twice.
-func expand(events []string) (out []string) {
+// expand replaces each pattern, such as message.*, by the types of events that it matches and
+// that the cluster's level has. Core refuses what is unknown or named twice.
+func expand(events []string, level uint32) (out []string) {
 	for _, pattern := range events {
-		matches := slices.DeleteFunc(rpc.EventTypes(), func(kind string) bool { return !protocol.MatchPattern(pattern, kind) })
+		matches := slices.DeleteFunc(rpc.EventTypes(), func(kind string) bool {
+			needs := (&rpc.Webhook{Events: []string{kind}}).Level()
+			return !protocol.MatchPattern(pattern, kind) || needs > max(level, rpc.LevelWebhooks)
+		})
 		if !strings.Contains(pattern, "*") || len(matches) == 0 {
 			out = append(out, pattern)
 			continue

@@ -76,6 +76,9 @@ func TestSettingsOfAnOlderCluster(t *testing.T) {
 	if _, err := s.Put(t.Context(), "shop", Change{URL: c.URL, Events: []string{"messages.*"}}); err == nil || !strings.Contains(err.Error(), "unknown type") {
 		t.Errorf("a pattern that matches nothing: %v", err)
 	}
+	if _, err := s.Put(t.Context(), "shop", Change{URL: c.URL, Events: []string{"room.configured"}}); err == nil || !strings.Contains(err.Error(), "the event room.configured needs level 3") {
+		t.Errorf("an event of level 3: %v", err)
+	}
 	c.Headers = headers("X-Key", "1")
 	if _, err := s.Put(t.Context(), "shop", c); err == nil || !strings.Contains(err.Error(), "need level 3") {
 		t.Errorf("headers: %v", err)

@@ -55,6 +55,13 @@ func (s *said) String() string {
 // function that stops them.
 func startRegions(t *testing.T, dir string) (stop func()) {
 	t.Helper()
+	_, stop = startDev(t, dir)
+	return stop
+}
+
+// startDev is startRegions, and also returns what the dev server has printed.
+func startDev(t *testing.T, dir string) (printed string, stop func()) {
+	t.Helper()
 	cfg := dev.Default()
 	cfg.Data, cfg.HTTP, cfg.TCP, cfg.Regions = dir, "127.0.0.1:0", "127.0.0.1:0", []string{"eu", "us", "ap"}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -76,7 +83,7 @@ func startRegions(t *testing.T, dir string) (stop func()) {
 		}
 		return strings.Contains(greeting.String(), "Ctrl-C")
 	})
-	return stop
+	return greeting.String(), stop
 }
 
 // An office is a running federation process, with the key for the tokens that it
@@ -165,13 +172,7 @@ func (o *office) ask(t *testing.T, user, role, request, body string) (int, map[s
 		t.Fatal(err)
 	}
 	if user != "" {
-		c := token.Claims{Admin: role}
-		c.Subject, c.ExpiresAt = user, jwt.NewNumericDate(time.Now().Add(time.Hour))
-		raw, err := token.Sign(c, token.EdDSA, o.key, "")
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header.Set("Authorization", "Bearer "+raw)
+		r.Header.Set("Authorization", "Bearer "+o.token(t, user, role))
 	}
 	response, err := http.DefaultClient.Do(r)
 	if err != nil {
@@ -458,4 +459,16 @@ func TestWhatCannotWorkIsRefusedWithWhatToDo(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
+}
+
+// token signs a token for the admin API.
+func (o *office) token(t *testing.T, user, role string) string {
+	t.Helper()
+	c := token.Claims{Admin: role}
+	c.Subject, c.ExpiresAt = user, jwt.NewNumericDate(time.Now().Add(time.Hour))
+	raw, err := token.Sign(c, token.EdDSA, o.key, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return raw
 }

@@ -44,6 +44,9 @@ func (o *office) faults(schema map[string]any, v any, at string) (list []string)
 		name := strings.TrimPrefix(ref, "#/components/schemas/")
 		schema = o.schema["components"].(map[string]any)["schemas"].(map[string]any)[name].(map[string]any)
 	}
+	if v == nil && schema["nullable"] == true {
+		return nil
+	}
 	if values, closed := schema["enum"].([]any); closed && !slices.Contains(values, v) {
 		return []string{fmt.Sprintf("%s is %v, and should be one of %v", at, v, values)}
 	}

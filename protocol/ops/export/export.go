@@ -98,9 +98,8 @@ func Open(ctx context.Context, read Read, q Query) (*Export, error) {
 func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	head, epoch, end := e.page.GetHead(), e.page.GetEpoch(), int64(cmp.Or(e.query.ToMS, math.MaxInt64))
 	out, page := []byte(e.format.header), e.page
+	last, done := max(page.GetFirst(), page.GetTimeSeq(), 1)-1, false
 	for e.page = nil; ; out = out[:0] {
-		var last uint64
-		done := !page.GetMore()
 		for _, m := range page.GetMessages() {
 			if last = m.GetSeq(); last > head || m.GetTimeMs() >= end {
 				done = true
@@ -124,13 +123,13 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 
 // next reads the page after a message. It waits for rate limits, and for a while for core.
 func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Messages, error) {
-	if after == 0 {
-		return nil, errors.New("core has sent an empty page")
-	}
 	for giveUp := time.Now().Add(patience); ; {
 		page, err := e.read(ctx, &wire.History{Room: e.query.Room, From: after + 1, Epoch: epoch})
 		if err == nil && len(page.GetMessages()) > 0 {
-			return page, nil
+			if page.GetMessages()[0].GetSeq() == after+1 {
+				return page, nil
+			}
+			err = &protocol.Error{Code: protocol.Trimmed}
 		}
 		wait := retryEvery
 		refusal, _ := errors.AsType[*protocol.Error](err)

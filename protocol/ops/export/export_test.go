@@ -106,6 +106,24 @@ func TestASpanHasWhatMembersSee(t *testing.T) {
 	}
 }
 
+func TestAReplicaThatLagsDoesNotEndAnExport(t *testing.T) {
+	r, calls := roomOf("a", "b", "c", "d", "e"), 0
+	read := func(ctx context.Context, h *wire.History) (*wire.Messages, error) {
+		if calls++; calls == 2 {
+			return &wire.Messages{Epoch: "7", First: 1, Head: 3, Messages: r.messages[2:3]}, nil
+		}
+		return r.read(ctx, h)
+	}
+	e, err := export.Open(t.Context(), read, export.Query{Room: "lobby"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := e.Write(t.Context(), &out); err != nil || strings.Count(out.String(), "\n") != 5 {
+		t.Errorf("got %v and %s", err, &out)
+	}
+}
+
 func TestTextStaysTextInASpreadsheet(t *testing.T) {
 	for text, want := range map[string]string{
 		"=1+1": "'=1+1", "+1": "'+1", "-1": "'-1", "@bob": "'@bob", "\tx": "'\tx", "\rx": "'\rx", "＝1": "'＝1", " \u3000\u200b＠x": "' \u3000\u200b＠x",
