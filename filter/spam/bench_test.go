@@ -16,10 +16,10 @@ import (
 
 // chat returns ordinary messages of many users: those in ASCII, or those with Chinese.
 func chat(chinese bool) (messages []spam.Message, bytes int) {
-	for i, text := range corpus.Clean(20_000, 1) {
+	for i, text := range corpus.Clean(4000, 1) {
 		han := strings.ContainsFunc(string(text), func(r rune) bool { return unicode.Is(unicode.Han, r) })
 		if chinese && han || !chinese && !strings.ContainsFunc(string(text), func(r rune) bool { return r > unicode.MaxASCII }) {
-			messages, bytes = append(messages, spam.Message{Room: "live:1", User: "user-" + strconv.Itoa(i), Text: text}), bytes+len(text)
+			messages, bytes = append(messages, spam.Message{User: "user-" + strconv.Itoa(i), Text: text}), bytes+len(text)
 		}
 	}
 	return messages, bytes / len(messages)
@@ -53,6 +53,10 @@ func cpuTime(b *testing.B) time.Duration {
 func BenchmarkRules(b *testing.B) {
 	usual, raid := spam.Compile(everyRule(""), nil, nil, false, corpus.Words(100)), spam.Compile(everyRule(""), nil, nil, true, nil)
 	guard, now := spam.NewGuard(), noon
+	var rooms [256]string
+	for i := range rooms {
+		rooms[i] = "live:" + strconv.Itoa(i)
+	}
 	for _, language := range []string{"ASCII", "Chinese"} {
 		messages, size := chat(language == "Chinese")
 		for _, c := range []struct {
@@ -67,13 +71,13 @@ func BenchmarkRules(b *testing.B) {
 			b.Run(language+"/"+c.name, func(b *testing.B) {
 				b.ReportAllocs()
 				key, began := []byte("0123456789abcd--------"), cpuTime(b)
-				for i := 0; b.Loop(); i++ {
-					m := messages[i%len(messages)]
-					if i%len(messages) == 0 {
-						now = now.Add(time.Minute)
+				for i, at, round := 0, 0, 0; b.Loop(); i++ {
+					if at++; at == len(messages) {
+						at, round, now = 0, round+1, now.Add(time.Second)
 					}
+					m := messages[at]
 					key[0], key[1], key[2], key[3] = byte(i), byte(i>>8), byte(i>>16), byte(i>>24)
-					m.Key, m.Room = key, rooms[i/len(messages)%len(rooms)]
+					m.Key, m.Room = key, rooms[round%len(rooms)]
 					c.do(m)
 				}
 				b.ReportMetric(float64(cpuTime(b)-began)/float64(b.N), "cpu-ns/op")
@@ -82,5 +86,3 @@ func BenchmarkRules(b *testing.B) {
 		}
 	}
 }
-
-var rooms = strings.Fields("live:1 live:2 live:3 live:4 live:5 live:6 live:7 live:8 live:9 live:10 live:11 live:12 live:13 live:14 live:15 live:16")

@@ -26,21 +26,26 @@ const (
 
 func (c class) inWord() bool { return c >= classLetter && c <= classDigit }
 
-// A classTable has the classes of the basic plane.
-type classTable [1 << 16]class
+type classTable struct {
+	basic [1 << 16]class // of the basic plane
+	steps [1 << 8]step   // by byte
+}
 
 // classes is built at first use, because most processes never need it.
 var classes = sync.OnceValue(func() *classTable {
 	var t classTable
-	for r := range t {
-		t[r] = classify(rune(r))
+	for r := range t.basic {
+		t.basic[r] = classify(rune(r))
+	}
+	for b := range t.steps {
+		t.steps[b] = stepOf(rune(b), t.basic[b])
 	}
 	return &t
 })
 
 func (t *classTable) of(r rune) class {
-	if uint32(r) < uint32(len(t)) {
-		return t[r]
+	if uint32(r) < uint32(len(t.basic)) {
+		return t.basic[r]
 	}
 	return classify(r)
 }

@@ -48,7 +48,10 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	}
 	ms := now.UnixMilli()
 	text, own := g.identify(m.Room, m.User, s.fingerprint)
-	first, lock := g.keys.lock(mix(own, maphash.Bytes(g.seed, m.Key)), ms, keyMS)
+	key := mix(own, maphash.Bytes(g.seed, m.Key))
+	g.keys.prefetch(key, keyMS)
+	g.prefetch(r, text, own)
+	first, lock := g.keys.lock(key, ms, keyMS)
 	if first.count[checked] == 0 || len(m.Key) == 0 {
 		first.count[checked], first.count[verdict] = 1, g.count(r, text, own, checked, ms)
 	}
@@ -65,7 +68,17 @@ func (g *Guard) Saw(r *Rules, room, user string, text []byte, now time.Time) {
 	var s shape
 	s.measure(text)
 	id, own := g.identify(room, user, s.fingerprint)
+	g.prefetch(r, id, own)
 	g.count(r, id, own, seen, now.UnixMilli())
+}
+
+func (g *Guard) prefetch(r *Rules, text, own uint64) {
+	g.counts.prefetch(own, r.list[0].windowMS)
+	for i := 0; i < len(r.list) && r.list[i].kind <= crowd; i++ {
+		if u := &r.list[i]; u.kind == crowd {
+			g.counts.prefetch(text, u.windowMS)
+		}
+	}
 }
 
 // identify returns hashes for a text in a room, and for that text from one user.

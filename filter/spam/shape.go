@@ -1,10 +1,6 @@
 package spam
 
-import (
-	"unicode/utf8"
-
-	"github.com/barrage-im/barrage/filter/fold"
-)
+import "unicode/utf8"
 
 // A shape is what the rules need to know about a text. One pass over the text finds all of it.
 type shape struct {
@@ -20,14 +16,13 @@ type shape struct {
 	fingerprint uint64
 
 	// The state between two characters.
-	base     rune   // the last character that takes space
-	piled    int    // marks on base
-	trailing int    // invisible characters since base, or since its last mark
-	parts    int    // of the emoji that ends with base
-	joined   bool   // a joiner has followed base
-	mention  bool   // base is in a mention
-	pending  bool   // base is a dot, or an @ that may begin a mention
-	symbols  uint64 // a hash of the symbols and emoji
+	base     rune // the last character that takes space
+	piled    int  // marks on base
+	trailing int  // invisible characters since base, or since its last mark
+	parts    int  // of the emoji that ends with base
+	joined   bool // a joiner has followed base
+	mention  bool // base is in a mention
+	pending  bool // base is a dot, or an @ that may begin a mention
 }
 
 // maxEmojiParts is the length of the longest emoji: a kiss of two people with skin tones.
@@ -35,51 +30,12 @@ const maxEmojiParts = 6
 
 func mix(h, v uint64) uint64 { return ((h<<5 | h>>59) ^ v) * 0x9e3779b97f4a7c15 }
 
-// measure reads a text into a zero shape.
-func (s *shape) measure(text []byte) {
-	t := classes()
-	var all, toLastLetter uint64
-	for i := 0; i < len(text); {
-		r, size := rune(text[i]), 1
-		if r >= utf8.RuneSelf {
-			r, size = utf8.DecodeRune(text[i:])
-		}
-		i += size
-		c := t.of(r)
-		switch {
-		case c >= classLetter && c <= classIdeograph:
-			all = mix(all, uint64(fold.Coarse(r)))
-			toLastLetter = all
-			s.letters++
-			if c == classCapital {
-				s.capitals++
-			}
-			s.addToWord(r, c)
-			continue
-		case c == classDigit:
-			all = mix(all, uint64(fold.Fine(r))<<16)
-		case c == classVowel || c == classMark && r >= 0x900: // not accents, but the vowels of Indic scripts and Thai
-			all = mix(all, uint64(fold.Coarse(r)))
-			toLastLetter = all
-		}
-		s.add(r, c)
-	}
-	switch {
-	case s.letters > 0:
-		s.fingerprint = toLastLetter
-	case all != 0:
-		s.fingerprint = all
-	default:
-		s.fingerprint = s.symbols
-	}
-}
-
 // addToWord is add for a letter or a digit.
 func (s *shape) addToWord(r rune, c class) {
 	if s.pending {
 		s.afterSign(c)
 	}
-	s.base, s.piled, s.trailing, s.visible = r, 0, 0, true
+	s.base, s.piled, s.trailing = r, 0, 0
 }
 
 // afterSign looks at the first letter or digit after an @ or a dot.
@@ -121,9 +77,7 @@ func (s *shape) add(r rune, c class) {
 		} else {
 			s.emoji, s.parts = s.emoji+1, 1
 		}
-		s.symbols, s.visible = mix(s.symbols, uint64(r)), true
 	case classSymbol:
-		s.symbols, s.visible = mix(s.symbols, uint64(r)), true
 		s.mayLink = s.mayLink || (r == '/' || r == '／') && s.base == r
 	case classSpace:
 	}
@@ -148,7 +102,7 @@ func (s *shape) needs(r rune) bool {
 	case isTag(r):
 		return s.base == blackFlag && s.trailing <= 7
 	case isSelector(r):
-		return s.trailing == 1 && s.visible && c != classSpace && (s.base >= utf8.RuneSelf || c == classDigit || c == classSymbol)
+		return s.trailing == 1 && c != classSpace && c != classHidden && (s.base >= utf8.RuneSelf || c == classDigit || c == classSymbol)
 	case c == classEmoji:
 		return r == joiner && s.trailing <= 2
 	case r >= 0x200b && r <= 0x200f, r == 0x61c, r >= 0x180b && r <= 0x180f:

@@ -3,6 +3,7 @@ package spam
 import (
 	"math"
 	"sync"
+	"sync/atomic"
 )
 
 // A table keeps counts for a while, by hash. A hash has its place in one bucket, which is one cache line.
@@ -14,8 +15,8 @@ type table struct {
 type bucket [4]entry
 
 type entry struct {
-	until int64 // Unix milliseconds; after that the entry is free
-	tag   uint32
+	until int64         // Unix milliseconds; after that the entry is free
+	tag   atomic.Uint32 // atomic only for prefetch
 	count counts
 }
 
@@ -32,18 +33,28 @@ const maxCount = math.MaxUint16 - 1
 
 func (c counts) larger() int { return int(max(c[checked], c[seen])) }
 
+func (t *table) place(hash uint64, windowMS int64) (at int, tag uint32) {
+	hash = mix(hash^hash>>32, uint64(windowMS))
+	return int(hash>>40) & (len(t.buckets) - 1), uint32(hash >> 8)
+}
+
+// prefetch makes the CPU load the bucket of a hash. Several such loads overlap, which they cannot do between locks.
+func (t *table) prefetch(hash uint64, windowMS int64) {
+	at, _ := t.place(hash, windowMS)
+	t.buckets[at][0].tag.Load()
+}
+
 // lock returns the entry of a hash, which the caller may use until it unlocks. A new entry lasts for windowMS,
 // and replaces a free one, or else the oldest of those with the lowest count.
 func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
-	hash = mix(hash^hash>>32, uint64(windowMS))
-	at, tag := int(hash>>40)&(len(t.buckets)-1), uint32(hash>>8)
+	at, tag := t.place(hash, windowMS)
 	b, lock := &t.buckets[at], &t.locks[at%len(t.locks)]
 	lock.Lock()
 	weakest, least := 0, int64(math.MaxInt64)
 	for i := range b {
 		e, worth := &b[i], int64(0)
 		if e.until > ms {
-			if e.tag == tag {
+			if e.tag.Load() == tag {
 				return e, lock
 			}
 			worth = int64(e.count.larger())<<32 + e.until - ms
@@ -52,8 +63,10 @@ func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 			weakest, least = i, worth
 		}
 	}
-	b[weakest] = entry{until: ms + windowMS, tag: tag}
-	return &b[weakest], lock
+	e := &b[weakest]
+	e.tag.Store(tag)
+	e.until, e.count = ms+windowMS, counts{}
+	return e, lock
 }
 
 // add adds n, which is 0 or 1, to one count of a hash. It returns the counts as they were before.

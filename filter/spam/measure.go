@@ -1,0 +1,111 @@
+package spam
+
+import (
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/filter/fold"
+)
+
+// textPrime is the factor of the hash of a text.
+const textPrime = 0x9e3779b97f4a7c15
+
+// A step is the effect of one byte of ordinary ASCII, in a form that needs no branch: a CPU cannot predict where
+// words end. The hash becomes hash*factor + code. The factor is 0 for a byte that needs a closer look.
+type step struct {
+	factor           uint64
+	code             uint16
+	letters, capital uint8
+}
+
+func stepOf(r rune, c class) step {
+	switch {
+	case r >= utf8.RuneSelf:
+	case c == classLetter:
+		return step{textPrime, fold.Coarse(r), 1, 0}
+	case c == classCapital:
+		return step{textPrime, fold.Coarse(r), 1, 1}
+	case c == classSpace, c == classSymbol && r != '.' && r != '@' && r != '/':
+		return step{factor: 1}
+	}
+	return step{}
+}
+
+// measure reads a text into a zero shape.
+func (s *shape) measure(text []byte) {
+	t := classes()
+	var all, toLastLetter uint64 // hashes of the letters and digits
+	for i := 0; i < len(text); {
+		if !s.pending && !s.mention {
+			letters := s.letters
+			if i, all = s.addOrdinary(t, text, i, all); s.letters > letters {
+				toLastLetter = all
+			}
+			if i == len(text) {
+				break
+			}
+		}
+		r, size := utf8.DecodeRune(text[i:])
+		i += size
+		c := t.of(r)
+		switch {
+		case c == classDigit:
+			all = all*textPrime + uint64(fold.Fine(r))<<16
+		case c.inWord():
+			all = all*textPrime + uint64(fold.Coarse(r))
+			toLastLetter = all
+			if s.letters++; c == classCapital {
+				s.capitals++
+			}
+		case c == classVowel || c == classMark && r >= 0x900: // not accents, but the vowels of Indic scripts and Thai
+			all = all*textPrime + uint64(fold.Coarse(r))
+			toLastLetter = all
+		}
+		s.add(r, c)
+	}
+	switch {
+	case s.letters > 0:
+		s.fingerprint, s.visible = toLastLetter, true
+	case all != 0:
+		s.fingerprint, s.visible = all, true
+	default:
+		for _, r := range string(text) {
+			if c := t.of(r); c == classSymbol || c == classEmoji {
+				s.fingerprint, s.visible = mix(s.fingerprint, uint64(r)), true
+			}
+		}
+	}
+}
+
+// addOrdinary counts letters, and ASCII's spaces and punctuation, from an offset on. It returns where they end,
+// and the new hash. Nearly all of a message is read here.
+func (s *shape) addOrdinary(t *classTable, text []byte, at int, hash uint64) (int, uint64) {
+	last, letters, capitals := rune(-1), 0, 0
+	for at < len(text) {
+		b := rune(text[at])
+		if step := &t.steps[byte(b)]; step.factor != 0 {
+			hash = hash*step.factor + uint64(step.code)
+			last, at, letters, capitals = b, at+1, letters+int(step.letters), capitals+int(step.capital)
+			continue
+		}
+		r, size := rune(0), 0
+		if b&0xf0 == 0xe0 && at+2 < len(text) { // edges accept only valid UTF-8
+			r, size = b&0xf<<12|rune(text[at+1]&0x3f)<<6|rune(text[at+2]&0x3f), 3
+		} else if b&0xe0 == 0xc0 && at+1 < len(text) {
+			r, size = b&0x1f<<6|rune(text[at+1]&0x3f), 2
+		}
+		c := t.basic[uint16(r)]
+		if c < classLetter || c > classIdeograph {
+			break
+		}
+		if c == classCapital {
+			capitals++
+		}
+		hash = hash*textPrime + uint64(fold.BMP[uint16(r)])
+		last, at, letters = r, at+size, letters+1
+	}
+	if last >= 0 {
+		s.base, s.piled, s.trailing, s.joined = last, 0, 0, false
+		s.letters, s.capitals = s.letters+letters, s.capitals+capitals
+	}
+	return at, hash
+}
