@@ -76,7 +76,7 @@ func (s *shape) measure(text []byte) {
 	}
 }
 
-// addOrdinary counts letters, and ASCII's spaces and punctuation, from an offset on. It returns where they end,
+// addOrdinary counts letters, spaces and most punctuation from an offset on. It returns where they end,
 // and the new hash. Nearly all of a message is read here.
 func (s *shape) addOrdinary(t *classTable, text []byte, at int, hash uint64) (int, uint64) {
 	last, letters, capitals := rune(-1), 0, 0
@@ -93,12 +93,18 @@ func (s *shape) addOrdinary(t *classTable, text []byte, at int, hash uint64) (in
 		} else if b&0xe0 == 0xc0 && at+1 < len(text) {
 			r, size = b&0x1f<<6|rune(text[at+1]&0x3f), 2
 		}
-		c := t.basic[uint16(r)]
-		if c < classLetter || c > classIdeograph {
-			break
-		}
-		if c == classCapital {
-			capitals++
+		if r < 0x4e00 || r > 0x9fff { // Han needs no look-up, which would miss the cache
+			c := t.basic[uint16(r)]
+			if c == classSymbol && !isDot(r) && r != '＠' && r != '／' {
+				last, at = r, at+size
+				continue
+			}
+			if c < classLetter || c > classIdeograph {
+				break
+			}
+			if c == classCapital {
+				capitals++
+			}
 		}
 		hash = hash*textPrime + uint64(fold.BMP[uint16(r)])
 		last, at, letters = r, at+size, letters+1

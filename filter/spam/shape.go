@@ -112,6 +112,11 @@ func (s *shape) needs(r rune) bool {
 	return false
 }
 
+// isPlain reports whether the text has nothing that a rule counts, except capitals up to a limit.
+func (s *shape) isPlain(capitals int) bool {
+	return s.visible && !s.mayLink && s.capitals <= capitals && s.emoji|s.mentions|s.lineBreaks|s.hidden|s.tallest == 0
+}
+
 // breaks reports whether the text breaks a rule that only counts characters.
 func (s *shape) breaks(u *rule) bool {
 	switch u.kind {
