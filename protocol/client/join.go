@@ -74,6 +74,7 @@ func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size
 		state.Missed = gap.Count()
 	}
 	r.stateLocked(state)
+	r.settingsLocked(m.GetState().GetSettings())
 	if lost {
 		r.gapEventLocked(gap)
 	}

@@ -13,22 +13,24 @@ import (
 // Moderation is an action of a moderator or owner in a room. Room has a method for each
 // action.
 type Moderation struct {
-	Action string // protocol.Retract, Mute, Unmute, Ban, Unban, Slow, Approve or Purge
+	Action string // protocol.Retract, Mute, Unmute, Ban, Unban, Slow, Approve, Deny, Purge or Report
 	User   string // the user to mute, unmute, ban, unban or purge
-	// Seq is the seq of the message to retract or, for Approve, its seq in the moderation
+	// Seq is the seq of the message to retract or report or, for Approve, its seq in the moderation
 	// feed (protocol.FeedRoom). With a purge it may name the message that made the
 	// moderator act: clients of earlier releases remove that one at once, and the others
 	// when they read history again.
 	Seq      uint64
 	Duration time.Duration
 	Reason   string
-	Purge    bool // ban: also retract everything that the user has written in the room
+	Purge    bool   // ban: also retract everything that the user has written in the room
+	Item     uint64 // approve, deny: the id of an item of the review queue, in place of Seq
 }
 
 // Moderated is the result of a Moderation.
 type Moderated struct {
-	Seq   uint64    // retract, purge: seq of the retraction; approve: seq of the published message
-	Until time.Time // mute, ban: when it ends; zero: it lasts until it is lifted
+	Seq   uint64      // retract, purge: seq of the retraction; approve: seq of the published message
+	Until time.Time   // mute, ban: when it ends; zero: it lasts until it is lifted
+	Item  *ReviewItem // approve, deny; nil from a server without review queues
 }
 
 // Sanction tells the user about a mute or ban, or that a mute has been lifted.
@@ -64,16 +66,19 @@ func (c *Client) Moderate(ctx context.Context, room string, m Moderation) (Moder
 	if m.Duration > 0 && ms == 0 {
 		ms = 1 // 0 would mean permanent
 	}
-	if err := protocol.CheckModeration(m.Action, m.User, m.Purge, m.Seq, ms, m.Reason); err != nil {
+	command := &wire.Moderate{Room: room, Action: m.Action, User: m.User, Seq: m.Seq, DurationMs: ms, Reason: m.Reason, Purge: m.Purge, Item: m.Item}
+	if err := protocol.CheckModerateCommand(command); err != nil {
 		return fail(err)
 	}
-	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: &wire.Moderate{
-		Room: room, Action: m.Action, User: m.User, Seq: m.Seq, DurationMs: ms, Reason: m.Reason, Purge: m.Purge,
-	}}})
+	f, err := c.call(ctx, &wire.ClientFrame{Command: &wire.ClientFrame_Moderate{Moderate: command}})
 	if err != nil {
 		return fail(err)
 	}
-	return Moderated{Seq: f.GetModerated().GetSeq(), Until: until(f.GetModerated().GetUntilMs())}, nil
+	done := Moderated{Seq: f.GetModerated().GetSeq(), Until: until(f.GetModerated().GetUntilMs())}
+	if item := f.GetModerated().GetItem(); item != nil {
+		done.Item = new(toReviewItem(item))
+	}
+	return done, nil
 }
 
 func until(ms int64) time.Time {
@@ -83,7 +88,8 @@ func until(ms int64) time.Time {
 	return time.UnixMilli(ms)
 }
 
-// Retract removes a message and returns the seq of the retraction.
+// Retract removes a message and returns the seq of the retraction. With Rights.RetractOwn
+// a member may remove its own, without a reason.
 func (r *Room) Retract(ctx context.Context, seq uint64, reason string) (uint64, error) {
 	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Retract, Seq: seq, Reason: reason})
 	return done.Seq, err
@@ -130,7 +136,7 @@ func (r *Room) Slow(ctx context.Context, pause time.Duration) error {
 }
 
 // Approve publishes a message that the filter held. seq is its seq in the room's
-// moderation feed; the result is its seq in the room.
+// moderation feed; the result is its seq in the room. With the review queue, use ApproveItem.
 func (r *Room) Approve(ctx context.Context, seq uint64) (uint64, error) {
 	done, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Approve, Seq: seq})
 	return done.Seq, err

@@ -49,6 +49,7 @@ type Room struct {
 	first        chan error   // receives the result of the first join; nil afterwards
 
 	reactions reactionTotals // guarded by Client.mu
+	settings  *wire.Settings // guarded by Client.mu; nil before the first join
 
 	mu        sync.Mutex // guards the field below
 	delivered Position   // passed to the application

@@ -23,9 +23,10 @@ type RoomState struct {
 	// User is who the client is. If it changes, what was shown to the previous user may not
 	// be meant for this one.
 	User     string
-	Role     string   // see protocol.Roles; protocol.RoleMuted exactly while a mute is in force
-	Can      Rights   // all false unless Joined
-	Sanction Sanction // the mute or ban in force; its Action is empty if there is none
+	Role     string      // see protocol.Roles; protocol.RoleMuted exactly while a mute is in force
+	Can      Rights      // all false unless Joined
+	Sanction Sanction    // the mute or ban in force; its Action is empty if there is none
+	Review   ReviewState // for moderators
 	// Err says why the room is lost. That is permanent, unless Rejoining is set.
 	Err       error
 	Rejoining bool // see JoinOptions.Rejoin
@@ -35,6 +36,8 @@ type RoomState struct {
 // say that, so the client assumes everything that the user's role allows.
 type Rights struct {
 	Publish, React, History, Members, Moderate bool
+	// Report and RetractOwn are never assumed.
+	Report, RetractOwn bool
 }
 
 // State returns the room's current state. OnState may not have been called with it yet.
@@ -61,7 +64,7 @@ func (r *Room) stateLocked(s RoomState) {
 func (r *Room) joinedStateLocked(l *connection, m *wire.Joined) RoomState {
 	s := RoomState{
 		Joined: true, Recovered: m.GetRecovered(), First: m.GetFirst(), Members: m.GetMembers(), Survive: m.GetSurvive(), User: l.info.User,
-		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(),
+		SlowMode: milliseconds(m.GetState().GetSlowModeMs()), MaxBytes: m.GetState().GetMessageBytes(), Review: toReviewState(m.GetState().GetReview()),
 	}
 	r.guessed = nil
 	r.setRightsLocked(&s, cmp.Or(m.GetRole(), protocol.RoleMember), m.GetRights())
@@ -83,7 +86,11 @@ func (c *Client) roomStateLocked(l *connection, m *wire.RoomState) {
 	s := r.changedStateLocked()
 	s.Survive, s.MaxBytes, s.SlowMode = m.GetSurvive(), m.GetMessageBytes(), milliseconds(m.GetSlowModeMs())
 	r.setRightsLocked(&s, m.GetRole(), m.GetRights())
+	if m.GetRights() != nil {
+		s.Review = toReviewState(m.GetReview())
+	}
 	r.stateLocked(s)
+	r.settingsLocked(m.GetSettings())
 }
 
 // setRightsLocked applies the fields role and rights of a frame to s.
@@ -100,7 +107,7 @@ func (r *Room) setRightsLocked(s *RoomState, role string, rights *wire.Rights) {
 	can := func(what string) bool { return slices.Contains(rights.GetCan(), what) }
 	s.Can = Rights{
 		Publish: can(protocol.CanPublish), React: can(protocol.CanReact), History: can(protocol.CanHistory),
-		Members: can(protocol.CanMembers), Moderate: can(protocol.CanModerate),
+		Members: can(protocol.CanMembers), Moderate: can(protocol.CanModerate), Report: can(protocol.CanReport), RetractOwn: can(protocol.CanRetractOwn),
 	}
 	if s.Role, s.Sanction = rights.GetRole(), toSanction(rights.GetMute()); rights.GetMute() != nil {
 		s.Role = protocol.RoleMuted

@@ -64,9 +64,20 @@ type Message struct {
 	// Moderator: the sender was a moderator or an owner. Samples never leave such a
 	// message out.
 	Moderator bool
+	// BackEnd: the application's back end has published it, perhaps as another user. No client
+	// can set that.
+	BackEnd bool
+	Profile *Profile // of the sender; nil: none
 	// Live: the message arrived as it was published. It is false for the messages of
 	// JoinOptions.Recent, for those that were missed while away, and in History.
 	Live bool
+}
+
+// Profile is what a user's token says about the user, for others to see.
+type Profile struct {
+	Badges []string
+	Color  string // #rrggbb
+	Avatar string // an https URL, or a path that begins with /
 }
 
 // Ack is the acknowledgement of a committed message.
@@ -81,6 +92,7 @@ type Ack struct {
 	// the text that was published.
 	Verdict string
 	Text    string
+	Rule    string // the spam rule that changed the text, if one did
 }
 
 // Position is a position in a room: everything up to Seq was delivered.
@@ -119,6 +131,7 @@ type Member struct {
 	User     string
 	Name     string
 	Sessions uint32
+	Profile  *Profile // nil: none
 }
 
 // Phase is the state of a connection.
@@ -217,6 +230,8 @@ type Events struct {
 	// lost. OnState is called too, and also has sanctions that were given while the client
 	// was away.
 	OnSanction func(Sanction)
+	// OnSettings gets the settings that every member sees: after the first join, and when they change.
+	OnSettings func(Settings)
 	// OnReactions gets the room's totals after the join, and then their changes, at most
 	// twice a second. Without it the server sends none.
 	OnReactions func([]Reaction)
@@ -259,8 +274,15 @@ func toMessage(epoch string, m *wire.Message) Message {
 	return Message{
 		Seq: m.GetSeq(), Epoch: epoch, Time: time.UnixMilli(m.GetTimeMs()), Sender: m.GetSender(), Name: m.GetName(),
 		Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(), Retracts: m.GetRetracts(), Gone: m.GetGone(), Shadow: m.GetShadow(), Purge: m.GetPurge(),
-		Moderator: m.GetModerator(),
+		Moderator: m.GetModerator(), BackEnd: m.GetBackEnd(), Profile: toProfile(m.GetProfile()),
 	}
+}
+
+func toProfile(p *wire.Profile) *Profile {
+	if p == nil {
+		return nil
+	}
+	return &Profile{p.GetBadges(), p.GetColor(), p.GetAvatar()}
 }
 
 func toMessages(epoch string, ms []*wire.Message) []Message {
@@ -277,7 +299,7 @@ func toMembers(ms []*wire.Member) []Member {
 	}
 	out := make([]Member, len(ms))
 	for i, m := range ms {
-		out[i] = Member{User: m.GetUser(), Name: m.GetName(), Sessions: m.GetSessions()}
+		out[i] = Member{User: m.GetUser(), Name: m.GetName(), Sessions: m.GetSessions(), Profile: toProfile(m.GetProfile())}
 	}
 	return out
 }

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,10 +11,18 @@ import (
 )
 
 func (e *session) roleLocked(room string) string {
+	role := protocol.RoleMember
 	if e.s.Role != nil {
-		return e.s.Role(e.user, room)
+		role = e.s.Role(e.user, room)
 	}
-	return protocol.RoleMember
+	if role != protocol.RoleOwner && slices.Contains(e.s.roomLocked(room).settings.GetModerators(), e.user) {
+		return protocol.RoleModerator
+	}
+	return role
+}
+
+func muteByRights(room string) *wire.Sanction {
+	return &wire.Sanction{Room: room, Action: protocol.Mute, Code: uint32(protocol.Forbidden)}
 }
 
 func moderates(role string) bool {
@@ -52,10 +61,13 @@ func (e *session) sanctionLocked(room, action string) *wire.Sanction {
 // rightsLocked returns the fields role and rights of joined and of the room push.
 func (e *session) rightsLocked(room string) (string, *wire.Rights) {
 	rights := &wire.Rights{Role: e.roleLocked(room), Mute: e.sanctionLocked(room, protocol.Mute)}
-	if rights.GetRole() == protocol.RoleMuted {
-		rights.Role, rights.Mute = protocol.RoleMember, &wire.Sanction{Room: room, Action: protocol.Mute, Code: uint32(protocol.Forbidden)}
+	if rights.GetRole() == protocol.RoleMuted || rights.GetMute() == nil && !e.mayWriteLocked(room) {
+		rights.Role, rights.Mute = protocol.RoleMember, muteByRights(room)
 	}
-	rights.Can = []string{protocol.CanHistory, protocol.CanMembers}
+	rights.Can = []string{protocol.CanHistory, protocol.CanMembers, protocol.CanReport}
+	if e.s.RetractOwn {
+		rights.Can = append(rights.Can, protocol.CanRetractOwn)
+	}
 	if moderates(rights.GetRole()) {
 		rights.Can = append(rights.Can, protocol.CanModerate)
 	}
@@ -66,37 +78,46 @@ func (e *session) rightsLocked(room string) (string, *wire.Rights) {
 	return rights.GetRole(), rights
 }
 
-func (s *Server) stateLocked(name string) *wire.RoomState {
-	return &wire.RoomState{
-		Room: name, Survive: "zone", MessageBytes: s.Limits.GetMessageBytes(), SlowModeMs: uint32(s.roomLocked(name).slowMS),
+func (e *session) stateLocked(name string) *wire.RoomState {
+	r := e.s.roomLocked(name)
+	state := &wire.RoomState{
+		Room: name, Survive: "zone", MessageBytes: e.s.Limits.GetMessageBytes(), SlowModeMs: r.settings.GetSlowModeMs(), Settings: protocol.PublicSettings(r.settings),
 	}
+	if moderates(e.roleLocked(name)) {
+		state.Review = &wire.ReviewState{Waiting: uint32(len(r.queue.waiting())), Version: r.queue.version}
+	}
+	return state
 }
 
 func (e *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
-	if !moderates(e.roleLocked(m.GetRoom())) {
-		return Refusal(&protocol.Error{Code: protocol.Forbidden, Message: "you do not moderate this room"})
+	r := e.s.roomLocked(m.GetRoom())
+	own := e.s.RetractOwn && m.GetAction() == protocol.Retract && r.message(m.GetSeq()).GetSender() == e.user
+	if !moderates(e.roleLocked(m.GetRoom())) && !own && m.GetAction() != protocol.Report {
+		return notAModerator()
 	}
-	if err := protocol.CheckModeration(m.GetAction(), m.GetUser(), m.GetPurge(), m.GetSeq(), m.GetDurationMs(), m.GetReason()); err != nil {
+	if err := protocol.CheckModerateCommand(m); err != nil {
 		return Refusal(&protocol.Error{Code: protocol.BadArgument, Message: err.Error()})
 	}
-	r := e.s.roomLocked(m.GetRoom())
 	reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction()}
 	switch m.GetAction() {
-	case protocol.Retract:
-		if m.GetSeq() < r.first || m.GetSeq() > r.head() {
+	case protocol.Retract, protocol.Report:
+		if r.message(m.GetSeq()) == nil {
 			return Refusal(&protocol.Error{Code: protocol.Trimmed, Message: "the room's history does not have this message"})
 		}
-		at := m.GetSeq() - r.first
-		was := r.log[at]
-		r.log[at] = &wire.Message{Seq: was.GetSeq(), TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Name: was.GetName(), Gone: protocol.GoneRetracted}
-		reply.Seq = e.s.appendLocked(m.GetRoom(), &wire.Message{Sender: e.user, Name: e.name, Text: m.GetReason(), Retracts: m.GetSeq()})
+		if m.GetAction() == protocol.Report {
+			e.reportLocked(m)
+		} else {
+			reply.Seq = e.retractLocked(m.GetRoom(), m.GetSeq(), m.GetReason())
+		}
 	case protocol.Purge:
 		reply.Seq = e.purgeLocked(m)
 	case protocol.Slow:
-		r.slowMS = m.GetDurationMs()
-		e.s.pushLocked(m.GetRoom(), "", &wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: e.s.stateLocked(m.GetRoom())}})
-	case protocol.Approve:
-		return e.approveLocked(m, reply)
+		e.s.changeLocked(&wire.Configure{Room: m.GetRoom(), Clear: []string{"slow_mode_ms"}, Set: &wire.Settings{SlowModeMs: uint32(m.GetDurationMs())}})
+	case protocol.Approve, protocol.Deny:
+		if m.GetAction() == protocol.Approve && m.GetItem() == 0 {
+			return e.approveLocked(m, reply)
+		}
+		return e.decideLocked(m, reply)
 	default:
 		if m.GetDurationMs() > 0 {
 			reply.UntilMs = time.Now().UnixMilli() + int64(m.GetDurationMs())
@@ -105,8 +126,20 @@ func (e *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
 			reply.Seq = e.purgeLocked(m)
 		}
 		e.s.sanctionLocked(m, reply.GetUntilMs())
+		if given := r.given[m.GetAction()+"\x00"+m.GetUser()]; given != nil {
+			given.By, given.Role = e.user, e.roleLocked(m.GetRoom())
+		}
 	}
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: reply}}
+}
+
+func (e *session) retractLocked(room string, seq uint64, reason string) uint64 {
+	r := e.s.roomLocked(room)
+	if was := r.message(seq); was != nil {
+		r.log[seq-r.first] = &wire.Message{Seq: seq, TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Name: was.GetName(), Gone: protocol.GoneRetracted}
+	}
+	e.s.unpinLocked(room)
+	return e.s.appendLocked(room, &wire.Message{Sender: e.user, Name: e.name, Text: reason, Retracts: seq})
 }
 
 // purgeLocked retracts everything that a user has written.
@@ -117,6 +150,7 @@ func (e *session) purgeLocked(m *wire.Moderate) uint64 {
 			r.log[i] = &wire.Message{Seq: was.GetSeq(), TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Gone: protocol.GoneRetracted}
 		}
 	}
+	e.s.unpinLocked(m.GetRoom())
 	return e.s.appendLocked(m.GetRoom(), &wire.Message{
 		Sender: e.user, Name: e.name, Text: m.GetReason(), Purge: m.GetUser(), Retracts: cmp.Or(m.GetSeq(), r.head()+1),
 	})
@@ -137,12 +171,14 @@ func (e *session) approveLocked(m *wire.Moderate, reply *wire.Moderated) *wire.S
 func (s *Server) sanctionLocked(m *wire.Moderate, untilMS int64) {
 	r := s.roomLocked(m.GetRoom())
 	if r.sanctions == nil {
-		r.sanctions = map[string]*wire.Sanction{}
+		r.sanctions, r.given = map[string]*wire.Sanction{}, map[string]*wire.UserSanction{}
 	}
 	told := &wire.Sanction{Room: m.GetRoom(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason()}
 	if lifted, ok := strings.CutPrefix(m.GetAction(), "un"); ok {
 		delete(r.sanctions, lifted+"\x00"+m.GetUser())
+		delete(r.given, lifted+"\x00"+m.GetUser())
 	} else {
+		r.given[m.GetAction()+"\x00"+m.GetUser()] = &wire.UserSanction{User: m.GetUser(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason()}
 		r.sanctions[m.GetAction()+"\x00"+m.GetUser()] = told
 	}
 	s.pushLocked(m.GetRoom(), m.GetUser(), &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
@@ -169,9 +205,7 @@ func (s *Server) pushLocked(room, user string, f *wire.ServerFrame) {
 		}
 		e.sendLocked(f)
 		if action := f.GetSanction().GetAction(); action == protocol.Mute || action == protocol.Unmute {
-			state := s.stateLocked(room)
-			state.Role, state.Rights = e.rightsLocked(room)
-			e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}})
+			e.pushStateLocked(room)
 		}
 	}
 }

@@ -34,6 +34,11 @@ type Server struct {
 	Deliver func(f *wire.ServerFrame) *wire.ServerFrame
 	// Role returns a user's role in a room; nil makes everybody a member.
 	Role func(user, room string) string
+	// Profiles and Tags are what the users' tokens say, by user.
+	Profiles map[string]*wire.Profile
+	Tags     map[string][]string
+	// RetractOwn lets members retract their own messages.
+	RetractOwn bool
 
 	// Endpoints are sent to clients when they connect.
 	Endpoints []string
@@ -58,8 +63,10 @@ type room struct {
 	log   []*wire.Message
 	keys  map[string]uint64
 
-	sanctions map[string]*wire.Sanction // by action and user
-	slowMS    uint64
+	sanctions map[string]*wire.Sanction     // by action and user
+	given     map[string]*wire.UserSanction // the same, as moderators see them
+	settings  *wire.Settings                // replaced at each change; words, spam and raid are only stored
+	queue     queue
 	reactions map[string]uint64 // totals by kind
 }
 

@@ -160,6 +160,12 @@ func (e *session) answerLocked(f *wire.ClientFrame) *wire.ServerFrame {
 		return e.s.membersLocked(c.Members)
 	case *wire.ClientFrame_Moderate:
 		return e.moderateLocked(c.Moderate)
+	case *wire.ClientFrame_Configure:
+		return e.configureLocked(c.Configure)
+	case *wire.ClientFrame_Review:
+		return e.reviewLocked(c.Review)
+	case *wire.ClientFrame_Sanctions:
+		return e.sanctionsLocked(c.Sanctions)
 	case *wire.ClientFrame_React:
 		return e.reactLocked(c.React)
 	case *wire.ClientFrame_WatchReactions:
@@ -223,7 +229,7 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 	delete(e.watches, j.GetRoom())
 	m := &wire.Joined{
 		Room: j.GetRoom(), Epoch: r.epoch, Head: r.head(), First: r.first, Members: e.s.countLocked(j.GetRoom()), Survive: "zone",
-		State: e.s.stateLocked(j.GetRoom()),
+		State: e.stateLocked(j.GetRoom()),
 	}
 	m.Role, m.Rights = e.rightsLocked(j.GetRoom())
 	from := r.head() + 1
@@ -249,7 +255,11 @@ func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
 	if n := p.GetOrder(); n != 0 && n != e.orders[p.GetRoom()]+1 {
 		return Refusal(&protocol.Error{Code: protocol.OutOfOrder})
 	}
-	if refusal := e.sanctionedLocked(p.GetRoom(), protocol.Ban, protocol.Mute); refusal != nil {
+	refusal := e.sanctionedLocked(p.GetRoom(), protocol.Ban, protocol.Mute)
+	if refusal == nil && !e.mayWriteLocked(p.GetRoom()) {
+		refusal = Refusal(&protocol.Error{Code: protocol.Muted, Message: "the room's settings do not let you publish", Sanction: muteByRights(p.GetRoom())})
+	}
+	if refusal != nil {
 		if p.GetOrder() != 0 {
 			e.orders[p.GetRoom()]++
 		}
@@ -260,7 +270,7 @@ func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
 	if !duplicate {
 		seq = e.s.appendLocked(p.GetRoom(), &wire.Message{
 			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(),
-			Moderator: moderates(e.roleLocked(p.GetRoom())),
+			Moderator: moderates(e.roleLocked(p.GetRoom())), Profile: e.s.Profiles[e.user],
 		})
 		r.keys[e.user+"\x00"+p.GetKey()] = seq
 		if e.s.Appended != nil && e.s.Appended(p, seq) {
@@ -320,7 +330,7 @@ func (s *Server) membersLocked(m *wire.Members) *wire.ServerFrame {
 			continue
 		}
 		if sessions[e.user] == nil {
-			sessions[e.user] = &wire.Member{User: e.user, Name: e.name}
+			sessions[e.user] = &wire.Member{User: e.user, Name: e.name, Profile: s.Profiles[e.user]}
 			page.Members = append(page.Members, sessions[e.user])
 		}
 		sessions[e.user].Sessions++

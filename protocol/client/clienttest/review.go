@@ -1,0 +1,124 @@
+package clienttest
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A queue is a room's review queue.
+type queue struct {
+	items   []*wire.ReviewItem // by id, from 1
+	decided []*wire.ReviewItem // the latest first
+	version uint64
+}
+
+func (q *queue) waiting() []*wire.ReviewItem {
+	return slices.DeleteFunc(slices.Clone(q.items), func(i *wire.ReviewItem) bool { return i.GetState() != protocol.StateWaiting })
+}
+
+// Hold puts a message into a room's review queue, as the filter would, and returns the id of its item.
+func (s *Server) Hold(room string, m *wire.Message, rule, match string) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.enqueueLocked(room, &wire.ReviewItem{Source: protocol.SourceHeld, Message: m, Rule: rule, Match: match})
+}
+
+func (s *Server) enqueueLocked(room string, item *wire.ReviewItem) uint64 {
+	q := &s.roomLocked(room).queue
+	item.Id, item.State, item.TimeMs = uint64(len(q.items)+1), protocol.StateWaiting, time.Now().UnixMilli()
+	q.items = append(q.items, item)
+	s.queueChangedLocked(room)
+	return item.GetId()
+}
+
+func (s *Server) queueChangedLocked(room string) {
+	s.roomLocked(room).queue.version++
+	s.pushStateLocked(room, true)
+}
+
+func (e *session) reportLocked(m *wire.Moderate) {
+	r := e.s.roomLocked(m.GetRoom())
+	for _, item := range r.queue.items {
+		if item.GetSource() == protocol.SourceReport && item.GetMessage().GetSeq() == m.GetSeq() {
+			if !slices.Contains(item.GetReporters(), e.user) {
+				item.Reporters = append(item.Reporters, e.user)
+				e.s.queueChangedLocked(m.GetRoom())
+			}
+			return
+		}
+	}
+	e.s.enqueueLocked(m.GetRoom(), &wire.ReviewItem{Source: protocol.SourceReport, Message: r.message(m.GetSeq()), Reason: m.GetReason(), Reporters: []string{e.user}})
+}
+
+// decideLocked approves or denies an item.
+func (e *session) decideLocked(m *wire.Moderate, reply *wire.Moderated) *wire.ServerFrame {
+	q := &e.s.roomLocked(m.GetRoom()).queue
+	if m.GetItem() == 0 || m.GetItem() > uint64(len(q.items)) {
+		return refuse(protocol.NotFound, "the review queue has no such item")
+	}
+	item, state := q.items[m.GetItem()-1], protocol.StateApproved
+	if m.GetAction() == protocol.Deny {
+		state = protocol.StateDenied
+	}
+	switch item.GetState() {
+	case state:
+	case protocol.StateWaiting:
+		item.State, item.DecidedBy, item.DecidedMs, item.DecisionReason = state, e.user, time.Now().UnixMilli(), m.GetReason()
+		q.decided = slices.Insert(q.decided, 0, item)
+		if held := item.GetSource() == protocol.SourceHeld; held && state == protocol.StateApproved {
+			e.s.appendLocked(m.GetRoom(), item.GetMessage())
+		} else if !held && state == protocol.StateDenied {
+			e.retractLocked(m.GetRoom(), item.GetMessage().GetSeq(), m.GetReason())
+		}
+		e.s.queueChangedLocked(m.GetRoom())
+	default:
+		return Refusal(&protocol.Error{Code: protocol.Decided, Message: "another decision was made first", Item: item})
+	}
+	reply.Seq, reply.Item = item.GetMessage().GetSeq(), item
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: reply}}
+}
+
+func (e *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
+	if !moderates(e.roleLocked(m.GetRoom())) {
+		return notAModerator()
+	}
+	q := &e.s.roomLocked(m.GetRoom()).queue
+	items := q.waiting()
+	page := &wire.ReviewPage{Room: m.GetRoom(), Waiting: uint32(len(items))}
+	if m.GetState() == protocol.StateDecided {
+		items = q.decided
+	}
+	page.Items, page.Cursor = pageOf(items, m.GetCursor(), cmp.Or(m.GetLimit(), protocol.MaxReviewPage))
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Review{Review: page}}
+}
+
+func (e *session) sanctionsLocked(m *wire.Sanctions) *wire.ServerFrame {
+	if !moderates(e.roleLocked(m.GetRoom())) {
+		return notAModerator()
+	}
+	given := slices.SortedFunc(maps.Values(e.s.roomLocked(m.GetRoom()).given), func(a, b *wire.UserSanction) int {
+		return cmp.Or(strings.Compare(a.GetUser(), b.GetUser()), strings.Compare(a.GetAction(), b.GetAction()))
+	})
+	given = slices.DeleteFunc(given, func(s *wire.UserSanction) bool {
+		return s.GetUntilMs() != 0 && s.GetUntilMs() <= time.Now().UnixMilli()
+	})
+	page := &wire.SanctionsPage{Room: m.GetRoom()}
+	page.Sanctions, page.Cursor = pageOf(given, m.GetCursor(), cmp.Or(m.GetLimit(), protocol.MaxSanctionsPage))
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Sanctions{Sanctions: page}}
+}
+
+// pageOf returns a page of a list, and the cursor of the next one.
+func pageOf[T any](list []T, cursor string, limit uint32) ([]T, string) {
+	from, _ := strconv.Atoi(cursor) // an empty cursor is 0
+	if list = list[min(max(from, 0), len(list)):]; len(list) <= int(limit) {
+		return list, ""
+	}
+	return list[:limit], strconv.Itoa(from + int(limit))
+}

@@ -1,0 +1,104 @@
+package clienttest
+
+import (
+	"cmp"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+func refuse(code protocol.Code, message string) *wire.ServerFrame {
+	return Refusal(&protocol.Error{Code: code, Message: message})
+}
+
+func notAModerator() *wire.ServerFrame {
+	return refuse(protocol.Forbidden, "you do not moderate this room")
+}
+
+// message returns the message with a seq, or nil if the history does not have it.
+func (r *room) message(seq uint64) *wire.Message {
+	if seq < r.first || seq > r.head() {
+		return nil
+	}
+	return r.log[seq-r.first]
+}
+
+func (e *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
+	r, role := e.s.roomLocked(c.GetRoom()), e.roleLocked(c.GetRoom())
+	changed := protocol.ChangedSettings(c)
+	switch err, pinned := protocol.CheckConfigure(c), c.GetSet().GetPinned(); {
+	case err != nil:
+		return refuse(protocol.BadArgument, err.Error())
+	case len(changed) == 0:
+	case !moderates(role):
+		return notAModerator()
+	case role != protocol.RoleOwner && slices.Contains(changed, "moderators"):
+		return refuse(protocol.Forbidden, "only an owner may change the moderators")
+	case c.IfVersion != nil && c.GetIfVersion() != r.settings.GetVersion():
+		return refuse(protocol.SettingsConflict, "the settings have another version")
+	case pinned != nil && r.message(pinned.GetSeq()) == nil:
+		return refuse(protocol.Trimmed, "the room's history does not have this message")
+	default:
+		e.s.changeLocked(c)
+	}
+	shown := cmp.Or(r.settings, &wire.Settings{})
+	if !moderates(role) {
+		shown = protocol.PublicSettings(shown)
+	}
+	return &wire.ServerFrame{Body: &wire.ServerFrame_Configured{Configured: &wire.Configured{Room: c.GetRoom(), Settings: shown}}}
+}
+
+// changeLocked applies a change of settings and notifies the members.
+func (s *Server) changeLocked(c *wire.Configure) {
+	r := s.roomLocked(c.GetRoom())
+	r.settings = proto.CloneOf(cmp.Or(r.settings, &wire.Settings{}))
+	fields := r.settings.ProtoReflect()
+	for _, name := range protocol.ChangedSettings(c) {
+		fields.Clear(fields.Descriptor().Fields().ByName(protoreflect.Name(name)))
+	}
+	proto.Merge(r.settings, c.GetSet())
+	if pinned := c.GetSet().GetPinned(); pinned != nil {
+		r.settings.Pinned = r.message(pinned.GetSeq())
+	}
+	r.settings.Version++
+	s.pushStateLocked(c.GetRoom(), false)
+}
+
+// unpinLocked removes the pin if its message was retracted.
+func (s *Server) unpinLocked(name string) {
+	r := s.roomLocked(name)
+	if r.message(r.settings.GetPinned().GetSeq()).GetGone() != "" {
+		s.changeLocked(&wire.Configure{Room: name, Clear: []string{"pinned"}})
+	}
+}
+
+// pushStateLocked sends a room's state, with their rights, to its members or only to its moderators.
+func (s *Server) pushStateLocked(name string, onlyModerators bool) {
+	for e := range s.sessions {
+		if e.joined[name] && (!onlyModerators || moderates(e.roleLocked(name))) {
+			e.pushStateLocked(name)
+		}
+	}
+}
+
+func (e *session) pushStateLocked(name string) {
+	state := e.stateLocked(name)
+	state.Role, state.Rights = e.rightsLocked(name)
+	e.sendLocked(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}})
+}
+
+// mayWriteLocked reports whether the setting writers lets the user publish.
+func (e *session) mayWriteLocked(name string) bool {
+	settings := e.s.roomLocked(name).settings
+	switch writers := settings.GetWriters(); {
+	case writers == "" || writers == protocol.WritersEverybody || moderates(e.roleLocked(name)):
+		return true
+	case writers == protocol.WritersTags:
+		return slices.ContainsFunc(e.s.Tags[e.user], func(tag string) bool { return slices.Contains(settings.GetTags(), tag) })
+	}
+	return false
+}
