@@ -27,6 +27,11 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 		"post /v1/messages":                      {"", `{"messages":[{"text":5}]}`, "body: messages[0].text must be a string"},
 		"get /v1/rooms/{room}/messages":          {"?reverse=maybe", "", "true or false"},
 		"get /v1/rooms/{room}/members":           {"?limit=many", "", "whole number"},
+		"get /v1/rooms/{room}/settings":          {"", `[]`, "must be an object"},
+		"patch /v1/rooms/{room}/settings":        {"", `{"spam":[{"limit":"3"}]}`, "spam[0].limit must be a whole number"},
+		"get /v1/rooms/{room}/review":            {"?limit=many", "", "whole number"},
+		"get /v1/rooms/{room}/sanctions":         {"?cursor=%ff", "", "cursor is not UTF-8"},
+		"get /v1/rooms/{room}/export":            {"?from_ms=noon", "", "whole number"},
 		"get /v1/rooms":                          {"?name=%ff", "", "name is not UTF-8"},
 		"post /v1/rooms/query":                   {"", `{"names":"lobby"}`, "names must be a list"},
 		"post /v1/rooms/{room}/moderation":       {"", `{"action":"retract","seq":"1"}`, "seq must be a whole number"},
@@ -45,6 +50,9 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 					return (&backend{t, b.edge, token}).call(strings.ToUpper(method), strings.NewReplacer("{room}", "lobby", "{user}", "bob").Replace(path), body)
 				}
 				good := bodies[pattern]
+				if method == "patch" {
+					good = `{"raid":true}`
+				}
 				call(b.token, pattern+wrong.query, wrong.body).want(t, 400, "bad_argument", wrong.says)
 				call(b.token, pattern, `{"colour":1}`).want(t, 400, "bad_argument", `unknown field "colour"`)
 				call(b.token, pattern+"?colour=1", good).want(t, 400, "bad_argument", `unknown parameter "colour"`)

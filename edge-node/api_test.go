@@ -383,7 +383,7 @@ func TestTheDocumentOfTheServerAPI(t *testing.T) {
 			seen++
 			path := strings.NewReplacer("{room}", "lobby", "{user}", "bob").Replace(path)
 			stranger.call(strings.ToUpper(method), path, "{}").want(t, 401, "token_invalid", "no token")
-			if a := b.call(strings.ToUpper(method), path, "{}"); a.status == http.StatusMethodNotAllowed || a.status == http.StatusUnauthorized {
+			if a := b.call(strings.ToUpper(method), path, "{}"); strings.Contains(fmt.Sprint(a.body["message"]), "this path") || a.status == http.StatusUnauthorized {
 				t.Errorf("%s %s: %v", method, path, a)
 			}
 		}

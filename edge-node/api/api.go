@@ -171,6 +171,8 @@ func (a *API) authorise(claims *auth.Claims, r *http.Request, to *route) error {
 		return protocol.Errorf(protocol.Forbidden, "nobody may call this operation")
 	case to.verb == token.Publish || room == "":
 		return nil
+	case to.orJoin && a.backend.Allowed(claims, token.Join, room) == nil:
+		return nil
 	}
 	if err := a.backend.Allowed(claims, to.verb, room); err != nil {
 		return err

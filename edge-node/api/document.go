@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 )
 
 // describe makes the OpenAPI document of the routes.
@@ -29,17 +30,18 @@ func describe(routes []route) ([]byte, error) {
 		Description: "For applications' servers: publishes messages, reads rooms and moderates them. Every operation names the verb that the token must allow in the room. " +
 			"Later versions may add values to the enums of answers. The document of the admin API describes the events of webhooks.",
 		Token: "A token with grants for rooms, signed by the application's server.", Failure: Refusal{},
-		Enums: map[string][]string{
+		Enums: roomjson.WithEnums(map[string][]string{
 			"error":    errorNames,
-			"action":   {protocol.Retract, protocol.Purge, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow},
+			"action":   {protocol.Retract, protocol.Purge, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, protocol.Approve, protocol.Deny, protocol.Report},
 			"sanction": {protocol.Mute, protocol.Ban},
-			"gone":     {protocol.GoneRetracted, protocol.GoneWithheld},
+			"queue":    {protocol.StateWaiting, protocol.StateDecided},
 			"verdict":  {protocol.VerdictMask},
 			"survive":  {"zone", "region"},
-		},
+		}),
 		Limits: map[string]int64{
 			"room": protocol.MaxRoomName, "user": protocol.MaxUser, "key": protocol.MaxKey, "kind": protocol.MaxKind, "text": protocol.MaxMessage,
 			"reason": protocol.MaxReason, "duration": protocol.MaxSanction.Milliseconds(), "messages": maxMessages, "rooms": maxRooms,
+			"review": protocol.MaxReviewPage, "sanctions": protocol.MaxSanctionsPage,
 		},
 	}, list))
 }

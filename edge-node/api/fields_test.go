@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -15,7 +16,15 @@ func TestAnswersHaveAllFieldsOfTheFrames(t *testing.T) {
 		answer any
 		frame  proto.Message
 	}{
-		{message{}, &wire.Message{}},
+		{roomjson.Message{}, &wire.Message{}},
+		{roomjson.Profile{}, &wire.Profile{}},
+		{roomjson.Settings{}, &wire.Settings{}},
+		{roomjson.SpamRule{}, &wire.SpamRule{}},
+		{roomjson.ReviewItem{}, &wire.ReviewItem{}},
+		{roomjson.ReviewPage{}, &wire.ReviewPage{}},
+		{configured{}, &wire.Configured{}},
+		{sanctionsOut{}, &wire.SanctionsPage{}},
+		{userSanction{}, &wire.UserSanction{}},
 		{published{}, &wire.Published{}},
 		{result{}, &wire.Published{}},
 		{historyOut{}, &wire.Messages{}},

@@ -5,34 +5,37 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 type moderateIn struct {
 	Room       string `path:"room" max:"room"`
-	Action     string `json:"action" enum:"action" doc:"retract, purge, mute, unmute, ban, unban or slow"`
+	Action     string `json:"action" enum:"action" doc:"retract, purge, mute, unmute, ban, unban, slow, approve, deny or report"`
 	User       string `json:"user,omitempty" max:"user" doc:"user to mute or ban, or whose messages to purge"`
 	Purge      bool   `json:"purge,omitempty" doc:"ban: also retract everything that the user has written in the room, as purge does"`
-	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract"`
+	Seq        uint64 `json:"seq,omitempty" doc:"seq of the message to retract or report"`
+	Item       uint64 `json:"item,omitempty" doc:"approve, deny: id of an item of the review queue"`
 	DurationMS uint64 `json:"duration_ms,omitempty" max:"duration" doc:"mute, ban: how long, 0: until it is lifted; slow: shortest time between two messages of a user, 0: the policy's value"`
 	Reason     string `json:"reason,omitempty" max:"reason" doc:"shown to users"`
 }
 
 type moderated struct {
-	Room    string `json:"room"`
-	Action  string `json:"action" enum:"action"`
-	Seq     uint64 `json:"seq,omitempty" doc:"seq of the retraction"`
-	UntilMS int64  `json:"until_ms,omitempty" doc:"when a mute or ban ends"`
+	Room    string               `json:"room"`
+	Action  string               `json:"action" enum:"action"`
+	Seq     uint64               `json:"seq,omitempty" doc:"seq of the retraction; approve, deny: of the item's message, if it is in the room"`
+	UntilMS int64                `json:"until_ms,omitempty" doc:"when a mute or ban ends"`
+	Item    *roomjson.ReviewItem `json:"item,omitempty"`
 }
 
 func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) {
 	done, err := a.backend.Moderate(ctx, claimsOf(ctx), &wire.Moderate{
-		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge,
+		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &moderated{done.GetRoom(), done.GetAction(), done.GetSeq(), done.GetUntilMs()}, nil
+	return &moderated{done.GetRoom(), done.GetAction(), done.GetSeq(), done.GetUntilMs(), roomjson.ReviewItemOf(done.GetItem())}, nil
 }
 
 type takeOutIn struct {

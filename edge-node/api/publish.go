@@ -12,17 +12,19 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 )
 
 // content has the fields of a message that its author sets.
 type content struct {
-	Text   string `json:"text,omitempty" max:"text" doc:"the room's policy limits the bytes of text and data together"`
-	Kind   string `json:"kind,omitempty" max:"kind" doc:"for your clients, such as gift"`
-	Data   []byte `json:"data,omitempty" doc:"bytes for your clients, in base64"`
-	Key    string `json:"key,omitempty" max:"key" doc:"identifies the message when you retry; without a key, a retry is a new message"`
-	As     string `json:"as,omitempty" max:"user" doc:"the author, if it is not the token's user; needs the verb speak"`
-	Name   string `json:"name,omitempty" doc:"display name of the user in as"`
-	SentMS int64  `json:"sent_ms,omitempty" doc:"when the message was created, in Unix milliseconds; with it, the key prevents duplicates for as long as the room's history lasts"`
+	Text    string            `json:"text,omitempty" max:"text" doc:"the room's policy limits the bytes of text and data together"`
+	Kind    string            `json:"kind,omitempty" max:"kind" doc:"for your clients, such as gift"`
+	Data    []byte            `json:"data,omitempty" doc:"bytes for your clients, in base64"`
+	Key     string            `json:"key,omitempty" max:"key" doc:"identifies the message when you retry; without a key, a retry is a new message"`
+	As      string            `json:"as,omitempty" max:"user" doc:"the author, if it is not the token's user; needs the verb speak"`
+	Name    string            `json:"name,omitempty" doc:"display name of the user in as"`
+	Profile *roomjson.Profile `json:"profile,omitempty" doc:"profile of the user in as"`
+	SentMS  int64             `json:"sent_ms,omitempty" doc:"when the message was created, in Unix milliseconds; with it, the key prevents duplicates for as long as the room's history lasts"`
 }
 
 type publishIn struct {
@@ -48,6 +50,7 @@ type stored struct {
 	Duplicate bool   `json:"duplicate,omitempty" doc:"the message was stored before, under this key"`
 	Verdict   string `json:"verdict,omitempty" enum:"verdict" doc:"mask: the filter has changed the text"`
 	Text      string `json:"text,omitempty" doc:"the text as it is stored, if the filter has changed it"`
+	Rule      string `json:"rule,omitempty" doc:"the spam rule that has changed the text, if one has"`
 }
 
 func (a *API) publish(ctx context.Context, in *publishIn) (*published, error) {
@@ -74,6 +77,9 @@ func (c *content) complete() (made string, err error) {
 	if c.Name != "" && c.As == "" {
 		return "", protocol.Errorf(protocol.BadArgument, "name is the display name of the user in as, so it needs as; the token's user has its name in the token")
 	}
+	if c.Profile.Wire() != nil && c.As == "" {
+		return "", protocol.Errorf(protocol.BadArgument, "profile is that of the user in as, so it needs as; the token's user has its profile in the token")
+	}
 	if c.Key != "" {
 		return "", nil
 	}
@@ -86,7 +92,7 @@ func (c *content) complete() (made string, err error) {
 
 func (c *content) post(room string, newKey bool, traceparent string) rooms.Post {
 	p := rooms.Post{Room: room, Key: []byte(c.Key), NewKey: newKey, Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
-	p.Traceparent = []byte(traceparent)
+	p.Profile, p.Traceparent = c.Profile.Wire(), []byte(traceparent)
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
 	}
@@ -94,7 +100,7 @@ func (c *content) post(room string, newKey bool, traceparent string) rooms.Post 
 }
 
 func storedOf(p *rooms.Outcome) *stored {
-	out := &stored{Seq: p.Seq, TimeMS: p.TimeMS, Epoch: protocol.FormatEpoch(p.Epoch), Survive: p.Survive, Duplicate: p.Duplicate, Text: p.Masked}
+	out := &stored{Seq: p.Seq, TimeMS: p.TimeMS, Epoch: protocol.FormatEpoch(p.Epoch), Survive: p.Survive, Duplicate: p.Duplicate, Text: p.Masked, Rule: p.Rule}
 	if p.Masked != "" {
 		out.Verdict = protocol.VerdictMask
 	}

@@ -8,22 +8,25 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 )
 
 // A Refusal is the body of every error: what a client gets in an error frame, and what to do.
 type Refusal struct {
-	Code         protocol.Code `json:"code" doc:"as in error frames"`
-	Name         string        `json:"name" enum:"error" doc:"the code's name, such as forbidden"`
-	Message      string        `json:"message" doc:"what is wrong"`
-	Hint         string        `json:"hint" doc:"what to do"`
-	Temporary    bool          `json:"temporary,omitempty" doc:"the same request may succeed later"`
-	RetryAfterMS int64         `json:"retry_after_ms,omitempty" doc:"wait at least this long"`
-	Seq          uint64        `json:"seq,omitempty" doc:"key_conflict: the message that has the key"`
-	First        uint64        `json:"first,omitempty" doc:"trimmed, future: the oldest message of the history"`
-	Head         uint64        `json:"head,omitempty" doc:"trimmed, future: the newest"`
-	Epoch        string        `json:"epoch,omitempty" doc:"epoch_changed: the room's epoch now"`
-	Key          string        `json:"key,omitempty" doc:"the key that the edge generated for a message without one; retry with it"`
-	Sanction     *sanction     `json:"sanction,omitempty"`
+	Code         protocol.Code        `json:"code" doc:"as in error frames"`
+	Name         string               `json:"name" enum:"error" doc:"the code's name, such as forbidden"`
+	Message      string               `json:"message" doc:"what is wrong"`
+	Hint         string               `json:"hint" doc:"what to do"`
+	Temporary    bool                 `json:"temporary,omitempty" doc:"the same request may succeed later"`
+	RetryAfterMS int64                `json:"retry_after_ms,omitempty" doc:"wait at least this long"`
+	Seq          uint64               `json:"seq,omitempty" doc:"key_conflict: the message that has the key"`
+	First        uint64               `json:"first,omitempty" doc:"trimmed, future: the oldest message of the history"`
+	Head         uint64               `json:"head,omitempty" doc:"trimmed, future: the newest"`
+	Epoch        string               `json:"epoch,omitempty" doc:"epoch_changed: the room's epoch now"`
+	Key          string               `json:"key,omitempty" doc:"the key that the edge generated for a message without one; retry with it"`
+	Sanction     *sanction            `json:"sanction,omitempty"`
+	Rule         string               `json:"rule,omitempty" doc:"blocked, held: the spam rule that the message broke, or words for the room's own words"`
+	Item         *roomjson.ReviewItem `json:"item,omitempty"`
 }
 
 // A sanction is the mute or ban behind a refusal.
@@ -45,35 +48,39 @@ const again = "send the same request again after retry_after_ms; with a key, a m
 
 // answers has the codes that callers may get. Others are a bad request.
 var answers = map[protocol.Code]answer{
-	protocol.Malformed:    {http.StatusBadRequest, "send JSON as in /v1/openapi.json"},
-	protocol.BadArgument:  {http.StatusBadRequest, "correct the request; /v1/openapi.json describes it"},
-	protocol.BadRoom:      {http.StatusBadRequest, "use the name in the form that the message describes"},
-	protocol.BadKey:       {http.StatusBadRequest, "make one key for each message, such as the id of the job"},
-	protocol.TokenInvalid: {http.StatusUnauthorized, "sign a new token, and send it as Authorization: Bearer TOKEN"},
-	protocol.Forbidden:    {http.StatusForbidden, "see the message; if a verb or role is missing, sign a token with a grant for this room that has it"},
-	protocol.Muted:        {http.StatusForbidden, "unmute the user, or publish with the role moderator"},
-	protocol.Banned:       {http.StatusForbidden, "unban the user first"},
-	protocol.NotFound:     {http.StatusNotFound, "a room is created by its first message or member; check the name"},
-	protocol.Future:       {http.StatusNotFound, "read from a number up to head"},
-	protocol.Unsupported:  {http.StatusMethodNotAllowed, "see /v1/openapi.json"},
-	protocol.KeyConflict:  {http.StatusConflict, "use a new key for each message, and the same text, kind, data and author when you repeat one"},
-	protocol.EpochChanged: {http.StatusConflict, "read the room from its beginning, with the new epoch"},
-	protocol.Trimmed:      {http.StatusGone, "read from first"},
-	protocol.Expired:      {http.StatusGone, "decide yourself whether the message is still wanted; to publish it in any case, use a new key and no sent_ms"},
-	protocol.TooLarge:     {http.StatusRequestEntityTooLarge, "send less at once: up to 1 MiB and 1000 messages in a request, and what the room's policy allows in a message"},
-	protocol.Blocked:      {http.StatusUnprocessableEntity, "change the text; moderators see why it was blocked"},
-	protocol.Held:         {http.StatusAccepted, "nothing: a moderator decides whether the message appears"},
-	protocol.RateLimited:  {http.StatusTooManyRequests, again},
-	protocol.SlowMode:     {http.StatusTooManyRequests, again},
-	protocol.KeysFull:     {http.StatusTooManyRequests, again},
-	protocol.Overloaded:   {http.StatusTooManyRequests, again},
-	protocol.OutOfOrder:   {http.StatusTooManyRequests, "send this message again, after the earlier ones to its room that were refused"},
-	protocol.Unavailable:  {http.StatusServiceUnavailable, again},
-	protocol.Draining:     {http.StatusServiceUnavailable, again},
-	protocol.DiskFull:     {http.StatusServiceUnavailable, again},
-	protocol.Corrupt:      {http.StatusServiceUnavailable, again},
-	protocol.Unchecked:    {http.StatusServiceUnavailable, again},
-	protocol.Timeout:      {http.StatusGatewayTimeout, "the outcome is unknown: retry with the same key"},
+	protocol.Malformed:        {http.StatusBadRequest, "send JSON as in /v1/openapi.json"},
+	protocol.BadArgument:      {http.StatusBadRequest, "correct the request; /v1/openapi.json describes it"},
+	protocol.BadRoom:          {http.StatusBadRequest, "use the name in the form that the message describes"},
+	protocol.BadKey:           {http.StatusBadRequest, "make one key for each message, such as the id of the job"},
+	protocol.TokenInvalid:     {http.StatusUnauthorized, "sign a new token, and send it as Authorization: Bearer TOKEN"},
+	protocol.Forbidden:        {http.StatusForbidden, "see the message; if a verb or role is missing, sign a token with a grant for this room that has it"},
+	protocol.Muted:            {http.StatusForbidden, "unmute the user, or publish with the role moderator"},
+	protocol.Banned:           {http.StatusForbidden, "unban the user first"},
+	protocol.NotFound:         {http.StatusNotFound, "a room is created by its first message or member; check the name"},
+	protocol.Future:           {http.StatusNotFound, "read from a number up to head"},
+	protocol.Unsupported:      {http.StatusMethodNotAllowed, "see /v1/openapi.json"},
+	protocol.KeyConflict:      {http.StatusConflict, "use a new key for each message, and the same text, kind, data and author when you repeat one"},
+	protocol.EpochChanged:     {http.StatusConflict, "read the room from its beginning, with the new epoch"},
+	protocol.Decided:          {http.StatusConflict, "nothing: the first decision stays, and item says who made it"},
+	protocol.SettingsConflict: {http.StatusConflict, "read the settings again, and repeat the change with their version"},
+	protocol.QueueFull:        {http.StatusConflict, "wait until moderators have decided some items of the review queue"},
+	protocol.SettingsChanged:  {http.StatusServiceUnavailable, again},
+	protocol.Trimmed:          {http.StatusGone, "read from first"},
+	protocol.Expired:          {http.StatusGone, "decide yourself whether the message is still wanted; to publish it in any case, use a new key and no sent_ms"},
+	protocol.TooLarge:         {http.StatusRequestEntityTooLarge, "send less at once: up to 1 MiB and 1000 messages in a request, and what the room's policy allows in a message"},
+	protocol.Blocked:          {http.StatusUnprocessableEntity, "change the text; moderators see why it was blocked"},
+	protocol.Held:             {http.StatusAccepted, "nothing: a moderator decides whether the message appears"},
+	protocol.RateLimited:      {http.StatusTooManyRequests, again},
+	protocol.SlowMode:         {http.StatusTooManyRequests, again},
+	protocol.KeysFull:         {http.StatusTooManyRequests, again},
+	protocol.Overloaded:       {http.StatusTooManyRequests, again},
+	protocol.OutOfOrder:       {http.StatusTooManyRequests, "send this message again, after the earlier ones to its room that were refused"},
+	protocol.Unavailable:      {http.StatusServiceUnavailable, again},
+	protocol.Draining:         {http.StatusServiceUnavailable, again},
+	protocol.DiskFull:         {http.StatusServiceUnavailable, again},
+	protocol.Corrupt:          {http.StatusServiceUnavailable, again},
+	protocol.Unchecked:        {http.StatusServiceUnavailable, again},
+	protocol.Timeout:          {http.StatusGatewayTimeout, "the outcome is unknown: retry with the same key"},
 }
 
 // Error makes a Refusal an error.
@@ -86,9 +93,12 @@ func refusalOf(e *protocol.Error) *Refusal {
 	}
 	r := &Refusal{
 		Code: e.Code, Name: e.Code.Name(), Message: e.Message, Hint: a.hint, Temporary: e.Code.Temporary(),
-		RetryAfterMS: e.RetryAfter, Seq: e.Seq, First: e.First, Head: e.Head, Epoch: e.Epoch,
+		RetryAfterMS: e.RetryAfter, Seq: e.Seq, First: e.First, Head: e.Head, Epoch: e.Epoch, Rule: e.Rule, Item: roomjson.ReviewItemOf(e.Item),
 	}
 	if s := e.Sanction; s != nil {
+		if e.Code == protocol.Muted && s.GetCode() != 0 {
+			r.Hint = "the user's role or the room's setting writers does not allow it; publish with a back end's token, or with the role moderator"
+		}
 		r.Sanction = &sanction{s.GetRoom(), s.GetAction(), s.GetUntilMs(), s.GetReason(), s.GetCode()}
 		if e.Code == protocol.Banned && s.GetCode() != 0 {
 			r.Hint = "the user was removed from the room, and may come back after retry_after_ms"

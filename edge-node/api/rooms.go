@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -18,28 +19,13 @@ type historyIn struct {
 }
 
 type historyOut struct {
-	Room     string    `json:"room"`
-	Epoch    string    `json:"epoch"`
-	First    uint64    `json:"first" doc:"the oldest message of the history"`
-	Head     uint64    `json:"head" doc:"the newest"`
-	More     bool      `json:"more,omitempty" doc:"there are more in the direction of reading"`
-	TimeSeq  uint64    `json:"time_seq,omitempty" doc:"with time_ms: the first message at or after that time, or head + 1"`
-	Messages []message `json:"messages"`
-}
-
-type message struct {
-	Seq       uint64 `json:"seq"`
-	TimeMS    int64  `json:"time_ms"`
-	Sender    string `json:"sender,omitempty"`
-	Name      string `json:"name,omitempty"`
-	Kind      string `json:"kind,omitempty"`
-	Text      string `json:"text,omitempty"`
-	Data      []byte `json:"data,omitempty"`
-	Retracts  uint64 `json:"retracts,omitempty" doc:"retracts the message with this seq"`
-	Purge     string `json:"purge,omitempty" doc:"retracts all earlier messages of this user"`
-	Gone      string `json:"gone,omitempty" enum:"gone" doc:"why there is no content: retracted or withheld"`
-	Shadow    bool   `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
-	Moderator bool   `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
+	Room     string              `json:"room"`
+	Epoch    string              `json:"epoch"`
+	First    uint64              `json:"first" doc:"the oldest message of the history"`
+	Head     uint64              `json:"head" doc:"the newest"`
+	More     bool                `json:"more,omitempty" doc:"there are more in the direction of reading"`
+	TimeSeq  uint64              `json:"time_seq,omitempty" doc:"with time_ms: the first message at or after that time, or head + 1"`
+	Messages []*roomjson.Message `json:"messages"`
 }
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
@@ -51,12 +37,10 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyOut, error) {
 	}
 	out := &historyOut{
 		Room: page.GetRoom(), Epoch: page.GetEpoch(), First: page.GetFirst(), Head: page.GetHead(), More: page.GetMore(),
-		TimeSeq: page.GetTimeSeq(), Messages: []message{},
+		TimeSeq: page.GetTimeSeq(), Messages: []*roomjson.Message{},
 	}
 	for _, m := range page.GetMessages() {
-		out.Messages = append(out.Messages, message{
-			m.GetSeq(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(), m.GetRetracts(), m.GetPurge(), m.GetGone(), m.GetShadow(), m.GetModerator(),
-		})
+		out.Messages = append(out.Messages, roomjson.MessageOf(m))
 	}
 	return out, nil
 }
@@ -76,9 +60,10 @@ type membersOut struct {
 }
 
 type member struct {
-	User     string `json:"user"`
-	Name     string `json:"name,omitempty"`
-	Sessions uint32 `json:"sessions"`
+	User     string            `json:"user"`
+	Name     string            `json:"name,omitempty"`
+	Sessions uint32            `json:"sessions"`
+	Profile  *roomjson.Profile `json:"profile,omitempty"`
 }
 
 func (a *API) members(ctx context.Context, in *membersIn) (*membersOut, error) {
@@ -88,7 +73,7 @@ func (a *API) members(ctx context.Context, in *membersIn) (*membersOut, error) {
 	}
 	out := &membersOut{Room: page.GetRoom(), Total: page.GetTotal(), Cursor: page.GetCursor(), Counted: page.GetCountsOnly(), Members: []member{}}
 	for _, m := range page.GetMembers() {
-		out.Members = append(out.Members, member{m.GetUser(), m.GetName(), m.GetSessions()})
+		out.Members = append(out.Members, member{m.GetUser(), m.GetName(), m.GetSessions(), roomjson.ProfileOf(m.GetProfile())})
 	}
 	return out, nil
 }

@@ -14,6 +14,7 @@ type route struct {
 	rest.Route
 	verb     string
 	refusals []protocol.Code // that it has besides anyRequest
+	orJoin   bool            // the verb join is enough to try it
 }
 
 // anyRequest are the refusals that every operation has.
@@ -23,16 +24,26 @@ var anyRequest = []protocol.Code{
 }
 
 func op[In, Out any](verb, pattern, summary string, do func(context.Context, *In) (Out, error), refusals ...protocol.Code) route {
-	r := route{rest.StrictOp(pattern, summary, do), verb, refusals}
+	r := route{Route: rest.StrictOp(pattern, summary, do), verb: verb, refusals: refusals}
 	r.Access = "Verb: " + verb + "."
 	return r
 }
+
+// forMembers lets callers with the verb join reach an operation. Package rooms then decides, because that depends on
+// the request and on the room's settings.
+func forMembers(r route, what string) route {
+	r.orJoin, r.Access = true, r.Access+" The verb join is enough "+what+"."
+	return r
+}
+
+const ifAppointed = "for a user whom the room's settings make a moderator"
 
 // table has all operations of the API.
 func (a *API) table() []route {
 	return []route{
 		op(token.Publish, "POST /v1/rooms/{room}/messages", "Publish a message. With the verb speak, also as another user.", a.publish,
-			protocol.Held, protocol.BadKey, protocol.Muted, protocol.Banned, protocol.KeyConflict, protocol.Expired, protocol.Blocked, protocol.SlowMode, protocol.KeysFull),
+			protocol.Held, protocol.BadKey, protocol.Muted, protocol.Banned, protocol.KeyConflict, protocol.Expired, protocol.Blocked, protocol.SlowMode, protocol.KeysFull,
+			protocol.QueueFull, protocol.SettingsChanged, protocol.Unsupported),
 		op(token.Publish, "POST /v1/messages", "Publish up to 1000 messages, each to one or several rooms. Each has its own result, in order.", a.publishAll),
 
 		op(token.History, "GET /v1/rooms/{room}/messages", "Read a room's history.", a.history,
@@ -42,8 +53,16 @@ func (a *API) table() []route {
 		op(token.Members, "GET /v1/rooms", "The newest message and the number of members of up to 500 rooms.", a.rooms),
 		op(token.Members, "POST /v1/rooms/query", "The same as GET /v1/rooms, for more names than proxies allow in a URL.", a.queryRooms),
 
-		op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract a message, mute or ban a user, or set slow mode.", a.moderate,
-			protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed),
+		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/settings", "Read a room's settings.", a.settings, protocol.Banned, protocol.Unsupported),
+			"for all but moderators, words and spam, which are then empty"),
+		forMembers(op(token.Moderate, "PATCH /v1/rooms/{room}/settings", "Change a room's settings. A member that is present replaces the value; null resets it.", a.configure,
+			protocol.Banned, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.SettingsConflict), ifAppointed),
+
+		forMembers(op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract or report a message, mute or ban a user, set slow mode, or decide an item of the review queue.", a.moderate,
+			protocol.Banned, protocol.Muted, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.Expired, protocol.Decided, protocol.QueueFull),
+			"to report a message, to retract one's own where the policy allows it, and "+ifAppointed),
+		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/review", "Read a room's review queue, in pages.", a.review, protocol.Banned, protocol.Unsupported), ifAppointed),
+		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/sanctions", "List a room's mutes and bans, in pages.", a.sanctions, protocol.Banned, protocol.Unsupported), ifAppointed),
 		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Remove a user from a room, on all edges, for at least ten seconds.", a.takeOut, protocol.NotFound),
 		op(token.Manage, "POST /v1/users/{user}/disconnect", "End the user's connections to all edges and, with revoke, refuse the user's existing tokens.", a.disconnect),
 	}

@@ -110,6 +110,7 @@ func TestABackEndOnTwoRegions(t *testing.T) {
 		"retries": testRetries, "slow mode": testSlowMode, "ranks": testRanks, "taking out": testTakingOut, "services": testServices,
 		"retries over a connection": testRetriesOverAConnection, "retries of held messages": testHeldRetries, "sanctions in errors": testSanctionsInErrors,
 		"banned moderators": testBannedModerators, "spam": testSpamWave, "history by time": testHistoryByTime,
+		"settings over HTTP": testSettingsOverHTTP, "review over HTTP": testReviewOverHTTP,
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := application{T: t, dev: dev, key: keys.key}
