@@ -97,9 +97,9 @@ func TestAConnectionKnowsWhatANewJoinWouldSay(t *testing.T) {
 	core.Sanction()
 	knows("its end", member)
 	newToken(token.Grant{Pattern: "*", Verbs: []string{token.Join}})
-	knows("a token that only joins", "member/member ")
+	knows("a token that only joins", "member/member report")
 	core.PolicyAhead(func(p *rpc.Policy) { p.Verbs = []string{token.Publish} })
-	knows("a policy with verbs", "member/member publish,react")
+	knows("a policy with verbs", "member/member publish,react,report")
 	if pushes := bob.received(func(f *wire.ServerFrame) bool { return f.GetRoom().GetRights() != nil }); len(pushes) > 0 {
 		t.Errorf("bob's rights never changed, but he got %v", pushes)
 	}

@@ -108,19 +108,7 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 		c.cores = append(c.cores, newProcess(t, name, bin, ops, args...))
 	}
 	for i := 0; i < edgeCount && !o.noEdges; i++ {
-		name := fmt.Sprintf("e%d", i+1)
-		_, tlsDir := c.issue(t, pki.Edge, name)
-		http, tcp, ops := freeAddress(t), freeAddress(t), freeAddress(t)
-		// Each edge first connects to a different core node, so that proposals are relayed and feeds
-		// are served by followers.
-		cores := slices.Concat(c.addresses[i+1:], c.addresses[:i+1])
-		args := append([]string{
-			"edge-node", "--name", name, "--core", strings.Join(cores, ","),
-			"--tls", tlsDir, "--listen-http", http, "--listen-tcp", tcp, "--ops-listen", ops,
-			"--auth-keys", "EdDSA:" + c.publicFile, "--limits-per-user", "100", "--drain", "2s",
-		}, slices.Concat(o.region(i), o.edge)...)
-		c.edges = append(c.edges, newProcess(t, name, bin, ops, args...))
-		c.endpoints = append(c.endpoints, "ws://"+http+"/v1/ws", "tcp://"+tcp)
+		c.addEdge(t, i, bin, slices.Concat(o.region(i), o.edge)...)
 	}
 	if o.anyDay {
 		c.life = month
@@ -144,6 +132,24 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
 	})
 	return c
+}
+
+// addEdge prepares the process of edge i, with further flags.
+func (c *cluster) addEdge(t *testing.T, i int, bin string, flags ...string) {
+	t.Helper()
+	name := fmt.Sprintf("e%d", i+1)
+	_, tlsDir := c.issue(t, pki.Edge, name)
+	http, tcp, ops := freeAddress(t), freeAddress(t), freeAddress(t)
+	// Each edge first connects to a different core node, so that proposals are relayed and feeds
+	// are served by followers.
+	cores := slices.Concat(c.addresses[i+1:], c.addresses[:i+1])
+	args := append([]string{
+		"edge-node", "--name", name, "--core", strings.Join(cores, ","),
+		"--tls", tlsDir, "--listen-http", http, "--listen-tcp", tcp, "--ops-listen", ops,
+		"--auth-keys", "EdDSA:" + c.publicFile, "--limits-per-user", "100", "--drain", "2s",
+	}, flags...)
+	c.edges = append(c.edges, newProcess(t, name, bin, ops, args...))
+	c.endpoints = append(c.endpoints, "ws://"+http+"/v1/ws", "tcp://"+tcp)
 }
 
 func (c *cluster) all() []*process { return slices.Concat(c.cores, c.edges) }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 )
 
 // A release is a published version. The working tree must open its data and serve its clients.
@@ -22,6 +24,8 @@ type release struct {
 	// are cut from its main.go.
 	main   string
 	unused *regexp.Regexp // nil: nothing is cut
+
+	own string // the text of a main package that is built in place of the release's; empty: none
 }
 
 // releases lists all releases, oldest first. The last one runs in one cluster with the working
@@ -54,12 +58,26 @@ func (r release) program(t *testing.T) string {
 	return path
 }
 
+// withSDK builds a program that uses the release's Go SDK.
+func (r release) withSDK(t *testing.T, source string) string {
+	t.Helper()
+	r.own, r.main, r.unused = source, "./own", nil
+	path, err := r.build()
+	if err != nil {
+		t.Fatalf("release %q: %v", r.name, err)
+	}
+	return path
+}
+
 func (r release) build() (string, error) {
 	dir, err := filepath.Abs(releaseDir)
 	if err != nil {
 		return "", err
 	}
 	path := filepath.Join(dir, "barrage-"+r.commit[:12])
+	if r.own != "" {
+		path += fmt.Sprintf("-%08x", crc32.ChecksumIEEE([]byte(r.own)))
+	}
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
@@ -78,6 +96,11 @@ func (r release) build() (string, error) {
 	for _, args := range [][]string{{"read-tree", r.commit}, {"checkout-index", "--all", "--prefix=" + source + "/"}} {
 		if out, err := r.git(index, args...); err != nil {
 			return "", fmt.Errorf("git %s: %w\n%s", args[0], err, out)
+		}
+	}
+	if r.own != "" {
+		if err := os.CopyFS(filepath.Join(source, r.main), fstest.MapFS{"main.go": {Data: []byte(r.own)}}); err != nil {
+			return "", err
 		}
 	}
 	if r.unused != nil {

@@ -1,0 +1,63 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// The SDKs of all releases stay in a room that uses everything, while its settings change under their messages.
+func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
+	s := startStreamingSite(t)
+	shop := s.sign(t, "shop", token.Claims{Rooms: backEndGrants})
+	program, err := os.ReadFile("testdata/released_client.go")
+	succeed(t, err)
+	var lines []string
+	for _, adjective := range []string{"red", "green", "small", "quick", "quiet"} {
+		for _, noun := range []string{"fox", "river", "window", "garden"} {
+			lines = append(lines, adjective+" "+noun)
+		}
+	}
+	want := append([]string{"paid", "blocked", "held"}, lines...)
+	for i, r := range releases {
+		sdk := file(t, "sdk.mjs", r.source(t, []string{"federation/dev/page/barrage.js", "protocol/js/barrage.js"}[i]))
+		for language, command := range map[string][]string{
+			"go": {r.withSDK(t, string(program))},
+			"js": {need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "testdata/released_client.mjs", sdk},
+		} {
+			room := language + r.name
+			mia := s.person(t, 1, "mia-"+room, withRole(protocol.RoleOwner))
+			s.request(t, shop, http.StatusOK, "POST", "/rooms/"+room+"/messages", `{"as":"bob","kind":"paid","text":"paid","profile":{"badges":["patron"]}}`)
+			mia.does(protocol.OK, `configure {room: %q set {writers: "tags" tags: "sub" pinned {seq: 1} data: "x" raid: true moderators: "max" words: "coins"}}`, room)
+
+			bearer := s.sign(t, "old", token.Claims{Tags: []string{"sub"}, Profile: &token.Profile{Badges: []string{"sub"}}})
+			ctx, cancel := context.WithTimeout(t.Context(), settle)
+			cmd := exec.CommandContext(ctx, command[0], slices.Concat(command[1:], []string{s.endpoints[0], room, bearer}, lines)...)
+			var out strings.Builder
+			cmd.Stdout, cmd.Stderr = &out, &out
+			succeed(t, cmd.Start())
+			ended := make(chan error, 1)
+			go func() { ended <- cmd.Wait() }()
+			for n := 0; len(ended) == 0; n++ {
+				if f := mia.finish(mia.begin(`configure {room: %q set {words: ["coins", "word%d"]}}`, room, n)); f.GetError().GetCode() == uint32(protocol.RateLimited) {
+					time.Sleep(time.Duration(f.GetError().GetRetryAfterMs()) * time.Millisecond)
+				}
+			}
+			cancel()
+			var got []string
+			if err := <-ended; err != nil || json.Unmarshal([]byte(out.String()), &got) != nil || !slices.Equal(got, want) {
+				t.Errorf("%s: %v\n%s", room, err, out.String())
+			}
+		}
+	}
+}
