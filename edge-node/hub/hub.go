@@ -165,11 +165,15 @@ type task struct {
 	flush *flush
 	group int // of flush
 	joins []*Member
+	stale []*Member // whose rights may have changed
 }
 
 // joinsPerTask is how many joins a worker answers before other rooms have their turn. A reply with
 // recent messages costs as much as several writes.
 const joinsPerTask = 16
+
+// rightsPerTask is the same for members whose rights are checked again. Each may cost two writes.
+const rightsPerTask = 128
 
 func (t task) run() {
 	switch {
@@ -180,6 +184,12 @@ func (t task) run() {
 		h.answerJoins(t.joins[n:])
 		for _, m := range t.joins[:n] {
 			h.answer(m)
+		}
+	case t.stale != nil:
+		n := min(len(t.stale), rightsPerTask)
+		t.room.refreshLater(t.stale[n:])
+		for _, m := range t.stale[:n] {
+			m.owner.RefreshRights(m)
 		}
 	default:
 		t.room.flush()

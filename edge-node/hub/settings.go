@@ -120,12 +120,19 @@ func (r *Room) announceSettings(was *Settings) {
 	a, b := was.Values(), is.Values()
 	appointed := func(m *Member) bool { return was.Appoints(m.user) != is.Appoints(m.user) }
 	if a.GetWriters() != b.GetWriters() || !slices.Equal(a.GetTags(), b.GetTags()) || !slices.Equal(a.GetWords(), b.GetWords()) {
-		r.refreshRights(everybody) // words also mask names
+		r.refreshLater(r.matching(everybody)) // words also mask names
 	} else if !slices.Equal(a.GetModerators(), b.GetModerators()) {
 		r.refreshRights(appointed)
 	}
 	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil {
 		feed.refreshRights(appointed)
+	}
+}
+
+// refreshLater has the workers refresh the rights of members. There may be a crowd, and the feed also serves other rooms.
+func (r *Room) refreshLater(members []*Member) {
+	if len(members) > 0 {
+		r.hub.work.put(task{room: r, stale: members})
 	}
 }
 
