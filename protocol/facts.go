@@ -1,8 +1,6 @@
 package protocol
 
 import (
-	"encoding/binary"
-
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
@@ -31,13 +29,7 @@ func ValidFacts(facts []byte) bool {
 
 // cutFacts splits the facts from the body. b is a message after its mark.
 func cutFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
-	if len(b) > 0 && b[0] == backEndTag {
-		v, n := binary.Uvarint(b[1:])
-		if n <= 0 {
-			return false, nil, b, false
-		}
-		backEnd, b = v != 0, b[1+n:]
-	}
+	backEnd, b = cutFlag(b, backEndTag)
 	if len(b) > 0 && b[0] == profileTag {
 		if profile, b, ok = cutText(b); !ok {
 			return false, nil, b, false

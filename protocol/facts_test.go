@@ -58,3 +58,13 @@ func TestProfilesAreChecked(t *testing.T) {
 		t.Errorf("the largest profile has %d bytes, want %d; error %v", proto.Size(largest), protocol.MaxProfile, err)
 	}
 }
+
+func TestEverySampleHasAPaidMessage(t *testing.T) {
+	var records []byte
+	for seq := range uint64(100) {
+		records = protocol.AppendMarkedRecord(records, seq+1, 1, protocol.RecordMark{Reserved: seq+1 == 7}, protocol.AppendBody(nil, "ann", "", "", "hi", nil))
+	}
+	if s, err := protocol.SampleRecords(records, 5, 1<<20); err != nil || protocol.RecordSeq(s.Records) != 7 || s.Ordinary != 5 {
+		t.Errorf("the sample begins at %d, and has %d ordinary messages; error %v", protocol.RecordSeq(s.Records), s.Ordinary, err)
+	}
+}

@@ -181,6 +181,9 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"gone":`...)
 		dst = appendJSONString(dst, mark.Gone)
 	}
+	if mark.Reserved {
+		dst = append(dst, `,"reserved":true`...)
+	}
 	if mark.Shadow {
 		dst = append(dst, `,"shadow":true`...)
 	}

@@ -2,13 +2,14 @@ package protocol
 
 import "encoding/binary"
 
-// A record's mark holds what moderation adds to a message: fields 8, 9 and 11 to 13 of
+// A record's mark holds what moderation adds to a message: fields 8 to 13 of
 // barrage.v1.Message. It is stored between time and body, so it can be read without parsing
 // the body. A plain record has no mark and uses no bytes for it.
 
 const (
 	retractsTag  = 8 << 3
 	goneTag      = 9<<3 | 2
+	reservedTag  = 10 << 3
 	shadowTag    = 11 << 3
 	purgeTag     = 12<<3 | 2
 	moderatorTag = 13 << 3
@@ -32,10 +33,15 @@ type RecordMark struct {
 	Purge string
 	// Moderator: its sender was a moderator or an owner. A shadow message never has this mark.
 	Moderator bool
+	// Reserved: the room's policy reserves its kind for back ends, as for a paid message. A shadow message never has this mark.
+	Reserved bool
 }
 
 func (m *RecordMark) size() int {
 	n := numberLen(m.Retracts) + fieldLen(len(m.Gone)) + fieldLen(len(m.Purge))
+	if m.Reserved {
+		n += 2
+	}
 	if m.Shadow {
 		n += 2
 	}
@@ -48,6 +54,9 @@ func (m *RecordMark) size() int {
 func (m *RecordMark) append(dst []byte) []byte {
 	dst = appendNumber(dst, retractsTag, m.Retracts)
 	dst = appendField(dst, goneTag, m.Gone)
+	if m.Reserved {
+		dst = append(dst, reservedTag, 1)
+	}
 	if m.Shadow {
 		dst = append(dst, shadowTag, 1)
 	}
@@ -75,13 +84,8 @@ func cutMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 		}
 		mark.Gone, b = goneText(text), rest
 	}
-	if len(b) > 0 && b[0] == shadowTag {
-		v, n := binary.Uvarint(b[1:])
-		if n <= 0 {
-			return RecordMark{}, b, false
-		}
-		mark.Shadow, b = v != 0, b[1+n:]
-	}
+	mark.Reserved, b = cutFlag(b, reservedTag)
+	mark.Shadow, b = cutFlag(b, shadowTag)
 	if len(b) > 0 && b[0] == purgeTag {
 		text, rest, ok := cutText(b)
 		if !ok {
@@ -89,17 +93,23 @@ func cutMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 		}
 		mark.Purge, b = string(text), rest
 	}
-	if len(b) > 0 && b[0] == moderatorTag {
-		v, n := binary.Uvarint(b[1:])
-		if n <= 0 {
-			return RecordMark{}, b, false
-		}
-		mark.Moderator, b = v != 0, b[1+n:]
-	}
-	// Refuse fields that are repeated or out of order: a copy of the record would read
+	mark.Moderator, b = cutFlag(b, moderatorTag)
+	// Refuse fields that are damaged, repeated or out of order: a copy of the record would read
 	// differently.
-	again := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
+	again := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == reservedTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
 	return mark, b, !again
+}
+
+// cutFlag splits a field of the type bool from the rest, if b begins with it. A damaged one stays.
+func cutFlag(b []byte, tag byte) (set bool, rest []byte) {
+	if len(b) == 0 || b[0] != tag {
+		return false, b
+	}
+	v, n := binary.Uvarint(b[1:])
+	if n <= 0 {
+		return false, b
+	}
+	return v != 0, b[1+n:]
 }
 
 // cutText splits the text field with which b begins from the rest.

@@ -30,8 +30,8 @@ type Sample struct {
 	Ordinary int
 }
 
-// SampleRecords chooses the newest keep ordinary messages of a run, and all retractions and
-// messages of moderators. It also keeps the last record, because a client learns its position
+// SampleRecords chooses the newest keep ordinary messages of a run, and all retractions, and
+// all messages of moderators and of reserved kinds. It also keeps the last record, because a client learns its position
 // only from a message. The sample ends early if it would exceed size bytes, but has at least
 // one record. A damaged run is an error (Corrupt).
 func SampleRecords(records []byte, keep, size int) (Sample, error) {
@@ -77,7 +77,9 @@ func SampleRecords(records []byte, keep, size int) (Sample, error) {
 
 // essential reports whether every sample must include the record. A purge has Retracts
 // too.
-func (m *RecordMark) essential() bool { return m.Retracts != 0 || m.Moderator && m.Gone == "" }
+func (m *RecordMark) essential() bool {
+	return m.Retracts != 0 || (m.Moderator || m.Reserved) && m.Gone == ""
+}
 
 // ordinary reports whether the record competes for a place in a sample. One without content
 // does not, so hidden messages never displace visible ones.

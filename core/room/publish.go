@@ -35,7 +35,7 @@ func (s *Shard) validPublish(p *rpc.PublishView) bool {
 	if p.Verdict == rpc.VerdictRefused && s.Level() < rpc.LevelLookUp || p.Service && s.Level() < rpc.LevelSlowMode {
 		return false
 	}
-	if (len(p.Facts) > 0 || p.Settings != 0) && s.Level() < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
+	if (len(p.Facts) > 0 || p.Settings != 0 || p.Reserved) && s.Level() < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
 		return false
 	}
 	return validName(p.Room, protocol.MaxRoomName) && validName(p.User, protocol.MaxUser) && validName(p.Key, protocol.MaxKey) &&
@@ -59,7 +59,7 @@ func (s *Shard) publish(l *lane, body []byte, res *rpc.Result) {
 func (s *Shard) publishAs(name, key string, m *wire.Message, res *rpc.Result) protocol.Code {
 	res.Code = uint32(protocol.OK)
 	s.publishView(&lane{}, &rpc.PublishView{
-		Room: []byte(name), User: []byte(m.GetSender()), Key: []byte(key), Service: true, Facts: rpc.FactsOf(m),
+		Room: []byte(name), User: []byte(m.GetSender()), Key: []byte(key), Service: true, Facts: rpc.FactsOf(m), Reserved: m.GetReserved(),
 		Body: protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()),
 	}, res)
 	return protocol.Code(res.Code)
@@ -182,9 +182,12 @@ func (s *Shard) appendPublish(r *room, p *rpc.PublishView, h keyHash, bodyHash u
 		s.beginBlock(r)
 	}
 	var mark *protocol.RecordMark
-	if p.Verdict == rpc.VerdictShadow {
+	switch moderator := p.Rank >= uint64(rpc.Rank_MODERATOR) && s.Level() >= rpc.LevelSamples; {
+	case p.Verdict == rpc.VerdictShadow:
 		mark = &shadowMark
-	} else if p.Rank >= uint64(rpc.Rank_MODERATOR) && s.Level() >= rpc.LevelSamples {
+	case p.Reserved:
+		mark = &protocol.RecordMark{Reserved: true, Moderator: moderator}
+	case moderator:
 		mark = &moderatorMark
 	}
 	res.TimeMs = s.day.Of(s.time)

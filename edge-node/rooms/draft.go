@@ -73,10 +73,11 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 		return d, cmp.Or(denied, err)
 	}
 	d.refusal = denied
+	m.Reserved = slices.ContainsFunc(d.policy.GetReservedKinds(), func(kind string) bool { return kind == string(p.Kind) })
 	size, limit := len(p.Text)+len(p.Data), int(d.policy.GetMessageBytes())
 	switch {
 	case denied != nil:
-	case !d.backEnd && len(p.Kind) > 0 && slices.Contains(d.policy.GetReservedKinds(), string(p.Kind)):
+	case m.Reserved && !d.backEnd:
 		d.refusal = protocol.Errorf(protocol.Forbidden, "only the application's back end may publish messages of the kind %s in this room", p.Kind)
 	case size > limit:
 		d.refusal = protocol.Errorf(protocol.TooLarge, "the message has %d bytes, but this room accepts at most %d", size, limit)

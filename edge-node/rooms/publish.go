@@ -154,7 +154,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 		traceChecked(out.Trace, v, time.Now())
 	}
 	if m.Rules = v.Rules; v.name != "" {
-		m.Origin, m.Name = bodyHash(m), v.name
+		m.Origin, m.Name, out.Sent = bodyHash(m), v.name, string(m.Text)
 	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
 		return s.svc.core.Publish(*out, m)

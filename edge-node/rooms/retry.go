@@ -65,13 +65,15 @@ func bodyHash(m *upstream.Message) uint64 {
 // message is stored in any case, so if the text cannot be read, the outcome keeps the one that
 // today's rules have made. It returns false if the service is closed.
 func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
-	svc, id, room, order := s.svc, p.ID, p.Room, p.Order
+	svc, id, room, order, sent := s.svc, p.ID, p.Room, p.Order, p.Sent
 	req := &rpc.FindKeysRequest{Room: room, Keys: []*rpc.SoughtKey{{Seq: o.Seq}}}
 	svc.waitingPublishes.Add(1)
 	started := svc.start(func() {
 		defer svc.waitingPublishes.Add(-1)
 		defer s.guard()
-		o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked)
+		if o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked); o.Masked == sent { // only the display name was masked
+			o.Masked = ""
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.to.Settled(id, room, order, o)

@@ -110,6 +110,7 @@ type Publish struct {
 	// too.
 	Masked string
 	Rule   string // the spam rule that has masked it
+	Sent   string // the text as it was sent, if the filter has changed the sender's name
 	// Trace is the owner's span of the message. It gets an event when the message is
 	// sent; nil: not traced.
 	Trace *trace.Span

@@ -646,6 +646,7 @@ type Publish struct {
 	Service       bool                   `protobuf:"varint,10,opt,name=service,proto3" json:"service,omitempty"`                        // a back end has sent it, or a moderator has approved it, so slow mode does not apply. From level 3 on
 	Facts         []byte                 `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`                             // fields 14 and 15 of barrage.v1.Message, encoded. A retry may have others. From level 3 on
 	Settings      uint64                 `protobuf:"varint,12,opt,name=settings,proto3" json:"settings,omitempty"`                      // RoomSettings.digest of the settings by which the edge has judged it; refused with settings_changed if the room has others. From level 3 on
+	Reserved      bool                   `protobuf:"varint,13,opt,name=reserved,proto3" json:"reserved,omitempty"`                      // as in barrage.v1.Message. From level 3 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -762,6 +763,13 @@ func (x *Publish) GetSettings() uint64 {
 		return x.Settings
 	}
 	return 0
+}
+
+func (x *Publish) GetReserved() bool {
+	if x != nil {
+		return x.Reserved
+	}
+	return false
 }
 
 // Moderate changes what users may do in a room, or takes a message back.
@@ -2882,7 +2890,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05Lease\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x15\n" +
-	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xa0\x02\n" +
+	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xbc\x02\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
@@ -2897,7 +2905,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\aservice\x18\n" +
 	" \x01(\bR\aservice\x12\x14\n" +
 	"\x05facts\x18\v \x01(\fR\x05facts\x12\x1a\n" +
-	"\bsettings\x18\f \x01(\x04R\bsettings\"\xc2\x03\n" +
+	"\bsettings\x18\f \x01(\x04R\bsettings\x12\x1a\n" +
+	"\breserved\x18\r \x01(\bR\breserved\"\xc2\x03\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +

@@ -25,6 +25,7 @@ const (
 	publishService
 	publishFacts
 	publishSettings
+	publishReserved
 
 	commandPublish = 2 // the field of Command
 	tagSize        = 1
@@ -57,6 +58,7 @@ type PublishContent struct {
 
 	Facts    []byte // from protocol.AppendFacts
 	Settings uint64 // digest of the room's settings by which the message was judged
+	Reserved bool   // the room's policy reserves its kind
 }
 
 // EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
@@ -65,11 +67,8 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
 		protowire.SizeBytes(body) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
-	service := uint64(0)
-	if m.Service {
-		service = 1
-	}
-	size += sizeNumber(service) + sizeNumber(m.Settings)
+	service, reserved := numberOf(m.Service), numberOf(m.Reserved)
+	size += sizeNumber(service) + sizeNumber(m.Settings) + sizeNumber(reserved)
 	if len(m.Facts) > 0 {
 		size += tagSize + protowire.SizeBytes(len(m.Facts))
 	}
@@ -89,7 +88,14 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	if len(m.Facts) > 0 {
 		b = protowire.AppendBytes(append(b, publishFacts<<3|bytesType), m.Facts)
 	}
-	return appendNumber(b, publishSettings, m.Settings)
+	return appendNumber(appendNumber(b, publishSettings, m.Settings), publishReserved, reserved)
+}
+
+func numberOf(flag bool) uint64 {
+	if flag {
+		return 1
+	}
+	return 0
 }
 
 // The wire types, as the low bits of a tag.
@@ -118,7 +124,7 @@ type PublishView struct {
 	DeadlineMS            int64
 	Rank, Verdict         uint64
 	Rules, Origin         uint64
-	Service               bool
+	Service, Reserved     bool
 	Facts                 []byte
 	Settings              uint64
 }
@@ -166,6 +172,8 @@ func (p *PublishView) Decode(b []byte) bool {
 			p.Facts = field
 		case publishSettings<<3 | varintType:
 			p.Settings = v
+		case publishReserved<<3 | varintType:
+			p.Reserved = v != 0
 		default:
 			return false
 		}

@@ -62,7 +62,7 @@ func (s *RoomSettings) Whole(slowModeMS uint32) *wire.Settings {
 
 // Empty reports whether no setting has a value. s may be nil.
 func (s *RoomSettings) Empty() bool {
-	return len(protocol.ChangedSettings(&wire.Configure{Set: s.GetSettings()})) == 0
+	return s.GetSettings() == nil || len(protocol.ChangedSettings(&wire.Configure{Set: s.GetSettings()})) == 0
 }
 
 // Version returns the version of the settings; 0 if s is nil.

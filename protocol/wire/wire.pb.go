@@ -2771,9 +2771,10 @@ type Message struct {
 	Kind     string                 `protobuf:"bytes,5,opt,name=kind,proto3" json:"kind,omitempty"`
 	Text     string                 `protobuf:"bytes,6,opt,name=text,proto3" json:"text,omitempty"` // of one that retracts: the reason
 	Data     []byte                 `protobuf:"bytes,7,opt,name=data,proto3" json:"data,omitempty"`
-	Retracts uint64                 `protobuf:"varint,8,opt,name=retracts,proto3" json:"retracts,omitempty"` // this message takes back the earlier one of that seq: stop showing it
-	Gone     string                 `protobuf:"bytes,9,opt,name=gone,proto3" json:"gone,omitempty"`          // why there is no content: "retracted" or "withheld"; do not show it
-	Shadow   bool                   `protobuf:"varint,11,opt,name=shadow,proto3" json:"shadow,omitempty"`    // only its sender and moderators get it; the sender gets it without this
+	Retracts uint64                 `protobuf:"varint,8,opt,name=retracts,proto3" json:"retracts,omitempty"`  // this message takes back the earlier one of that seq: stop showing it
+	Gone     string                 `protobuf:"bytes,9,opt,name=gone,proto3" json:"gone,omitempty"`           // why there is no content: "retracted" or "withheld"; do not show it
+	Reserved bool                   `protobuf:"varint,10,opt,name=reserved,proto3" json:"reserved,omitempty"` // the room's policy reserves its kind for back ends: every sample has it
+	Shadow   bool                   `protobuf:"varint,11,opt,name=shadow,proto3" json:"shadow,omitempty"`     // only its sender and moderators get it; the sender gets it without this
 	// This message takes back everything that this user has written before it: stop
 	// showing that. retracts is then one of these messages, or this message's own seq.
 	Purge         string   `protobuf:"bytes,12,opt,name=purge,proto3" json:"purge,omitempty"`
@@ -2875,6 +2876,13 @@ func (x *Message) GetGone() string {
 		return x.Gone
 	}
 	return ""
+}
+
+func (x *Message) GetReserved() bool {
+	if x != nil {
+		return x.Reserved
+	}
+	return false
 }
 
 func (x *Message) GetShadow() bool {
@@ -5236,7 +5244,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06avatar\x18\x03 \x01(\tR\x06avatar\"\x06\n" +
 	"\x04Ping\"\x1f\n" +
 	"\x04Pong\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xe2\x02\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xfe\x02\n" +
 	"\aMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
@@ -5246,7 +5254,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x04text\x18\x06 \x01(\tR\x04text\x12\x12\n" +
 	"\x04data\x18\a \x01(\fR\x04data\x12\x1a\n" +
 	"\bretracts\x18\b \x01(\x04R\bretracts\x12\x12\n" +
-	"\x04gone\x18\t \x01(\tR\x04gone\x12\x16\n" +
+	"\x04gone\x18\t \x01(\tR\x04gone\x12\x1a\n" +
+	"\breserved\x18\n" +
+	" \x01(\bR\breserved\x12\x16\n" +
 	"\x06shadow\x18\v \x01(\bR\x06shadow\x12\x14\n" +
 	"\x05purge\x18\f \x01(\tR\x05purge\x12\x1c\n" +
 	"\tmoderator\x18\r \x01(\bR\tmoderator\x12\x19\n" +
