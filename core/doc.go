@@ -12,7 +12,7 @@
 // leader copies the tables that it needs into the shard's own log, so all replicas see a change at the same position.
 //
 //	machine   the interface between a log and a state machine
-//	room      the state machine of rooms: order, history, message keys, presence, moderation, event queues
+//	room      the state machine of rooms: order, history, message keys, presence, moderation, settings, review and event queues
 //	control   the state machine of the cluster
 //	replica   Raft, the log, the store and snapshots; the only package that imports Raft and Pebble
 //

@@ -8,7 +8,7 @@
 //	sse                a room as Server-Sent Events: an HTTP response that acts as a connection
 //	api                the server API: HTTP requests from applications' back ends
 //	rooms              what a user does, with or without a connection: rights, rate limits,
-//	                   publishing, pages, moderation
+//	                   publishing, pages, moderation, settings, the review queue
 //	hub                one tail of recent messages for each room, and the fan-out to members
 //	upstream           the connection to core: ordered lanes up, feeds down, the cluster's state
 //	auth               verifies tokens, and remembers which are revoked
@@ -31,8 +31,8 @@
 //	                       api → rooms
 //	down:  core → upstream → hub → transport, sse
 //
-// On the way up, a [rooms.Sender] checks rights, fields, sanctions, the rate limit and the filter
-// rules. A message that needs the moderation hook waits in a queue, and so do the publisher's
+// On the way up, a [rooms.Sender] checks rights, fields, sanctions, the rate limit, the filter
+// rules and the spam rules. A message that needs the moderation hook waits in a queue, and so do the publisher's
 // later messages to that room. Upstream then appends it to the lane of the room's shard, and
 // sends it again after a reconnect or an election. Core gives it a sequence number, and the
 // answer returns through the Sender.
