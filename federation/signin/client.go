@@ -125,7 +125,10 @@ func (c *client) identify(ctx context.Context, in *finishIn) (_ claims, signOut 
 	if info.text("sub") != who.text("sub") {
 		return nil, "", refused("the identity provider's userinfo is about another user than its ID token")
 	}
-	maps.Copy(info, who)
+	if groups := info.find(c.cfg.GroupsClaim); groups != nil && len(who.texts(c.cfg.GroupsClaim)) == 0 {
+		who[c.cfg.GroupsClaim] = groups
+	}
+	maps.Copy(info, who) // otherwise the ID token ranks higher
 	return info, signOut, nil
 }
 

@@ -267,7 +267,7 @@ var Source = class {
   load;
   outdated;
   data;
-  /** When the request for data was sent, by the wall clock, which also runs while the computer sleeps. */
+  /** When data was current, by the wall clock, which also runs while the computer sleeps. */
   at = Date.now();
   failure = "";
   turn = 0;
@@ -283,7 +283,7 @@ var Source = class {
       if (turn !== this.turn) return;
       this.data = data2;
       this.failure = this.outdated(data2) ?? "";
-      if (!this.failure) this.at = began;
+      if (!this.failure) this.at = Math.min(Date.now(), began + GRACE);
     } catch (error) {
       if (turn !== this.turn) return;
       this.failure = explain(error);

@@ -1,37 +1,83 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// TestConsole drives the console of "barrage federation" with Chromium, over three
-// regions. With BARRAGE_CONSOLE_SCREENSHOT it also writes pictures there.
+// The tests of this file drive the console with Chromium. With BARRAGE_CONSOLE_SCREENSHOTS they also
+// write pictures into that folder.
+
+// A consoleRig is a dev server, and a key for admin tokens.
+type consoleRig struct {
+	*dev
+	dir string
+}
+
+func startConsoleRig(t *testing.T, flags ...string) *consoleRig {
+	t.Helper()
+	r := &consoleRig{startDev(t, flags...), t.TempDir()}
+	r.operator.tool(t, "token", "new-key", "--out", filepath.Join(r.dir, "admin.pem"))
+	r.operator.atLevel(t, rpc.LevelSettings)
+	return r
+}
+
+// office starts a federation process with a certificate of its own, and returns its console's URL.
+func (r *consoleRig) office(t *testing.T, name string, flags ...string) string {
+	t.Helper()
+	secure := filepath.Join(r.dir, name)
+	r.operator.tool(t, "cert", "issue", "--dir", filepath.Join(r.operator.dir, "..", "ca"), "--role", "federation", "--name", name, "--out", secure)
+	_, api := startOffice(t, name, []string{r.operator.server}, secure, filepath.Join(r.dir, "admin.pub.pem"), flags...)
+	return "http://" + api + "/"
+}
+
+// token makes an admin token for a user who has the name of the role.
+func (r *consoleRig) token(t *testing.T, role string) string {
+	t.Helper()
+	return strings.TrimSpace(r.operator.tool(t, "token", "sign", "--key", filepath.Join(r.dir, "admin.pem"), "--user", role, "--admin", role))
+}
+
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	node := browser(t)
-	d := startDev(t, "--regions", "eu,us,ap")
-	defer d.enter(t, 0, "ann", "lobby").leave()
+	r := startConsoleRig(t, "--regions", "eu,us,ap")
+	url := r.office(t, "office", "--webhooks-secret", filepath.Join(r.operator.dir, "..", "federation", "webhooks.secret"), "--webhooks-loopback")
+	link := regexp.MustCompile(`http://\S+/#token=\S+`).FindString(r.said(t))
+	script(t, node, append([]string{"console.mjs", url, r.token(t, "admin"), r.token(t, "operator"), r.token(t, "viewer"), link}, r.pages...)...)
+}
 
-	dir := t.TempDir()
-	secure, key := filepath.Join(dir, "tls"), filepath.Join(dir, "admin.pem")
-	d.operator.tool(t, "cert", "issue", "--dir", filepath.Join(d.operator.dir, "..", "ca"), "--role", "federation", "--name", "office", "--out", secure)
-	d.operator.tool(t, "token", "new-key", "--out", key)
-	_, api := startOffice(t, "federation", []string{d.operator.server}, secure, filepath.Join(dir, "admin.pub.pem"),
-		"--webhooks-secret", filepath.Join(d.operator.dir, "..", "federation", "webhooks.secret"), "--webhooks-loopback")
-	d.operator.atLevel(t, rpc.LevelWebhooks)
-	args := []string{"console.mjs", "http://" + api + "/", "lobby"}
-	for _, role := range []string{"admin", "operator", "viewer"} {
-		args = append(args, strings.TrimSpace(d.operator.tool(t, "token", "sign", "--key", key, "--user", role, "--admin", role)))
+// TestConsoleForModerators signs in at a real identity provider, which has a private certificate
+// authority. Requests take turns between two federation processes. Then it works in a room.
+func TestConsoleForModerators(t *testing.T) {
+	t.Parallel()
+	node := browser(t)
+	r := startConsoleRig(t)
+	provider, secure := freeAddress(t), filepath.Join(r.dir, "provider")
+	ca, err := pki.NewCA("staff", time.Now())
+	if err != nil {
+		t.Fatal(err)
 	}
-	args = append(args, regexp.MustCompile(`http://\S+/#token=\S+`).FindString(d.said(t)))
-	if picture := os.Getenv("BARRAGE_CONSOLE_SCREENSHOT"); picture != "" {
-		args = append(args, picture)
+	certificate, err := ca.Issue(pki.Public, "provider", []string{"127.0.0.1"}, time.Hour)
+	if err != nil {
+		t.Fatal(err)
 	}
-	script(t, node, args...)
+	if err := certificate.Write(secure); err != nil {
+		t.Fatal(err)
+	}
+	const secret = "a secret: with +/% in it"
+	oidc := []string{
+		"--oidc-issuer", "https://" + provider, "--oidc-client-id", "console", "--oidc-client-secret-file", file(t, "secret", secret+"\n"),
+		"--oidc-ca", filepath.Join(secure, pki.FileCA), "--oidc-scopes", "profile,email,groups", "--oidc-groups-claim", "access.groups",
+		"--oidc-roles-viewer", "staff", "--oidc-roles-moderator", "mods",
+	}
+	first, second := r.office(t, "first", oidc...), r.office(t, "second", oidc...)
+	script(t, node, "console/signin.mjs", provider, secure, secret, r.token(t, "viewer"), first, second)
+	backEnd := regexp.MustCompile(`TOKEN=(\S+)`).FindStringSubmatch(r.said(t))[1]
+	script(t, node, "console/room.mjs", first, r.token(t, "moderator"), r.pages[0], backEnd)
 }

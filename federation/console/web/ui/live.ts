@@ -32,7 +32,7 @@ function register<T>(set: Set<T>, item: T, life: AbortSignal) {
 /** A Source calls load every so many milliseconds while the tab is visible, until life ends. */
 export class Source<T> {
   data?: T;
-  /** When the request for data was sent, by the wall clock, which also runs while the computer sleeps. */
+  /** When data was current, by the wall clock, which also runs while the computer sleeps. */
   at = Date.now();
   private failure = "";
   private turn = 0;
@@ -60,7 +60,7 @@ export class Source<T> {
       if (turn !== this.turn) return;
       this.data = data;
       this.failure = this.outdated(data) ?? "";
-      if (!this.failure) this.at = began;
+      if (!this.failure) this.at = Math.min(Date.now(), began + GRACE); // a very late answer may be old
     } catch (error) {
       if (turn !== this.turn) return;
       this.failure = explain(error);

@@ -1,39 +1,32 @@
-// Drives a real browser over the console of "barrage federation": somebody enters
-// with a token, looks for a room, drains a region and takes it back. A webhook hears of that.
+// Drives the operators' pages of the console in a real browser.
 //
-//   node console.mjs http://127.0.0.1:8070/ ROOM ADMIN_TOKEN OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]
+//   node console.mjs URL ADMIN_TOKEN OPERATOR_TOKEN VIEWER_TOKEN LINK EU US AP
 //
-// ROOM must exist. LINK is what "barrage dev" prints, with a token in it. The cluster has three regions or more.
+// LINK is what "barrage dev" prints, with a token in it. EU, US and AP are the addresses of its edges.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
-import { confine, launch, passed, step } from "./harness.mjs";
+import {
+  balancer,
+  button,
+  dialog,
+  go,
+  hasFocus,
+  listen,
+  looksRight,
+  MARKUP,
+  member,
+  open,
+  panel,
+  run,
+  says,
+  tabTo,
+} from "./console/kit.mjs";
+import { step } from "./harness.mjs";
 
-const [url, room, admin, operator, viewer, link, screenshot] = process.argv.slice(2);
-assert.ok(link, "usage: node console.mjs URL ROOM ADMIN_TOKEN OPERATOR_TOKEN VIEWER_TOKEN LINK [screenshot.png]");
-
-const browser = await launch("--disable-quic");
-
-const complaints = [];
-const open = async (token, options = {}) => {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 860 }, ...options });
-  await confine(context, url, complaints);
-  const page = await context.newPage();
-  // The browser itself logs refused requests; the page shows them.
-  page.on(
-    "console",
-    (m) =>
-      ["error", "warning"].includes(m.type()) && !m.text().startsWith("Failed to load resource") && complaints.push(m.text()),
-  );
-  page.on("pageerror", (e) => complaints.push(e.message));
-  await page.goto(url);
-  await page.locator("#token").fill(token);
-  await page.locator("#token").press("Enter");
-  return page;
-};
-const region = (page, name) => page.locator(`[data-region="${name}"]`);
-const picture = (page, suffix) => screenshot && page.screenshot({ path: screenshot.replace(".png", `${suffix}.png`) });
+const [office, admin, operator, viewer, link, eu, us, ap] = process.argv.slice(2);
+assert.ok(ap, "usage: node console.mjs URL ADMIN_TOKEN OPERATOR_TOKEN VIEWER_TOKEN LINK EU US AP");
 
 // The receiver of the webhook "shop".
 const changes = []; // of regions
@@ -43,8 +36,7 @@ const receiver = createServer(async (request, response) => {
   changes.push(...data.events.filter((e) => e.type === "region.changed"));
   response.writeHead(status).end();
   receiver.emit("events");
-}).listen(0, "127.0.0.1");
-await once(receiver, "listening");
+});
 // untilActive returns the changes from the drain of a region to its return, each once.
 const untilActive = async () => {
   const signal = AbortSignal.timeout(40_000);
@@ -53,160 +45,193 @@ const untilActive = async () => {
   changes.splice(0, drain()); // repeated from before
   return [...new Map(changes.splice(0).map((e) => [e.id, e])).values()];
 };
-const shop = (page) => page.locator('[data-webhook="shop"]');
-const press = (page, name) => shop(page).getByRole("button", { name }).click();
-const dialogSays = (page, hasText) => page.locator("#hook-dialog", { hasText }).waitFor();
 
-try {
-  let page, names, adminPage;
+const region = (page, name, is = "") => page.locator(`article[aria-label=${name}]${is}`);
+const press = (page, name) => button(panel(page, "Receivers"), name).click();
+const confirm = (page, name) => button(dialog(page), name).click();
+const clients = (page, hasText) => page.locator("[data-figure=clients] figcaption b", { hasText }).waitFor();
+
+await run(async () => {
+  const port = await listen(receiver);
+  const proxy = await balancer(office);
+  const ann = await member(eu, "live:final", "ann");
+  const bob = await member(us, "lobby", "bob");
+  const chatter = setInterval(() => (Math.random() < 0.7 ? ann : bob).say("hello"), 300).unref();
+  const page = await open(proxy.url, operator);
+  let adminPage;
+
   await step("a token that is none is refused with a reason", async () => {
-    const stranger = await open("not-a-token");
-    await stranger.locator("#refusal", { hasText: "not a token" }).waitFor();
-    assert.equal(await stranger.locator("#main").isVisible(), false);
+    const stranger = await open(office, "not-a-token");
+    await says(stranger, "not a token");
     assert.equal(await stranger.evaluate(() => sessionStorage.length), 0);
+    await stranger.goto(link); // that of "barrage dev" lets in, and does not stay in the address
+    await region(stranger, "eu").waitFor();
+    assert.equal(new URL(stranger.url()).hash, "");
     await stranger.context().close();
   });
-  await step('the link of "barrage dev" lets in, and does not stay in the address', async () => {
-    const inside = await browser.newPage();
-    await inside.goto(link);
-    await inside.locator(".region").first().waitFor();
-    assert.equal(new URL(inside.url()).hash, "");
-    await inside.close();
-  });
-  await step("an operator sees all regions", async () => {
-    page = await open(operator);
-    await page.locator(".region").first().waitFor();
-    names = await page.locator(".region h3").allTextContents();
-    assert.ok(names.length >= 3, `regions ${names}`);
-    for (const name of names) await region(page, name).locator(".state", { hasText: "active" }).waitFor();
-  });
-  await step("rooms are found by a part of their name", async () => {
-    await page.locator("#pattern").fill(room.slice(1));
-    await page.locator("#rooms b", { hasText: room }).waitFor();
-    await page.locator("#pattern").fill("no-such-room");
-    await page.locator("#rooms", { hasText: "No room of this name" }).waitFor();
-    await page.locator("#pattern").fill("");
-    await page.locator("#rooms b", { hasText: room }).waitFor();
-  });
   await step("an admin adds a webhook, and is told what is wrong with it", async () => {
-    adminPage = await open(admin);
-    await adminPage.locator("#hook-add").click();
-    await adminPage.locator("#hook-name").fill("shop");
-    await adminPage.locator("#hook-url").fill(`http://127.0.0.1:${receiver.address().port}/<i>x</i>`);
-    await adminPage.locator("#hook-events").fill("<b>none</b>");
-    await adminPage.locator("#hook-keep").fill("64");
-    await adminPage.locator("#hook-headers").fill("X-Key: open:sesame");
-    await adminPage.locator("#hook-do").click();
-    await dialogSays(adminPage, 'unknown type of event "<b>none</b>"');
-    await picture(adminPage, "-webhook-form");
-    await adminPage.locator("#hook-events").fill("region.changed member.left");
-    await adminPage.locator("#hook-do").click();
-    assert.match(await adminPage.locator("#hook-secret").inputValue(), /^whsec_/);
+    adminPage = await open(`${office}#/webhooks`, admin);
+    await button(adminPage, "Add a webhook").click();
+    await adminPage.getByLabel("Name").fill("shop");
+    await adminPage.getByLabel("Receiver URL").fill(`http://127.0.0.1:${port}/<u>x</u>`);
+    await adminPage.getByLabel("Event types").fill("<u>none</u>");
+    await adminPage.getByLabel("Events kept").fill("64");
+    await adminPage.getByLabel("Headers").fill("X-Key: open:sesame");
+    await confirm(adminPage, "Save");
+    await says(dialog(adminPage), 'unknown type of event "<u>none</u>"');
+    await adminPage.getByLabel("Event types").fill("region.changed member.left");
+    await confirm(adminPage, "Save");
+    assert.match(await adminPage.getByLabel("Secret").inputValue(), /^whsec_/);
     await adminPage.keyboard.press("Escape");
-    await adminPage.locator("#hook-secret").waitFor({ state: "detached" });
-    await shop(adminPage).getByText("/<i>x</i>").waitFor();
+    await adminPage.getByLabel("Secret").waitFor({ state: "detached" });
+    await says(adminPage, "/<u>x</u>");
+    await looksRight(adminPage, "webhooks");
   });
   await step("an operator tests it, sees its deliveries, and cannot change it", async () => {
-    for (const [answer, says] of [
+    await go(page, "Webhooks");
+    for (const [answer, text] of [
       [500, "was not delivered"],
       [204, "was delivered"],
     ]) {
       status = answer;
-      await press(page, "test");
-      await dialogSays(page, says);
-      await page.locator("#hook-close").click();
+      await press(page, "Test");
+      await says(dialog(page), text);
+      await confirm(page, "Close");
     }
-    await press(page, "deliveries");
-    await dialogSays(page, "the receiver answered 500");
-    await page.locator("#hook-close").click();
-    assert.deepEqual(await page.locator(".webhooks button:visible").allTextContents(), ["test", "deliveries", "replay"]);
+    await press(page, "Deliveries");
+    await says(dialog(page), "the receiver answered 500");
+    await confirm(page, "Close");
+    assert.deepEqual(await page.locator("main button").allTextContents(), ["Test", "Deliveries", "Replay"]);
   });
-  const last = () => names.at(-1);
-  await step("a region is drained only when somebody says yes", async () => {
-    await region(page, last()).getByRole("button", { name: "drain" }).click();
-    await picture(page, "-dialog");
-    await page.locator("#cancel").click();
-    assert.equal(await region(page, last()).getAttribute("data-state"), "active");
-    await region(page, last()).getByRole("button", { name: "drain" }).click();
-    await page.locator("#reason").fill("<b>new switches</b>");
-    await page.locator("#do").click();
-    await page.locator(`[data-region="${last()}"]:is([data-state=draining], [data-state=drained])`).waitFor(); // nobody is there: it is quick
-    await region(page, last()).locator(".notes", { hasText: "<b>new switches</b>" }).waitFor(); // text stays text
-    await page
-      .locator("#audit li", { hasText: `${last()} is draining: <b>` })
-      .first()
-      .waitFor();
+  await step("rooms are found by a part of their name, and the busiest are listed", async () => {
+    await go(page, "Rooms");
+    await says(panel(page, "Busiest rooms"), "live:final");
+    await looksRight(page, "rooms");
+    await page.getByLabel("Room name").fill("no-such-room");
+    await says(page, "No such room exists now");
+    await page.getByLabel("Room name").fill("obb");
+    await says(panel(page, "All rooms"), "lobby");
   });
-  await picture(page, "");
-  await step("what stands in the way is told, and has to be accepted", async () => {
-    await region(page, names[0]).getByRole("button", { name: "drain" }).click();
-    await page.locator("#obstacles li", { hasText: "no majority" }).waitFor();
-    assert.equal(await page.locator("#do").isDisabled(), true);
-    await page.locator("#force").check();
-    assert.equal(await page.locator("#do").isDisabled(), false);
+  await step("edges and nodes are listed with their lag", async () => {
+    await go(page, "Machines");
+    await says(panel(page, "Edges").locator("tr", { hasText: "us" }).last(), "serving");
+    await says(panel(page, "Core nodes").locator("tr", { hasText: "core-ap" }), /\d ms/);
+    await looksRight(page, "machines");
+  });
+  await step("a region is drained by keyboard, and only when somebody says yes", async () => {
+    await go(page, "Overview");
+    const drain = button(region(page, "ap"), "Drain");
+    await tabTo(page, drain);
+    await page.keyboard.press("Enter");
+    await says(dialog(page), "Drain ap?");
     await page.keyboard.press("Escape");
+    assert.equal(await region(page, "ap").getAttribute("data-state"), "active");
+    await page.keyboard.press("Enter");
+    await page.keyboard.insertText(MARKUP);
+    await page.keyboard.press("Enter");
+    await says(region(page, "ap", ":is([data-state=draining], [data-state=drained])"), MARKUP);
+    assert.ok(await hasFocus(button(region(page, "ap"), "Return")), "the focus has not survived the refresh");
   });
-  await step("a region comes back", async () => {
-    await region(page, last()).getByRole("button", { name: "return" }).click();
-    await page.locator("#do").click();
-    await page.locator(`[data-region="${last()}"][data-state=active]`).waitFor();
+  await step("what stands in the way is told, and has to be accepted", async () => {
+    await button(region(page, "eu"), "Drain").click();
+    await says(dialog(page), "no majority");
+    assert.equal(await dialog(page).evaluate((d) => d.firstChild.checkValidity()), false);
+    await looksRight(page, "drain");
+    await page.keyboard.press("Escape");
+    await button(region(page, "ap"), "Return").click();
+    await confirm(page, "Return");
+    await region(page, "ap", "[data-state=active]").waitFor();
   });
   await step("the webhook has heard of each change in order, and a replay brings the same events", async () => {
     const first = await untilActive();
-    assert.deepEqual([first[0].region, first[0].state, first[0].reason], [last(), "draining", "<b>new switches</b>"]);
+    assert.deepEqual([first[0].region, first[0].state, first[0].reason], ["ap", "draining", MARKUP]);
     for (const [i, e] of first.entries()) assert.equal(e.previous, first[i - 1]?.state ?? "active");
-    await press(page, "replay");
-    await page.locator("#hook-do").click();
-    await dialogSays(page, "Earlier events cannot be replayed");
-    await picture(page, "-replay");
-    await page.locator("#hook-close").click();
+    await go(page, "Webhooks");
+    await press(page, "Replay");
+    await confirm(page, "Replay");
+    await says(dialog(page), "Earlier events cannot be replayed");
+    await confirm(page, "Close");
     assert.deepEqual(await untilActive(), first);
-    await page
-      .locator("#audit li", { hasText: /^operatorreplay webhook/ })
-      .first()
-      .waitFor();
   });
   await step("an admin switches it off, changes it, switches it on and deletes it", async () => {
-    const confirm = () => adminPage.locator("#hook-do").click();
-    await press(adminPage, "switch off");
-    await adminPage.locator("#hook-off").fill("<b>holiday</b>");
-    await confirm();
-    await shop(adminPage).getByText("<b>holiday</b>").waitFor();
-    await press(adminPage, "change");
-    assert.equal(await adminPage.locator("#hook-keep").inputValue(), "64");
-    assert.equal(await adminPage.locator("#hook-headers").inputValue(), "X-Key: REDACTED");
-    await adminPage.locator("#hook-rooms").fill("live:* lobby");
-    await confirm();
-    await shop(adminPage).getByText("live:* lobby · region.changed member.left").waitFor();
-    await picture(adminPage, "-webhooks");
-    await press(adminPage, "switch on");
-    await confirm();
-    await adminPage.locator("[data-webhook][data-state=on]").waitFor();
-    await press(adminPage, "delete");
-    await confirm();
-    await adminPage.locator("#webhooks", { hasText: "No webhooks yet" }).waitFor();
+    await press(adminPage, "Switch off");
+    await adminPage.getByLabel("Reason").fill("<u>holiday</u>");
+    await confirm(adminPage, "Switch off");
+    await says(panel(adminPage, "Receivers"), "<u>holiday</u>");
+    await press(adminPage, "Change");
+    assert.equal(await adminPage.getByLabel("Events kept").inputValue(), "64");
+    assert.equal(await adminPage.getByLabel("Headers").inputValue(), "X-Key: REDACTED");
+    await adminPage.getByLabel("Rooms").fill("live:* lobby");
+    await confirm(adminPage, "Save");
+    await says(adminPage, "live:* lobby · region.changed member.left");
+    for (const action of ["Switch on", "Delete"]) {
+      await press(adminPage, action);
+      await confirm(adminPage, action);
+    }
+    await says(adminPage, "No webhooks yet");
     await adminPage.context().close();
   });
-  await step("a viewer looks, and has no buttons", async () => {
-    const phone = await open(viewer, { viewport: { width: 390, height: 844 }, isMobile: true, hasTouch: true });
-    await phone.locator(".region").first().waitFor();
-    assert.equal(await phone.locator(".region button").count(), 0);
-    await phone.locator("#audit", { hasText: "role moderator" }).waitFor();
-    await phone.locator("#webhooks", { hasText: "role operator" }).waitFor();
-    assert.ok(await phone.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "the page is wider than a phone");
-    await picture(phone, "-phone");
-    await phone.context().close();
+  await step("the audit log is filtered by who did it", async () => {
+    await go(page, "Audit log");
+    await says(page, /^admin /);
+    await looksRight(page, "audit");
+    await page.getByLabel("Done by").fill("operator");
+    await page.keyboard.press("Enter");
+    await says(page, MARKUP);
+    for (const text of await page.locator("td bdi").allTextContents()) assert.match(text, /^operator/);
+  });
+  await step("a viewer looks, and has no controls", async () => {
+    const limited = await open(office, viewer);
+    await region(limited, "eu").waitFor();
+    assert.equal(await limited.locator("main button").count(), 0);
+    assert.deepEqual(await limited.locator("nav a").allTextContents(), ["Overview", "Machines", "Rooms"]);
+    await limited.goto(`${office}#/rooms/lobby`);
+    await says(limited, "need the role moderator");
+    await limited.context().close();
+  });
+  await step("a region that goes off the network turns red, and its clients are not counted", async () => {
+    await go(page, "Overview");
+    await member(ap, "lobby", "cy");
+    await clients(page, /^3$/);
+    await region(page, "ap", "[data-health=healthy]").waitFor();
+    await looksRight(page, "overview");
+    await button(page, "Start a drill").click();
+    await page.getByLabel("Target").selectOption("ap");
+    await page.getByLabel("Length").fill("120");
+    await confirm(page, "Start the drill");
+    await says(region(page, "ap", ".bad"), /^down$/);
+    await clients(page, /^2$/);
+    assert.equal(await region(page, "ap").locator("dd").first().textContent(), "–");
+    await button(region(page, "ap"), "Lose").click();
+    await page.getByLabel("Reason").fill("no power");
+    await confirm(page, "Mark as lost");
+    await region(page, "ap", "[data-state=lost]").waitFor();
+    await looksRight(page, "outage");
+  });
+  await step("no panel looks live while the API is stopped or hangs", async () => {
+    const all = (fresh) => page.waitForFunction((f) => !document.querySelector(`section:not([data-fresh=${f}])`), fresh);
+    const wake = () => page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+    proxy.intercept = (request) => request.socket.destroy();
+    await wake();
+    await all("stale");
+    await says(panel(page, "Traffic"), "The server cannot be reached");
+    assert.equal(await page.locator("[data-health=healthy]").count(), 0);
+    await looksRight(page, "stale");
+    proxy.intercept = undefined;
+    await wake();
+    await all("live");
+    assert.match(await page.locator("[data-figure=clients] [data-key=eu]").getAttribute("d"), /M.*M/, "the graph has no gap");
+
+    proxy.intercept = () => {};
+    await page.clock.setSystemTime(Date.now() + 600_000); // as after a sleep
+    await wake();
+    await all("stale");
+    await says(panel(page, "Traffic"), "Stale: 10 min old");
   });
   await step("a token is forgotten on demand", async () => {
-    await page.locator("#leave").click();
-    await page.locator("#token").waitFor();
+    await button(page, "Sign out").click();
+    await says(page, "You are signed out");
     assert.equal(await page.evaluate(() => sessionStorage.length), 0);
-    await picture(page, "-enter");
   });
-  assert.deepEqual(complaints, []);
-  console.log(`${passed.length} passed, 0 failed`);
-} finally {
-  receiver.close();
-  receiver.closeAllConnections();
-  await browser.close();
-}
+  clearInterval(chatter);
+});
