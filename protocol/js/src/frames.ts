@@ -261,6 +261,7 @@ export interface Message {
   data?: string;
   retracts?: number;
   gone?: string;
+  reserved?: boolean;
   shadow?: boolean;
   purge?: string;
   moderator?: boolean;

@@ -197,6 +197,7 @@ function fakeRoom(service: Service, room: Room): FakeRoom {
   function publish(message: string | Draft, by: string | User, marks: Stored): number {
     const { text = "", kind = "", data } = typeof message === "string" ? { text: message } : message;
     const stored: Stored = { ...signed(typeof by === "string" ? { id: by } : by), ...marks, kind, text };
+    if (marks.back_end && room.reservedKinds.includes(kind)) stored.reserved = true;
     if (data) stored.data = btoa(String.fromCharCode(...data));
     const full = room.append(stored);
     service.deliver(room, [full]);

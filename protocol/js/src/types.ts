@@ -364,6 +364,8 @@ export interface Message<T = undefined> {
   readonly moderator?: boolean;
   /** The application's back end has published it, perhaps in a user's name. No client can set this. */
   readonly backEnd?: boolean;
+  /** The back end has published it with a kind that the policy reserves. Samples always include such messages. */
+  readonly reserved?: boolean;
   /** The author's badges, colour and avatar. The user's own entries get it when the room delivers the message. */
   readonly profile?: Profile;
   /**

@@ -236,6 +236,7 @@ export const schema: Record<string, Record<number, Field>> = {
     7: ["data", "bytes"],
     8: ["retracts", "uint64"],
     9: ["gone", "string"],
+    10: ["reserved", "bool"],
     11: ["shadow", "bool"],
     12: ["purge", "string"],
     13: ["moderator", "bool"],

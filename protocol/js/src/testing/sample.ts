@@ -5,9 +5,9 @@ import type { Batch, Message } from "../frames.js";
 export const deliverRates = [5, 10, 20, 50];
 
 const content = (m: Message) => JSON.stringify([m.kind ?? "", m.text ?? "", m.data ?? ""]);
-const essential = (m: Message) => m.retracts || m.moderator;
+const essential = (m: Message) => m.retracts || m.moderator || m.reserved;
 
-/** Keeps the newest `rate` ordinary messages, retractions, moderators' messages, and the last one. */
+/** Keeps the newest `rate` ordinary messages, retractions, moderators' messages, reserved kinds, and the last one. */
 export function sample(batch: Batch, rate: number): Batch {
   const { messages: all = [] } = batch;
   if (!rate || all.length <= rate) return batch;
