@@ -70,7 +70,7 @@ func (s Sources) sample() sample {
 		latency: read(s.Latency).GetHistogram(),
 	}
 	for _, code := range protocol.Codes() {
-		switch code { //nolint:exhaustive // the others are refusals by rules and limits
+		switch code {
 		case protocol.Overloaded, protocol.Unavailable, protocol.Timeout, protocol.KeysFull, protocol.DiskFull, protocol.Corrupt, protocol.Unchecked:
 			out.errors += value(s.Refused.WithLabelValues(code.Name()))
 		case protocol.OK, protocol.Draining, protocol.SettingsChanged: // the client sends it again at once

@@ -233,7 +233,7 @@ func TestAnExportOutlastsRateLimitsAndTheServersTimeouts(t *testing.T) {
 func TestReadersThatStallAreLimitedAndDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		long := strings.Repeat("x", 30_000)
-		get := serve(t, roomOf(long, long, long))
+		get := serve(t, roomOf(long, long, long)) //nolint:bodyclose // serve does
 		running := 0
 		for running < 100 && get().StatusCode == http.StatusOK { //nolint:bodyclose // serve does
 			running++
