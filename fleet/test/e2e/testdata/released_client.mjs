@@ -20,9 +20,14 @@ if (sdk.createClient) {
   room = new sdk.Room({ url, room: name, token: async () => token, on: { messages: (list) => list.forEach(receive) } });
 }
 
+// The first release gives its errors no code.
+const refusals = [
+  ["blocked", "breaks the rules"],
+  ["held", "waiting for approval"],
+];
 const seen = [await next()];
 for (const text of ["coins", "zounds"]) {
-  await room.publish(text).catch((error) => seen.push({ 140: "blocked", 141: "held" }[error.code] ?? error.code));
+  await room.publish(text).catch((error) => seen.push(refusals.find(([, text]) => error.message.includes(text))?.[0] ?? error.message));
 }
 for (const text of lines) {
   await room.publish(text);
