@@ -29,7 +29,9 @@ func TestUsablePartsOfProfileAndTagsAreKept(t *testing.T) {
 		{`{"profile":{"color":null},"tags":[]}`, nil, nil, ""},
 		{
 			`{"profile":{"badges":["vip"],"color":"#00ff00","avatar":"/a.png"},"tags":["sub"]}`,
-			&wire.Profile{Badges: []string{"vip"}, Color: "#00ff00", Avatar: "/a.png"}, []string{"sub"}, "",
+			&wire.Profile{Badges: []string{"vip"}, Color: "#00ff00", Avatar: "/a.png"},
+			[]string{"sub"},
+			"",
 		},
 		{`{"profile":"https://example.com/ann","tags":["sub"]}`, nil, []string{"sub"}, "OpenID"},
 		{`{"profile":{"badges":["<b>","vip",7],"color":"#00ff00"}}`, &wire.Profile{Badges: []string{"vip"}, Color: "#00ff00"}, nil, "list of strings"},

@@ -12,7 +12,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func refusedWith(err error, code protocol.Code) bool { return errors.Is(err, &protocol.Error{Code: code}) }
+func refusedWith(err error, code protocol.Code) bool {
+	return errors.Is(err, &protocol.Error{Code: code})
+}
 
 func TestSettingsAreReportedOnceForEachChange(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
