@@ -32,6 +32,7 @@ type Message struct {
 
 	Moderator bool              `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
 	BackEnd   bool              `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
+	Reserved  bool              `json:"reserved,omitempty" doc:"the room's policy reserves its kind for back ends"`
 	Profile   *roomjson.Profile `json:"profile,omitempty"`
 }
 
@@ -54,7 +55,7 @@ func OfRecords(records []byte) ([]Message, error) {
 	for _, m := range batch.GetMessages() {
 		messages = append(messages, Message{
 			m.GetSeq(), time.UnixMilli(m.GetTimeMs()).UTC(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(),
-			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(), m.GetBackEnd(), roomjson.ProfileOf(m.GetProfile()),
+			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(), m.GetBackEnd(), m.GetReserved(), roomjson.ProfileOf(m.GetProfile()),
 		})
 	}
 	return messages, nil

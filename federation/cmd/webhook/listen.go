@@ -178,7 +178,7 @@ func (r *receiver) print(raw json.RawMessage) error {
 // describeMessage returns the parts of a line for a message: what it has besides its text, and
 // then the text, if there is one.
 func describeMessage(m map[string]any) (parts []string) {
-	for _, key := range []string{"kind", "moderator", "back_end", "gone"} {
+	for _, key := range []string{"kind", "moderator", "back_end", "reserved", "gone"} {
 		if v, has := m[key]; has {
 			parts = append(parts, key+"="+operator.Printable(fmt.Sprint(v)))
 		}

@@ -33,6 +33,7 @@ type Message struct {
 	Shadow    bool     `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
 	Moderator bool     `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
 	BackEnd   bool     `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
+	Reserved  bool     `json:"reserved,omitempty" doc:"the room's policy reserves its kind for back ends"`
 	Profile   *Profile `json:"profile,omitempty"`
 }
 
@@ -44,7 +45,7 @@ func MessageOf(m *wire.Message) *Message {
 	return &Message{
 		Seq: m.GetSeq(), TimeMS: m.GetTimeMs(), Sender: m.GetSender(), Name: m.GetName(), Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(),
 		Retracts: m.GetRetracts(), Purge: m.GetPurge(), Gone: m.GetGone(), Shadow: m.GetShadow(), Moderator: m.GetModerator(),
-		BackEnd: m.GetBackEnd(), Profile: ProfileOf(m.GetProfile()),
+		BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: ProfileOf(m.GetProfile()),
 	}
 }
 
