@@ -1,0 +1,58 @@
+// The back end: it serves the page, signs tokens, and sells highlighted messages.
+import { createHash, createPrivateKey, sign } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+
+const { EDGE, TOKEN_KEY = "", PORT = "3000" } = process.env;
+const key = createPrivateKey(readFileSync(TOKEN_KEY));
+const room = "live:speedrun";
+const colors = ["#ff8a80", "#ffd166", "#7ee787", "#79c0ff", "#d2a8ff", "#5eead4"];
+const files: Record<string, string> = { "index.html": "text/html", "style.css": "text/css", "chat.mjs": "text/javascript" };
+
+function token(claims: object): string {
+  const iat = Math.floor(Date.now() / 1000);
+  const parts = [{ alg: "EdDSA" }, { ...claims, iat, exp: iat + 3600 }];
+  const text = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
+  return `${text}.${sign(null, Buffer.from(text), key).toString("base64url")}`;
+}
+
+/** Here visitors choose who they are. Your site must take the user from its own login session instead. */
+function userOf(query: URLSearchParams) {
+  const name = query.get("name") || "Guest";
+  const hash = createHash("sha256").update(name).digest();
+  const badges = ["subscriber", "moderator"].filter((badge) => badge === query.get("account"));
+  const profile = { badges, color: colors[hash.readUInt8() % colors.length] };
+  const rooms = [{ pattern: room, role: badges.includes("moderator") ? "moderator" : "member" }];
+  return { sub: `${name.replace(/\W/g, "").slice(0, 20)}_${hash.toString("hex", 0, 4)}`, name, profile, tags: badges, rooms };
+}
+
+/** The order's id is the message's key, so a repeated request publishes once. */
+async function sellHighlight({ sub, name, profile }: ReturnType<typeof userOf>, request: IncomingMessage): Promise<Response> {
+  const { text, order } = (await json(request)) as { text: string; order: string };
+  const shop = token({ sub: "shop", rooms: [{ pattern: room, verbs: ["speak"] }] });
+  // Reserve the price here. Charge it if the status is 200, and release it if Barrage refuses the message.
+  return fetch(new URL(`/v1/rooms/${room}/messages`, EDGE), {
+    method: "POST",
+    headers: { Authorization: `Bearer ${shop}`, "Idempotency-Key": order },
+    body: JSON.stringify({ kind: "highlight", text, as: sub, name, profile }),
+  });
+}
+
+async function route(request: IncomingMessage): Promise<Response> {
+  const { pathname, searchParams } = new URL(request.url ?? "/", "http://site");
+  if (pathname === "/session") return Response.json({ edge: EDGE, room, token: token(userOf(searchParams)) });
+  if (pathname === "/highlight" && request.method === "POST") return sellHighlight(userOf(searchParams), request);
+  const file = pathname.slice(1) || "index.html";
+  if (!Object.hasOwn(files, file)) return Response.json({ message: "there is no such page" }, { status: 404 });
+  return new Response(readFileSync(new URL(file, import.meta.url)), { headers: { "Content-Type": `${files[file]}` } });
+}
+
+const server = createServer(async (request, response) => {
+  const answer = await route(request).catch(({ message }) => Response.json({ message }, { status: 500 }));
+  response.writeHead(answer.status, { "Content-Type": `${answer.headers.get("Content-Type")}` }).end(await answer.text());
+});
+server.listen(Number(PORT), "127.0.0.1", () =>
+  console.log(`site     http://127.0.0.1:${(server.address() as AddressInfo).port}/`),
+);
