@@ -1,0 +1,12 @@
+package e2e
+
+import "testing"
+
+// TestStreamSite starts docs/examples/stream-site with its one command, and drives it and the console in Chromium
+// through a raid. If BARRAGE_SITE_SCREENSHOTS names a folder by its absolute path, it writes pictures there.
+func TestStreamSite(t *testing.T) {
+	t.Parallel()
+	node := browser(t)
+	installed(t, sdkDir)
+	script(t, node, "stream-site.mjs", barrage(t, ""))
+}
