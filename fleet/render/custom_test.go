@@ -106,6 +106,15 @@ func TestPoliciesOpenOnlyThePortsOfTheSettings(t *testing.T) {
 	contains(t, string(text(find[networkingv1.NetworkPolicy](t, files, "eu-1", "edge-admission"))), "kubernetes.io/metadata.name: web")
 }
 
+func TestTheConsoleReachesItsIdentityProvider(t *testing.T) {
+	files := render(t, fleet(t, "\nregions:", `
+federation: {config: {oidc: {issuer: "https://id.example.com:8443/staff", client_id: console, roles: {admin: [platform]}}}}
+regions:`))
+	if got := openPorts(t, files, "eu-1")["federation"]; !slices.Equal(got, []int{7000, 8443}) {
+		t.Errorf("federation processes may connect to %v", got)
+	}
+}
+
 func TestAClusterAddsToTheSettingsOfTheFleet(t *testing.T) {
 	files := render(t, fleet(t,
 		"  per_pod: 20000\n", "  api: true\n  config: {limits: {per_user: 5, rooms: 7}, tails: {total_tail_bytes: 4000000000}}\n  env: {A: all}\n  secrets: [hook]\n",

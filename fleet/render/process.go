@@ -118,7 +118,7 @@ func (p *process) objects() []object {
 func (p *process) called() map[string]list {
 	called := map[string]list{
 		"keys": {p.text("auth.jwks_url")}, "admission": {p.text("admission.address")}, "hook": {p.text("filter.hook.address")},
-		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.own.Config["events_url"]},
+		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.own.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
 	}
 	issuers, _ := lookUp(p.conf, "auth.issuers").(list)
 	for _, issuer := range issuers {

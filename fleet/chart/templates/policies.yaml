@@ -102,7 +102,7 @@ spec:
 
     {{- if $server }}
     {{- $c := include "barrage.config" $this | fromYaml }}
-    {{- $urls := list ($c.auth).jwks_url ($c.admission).address (($c.filter).hook).address ($c.demand).prometheus }}
+    {{- $urls := list ($c.auth).jwks_url ($c.admission).address (($c.filter).hook).address ($c.demand).prometheus ($c.oidc).issuer }}
     {{- range ($c.auth).issuers }}{{ $urls = append $urls .jwks_url }}{{ end }}
     {{- range $values.env }}{{ if regexMatch "^OTEL_.*_ENDPOINT$" .name }}{{ $urls = append $urls .value }}{{ end }}{{ end }}
     {{- with include "barrage.reach" (dict "addresses" $urls "namespace" $.Release.Namespace) }}{{ trim . | nindent 4 }}{{ end }}

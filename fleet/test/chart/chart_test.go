@@ -163,6 +163,7 @@ func TestValuesReachTheObjects(t *testing.T) {
 		"ConfigMap/barrage-edge":            {"max_connections=0", "per_address=0", "advertise.0=wss://chat.example.com/v1/ws"},
 		"Service/barrage-edge":              {"scheme=public", "loadBalancerClass=example.com/nlb", "https-ws.nodePort=30443"},
 		"NetworkPolicy/barrage-edge":        {"port=9443", "port=3128", "port=9000", "metadata.name=chat", "metadata.name=shop", "app=shop", "barrage.im/ingress=true"},
+		"NetworkPolicy/barrage-federation":  {"port=8444"},
 		"Ingress/barrage-edge":              {"service.name=barrage-edge", "port.number=443", "labels.dns=public", "secretName=chat-tls"},
 		"HTTPRoute/barrage-edge-api":        {"barrage-edge-api.port=8070"},
 		"HTTPRoute/barrage-federation":      {"barrage-federation.port=80"},

@@ -36,6 +36,7 @@ edge:
     limits: {max_connections: 0}
     admission: {address: "https://shop.shop.svc/admit", secret: /etc/barrage/secrets/admission/secret}
 federation:
+  config: {oidc: {issuer: "https://id.example.com:8444/staff", client_id: console, roles: {admin: [platform]}}}
   ingress: {host: console.example.com}
   route: {host: console.example.com, parentRefs: [{name: internal}]}
 predictor: {enabled: true, mode: publish, autoscaler: keda, prometheus: "http://prometheus.monitoring:9090"}
