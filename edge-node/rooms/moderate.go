@@ -68,7 +68,7 @@ func (s *Service) rankOfBackEnd() rpc.Rank {
 
 // command checks the arguments of a command, and converts it for core.
 func (s *Service) command(claims *auth.Claims, rank rpc.Rank, m *wire.Moderate) (*Command, *protocol.Error) {
-	if err := s.checkModerate(m); err != nil {
+	if err := s.checkModerate(claims, m); err != nil {
 		return nil, err
 	}
 	if action := m.GetAction(); (action == protocol.Mute || action == protocol.Ban) && s.immune(claims, rank, m.GetRoom(), m.GetUser()) {
@@ -92,14 +92,14 @@ func (s *Service) immune(actor *auth.Claims, rank rpc.Rank, room, user string) b
 	return roleIn(target, s.policies.of(room), settings, room).Rank >= rank || r != nil && r.Immune(user, rank)
 }
 
-func (s *Service) checkModerate(m *wire.Moderate) *protocol.Error {
+func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol.Error {
 	if err := protocol.CheckModerateCommand(m); err != nil {
 		return AsError(err)
 	}
 	if (m.GetPurge() || m.GetAction() == protocol.Purge) && s.core.State().GetLevel() < rpc.LevelPurge {
 		return protocol.Errorf(protocol.Unsupported, "not all servers can remove everything that a user wrote, because they are being upgraded; retract single messages until then")
 	}
-	if action, lift := strings.CutPrefix(m.GetAction(), "un"); lift {
+	if action, lift := strings.CutPrefix(m.GetAction(), "un"); lift && claims.Reaches(m.GetUser()) { // the refusal would tell of another application's user
 		if x := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action); x != nil {
 			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", action, x.GetRooms())
 		}
