@@ -77,7 +77,7 @@ async function send(path2, init = {}, token = session.token) {
   throw new ApiError(response.status, problem.code, problem.message ?? `the server answered ${response.status}`, problem.hint);
 }
 function withQuery(path2, query) {
-  const given = Object.entries(query).flatMap(([name, value]) => value ? [[name, String(value)]] : []);
+  const given = Object.entries(query).flatMap(([name, value]) => [value].flat().flatMap((v) => v ? [[name, String(v)]] : []));
   return given.length ? `${path2}?${new URLSearchParams(given)}` : path2;
 }
 async function get(path2, query = {}, token) {
@@ -230,12 +230,12 @@ function table(headings, rows, none) {
   const columns = headings.map((h) => ({ label: h.replace("#", ""), kind: h.startsWith("#") && "number" }));
   const head = columns.map((c) => el("th", { scope: "col", class: c.kind }, c.label));
   const cell = (content2, i) => el("td", { class: columns[i]?.kind, "data-label": columns[i]?.label }, content2);
-  const body = rows.map((row4) => el("tr", { "data-key": row4.key }, row4.cells.map(cell)));
+  const body = rows.map((row5) => el("tr", { "data-key": row5.key }, row5.cells.map(cell)));
   return el("table", {}, el("thead", {}, el("tr", {}, head)), el("tbody", {}, body));
 }
 
 // ui/live.ts
-var GRACE = 4 * SECOND;
+var GRACE = 5 * SECOND;
 var sources = /* @__PURE__ */ new Set();
 var painters = /* @__PURE__ */ new Set();
 function refreshAll() {
@@ -366,48 +366,64 @@ var Pages = class {
 };
 
 // audit.ts
-var PAGE = 100;
-var ACTIONS = ["ban", "unban", "mute", "unmute", "retract", "purge", "approve", "deny", "configure", "put_region", "put_drill"];
+var KINDS = {
+  "": "All",
+  "ban unban": "Bans",
+  "mute unmute": "Mutes",
+  "retract retract_own purge": "Removed messages",
+  "approve deny": "Review decisions",
+  "out disconnect_user": "Disconnected users",
+  "configure slow": "Room settings",
+  "put_policies put_filter remove_filter filter_refused": "Policies and word lists",
+  "put_region pause_rebalancing resume_rebalancing": "Regions",
+  "put_drill end_drill": "Drills",
+  "put_webhook remove_webhook replay_webhook": "Webhooks",
+  "put_event remove_event": "Announced events",
+  "put_edge remove_edge edge_lapsed": "Edges",
+  "init put_node remove_node raise_level backup restore": "Core nodes and backups"
+};
+var row = (r) => el("li", { "data-key": `${r.shard}.${r.index}` }, time(r.time_ms), el("bdi", { class: "grow", title: r.actor }, r.summary));
 function auditPage(life, query) {
-  const box = (name, more = {}) => input({ name, value: query.get(name), ...more });
-  const boxes = { room: box("room"), user: box("user"), actor: box("actor"), action: box("action", { list: "actions" }) };
-  const read = () => Object.fromEntries(Object.values(boxes).map((b) => [b.name, b.value.trim()]));
+  const boxes = { room: input(), user: input(), actor: input(), action: select(KINDS) };
+  for (const [name, box] of Object.entries(boxes)) box.value = query.get(name) ?? "";
+  const read = () => Object.fromEntries(Object.entries(boxes).map(([name, box]) => [name, box.value.trim()]));
   let filters = read();
   const pages2 = new Pages(() => source.restart());
   const source = new Source(
     life,
     15 * SECOND,
-    () => get("v1/audit", { ...filters, limit: PAGE, before_ms: pages2.cursor })
+    () => get("v1/audit", {
+      ...filters,
+      action: filters.action?.split(" "),
+      before_ms: pages2.cursor
+    })
   );
-  const onsubmit = (event) => {
+  const apply = (event) => {
     event.preventDefault();
     filters = read();
     history.replaceState(null, "", withQuery("#/audit", filters));
     pages2.reset();
   };
-  const row4 = (r) => ({
-    key: `${r.shard}.${r.index}`,
-    cells: [time(r.time_ms), el("bdi", { title: r.actor }, r.summary), el("code", {}, r.action)]
-  });
+  boxes.action.onchange = apply;
   return [
     el(
       "form",
-      { class: "panel filters", role: "search", onsubmit },
+      { class: "panel filters", role: "search", onsubmit: apply },
       field("Room", boxes.room),
       field("Affected user", boxes.user),
       field("Done by", boxes.actor),
-      field("Action", boxes.action),
-      el(
-        "datalist",
-        { id: "actions" },
-        ACTIONS.map((value) => el("option", { value }))
-      ),
+      field("Kind of action", boxes.action),
       el("button", { type: "submit", class: "main" }, "Filter")
     ),
-    panel("Records", source, ({ records, more }) => [
-      table(["Time", "What", "Action"], records.toReversed().map(row4), "No record matches."),
-      pages2.controls(more ? `${records[0]?.time_ms}` : void 0, "Newer", "Older")
-    ])
+    panel(
+      "Records",
+      source,
+      ({ records, more }) => [
+        list(records.toReversed().map(row), "No record matches."),
+        pages2.controls(more ? `${records[0]?.time_ms}` : void 0, "Newer", "Older")
+      ],
+      { kind: "audit" }
+    )
   ];
 }
 
@@ -559,7 +575,7 @@ function regionsPanel(regions, { source }) {
 var GIB = 1 << 30;
 var BEHIND = SECOND;
 function edgesPanel(regions, { source }) {
-  function row4(edge) {
+  function row5(edge) {
     const now = source.data?.edges.find((e) => e.name === edge.name);
     const reports = typeof now?.clients === "number";
     const state = !reports ? tag("no report", "bad") : edge.draining ? tag("draining", "warn") : tag("serving", "good");
@@ -568,7 +584,7 @@ function edgesPanel(regions, { source }) {
     return { key: edge.name, cells };
   }
   const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
-  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row4), "No edge is attached.");
+  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row5), "No edge is attached.");
   return panel("Edges", regions, draw, { sources: [regions, source] });
 }
 function lag({ lag_ms, state }) {
@@ -576,7 +592,7 @@ function lag({ lag_ms, state }) {
   return lag_ms > BEHIND ? tag(number(lag_ms, " ms"), "warn") : number(lag_ms, " ms");
 }
 function nodesPanel(regions, replicas) {
-  function row4(node) {
+  function row5(node) {
     const now = replicas.data?.nodes?.find((n) => n.id === node.id);
     const problem = now?.problem ?? node.problem;
     const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
@@ -594,7 +610,7 @@ function nodesPanel(regions, replicas) {
     return { key: node.id, cells };
   }
   const headings = ["Node", "Region", "State", "Role", "Version", "#Shards led", "#Highest lag", "#Free disk"];
-  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row4), "No core nodes.");
+  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row5), "No core nodes.");
   return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
 }
 function shards({ nodes: nodes2 }) {
@@ -620,7 +636,7 @@ function machinesPage(life, activity) {
 
 // rooms.ts
 var BUSIEST = 10;
-var PAGE2 = 50;
+var PAGE = 50;
 var TYPING_PAUSE = 250;
 var busiestPanel = ({ source }) => panel(
   "Busiest rooms",
@@ -637,7 +653,7 @@ function searchPanel(life) {
   const source = new Source(life, 5 * SECOND, () => {
     const name = search.value.trim();
     const pattern = name && !name.includes("*") ? `*${name}*` : name;
-    return get("v1/rooms", { pattern, limit: PAGE2, cursor: pages2.cursor });
+    return get("v1/rooms", { pattern, limit: PAGE, cursor: pages2.cursor });
   });
   let typing = 0;
   search.oninput = () => {
@@ -648,13 +664,13 @@ function searchPanel(life) {
     event.preventDefault();
     location.hash = roomAddress(search.value.trim());
   };
-  const row4 = (r) => ({ key: r.room, cells: [roomLink(r.room), number(r.members), number(r.head), ago(r.active)] });
+  const row5 = (r) => ({ key: r.room, cells: [roomLink(r.room), number(r.members), number(r.head), ago(r.active)] });
   const none = () => search.value ? "No such room exists now. You can still open it by its full name, for its settings and queue." : "No rooms yet.";
   return panel(
     "All rooms",
     source,
     ({ rooms, cursor }) => [
-      table(["Room", "#Members", "#Messages", "#Last active"], rooms.map(row4), none()),
+      table(["Room", "#Members", "#Messages", "#Last active"], rooms.map(row5), none()),
       pages2.controls(cursor)
     ],
     { tools: el("form", { role: "search", onsubmit }, search, el("button", { type: "submit" }, "Open")) }
@@ -941,7 +957,7 @@ function notice(m) {
   const what = m.purge ? `purged the messages of ${m.purge}` : `retracted message ${m.retracts}`;
   return el("p", { class: "text" }, userText(actor(m.sender ?? "")), ` ${what}`, m.text && [": ", userText(m.text)]);
 }
-function row(room, m, current) {
+function row2(room, m, current) {
   const tabindex = current ? 0 : -1;
   const attributes = { "data-key": m.seq, tabindex, title: `Message ${m.seq}` };
   if (m.retracts || m.purge) return el("li", { ...attributes, class: "notice" }, time(m.time_ms), notice(m));
@@ -984,15 +1000,17 @@ function messagesPanel(life, room) {
   let from;
   let scrolledUp = false;
   let drawn;
-  const inUse = () => scrolledUp || list2.contains(document.activeElement) || list2.matches(":hover") && matchMedia("(hover: hover)").matches || document.querySelector("dialog") !== null;
+  const inUse = () => scrolledUp || list2.matches(matchMedia("(hover: hover)").matches ? ":hover, :has(:focus-visible)" : ":focus-within") || document.querySelector("dialog") !== null;
   const hiddenBelow = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
   const source = new Source(life, SECOND, async () => {
     const path2 = roomPath(room, "history");
+    const newest = () => get(path2, { limit: NEWEST }).catch(ifMissing({ first: 0, head: 0, messages: [] }));
+    const latest = inUse() ? void 0 : await newest();
     from = inUse() ? from ?? drawn?.messages[0]?.seq : void 0;
     const held = from && await get(path2, { from, limit: HELD }).catch(ifMissing(void 0));
     if (held) return held;
     from = void 0;
-    return get(path2, { limit: NEWEST }).catch(ifMissing({ first: 0, head: 0, messages: [] }));
+    return latest ?? newest();
   });
   function older() {
     from = Math.max(drawn?.first ?? 1, (drawn?.messages[0]?.seq ?? 1) - NEWEST);
@@ -1010,7 +1028,7 @@ function messagesPanel(life, room) {
     const current = messages.find((m) => `${m.seq}` === focused) ?? messages.at(-1);
     update(
       list2,
-      messages.map((m) => row(room, m, m === current))
+      messages.map((m) => row2(room, m, m === current))
     );
   }
   function draw() {
@@ -1042,17 +1060,17 @@ function messagesPanel(life, room) {
 }
 
 // room/people.ts
-var PAGE3 = 50;
+var PAGE2 = 50;
 function membersPanel(life, room) {
   const pages2 = new Pages(() => source.restart());
   const source = new Source(
     life,
     3 * SECOND,
-    () => get(roomPath(room, "members"), { limit: PAGE3, cursor: pages2.cursor }).catch(
+    () => get(roomPath(room, "members"), { limit: PAGE2, cursor: pages2.cursor }).catch(
       ifMissing({ members: [], total: 0 })
     )
   );
-  const row4 = (m) => el(
+  const row5 = (m) => el(
     "li",
     { "data-key": m.user },
     el(
@@ -1068,7 +1086,7 @@ function membersPanel(life, room) {
   );
   return panel("Members", source, ({ members, total, cursor, counted }) => [
     note(total > 0 && plural(total, "member")),
-    list(members.map(row4), counted ? "This room only counts its members." : "Nobody is listed."),
+    list(members.map(row5), counted ? "This room only counts its members." : "Nobody is listed."),
     pages2.controls(cursor)
   ]);
 }
@@ -1086,9 +1104,9 @@ function sanctionsPanel(life, room) {
   const source = new Source(
     life,
     3 * SECOND,
-    () => get(roomPath(room, "moderation"), { limit: PAGE3, cursor: pages2.cursor })
+    () => get(roomPath(room, "moderation"), { limit: PAGE2, cursor: pages2.cursor })
   );
-  const row4 = (s) => el(
+  const row5 = (s) => el(
     "li",
     { "data-key": [s.user, s.action, s.rank, s.rooms].join(" ") },
     el(
@@ -1107,7 +1125,7 @@ function sanctionsPanel(life, room) {
   return panel(
     "Sanctions",
     source,
-    ({ sanctions, cursor }) => [list(sanctions.map(row4), "Nobody is muted or banned."), pages2.controls(cursor)],
+    ({ sanctions, cursor }) => [list(sanctions.map(row5), "Nobody is muted or banned."), pages2.controls(cursor)],
     { tools }
   );
 }
@@ -1126,7 +1144,10 @@ var decision = (item) => note(
   item.decision_reason && [": ", userText(item.decision_reason)]
 );
 function controls2(room, { id, source, message }) {
-  const decide = (label, action, title) => button(label, () => act(`Done: ${title.toLowerCase()}.`, moderate(room, { action, item: id })), { title });
+  const decide = (label, action, title) => (
+    // The second half of a double click would hit the item that has moved up.
+    button(label, (click) => click.detail < 2 && act(`${title}.`, moderate(room, { action, item: id })), { title })
+  );
   const [approve, deny] = source === "held" ? ["The message is published", "The message is not published"] : ["The message stays", "The message is retracted"];
   const user = message?.sender;
   return buttons(
@@ -1136,7 +1157,7 @@ function controls2(room, { id, source, message }) {
     user && button("Ban", () => sanction(room, "ban", user), { class: "quiet" })
   );
 }
-var row2 = (room, item) => el(
+var row3 = (room, item) => el(
   "li",
   { "data-key": item.id },
   el("div", { class: "head grow" }, item.message && author(item.message)),
@@ -1164,7 +1185,7 @@ function queuePanel(life, room) {
     ({ items, cursor, waiting }) => [
       el("p", { class: "soft" }, waiting > 0 && `${number(waiting)} waiting`),
       list(
-        items.map((item) => row2(room, item)),
+        items.map((item) => row3(room, item)),
         none()
       ),
       pages2.controls(cursor)
@@ -1223,16 +1244,16 @@ var RULES = {
   hits: "Mute after many hits"
 };
 var INHERIT = { "": "As in the policy", pass: "Off" };
-var ACTIONS2 = { ...INHERIT, flag: "Flag", mask: "Mask", shadow: "Shadow", hold: "Hold", block: "Block" };
+var ACTIONS = { ...INHERIT, flag: "Flag", mask: "Mask", shadow: "Shadow", hold: "Hold", block: "Block" };
 function spamRule(rule, label) {
-  const action = select(rule === "hits" ? { ...INHERIT, block: "Mute" } : ACTIONS2);
+  const action = select(rule === "hits" ? { ...INHERIT, block: "Mute" } : ACTIONS);
   const limit = input({ type: "number", min: 0, placeholder: "default" });
   const [span, mute] = [secondsBox({ placeholder: "default" }), secondsBox({ placeholder: "default" })];
   const allow = input({ placeholder: "example.com" });
   const details = el(
     "div",
     { class: "details" },
-    field("Limit", limit),
+    field("Number allowed", limit),
     ["repeats", "crowd", "hits"].includes(rule) && field("Within seconds", span),
     rule === "hits" && field("Mute for seconds", mute),
     rule === "links" && field("Allowed hosts", allow)
@@ -1290,7 +1311,7 @@ var newEditors = () => ({
     String,
     String
   ),
-  tags: text("Tags", input(), "For “Holders of a tag”, such as: subscriber vip", words, (tags) => tags.join(" ")),
+  tags: text("Tags", input(), "Such as: subscriber vip", words, (tags) => tags.join(" ")),
   slow_mode_ms: text("Slow mode, in seconds", secondsBox({ placeholder: "as in the policy" }), "", toMs, toSeconds),
   raid: raid(),
   moderators: text("Moderators", area(), "One user id on each line.", lines, (users) => users.join("\n")),
@@ -1421,7 +1442,7 @@ function facts(r) {
 function roomPage(life, room) {
   const source = new Source(life, 3 * SECOND, () => get(roomPath(room)).catch(ifMissing(null)));
   const tools = may("moderator") && [
-    el("a", { href: withQuery("#/audit", { room }) }, "Audit log of this room"),
+    el("a", { href: withQuery("#/audit", { room }) }, "Its audit log"),
     button("Export", () => exportMessages(room))
   ];
   const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
@@ -1429,7 +1450,7 @@ function roomPage(life, room) {
   return [
     top,
     el("div", { class: "columns wide-first even" }, messagesPanel(life, room), queuePanel(life, room)),
-    el("div", { class: "columns people" }, membersPanel(life, room), sanctionsPanel(life, room)),
+    el("div", { class: "columns wide-first people" }, membersPanel(life, room), sanctionsPanel(life, room)),
     settingsPanel(life, room)
   ];
 }
@@ -1558,7 +1579,7 @@ function replay(w) {
     action: { label: "Replay", run }
   };
 }
-function row3(w) {
+function row4(w) {
   const control = (role, label, open) => may(role) && button(label, open, { "data-key": label.split(" ")[0] });
   const skipped = w.skipped?.[0];
   return el(
@@ -1583,7 +1604,7 @@ function row3(w) {
     )
   );
 }
-var webhooksPage = (life) => panel("Receivers", new Source(life, 3 * SECOND, all), (webhooks) => list(webhooks.map(row3), "No webhooks yet."), {
+var webhooksPage = (life) => panel("Receivers", new Source(life, 3 * SECOND, all), (webhooks) => list(webhooks.map(row4), "No webhooks yet."), {
   tools: may("admin") && button("Add a webhook", () => ask(edit()))
 });
 
@@ -1759,7 +1780,7 @@ document.body.prepend(
   el(
     "header",
     { class: "top" },
-    el("a", { class: "brand", href: "#/" }, el("img", { src: "icon.svg", alt: "" }), "Barrage"),
+    el("a", { class: "brand", href: "#/" }, el("img", { src: "icon.svg", alt: "" }), el("span", {}, "Barrage")),
     nav,
     account,
     themeChoice()

@@ -35,10 +35,10 @@ export async function send(path: string, init: RequestInit = {}, token = session
   throw new ApiError(response.status, problem.code, problem.message ?? `the server answered ${response.status}`, problem.hint);
 }
 
-type Query = Record<string, string | number | undefined>;
+type Query = Record<string, string | string[] | number | undefined>;
 
 export function withQuery(path: string, query: Query): string {
-  const given = Object.entries(query).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
+  const given = Object.entries(query).flatMap(([name, value]) => [value].flat().flatMap((v) => (v ? [[name, String(v)]] : [])));
   return given.length ? `${path}?${new URLSearchParams(given)}` : path;
 }
 

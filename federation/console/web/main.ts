@@ -103,7 +103,7 @@ document.body.prepend(
   el(
     "header",
     { class: "top" },
-    el("a", { class: "brand", href: "#/" }, el("img", { src: "icon.svg", alt: "" }), "Barrage"),
+    el("a", { class: "brand", href: "#/" }, el("img", { src: "icon.svg", alt: "" }), el("span", {}, "Barrage")),
     nav,
     account,
     themeChoice(),

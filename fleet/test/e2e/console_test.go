@@ -53,7 +53,7 @@ func TestConsole(t *testing.T) {
 }
 
 // TestConsoleForModerators signs in at a real identity provider, which has a private certificate
-// authority. Requests take turns between two federation processes. Then it works in a room.
+// authority. Requests take turns between two federation processes. It also works in a room.
 func TestConsoleForModerators(t *testing.T) {
 	t.Parallel()
 	node := browser(t)
@@ -77,7 +77,13 @@ func TestConsoleForModerators(t *testing.T) {
 		"--oidc-roles-viewer", "staff", "--oidc-roles-moderator", "mods",
 	}
 	first, second := r.office(t, "first", oidc...), r.office(t, "second", oidc...)
-	script(t, node, "console/signin.mjs", provider, secure, secret, r.token(t, "viewer"), first, second)
-	backEnd := regexp.MustCompile(`TOKEN=(\S+)`).FindStringSubmatch(r.said(t))[1]
-	script(t, node, "console/room.mjs", first, r.token(t, "moderator"), r.pages[0], backEnd)
+	t.Run("sign-in", func(t *testing.T) {
+		t.Parallel()
+		script(t, node, "console/signin.mjs", provider, secure, secret, r.token(t, "viewer"), first, second)
+	})
+	t.Run("room", func(t *testing.T) {
+		t.Parallel()
+		backEnd := regexp.MustCompile(`TOKEN=(\S+)`).FindStringSubmatch(r.said(t))[1]
+		script(t, node, "console/room.mjs", first, r.token(t, "moderator"), r.pages[0], backEnd)
+	})
 }

@@ -102,7 +102,7 @@ function spamRule(rule: string, label: string) {
   const details = el(
     "div",
     { class: "details" },
-    field("Limit", limit),
+    field("Number allowed", limit),
     ["repeats", "crowd", "hits"].includes(rule) && field("Within seconds", span),
     rule === "hits" && field("Mute for seconds", mute),
     rule === "links" && field("Allowed hosts", allow),
@@ -162,7 +162,7 @@ export const newEditors = (): { [Name in keyof Required<Values>]: Editor<Values[
     String,
     String,
   ),
-  tags: text("Tags", input(), "For “Holders of a tag”, such as: subscriber vip", words, (tags) => tags.join(" ")),
+  tags: text("Tags", input(), "Such as: subscriber vip", words, (tags) => tags.join(" ")),
   slow_mode_ms: text("Slow mode, in seconds", secondsBox({ placeholder: "as in the policy" }), "", toMs, toSeconds),
   raid: raid(),
   moderators: text("Moderators", area(), "One user id on each line.", lines, (users) => users.join("\n")),

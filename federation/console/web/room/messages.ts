@@ -73,18 +73,19 @@ export function messagesPanel(life: AbortSignal, room: string) {
   // A list that moves would put another message under the pointer just before a click.
   const inUse = () =>
     scrolledUp ||
-    list.contains(document.activeElement) ||
-    (list.matches(":hover") && matchMedia("(hover: hover)").matches) ||
+    list.matches(matchMedia("(hover: hover)").matches ? ":hover, :has(:focus-visible)" : ":focus-within") ||
     document.querySelector("dialog") !== null;
   const hiddenBelow = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
 
   const source = new Source(life, SECOND, async () => {
     const path = roomPath(room, "history");
+    const newest = () => get<History>(path, { limit: NEWEST }).catch(ifMissing<History>({ first: 0, head: 0, messages: [] }));
+    const latest = inUse() ? undefined : await newest(); // the pointer may arrive during the request
     from = inUse() ? (from ?? drawn?.messages[0]?.seq) : undefined;
     const held = from && (await get<History>(path, { from, limit: HELD }).catch(ifMissing(undefined)));
     if (held) return held;
     from = undefined; // its message may have left the history
-    return get<History>(path, { limit: NEWEST }).catch(ifMissing<History>({ first: 0, head: 0, messages: [] }));
+    return latest ?? newest();
   });
 
   function older() {

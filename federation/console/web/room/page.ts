@@ -29,7 +29,7 @@ function facts(r: Room | null) {
 export function roomPage(life: AbortSignal, room: string) {
   const source = new Source(life, 3 * SECOND, () => get<Room>(roomPath(room)).catch(ifMissing(null)));
   const tools = may("moderator") && [
-    el("a", { href: withQuery("#/audit", { room }) }, "Audit log of this room"),
+    el("a", { href: withQuery("#/audit", { room }) }, "Its audit log"),
     button("Export", () => exportMessages(room)),
   ];
   const top = [el("h1", {}, room), panel("Room", source, facts, { tools })];
@@ -37,7 +37,7 @@ export function roomPage(life: AbortSignal, room: string) {
   return [
     top,
     el("div", { class: "columns wide-first even" }, messagesPanel(life, room), queuePanel(life, room)),
-    el("div", { class: "columns people" }, membersPanel(life, room), sanctionsPanel(life, room)),
+    el("div", { class: "columns wide-first people" }, membersPanel(life, room), sanctionsPanel(life, room)),
     settingsPanel(life, room),
   ];
 }

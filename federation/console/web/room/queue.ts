@@ -43,7 +43,8 @@ const decision = (item: Item) =>
 
 function controls(room: string, { id, source, message }: Item) {
   const decide = (label: string, action: string, title: string) =>
-    button(label, () => act(`Done: ${title.toLowerCase()}.`, moderate(room, { action, item: id })), { title });
+    // The second half of a double click would hit the item that has moved up.
+    button(label, (click) => click.detail < 2 && act(`${title}.`, moderate(room, { action, item: id })), { title });
   const [approve, deny] =
     source === "held"
       ? ["The message is published", "The message is not published"]

@@ -5,7 +5,7 @@ import { duration, SECOND } from "./format.ts";
 import { empty } from "./parts.ts";
 
 /** How much later than planned an answer may come before the data counts as stale. */
-const GRACE = 4 * SECOND;
+const GRACE = 5 * SECOND; // while a core node is cut off, some answers take 4 s
 
 const sources = new Set<{ refresh(): void }>();
 const painters = new Set<() => void>();

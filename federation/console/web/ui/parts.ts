@@ -4,7 +4,7 @@ import { clock } from "./format.ts";
 
 export type Tone = "good" | "warn" | "bad" | "plain" | "accent";
 
-export const button = (label: string, onclick: () => unknown, attributes: Attributes = {}) =>
+export const button = (label: string, onclick: (click: MouseEvent) => unknown, attributes: Attributes = {}) =>
   el("button", { type: "button", onclick, ...attributes }, label);
 
 export const tag = (text: string, tone: Tone = "plain") => el("span", { class: `tag ${tone}` }, text);

@@ -171,14 +171,17 @@ await run(async () => {
     await says(adminPage, "No webhooks yet");
     await adminPage.context().close();
   });
-  await step("the audit log is filtered by who did it", async () => {
+  await step("the audit log is filtered by who did what", async () => {
     await go(page, "Audit log");
     await says(page, /^admin /);
     await looksRight(page, "audit");
     await page.getByLabel("Done by").fill("operator");
     await page.keyboard.press("Enter");
+    await page.getByLabel("Kind of action").selectOption("Regions");
     await says(page, MARKUP);
-    for (const text of await page.locator("td bdi").allTextContents()) assert.match(text, /^operator/);
+    const records = await panel(page, "Records").locator("bdi").allTextContents();
+    assert.equal(records.length, 2, `${records}`); // the drain and the return
+    for (const text of records) assert.match(text, /^operator .*ap is/);
   });
   await step("a viewer looks, and has no controls", async () => {
     const limited = await open(office, viewer);

@@ -111,7 +111,8 @@ export async function run(steps) {
     assert.deepEqual(complaints, []);
     console.log(`${passed.length} passed, 0 failed`);
   } catch (error) {
-    for (const page of browser.contexts().flatMap((c) => c.pages())) console.error(page.url(), (await page.innerText("body")).replace(/\n+/g, " | "));
+    for (const page of browser.contexts().flatMap((c) => c.pages()))
+      console.error(page.url(), (await page.innerText("body")).replace(/\n+/g, " | "));
     console.error(complaints);
     throw error;
   } finally {

@@ -127,8 +127,9 @@ await run(async () => {
     assert.match(await text(await download.createReadStream()), /What a goal/);
   });
   await step("a reader who has scrolled back stays there, and can return to the newest", async () => {
-    for (let i = 0; i < 110; i++) await backEnd("POST", "messages", { text: `line ${i}.` });
-    await says(messages, "line 109.");
+    await page.mouse.move(0, 0);
+    await Promise.all(Array.from({ length: 100 }, (_, i) => backEnd("POST", "messages", { text: `line ${i}` })));
+    await messages.getByText("What a goal").waitFor({ state: "detached" });
     await button(messages, "Older messages").click();
     await says(messages, "What a goal");
     await backEnd("POST", "messages", { text: "the last word" });
