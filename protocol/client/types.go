@@ -67,7 +67,10 @@ type Message struct {
 	// BackEnd: the application's back end has published it, perhaps as another user. No client
 	// can set that.
 	BackEnd bool
-	Profile *Profile // of the sender; nil: none
+	// Reserved: a back end has published it, with a kind that the policy reserves. Samples never
+	// leave such a message out.
+	Reserved bool
+	Profile  *Profile // of the sender; nil: none
 	// Live: the message arrived as it was published. It is false for the messages of
 	// JoinOptions.Recent, for those that were missed while away, and in History.
 	Live bool
@@ -274,7 +277,7 @@ func toMessage(epoch string, m *wire.Message) Message {
 	return Message{
 		Seq: m.GetSeq(), Epoch: epoch, Time: time.UnixMilli(m.GetTimeMs()), Sender: m.GetSender(), Name: m.GetName(),
 		Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(), Retracts: m.GetRetracts(), Gone: m.GetGone(), Shadow: m.GetShadow(), Purge: m.GetPurge(),
-		Moderator: m.GetModerator(), BackEnd: m.GetBackEnd(), Profile: toProfile(m.GetProfile()),
+		Moderator: m.GetModerator(), BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: toProfile(m.GetProfile()),
 	}
 }
 
