@@ -43,8 +43,16 @@ func TestFactsReachBothEncodingsAndAreNoPartOfTheBody(t *testing.T) {
 
 func TestProfilesAreChecked(t *testing.T) {
 	for _, bad := range []*wire.Profile{
-		{Badges: strings.Split("a b c d e f g h i", " ")}, {Badges: []string{"<b>"}}, {Badges: []string{""}}, {Color: "red"}, {Color: "#0g0000"},
-		{Avatar: "javascript:alert"}, {Avatar: "//other.example/a.png"}, {Avatar: `/a.png"`}, {Avatar: `/\other.example`}, {Avatar: "/" + strings.Repeat("a", protocol.MaxAvatar)},
+		{Badges: strings.Split("a b c d e f g h i", " ")},
+		{Badges: []string{"<b>"}},
+		{Badges: []string{""}},
+		{Color: "red"},
+		{Color: "#0g0000"},
+		{Avatar: "javascript:alert"},
+		{Avatar: "//other.example/a.png"},
+		{Avatar: `/a.png"`},
+		{Avatar: `/\other.example`},
+		{Avatar: "/" + strings.Repeat("a", protocol.MaxAvatar)},
 	} {
 		if protocol.CheckProfile(bad) == nil {
 			t.Errorf("%v is accepted", bad)

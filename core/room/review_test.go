@@ -134,6 +134,9 @@ func TestReportsOfOneMessageAreOneItem(t *testing.T) {
 	if waiting, decided := s.queue("waiting"), s.queue("decided"); len(waiting) != 1 || waiting[0].Message.Seq != 3 || len(decided) != 2 || decided[0].DecidedBy != "max" {
 		t.Errorf("waiting %v, decided %v", waiting, decided)
 	}
+	if got := s.events("w"); strings.Count(got, rpc.EventMessageReported) != 3 || strings.Count(got, rpc.EventMessageDenied) != 2 {
+		t.Errorf("events:\n%s", got)
+	}
 	if s.must(s.now, section(0, 0, 0, eraseName("ann", "*"))); s.stores("said by ann") {
 		t.Error("the reason of an erased reporter is still stored")
 	}

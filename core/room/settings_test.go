@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"bytes"
+	"fmt"
 	"runtime"
 	"strconv"
 	"strings"
@@ -217,6 +218,24 @@ func TestAMessageThatIsRetractedWhileItIsPinnedIsNotPinned(t *testing.T) {
 	s.do(protocol.NotFound, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{
 		Action: rpc.ActionConfigure, Configure: &wire.Configure{Set: &wire.Settings{Pinned: &wire.Message{Seq: 1}}}, Message: copied, Epoch: epoch,
 	})
+}
+
+func TestAMembersProfileIsListedAndReportedUntilItIsErased(t *testing.T) {
+	s := newSite(t)
+	profile, _ := proto.Marshal(&wire.Profile{Avatar: "/ann.png"})
+	users := []*rpc.UserPresence{{User: "ann", Sessions: 1, Profile: profile}, {User: "bob", Sessions: 1}}
+	s.must(s.now, section(1, 1, 1, lease("e", 60_000), presence(&rpc.RoomPresence{Room: "live", Sessions: 2, Users: users})))
+	s.restart()
+	if got, _, _, _, _ := s.Members("live", "", 0); len(got) != 2 || !bytes.Equal(got[0].Profile, profile) || len(got[1].Profile) > 0 {
+		t.Errorf("members: %v", got)
+	}
+	for _, want := range []int{1, 0} {
+		events, err := s.follow("w", room.QueueOf("live"))
+		if got := strings.Count(fmt.Sprint(events), "/ann.png"); err != nil || got != want {
+			t.Errorf("%d events have the profile, want %d; error %v", got, want, err)
+		}
+		s.must(s.now, section(0, 0, 0, eraseName("ann", "*")))
+	}
 }
 
 func TestLevel2KnowsNoSettingsAndNoQueue(t *testing.T) {

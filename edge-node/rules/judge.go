@@ -90,13 +90,13 @@ func (s *Enforcer) Judge(room string, policy *rpc.Policy, text []byte) (o Outcom
 const maxMatch = 128
 
 // match returns the part of a text that an entry has found. If another match overlaps it, that is the entry's word.
-func (s *set) match(text []byte, entry uint32) string {
-	for _, span := range s.filter.Scan(nil, text) {
+func (r *set) match(text []byte, entry uint32) string {
+	for _, span := range r.filter.Scan(nil, text) {
 		if span.Entry == entry {
 			return CutText(string(text[span.Start:span.End]), maxMatch)
 		}
 	}
-	return CutText(s.filter.Entry(entry).Word, maxMatch)
+	return CutText(r.filter.Entry(entry).Word, maxMatch)
 }
 
 // MaskName returns a display name with asterisks for the words that the room's rules would mask or stop in a message.
