@@ -145,6 +145,7 @@ try {
     assert.deepEqual([again.seq, again.duplicate], [first.seq, true]);
     await within(sue, ".highlight", "Lisbon").locator(".badge.subscriber").waitFor();
     await assert.rejects(raiders[0].publish({ kind: "highlight", text: "for free" }), { code: "forbidden" });
+    await picture(vic, "site-highlight-phone");
   });
 
   await step("authors delete their own messages, and no others", async () => {

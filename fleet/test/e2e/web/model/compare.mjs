@@ -36,7 +36,24 @@ export function fromModel(model, view) {
   const state = differ("state", room.state, { ...want, paused: !!view.pause }) ?? sanctionDiffers(model, view);
   if (state) return state;
   if (want.phase === "lost") return lostListDiffers(model, view);
-  return linesDiffer(model, view) || missingLine(model, view) || pauseDiffers(model, view) || eventsDiffer(model, view);
+  return (
+    settingsDiffer(model, view) ||
+    linesDiffer(model, view) ||
+    missingLine(model, view) ||
+    pauseDiffers(model, view) ||
+    eventsDiffer(model, view)
+  );
+}
+
+function settingsDiffer(model, { name, room: { state } }) {
+  const [want, pinned] = model.publicSettings(name);
+  const { seq, sender, text, kind, profile, backEnd } = pinned ?? {};
+  const review = { waiting: state.can.moderate && model.waiting(name).length, present: state.can.moderate };
+  return (
+    differ("settings", state.settings, want) ??
+    differ("pin", state.settings.pinned ?? {}, { seq, sender, name: pinned?.name, text, kind, profile, backEnd }) ??
+    differ("review", { ...state.review, present: !!state.review }, review)
+  );
 }
 
 function sanctionDiffers(model, { name, page: { who }, room: { state } }) {
@@ -47,11 +64,12 @@ function sanctionDiffers(model, { name, page: { who }, room: { state } }) {
   const action = lost ? "ban" : "mute";
   const given = model.against(name, who, action);
   const got = state.sanction;
-  if (lost ? state.error.code === "forbidden" : model.role(who) === "muted") {
-    // A lack of rights is no ban. The role "muted" hides a moderator's mute, and the server words its reason.
+  const mutedByRights = model.role(name, who) === "muted" || (model.isSilenced(name, who) && !given[0]);
+  if (lost ? state.error.code === "forbidden" : mutedByRights) {
+    // A lack of rights is no ban. The role "muted" hides a moderator's mute, but the settings do not. The server words the reason.
     if (lost ? !got : got?.action === "mute" && got.byRights && !got.until) return;
   } else if (got ? given.some((want) => isSanction(got, want)) : !given[0]) return;
-  return `state sanction: ${show(got)}, but the model has ${show(given)} and the role ${model.role(who)}`;
+  return `state sanction: ${show(got)}, but the model has ${show(given)} and the role ${model.role(name, who)}`;
 }
 
 function isSanction(got, { action, reason, source, until, latest = until }) {
@@ -78,7 +96,7 @@ function linesDiffer(model, view) {
   const { messages } = view.room;
   const { log } = model.room(view.name);
   if (new Set(messages.map(({ id }) => id)).size < messages.length) return `ids repeat: ${messages.map(({ id }) => id)}`;
-  const lineOf = model.lineFor(view.page.who);
+  const lineOf = model.lineFor(view.name, view.page.who);
   let last = 0;
   return first(messages, (entry) => {
     if (entry.gap) return !(entry.gap.last < model.keptFrom(view.name)) && `needless gap: ${show(entry.gap)}`;
@@ -170,14 +188,25 @@ export function historyDiffers(model, room, who, { first: oldest, head, messages
   const { log } = model.room(room);
   if (head !== log.length || oldest > model.keptFrom(room) || (head && messages.length !== head - oldest + 1))
     return `history: ${messages.length} messages from ${oldest} to ${head}, but the log ends at ${log.length}`;
-  const lineOf = model.lineFor(who);
+  const lineOf = model.lineFor(room, who);
   return first(messages.entries(), ([i, got]) => {
     const message = log[oldest + i - 1];
     const { seq, retracts, purge } = message;
     if (retracts) return differ("history", got, { seq, retracts, purge });
     const line = lineOf(message);
     if (!line) return differ("history", got, { seq, gone: "withheld", sender: "", text: "" });
-    const { sender, name, text, time, shadow } = line;
-    return differ("history", got, { seq, sender, name, text, time_ms: time, shadow, gone: message.gone && "retracted" });
+    const { sender, name, text, time, shadow, kind, profile, backEnd } = line;
+    return differ("history", got, {
+      seq,
+      sender,
+      name,
+      text,
+      kind,
+      profile,
+      back_end: backEnd,
+      time_ms: time,
+      shadow,
+      gone: message.gone && "retracted",
+    });
   });
 }

@@ -1,13 +1,42 @@
 // Turns a seed into steps. A step is plain data and can be taken in any state, so any part of a sequence is a sequence too.
 
 /** How many steps follow the opening ones. */
-const length = 20;
+const length = 24;
 
 const users = ["ann", "ann", "bob", "bob", "eve"];
 const rooms = ["main", "main", "main", "main", "main", "side"];
 const pages = [1, 1, 2, 2, 3];
-const grants = ["member", "member", "member", "member", "moderator", "moderator", "owner", "muted", "reader", "writer", "none"];
-const contents = ["plain", "plain", "plain", "plain", "long", "shadow", "shadow", "mask", "block"];
+const grants = [
+  "member",
+  "member",
+  "member",
+  "subscriber",
+  "subscriber",
+  "moderator",
+  "moderator",
+  "owner",
+  "muted",
+  "reader",
+  "writer",
+  "none",
+];
+const contents = [
+  "plain",
+  "plain",
+  "plain",
+  "plain",
+  "long",
+  "shadow",
+  "shadow",
+  "mask",
+  "block",
+  "hold",
+  "hold",
+  "link",
+  "link",
+  "roomWord",
+  "paid",
+];
 
 /** Returns a source of numbers in [0, 1): SplitMix32. */
 function generator(seed) {
@@ -41,7 +70,20 @@ export function draw(seed) {
     filter: pick("enforce", "enforce", "enforce", "off"),
     retain: pick(1000, 1000, 1000, 25),
     bytes: pick(2000, 2000, 200),
+    reserved: pick([], ["paid"]),
+    retractOwn: pick(true, true, false),
+    links: pick(undefined, "block", "hold"),
   });
+  const setting = () =>
+    pick(
+      pick({ writers: "tags", tags: ["sub"] }, { writers: "tags", tags: ["vip"] }, { writers: "moderators" }),
+      { writers: null },
+      { moderators: pick(null, [one(users)], [one(users)]) },
+      { words: pick(null, true, true) },
+      { links: pick(null, "pass", "block", "hold", "hold") },
+      { raid: pick(null, true) },
+    );
+  const decision = () => ({ by: pick("backEnd", "operator", one(pages), one(pages)), action: pick("approve", "deny") });
   const sanction = (action) => ({ ...target(), action, by: pick(by(), by(), by(), "pattern"), ms: pick(0, 0, 1500, 600_000) });
 
   // name: [weight, fields]
@@ -55,14 +97,14 @@ export function draw(seed) {
     cut: [2, () => ({ page: one(pages) })],
     offline: [3, () => ({ page: one(pages) })],
     online: [4, () => ({})],
-    publish: [8, () => ({ ...view(), content: one(contents) })],
+    publish: [14, () => ({ ...view(), content: one(contents) })],
     loseAck: [2, () => ({ ...view(), meanwhile: pick("nothing", "mute", "ban", "purge"), next: pick("cut", "reload") })],
     older: [5, () => ({ ...view(), limit: pick(5, 50) })],
     pause: [2, view],
     resume: [2, () => ({})],
     seek: [5, () => ({ ...view(), to: pick(share(), share(), share(), "before", "recording", "live") })],
     unfollow: [1, () => ({})],
-    post: [5, () => ({ ...target(), grant: pick("backEnd", "backEnd", one(grants)), content: one(contents) })],
+    post: [7, () => ({ ...target(), grant: pick("backEnd", "backEnd", one(grants)), content: one(contents) })],
     retry: [5, () => ({ room: one(rooms), at: share(), by: pick("backEnd", "page", "page", one(grants)) })],
     wave: [6, () => wave(pick("plain", "shadow", "retracted", "purged"))],
     read: [2, () => ({ ...who(), room: one(rooms) })],
@@ -71,15 +113,21 @@ export function draw(seed) {
     kick: [1, target],
     lift: [6, () => ({ at: share(), by: by() })],
     runOut: [2, () => ({})],
-    retract: [4, () => ({ room: one(rooms), at: share(), by: by() })],
+    retract: [7, () => ({ room: one(rooms), at: share(), by: pick(by(), one(pages)), which: pick("any", "own", "pinned") })],
     purge: [3, () => ({ ...target(), by: by() })],
     slow: [1, () => ({ room: one(rooms), by: by(), ms: pick(0, 2, 5) })],
-    policy: [5, policy],
+    policy: [6, policy],
+    configure: [10, () => ({ room: one(rooms), by: by(), set: { ...setting(), ...setting() } })],
+    pin: [5, () => ({ room: one(rooms), at: share(), by: by(), remove: random() < 0.15 })],
+    report: [6, () => ({ ...view(), at: share() })],
+    decide: [10, () => ({ room: one(rooms), at: share(), decisions: [decision(), decision()] })],
   };
   const urn = Object.entries(kinds).flatMap(([name, [weight]]) => Array(weight).fill(name));
 
   const steps = [
     { do: "wave", ...wave("plain"), room: "main" },
+    { do: "policy", ...policy(), verbs: [], role: "member" },
+    { do: "configure", room: "main", by: "backEnd", set: { words: true, links: pick(null, "hold") } },
     { do: "open", ...open(1) },
     { do: "open", ...open(2) },
   ];

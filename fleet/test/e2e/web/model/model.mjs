@@ -16,6 +16,7 @@ export const grants = {
   writer: { verbs: ["join", "publish"] },
   muted: { role: "muted" },
   member: { role: "member" },
+  subscriber: { role: "member", tags: ["sub"] },
   moderator: { role: "moderator" },
   owner: { role: "owner" },
   backEnd: { role: "moderator", verbs: ["speak", "manage"] },
@@ -25,12 +26,29 @@ export const grants = {
 export const ranks = { muted: 0, member: 0, moderator: 1, owner: 2, backEnd: 3, operator: 4 };
 
 /** The word that triggers each action of the filter. */
-export const words = { shadow: "zounds", mask: "gadzooks", block: "egads" };
+export const words = { shadow: "zounds", mask: "gadzooks", block: "egads", hold: "crikey" };
+
+/** What a room's own words block, and what breaks the spam rule "links". */
+export const roomWord = "fiddlesticks";
+export const link = "https://spam.test/offer";
+
+/** The profile in a user's tokens. Eve has none. */
+export const profileOf = (user) => (user.endsWith("eve") ? undefined : { badges: [user.slice(-3)], color: "#00aa77" });
 
 export const nameOf = (user) => user.toUpperCase();
 
 export class Model {
-  policy = { verbs: [], role: "member", moderators: [], owners: [], filter: "enforce", retain: 1000, bytes: 4096 };
+  policy = {
+    verbs: [],
+    role: "member",
+    moderators: [],
+    owners: [],
+    filter: "enforce",
+    retain: 1000,
+    bytes: 4096,
+    reserved: [],
+    retractOwn: false,
+  };
   /** The lowest retention so far. */
   retained = 1000;
   /**
@@ -40,9 +58,12 @@ export class Model {
   sanctions = [];
   #rooms = new Map();
 
-  /** The log has the message with seq n at index n - 1. */
+  /**
+   * The log has the message with seq n at index n - 1. The settings have `pinned` as a seq, and `links` as the action of that spam
+   * rule. The queue has { source, state, message, rule, reason, reporters, by, erased }, the oldest first.
+   */
   room(name) {
-    if (!this.#rooms.has(name)) this.#rooms.set(name, { log: [], slowMode: 0 });
+    if (!this.#rooms.has(name)) this.#rooms.set(name, { log: [], slowMode: 0, settings: {}, queue: [] });
     return this.#rooms.get(name);
   }
 
@@ -55,15 +76,37 @@ export class Model {
     return Math.max(1, this.head(room) - this.retained + 1);
   }
 
-  /** The role that token and policy give. */
-  role({ user, grant }) {
-    const roles = [grants[grant].role, this.#namedRole(user), this.policy.role];
+  /** The role that token, policy and the room's settings give. */
+  role(room, who) {
+    const roles = [
+      grants[who.grant].role,
+      this.#namedRole(who.user),
+      this.#isAppointed(room, who) && "moderator",
+      this.policy.role,
+    ];
     return ["owner", "moderator", "muted", "member"].find((role) => roles.includes(role));
   }
 
   #namedRole(user) {
     if (this.policy.owners.includes(user)) return "owner";
     return this.policy.moderators.includes(user) ? "moderator" : undefined;
+  }
+
+  /** The settings make a moderator only of a user who may join. */
+  #isAppointed(room, who) {
+    return this.room(room).settings.moderators?.includes(who.user) && this.#grants(who, "join");
+  }
+
+  moderates(room, who) {
+    return ranks[this.role(room, who)] >= ranks.moderator;
+  }
+
+  /** Whether the user's role or the room's settings forbid writing. The settings only take away a right that the user has. */
+  isSilenced(room, who) {
+    const { writers, tags } = this.room(room).settings;
+    if (this.moderates(room, who)) return false;
+    const lacksTag = writers === "tags" && !grants[who.grant].tags?.some((tag) => tags.includes(tag));
+    return this.role(room, who) === "muted" || (this.#grants(who, "publish") && (writers === "moderators" || lacksTag));
   }
 
   #grants({ user, grant }, verb) {
@@ -73,7 +116,7 @@ export class Model {
 
   /** The sanctions with this action that reach a user. */
   against(room, who, action) {
-    const rank = ranks[this.role(who)];
+    const rank = ranks[this.role(room, who)];
     return this.sanctions.filter(
       (s) => (s.room === room || s.source === "pattern") && s.user === who.user && s.action === action && rank < s.rank,
     );
@@ -81,9 +124,9 @@ export class Model {
 
   /** The codes with which the server may refuse a verb. With several causes, it may name any. Empty: it must allow the verb. */
   refusals(room, who, verb) {
-    const muted = this.role(who) === "muted" || this.against(room, who, "mute").length > 0;
+    const muted = this.isSilenced(room, who) || this.against(room, who, "mute").length > 0;
     return [
-      !this.#grants(who, verb) && "forbidden",
+      !this.#grants(who, verb) && !this.#isAppointed(room, who) && "forbidden",
       this.against(room, who, "ban").length > 0 && "banned",
       verb === "publish" && muted && "muted",
     ].filter(Boolean);
@@ -93,15 +136,40 @@ export class Model {
     return this.refusals(room, who, verb).length === 0;
   }
 
+  /** Why a held message cannot be approved now. */
+  approvalRefusals(room, { sender, text }) {
+    const refusals = this.publishRefusals(room, { user: sender, grant: "backEnd" }, { text });
+    return refusals.filter((code) => code !== "held" && code !== "blocked");
+  }
+
   /** Like refusals, for a new message. A back end that speaks for a user is bound by the user's sanctions, but not by roles. */
-  publishRefusals(room, who, text) {
+  publishRefusals(room, who, { text, kind }) {
     const author = { user: who.user, grant: "none" };
     const sanctioned = (action) => this.against(room, author, action).length > 0;
     const ofUser =
       who.grant === "backEnd"
         ? [sanctioned("ban") && "banned", sanctioned("mute") && "muted"]
         : this.refusals(room, who, "publish");
-    return [...ofUser, text.length > this.policy.bytes && "too_large", this.#hits(text, "block") && "blocked"].filter(Boolean);
+    const { action } = this.verdict(room, who, text);
+    const all = [
+      ...ofUser,
+      who.grant !== "backEnd" && this.policy.reserved.includes(kind) && "forbidden",
+      text.length > this.policy.bytes && "too_large",
+      action === "block" && "blocked",
+    ].filter(Boolean);
+    return !all[0] && action === "hold" ? ["held"] : all;
+  }
+
+  /** What stops a text: { action, rule }. No text breaks two rules. Moderators are bound only by the word lists. */
+  verdict(room, who, text) {
+    const listed = ["block", "hold"].find((action) => this.#hits(text, action));
+    if (listed || (who.grant !== "backEnd" && this.moderates(room, who))) return { action: listed };
+    const { settings } = this.room(room);
+    if (settings.words?.some((word) => text.includes(word))) return { action: "block", rule: "words" };
+    if (who.grant === "backEnd") return {};
+    // The raid rule of every policy here blocks links.
+    const action = settings.raid ? "block" : (settings.links ?? this.policy.links);
+    return text.includes(link) && action && action !== "pass" ? { action, rule: "links" } : {};
   }
 
   #hits(text, action) {
@@ -109,12 +177,15 @@ export class Model {
   }
 
   /** Appends a message, and returns its seq. */
-  publish(room, { user, key, text, time }) {
+  publish(room, { user, key, text, kind, time, profile, backEnd }) {
     const stored = this.#hits(text, "mask") ? text.replace(words.mask, "*".repeat(words.mask.length)) : text;
     return this.#append(room, {
       sender: user,
       name: nameOf(user),
       key,
+      kind,
+      profile,
+      backEnd,
       written: text,
       text: stored,
       time,
@@ -122,20 +193,33 @@ export class Model {
     });
   }
 
-  /** Returns the seq of the retraction. Repeating it has no second effect. */
-  retract(room, seq) {
+  /** Returns the seq of the retraction. Repeating it has no second effect. A moderator's retraction also denies a report. */
+  retract(room, seq, moderator) {
     const message = this.room(room).log[seq - 1];
-    message.gone = true;
+    const report = this.waiting(room).find((item) => item.message === message);
+    if (report && moderator && !message.retractedBy) Object.assign(report, { state: "denied", by: moderator });
+    this.#erase(room, message);
     message.retractedBy ??= this.#append(room, { retracts: seq });
     return message.retractedBy;
   }
 
-  /** Returns the seq of the purge. Repeating it at once has no second effect. */
-  purge(room, user) {
-    const { log } = this.room(room);
+  /** Returns the seq of the purge. Repeating it at once adds nothing to the log. It takes the user's texts out of the queue. */
+  purge(room, user, moderator) {
+    const { log, queue } = this.room(room);
+    for (const item of queue) {
+      const isAuthor = item.message.sender === user;
+      if (isAuthor || item.reporters?.[0] === user) item.reason = "";
+      if (isAuthor) Object.assign(item, { erased: true }, item.state === "waiting" && { state: "denied", by: moderator });
+    }
     if (log.at(-1)?.purge === user) return log.length;
-    for (const message of log) if (message.sender === user) Object.assign(message, { gone: true, name: "" });
+    for (const message of log) if (message.sender === user) this.#erase(room, Object.assign(message, { name: "" }));
     return this.#append(room, { retracts: log.length + 1, purge: user });
+  }
+
+  #erase(room, message) {
+    const { settings } = this.room(room);
+    message.gone = true;
+    if (settings.pinned === message.seq) settings.pinned = undefined;
   }
 
   #append(room, message) {
@@ -168,9 +252,9 @@ export class Model {
   }
 
   /** Returns a function that says what a user sees of a message: undefined if it makes no line in a chat. */
-  lineFor(who) {
-    const moderates = ranks[this.role(who)] >= ranks.moderator;
-    return ({ seq, sender, name, time, text, shadow, gone, retracts }) => {
+  lineFor(room, who) {
+    const moderates = this.moderates(room, who);
+    return ({ seq, sender, name, time, text, kind, profile, backEnd, shadow, gone, retracts }) => {
       const own = sender === who.user;
       if (retracts || (shadow && !moderates && !own)) return undefined;
       return {
@@ -182,12 +266,15 @@ export class Model {
         shadow: shadow && moderates,
         status: gone ? "gone" : "sent",
         text: gone ? "" : text,
+        kind: !gone && kind,
+        profile: !gone && profile,
+        backEnd: !gone && backEnd,
       };
     };
   }
 
   lines(room, who) {
-    return this.room(room).log.map(this.lineFor(who)).filter(Boolean);
+    return this.room(room).log.map(this.lineFor(room, who)).filter(Boolean);
   }
 
   /** The fields of `room.state` that follow from the rules. */
@@ -200,9 +287,21 @@ export class Model {
       history: may("history"),
       members: may("members"),
       moderate: may("moderate"),
+      report: joined,
+      retractOwn: joined && this.policy.retractOwn,
     };
     if (!joined) return { phase: "lost", user: who.user, can };
-    const role = this.refusals(room, who, "publish").includes("muted") ? "muted" : this.role(who);
+    const role = this.refusals(room, who, "publish").includes("muted") ? "muted" : this.role(room, who);
     return { phase: "joined", user: who.user, can, role, slowMode: this.room(room).slowMode, messageBytes: this.policy.bytes };
+  }
+
+  /** The settings that every member sees, and the pinned message. */
+  publicSettings(room) {
+    const { writers = "everybody", tags = [], raid, data, pinned } = this.room(room).settings;
+    return [{ writers, tags, raid, data }, this.room(room).log[pinned - 1]];
+  }
+
+  waiting(room) {
+    return this.room(room).queue.filter(({ state }) => state === "waiting");
   }
 }

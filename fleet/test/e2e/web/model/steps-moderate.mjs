@@ -1,39 +1,14 @@
-// What moderators, back ends and operators decide. `by` is the number of a page, "backEnd", "operator", or "pattern" for an
-// operator's sanction in all rooms of the sequence.
+// What moderators, back ends and operators decide. actor.mjs explains `by`.
 import { setTimeout as delay } from "node:timers/promises";
-import { show } from "./compare.mjs";
+import { actor, expectSeq, recent } from "./actor.mjs";
 import { ranks } from "./model.mjs";
-import { answerOf, clockSlack, Fault } from "./wait.mjs";
+import { clockSlack } from "./wait.mjs";
 import { unchanged } from "./world.mjs";
 
 /** The step "runOut" waits for sanctions that end within this many milliseconds. */
 const soon = 15_000;
 /** How long a user stays out after a kick, in milliseconds. */
 const kickTime = 10_000;
-
-/** Returns { who, rank, refusals, send } for `by`. The back end stands in for a page that is not in the room. */
-function actor(world, room, by) {
-  const { model, server } = world;
-  const view = world.view(by, room);
-  if (view?.room.state.phase === "joined") {
-    const { who } = view.page;
-    return {
-      who,
-      rank: ranks[model.role(who)],
-      refusals: () => model.refusals(room, who, "moderate"),
-      send: ({ duration_ms, ...command }) =>
-        answerOf(view.room.moderate({ ...command, ...(duration_ms >= 0 && { for: duration_ms }) })),
-    };
-  }
-  const path = `/rooms/${by === "pattern" ? world.pattern : room}/moderation`;
-  if (by === "operator" || by === "pattern")
-    return { rank: ranks.operator, refusals: () => [], send: (command) => server.admin("POST", path, command) };
-  return { rank: ranks.backEnd, refusals: () => [], send: (command) => world.api(world.backEnd, "POST", path, command) };
-}
-
-function expectSeq(what, answer, seq) {
-  if (answer.seq !== seq) throw new Fault(`answer to ${what}: ${show(answer)}, but the model has seq ${seq}`);
-}
 
 /** Nobody replaces or lifts the sanction of a higher rank. */
 const outranked = (model, sanction, rank) => (model.sameAs(sanction)?.rank > rank ? ["forbidden"] : []);
@@ -47,7 +22,7 @@ function endOf(answer, asked, ms) {
 /** Mutes or bans a user, for `ms` or until it is lifted. */
 export async function sanction(world, { room, user, action, by, ms, purge, n }) {
   const { model } = world;
-  const { who, rank, refusals, send } = actor(world, room, by);
+  const { who, user: moderator, rank, refusals, send } = actor(world, room, by);
   const source = by === "pattern" ? "pattern" : "room";
   const given = { room: source === "room" ? room : undefined, user, action, rank, source, reason: `step ${n}` };
   const purges = purge && action === "ban" && source === "room" && model.head(room) > 0;
@@ -55,14 +30,14 @@ export async function sanction(world, { room, user, action, by, ms, purge, n }) 
   const answer = await send({ action, user, duration_ms: ms, reason: given.reason, ...(purges && { purge: true }) });
   // A sanction that would have no effect is refused. The edge knows a token's role only while that token is in the room, and a
   // page that was just closed may still be.
-  const isImmune = (grant) => ranks[model.role({ user, grant })] >= rank;
+  const isImmune = (grant) => ranks[model.role(room, { user, grant })] >= rank;
   const surelyImmune = isImmune("none") || user === who?.user;
-  if (answer.refused === "forbidden" && [...(world.grantsUsed.get(user) ?? [])].some(isImmune)) return;
+  if (answer.refused === "forbidden" && ["member", ...(world.grantsUsed.get(user) ?? [])].some(isImmune)) return;
   const all = () => [...refusals(), ...outranked(model, given, rank), ...(surelyImmune ? ["forbidden"] : [])];
   if (!world.accepted(action, answer, all)) return;
   model.impose({ ...given, ...endOf(answer, asked, ms) });
   world.changed.push(given);
-  if (purges) expectSeq("ban with purge", answer, model.purge(room, user));
+  if (purges) expectSeq("ban with purge", answer, model.purge(room, user, moderator));
 }
 
 /** The back end takes a user out of a room, for a few seconds. */
@@ -98,15 +73,21 @@ export async function runOut(world) {
   await delay(Math.max(Date.now(), ...ends) - Date.now() + 1);
 }
 
-/** Retracts a message, which may be gone already. */
-export async function retract(world, { room, at, by }) {
+/** Retracts a message, which may be gone already. `which` prefers the actor's "own" messages, the "pinned" one, or "any". */
+export async function retract(world, { room, at, by, which }) {
   const { model } = world;
-  const candidates = model.room(room).log.filter(({ seq, retracts }) => !retracts && seq >= model.keptFrom(room));
-  const message = candidates.at(-1 - Math.floor(at ** 2 * candidates.length));
+  const { who, user, refusals: ofModerator, send } = actor(world, room, by);
+  const isWanted = {
+    any: () => true,
+    own: ({ sender }) => sender === who?.user,
+    pinned: ({ seq }) => seq === model.room(room).settings.pinned,
+  };
+  const message = recent(model, room, at, isWanted[which]) ?? recent(model, room, at);
   if (!message) return unchanged;
-  const { refusals, send } = actor(world, room, by);
+  const refusals = () => (model.policy.retractOwn && isWanted.own(message) ? model.refusals(room, who, "join") : ofModerator());
   const answer = await send({ action: "retract", seq: message.seq });
-  if (world.accepted("retract", answer, refusals)) expectSeq("retract", answer, model.retract(room, message.seq));
+  if (world.accepted("retract", answer, refusals))
+    expectSeq("retract", answer, model.retract(room, message.seq, !ofModerator()[0] && user));
 }
 
 /** The back end retracts messages one by one, as far as history has them. */
@@ -120,9 +101,9 @@ export async function retractAll(world, room, seqs) {
 
 export async function purge(world, { room, user, by }) {
   if (!world.model.head(room)) return unchanged; // the room may not exist yet
-  const { refusals, send } = actor(world, room, by);
+  const { user: moderator, refusals, send } = actor(world, room, by);
   const answer = await send({ action: "purge", user });
-  if (world.accepted("purge", answer, refusals)) expectSeq("purge", answer, world.model.purge(room, user));
+  if (world.accepted("purge", answer, refusals)) expectSeq("purge", answer, world.model.purge(room, user, moderator));
 }
 
 /** Sets a slow mode that shows in the state, and is too short to hold up the sequence. */
@@ -132,14 +113,20 @@ export async function slow(world, { room, by, ms }) {
 }
 
 /** Replaces the policy of the sequence's rooms. */
-export async function policy(world, { verbs, role, filter, retain, n, ...step }) {
+export async function policy(world, { verbs, role, filter, retain, reserved, retractOwn, links, n, ...step }) {
   const { model, pattern, prefix } = world;
   const moderators = step.moderators.map((user) => prefix + user);
   const owners = step.owners.map((user) => prefix + user);
   const bytes = step.bytes + n; // each policy has its own size, by which a page shows that the edge uses it
   const fields = { pattern, verbs, role, moderators, owners, filter, retain_messages: retain, message_bytes: bytes };
-  world.accepted("policy", await world.server.setPolicy(fields), () => []);
-  model.policy = { verbs, role, moderators, owners, filter, retain, bytes };
+  const rules = {
+    reserved_kinds: reserved,
+    retract_own: retractOwn,
+    spam: links ? [{ rule: "links", action: links }] : [],
+    raid: [{ rule: "links" }],
+  };
+  world.accepted("policy", await world.server.setPolicy({ ...fields, ...rules }), () => []);
+  model.policy = { verbs, role, moderators, owners, filter, retain, bytes, reserved, retractOwn, links, hasRaidRules: true };
   model.retained = Math.min(model.retained, retain);
   world.changed.push({ user: `${prefix}witness` });
 }

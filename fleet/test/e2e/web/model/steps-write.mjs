@@ -1,7 +1,7 @@
 // Publishing, retrying and reading, by pages and over the server API.
 import { isDeepStrictEqual } from "node:util";
 import { differ, first, historyDiffers, show } from "./compare.mjs";
-import { nameOf } from "./model.mjs";
+import { nameOf, profileOf } from "./model.mjs";
 import { purge, retractAll, sanction } from "./steps-moderate.mjs";
 import { reload } from "./steps-page.mjs";
 import { answerOf, Fault, until } from "./wait.mjs";
@@ -12,6 +12,9 @@ const retryWithin = 60_000;
 /** The longest that the SDK allows. */
 const publishTimeout = 60_000;
 
+/** The profile that the back end gives to the users for whom it speaks. */
+const givenProfile = { badges: ["buyer"] };
+
 function expect(what, got, want) {
   const difference = differ(what, got, want);
   if (difference) throw new Fault(difference);
@@ -20,19 +23,27 @@ function expect(what, got, want) {
 /** Checks the answer to a new message, and appends it to the model's log if it was accepted. */
 function record(world, room, who, draft, answer, refusals = () => []) {
   const { model } = world;
-  if (!world.accepted("publish", answer, () => [...refusals(), ...model.publishRefusals(room, who, draft.text)])) return;
-  const seq = model.publish(room, { ...draft, user: who.user, time: answer.time ?? answer.time_ms });
+  const backEnd = who.grant === "backEnd";
+  const message = { ...draft, user: who.user, backEnd, profile: backEnd ? givenProfile : profileOf(who.user) };
+  if (!world.accepted("publish", answer, () => [...refusals(), ...model.publishRefusals(room, who, draft)])) {
+    const { rule } = model.verdict(room, who, draft.text);
+    if (["blocked", "held"].includes(answer.refused)) expect("answer to publish", answer, { rule });
+    if (answer.refused === "held")
+      model.room(room).queue.push({ source: "held", state: "waiting", rule, message: { ...message, sender: who.user } });
+    return;
+  }
+  const seq = model.publish(room, { ...message, time: answer.time ?? answer.time_ms });
   expect("answer to publish", answer, { seq });
 }
 
 /** Publishes on a page. The user dismisses a message that has failed. */
-async function send({ room }, { text, key }) {
-  const answer = await answerOf(room.publish(text, { key, timeout: publishTimeout }));
+async function send({ room }, { text, kind, key }) {
+  const answer = await answerOf(room.publish({ text, kind }, { key, timeout: publishTimeout }));
   for (const entry of room.messages) if (entry.status === "failed") room.discard(entry);
   return answer;
 }
 
-const speakingAs = (user) => ({ as: user, name: nameOf(user) });
+const speakingAs = (user) => ({ as: user, name: nameOf(user), profile: givenProfile });
 
 /** Publishes over the server API: with the user's own token, or as the back end in the user's name. */
 function request(world, room, who, draft) {
@@ -65,7 +76,7 @@ export async function retry(world, { room, at, by }) {
   // The last few are the most varied: the others are mostly from waves.
   const message = candidates.at(-1 - Math.floor(at ** 3 * candidates.length));
   if (!message) return unchanged;
-  const draft = { key: message.key, text: message.written };
+  const draft = { key: message.key, text: message.written, kind: message.kind };
   const answer = await (by === "page"
     ? send(viewOf(message), draft)
     : request(world, room, { user: message.sender, grant: by }, draft));
@@ -88,7 +99,7 @@ export async function loseAck(world, { page, room, meanwhile, next, n }) {
     stored = messages?.find(({ text }) => text === draft.text);
     return !stored && "publish: the message is not in the history";
   });
-  const seq = model.publish(room, { ...draft, user: who.user, time: stored.time_ms });
+  const seq = model.publish(room, { ...draft, user: who.user, profile: profileOf(who.user), time: stored.time_ms });
   const target = { room, user: who.user, by: "backEnd", n };
   if (meanwhile === "purge") await purge(world, target);
   else if (meanwhile !== "nothing") await sanction(world, { ...target, action: meanwhile, ms: 0 });
@@ -142,7 +153,8 @@ export async function members(world) {
       if (answer.refused && answer.refused !== "not_found") return `members: ${show(answer)}`;
       const got = (answer.members ?? []).flatMap(({ user, sessions }) => Array(sessions).fill(user)).sort();
       if (!isDeepStrictEqual(got, want)) return `members: [${got}] in ${room}, but its pages are those of [${want}]`;
-      return first(views, (view) => differ("state", view.room.state, { members: want.length }));
+      const wrong = first(answer.members ?? [], (member) => differ("member", member, { profile: profileOf(member.user) }));
+      return wrong ?? first(views, (view) => differ("state", view.room.state, { members: want.length }));
     });
   }
   return unchanged;

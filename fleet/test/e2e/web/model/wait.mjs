@@ -28,7 +28,7 @@ export function answerOf(promise) {
   let answer;
   const answered = promise.then(
     (value) => (answer = value),
-    (error) => (answer = { refused: error.code ?? error.stack, message: error.message }),
+    (error) => (answer = { refused: error.code ?? error.stack, message: error.message, rule: error.rule, item: error.item }),
   );
   return Promise.race([answered, until(() => !answer && "no answer: a call of the SDK does not end")]);
 }

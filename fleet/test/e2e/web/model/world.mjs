@@ -1,7 +1,8 @@
 // The world of one sequence: its own rooms, users, policy and pages on the shared server, and the model of them.
 import { first, fromFresh, fromModel, historyDiffers, show } from "./compare.mjs";
-import { grants, Model, nameOf, words } from "./model.mjs";
+import { grants, link, Model, nameOf, profileOf, roomWord, words } from "./model.mjs";
 import { Page } from "./page.mjs";
+import { queueDiffers } from "./queue.mjs";
 import { clockSlack, Fault, until } from "./wait.mjs";
 
 /** What a step returns if it has changed nothing, so that nothing needs to be compared again. */
@@ -33,8 +34,9 @@ export class World {
 
   sign = ({ user, grant }, seconds = 3600) => {
     this.grantsUsed.set(user, (this.grantsUsed.get(user) ?? new Set()).add(grant));
-    const rooms = grant === "none" ? [] : [{ pattern: grant === "backEnd" ? "*" : this.pattern, ...grants[grant] }];
-    const make = () => this.server.token({ sub: user, name: nameOf(user), rooms }, seconds);
+    const { tags, ...rights } = grants[grant];
+    const rooms = grant === "none" ? [] : [{ pattern: grant === "backEnd" ? "*" : this.pattern, ...rights }];
+    const make = () => this.server.token({ sub: user, name: nameOf(user), profile: profileOf(user), tags, rooms }, seconds);
     if (seconds < 3600) return make();
     const key = `${user} ${grant}`;
     if (!this.#tokens.has(key)) this.#tokens.set(key, make());
@@ -62,10 +64,15 @@ export class World {
     return page?.network.down ? undefined : page?.views.get(room);
   }
 
-  /** A new message with its key. `content` is "plain", "long", or an action of the filter. */
+  /** A new message with its key. `content` is "plain", "long", "link", "roomWord", the kind "paid", or an action of the filter. */
   draft(content) {
     const n = ++this.#texts;
-    return { key: `key-${n}`, text: `line ${n} ${content === "long" ? "la ".repeat(100) : (words[content] ?? "")}`.trim() };
+    const endings = { ...words, long: "la ".repeat(100), link, roomWord };
+    return {
+      key: `key-${n}`,
+      text: `line ${n} ${endings[content] ?? ""}`.trim(),
+      kind: content === "paid" ? content : undefined,
+    };
   }
 
   /**
@@ -109,6 +116,7 @@ export class World {
     do await this.#compareWithFresh();
     while (this.changed[0]);
     for (const room of this.rooms) {
+      await until(() => queueDiffers(this, room));
       if (model.head(room) === (this.#compared.get(room) ?? 0)) continue;
       this.#compared.set(room, model.head(room));
       await until(async () => {
