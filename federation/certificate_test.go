@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 )
@@ -28,7 +29,7 @@ func TestTheCertificateIsRenewedWithoutARestart(t *testing.T) {
 		}
 	}
 	renew()
-	s, cfg := &Service{proxies: new(proxy.Proxies)}, Config{Listen: "127.0.0.1:0", Cert: filepath.Join(dir, pki.FileCert), Key: filepath.Join(dir, pki.FileKey)}
+	s, cfg := &Service{proxies: new(proxy.Proxies), signIn: new(signin.Service)}, Config{Listen: "127.0.0.1:0", Cert: filepath.Join(dir, pki.FileCert), Key: filepath.Join(dir, pki.FileKey)}
 	if err := s.listen(t.Context(), cfg, http.NotFoundHandler(), slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}

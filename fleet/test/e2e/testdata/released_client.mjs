@@ -27,7 +27,9 @@ const refusals = [
 ];
 const seen = [await next()];
 for (const text of ["coins", "zounds"]) {
-  await room.publish(text).catch((error) => seen.push(refusals.find(([, text]) => error.message.includes(text))?.[0] ?? error.message));
+  await room
+    .publish(text)
+    .catch((error) => seen.push(refusals.find(([, text]) => error.message.includes(text))?.[0] ?? error.message));
 }
 for (const text of lines) {
   await room.publish(text);
