@@ -189,6 +189,9 @@ func audit(t *testing.T, o operator) (records []view.Audit) {
 	if err := json.Unmarshal([]byte(text), &records); err != nil {
 		t.Fatalf("room audit: %v\n%s", err, text)
 	}
+	for i := range records {
+		records[i].TimeMS, records[i].Summary = 0, "" // derived from the other fields; the releases do not print them
+	}
 	return records
 }
 
