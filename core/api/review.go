@@ -69,8 +69,12 @@ func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.M
 		return protocol.NotLeader, nil
 	}
 	page, err := s.history(ctx, &rpc.HistoryRequest{Room: m.GetRoom(), From: seq, Limit: 1})
-	if err != nil || page.GetCode() != 0 {
-		return protocol.Code(page.GetCode()), err
+	code := protocol.Code(page.GetCode())
+	if (code == protocol.Trimmed || code == protocol.NotFound) && m.GetAction() == rpc.ActionRetractOwn {
+		return protocol.OK, nil // it may still be pinned
+	}
+	if err != nil || code != protocol.OK {
+		return code, err
 	}
 	_, encoded, _, found := protocol.NextRecord(page.GetRecords())
 	if !found {

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // A retraction is a message in the room's log that refers to an earlier one. The stored block of the earlier message
@@ -68,6 +69,9 @@ func (s *Shard) answerRepeated(r *room, by uint64, res *rpc.Result) protocol.Cod
 // retract appends the message that retracts another one.
 func (s *Shard) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	r := s.rooms[m.Room]
+	if s.retractPin(r, m) {
+		return protocol.OK
+	}
 	if r == nil {
 		return protocol.NotFound
 	}
@@ -95,9 +99,30 @@ func (s *Shard) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	return protocol.OK
 }
 
+// retractPin removes a pinned message that has outlasted the history or the room, which may be nil. It reports whether
+// the command was about that message.
+func (s *Shard) retractPin(r *room, m *rpc.Moderate) (removed bool) {
+	if r != nil && m.Seq >= r.first {
+		return false
+	}
+	own := m.Action == rpc.ActionRetractOwn
+	s.unpin(m.Room, func(pin *wire.Message, createdIn int64) bool {
+		removed = pin.Seq == m.Seq && (r == nil || createdIn == r.created) && (!own || pin.Sender == m.Actor)
+		return removed
+	})
+	if removed && !own {
+		s.record(m)
+	}
+	return removed
+}
+
 // retractOwn retracts a message for its author.
 func (s *Shard) retractOwn(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 	switch r := s.rooms[m.Room]; {
+	case s.retractPin(r, m):
+		return protocol.OK
+	case r != nil && m.Seq < r.first:
+		return protocol.Trimmed
 	case r == nil || r.epoch != m.Epoch:
 		return protocol.NotFound
 	case m.Message.GetSender() != m.Actor || m.Message.GetSeq() != m.Seq:

@@ -188,6 +188,19 @@ func TestAPinGoesWithItsMessage(t *testing.T) {
 		"purge": func(s *site) {
 			s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Purge, User: "ann"})
 		},
+		"retract after the room has gone": func(s *site) {
+			s.wait(3 * dayMS)
+			s.do(protocol.NotFound, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 2})
+			s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 1})
+		},
+		"author after the message has left the history": func(s *site) {
+			for range 3 {
+				s.wait(dayMS / 2)
+				s.say(protocol.OK, "bob", "later", 0)
+			}
+			s.do(protocol.Trimmed, "bob", rpc.Rank_MEMBER, &rpc.Moderate{Action: rpc.ActionRetractOwn, Seq: 1})
+			s.do(protocol.OK, "ann", rpc.Rank_MEMBER, &rpc.Moderate{Action: rpc.ActionRetractOwn, Seq: 1})
+		},
 		"erasure after the room has gone": func(s *site) {
 			s.wait(3 * dayMS)
 			s.must(s.now, section(0, 0, 0, eraseName("ann", "li*")))
