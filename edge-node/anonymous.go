@@ -16,14 +16,11 @@ import (
 // anonymousPrefix begins a token that holds only a name, and no signature.
 const anonymousPrefix = "anonymous:"
 
-// A guest's user is the prefix and guestBytes random bytes as hexadecimal digits.
-const (
-	guestPrefix = "guest-"
-	guestBytes  = 4
-)
+// A guest's user is auth.GuestPrefix and guestBytes random bytes as hexadecimal digits.
+const guestBytes = 4
 
 func isGuest(user string) bool {
-	digits, ok := strings.CutPrefix(user, guestPrefix)
+	digits, ok := strings.CutPrefix(user, auth.GuestPrefix)
 	random, err := hex.DecodeString(digits)
 	return ok && err == nil && len(random) == guestBytes && strings.ToLower(digits) == digits
 }
@@ -54,7 +51,7 @@ func (a anonymous) Welcome(ctx context.Context, raw, was string) (*auth.Claims, 
 	default:
 		var random [guestBytes]byte
 		_, _ = rand.Read(random[:]) // never fails
-		user = guestPrefix + hex.EncodeToString(random[:])
+		user = auth.GuestPrefix + hex.EncodeToString(random[:])
 	}
 	// Guests have no token that could be revoked: they may come back at once.
 	return &auth.Claims{User: user, Name: name, Issued: time.Now(), Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleMember, Verbs: []string{token.Trace}}}}, nil

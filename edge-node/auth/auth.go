@@ -40,6 +40,9 @@ type Claims struct {
 	Prefix  string // the issuer is confined to the rooms and users that begin with it; empty: it is not
 }
 
+// GuestPrefix begins the id of a user who has no token.
+const GuestPrefix = "guest-"
+
 // Reaches reports whether the token's issuer has anything to do with a room or a user.
 func (c *Claims) Reaches(name string) bool { return strings.HasPrefix(name, c.Prefix) }
 

@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -134,16 +135,33 @@ func (b Backend) Moderate(ctx context.Context, claims *auth.Claims, m *wire.Mode
 	if err != nil {
 		return nil, err
 	}
+	if action := m.GetAction(); action == protocol.Mute || action == protocol.Ban || action == protocol.Purge {
+		if err := checkTarget(claims, m.GetUser()); err != nil {
+			return nil, err
+		}
+	}
 	if command.Waits() {
 		return Prepared(b.svc.Call(r, command))(ctx)
 	}
 	return b.send(ctx, claims, command)
 }
 
+// checkTarget refuses a user id of a confined back end that lacks the prefix, because the command would miss its user.
+// Guests have no prefix.
+func checkTarget(claims *auth.Claims, user string) *protocol.Error {
+	if claims.Reaches(user) || strings.HasPrefix(user, auth.GuestPrefix) {
+		return nil
+	}
+	return outsidePrefix(claims, "users")
+}
+
 // TakeOut removes a user from a room, on all edges. The user may come back after outFor. The
 // reply has no end if the user is banned.
 func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, reason string) (*wire.Moderated, *protocol.Error) {
 	if _, err := b.svc.Allowed(request{claims: claims}, token.Manage, room); err != nil {
+		return nil, err
+	}
+	if err := checkTarget(claims, user); err != nil {
 		return nil, err
 	}
 	defer b.svc.admission.Forget(user, room)

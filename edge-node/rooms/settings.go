@@ -116,6 +116,9 @@ func (s *Service) Configure(c Caller, in *wire.Configure) (Read[*wire.Configured
 	if err := protocol.CheckConfigure(in); err != nil {
 		return nil, AsError(err)
 	}
+	if slices.ContainsFunc(in.GetSet().GetModerators(), func(user string) bool { return !c.Claims().Reaches(user) }) {
+		return nil, outsidePrefix(c.Claims(), "users")
+	}
 	if reads {
 		return limited(s, c, room, func(ctx context.Context) (*wire.Configured, *protocol.Error) {
 			return s.readSettings(ctx, c, room, may)
