@@ -94,7 +94,7 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 	}
 	ln, err := new(net.ListenConfig).Listen(context.Background(), "tcp", c.Listen)
 	if err != nil {
-		return nil, fmt.Errorf("ops listener: %w", err)
+		return nil, fmt.Errorf("%w; set another address with --ops-listen, or off", err)
 	}
 	o.listener = ln
 	o.server = &http.Server{
