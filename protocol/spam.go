@@ -64,6 +64,8 @@ func checkSpamRule(at string, r *wire.SpamRule) error {
 		return Errorf(BadArgument, "%s: action %.40q: use pass, flag, mask, shadow, hold or block", at, action)
 	case r.GetLimit() > MaxSpamLimit:
 		return Errorf(BadArgument, "%s: limit must be at most %d", at, MaxSpamLimit)
+	case r.Limit != nil && r.GetLimit() == 0 && (name == RuleRepeats || name == RuleCrowd || name == RuleLines):
+		return Errorf(BadArgument, "%s: a limit of 0 would stop every message; use at least 1, or leave it out for the default", at)
 	case r.GetWindowMs() != 0 && !counts:
 		return Errorf(BadArgument, "%s looks at one message, and takes no window_ms", at)
 	case int64(r.GetWindowMs()) > MaxSpamWindow.Milliseconds():

@@ -66,7 +66,7 @@ func (j *heldPublish) queued(r *rpc.Result) {
 	j.from.mu.Lock()
 	defer j.from.mu.Unlock()
 	svc, code, item := j.from.svc, protocol.Code(r.GetCode()), r.GetItem()
-	if code == protocol.OK && !r.GetDuplicate() || code == protocol.QueueFull {
+	if code == protocol.QueueFull { // a message that waits may still be approved
 		svc.strike(j.out.Room, &j.message, &j.verdict)
 	}
 	switch {

@@ -122,7 +122,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	}
 	var v verdict
 	if d.refusal == nil {
-		v = svc.judge(d, now)
+		v = svc.judge(d, tooSoon != nil, now)
 	}
 	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
 	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Doomed: tooSoon != nil}

@@ -27,7 +27,7 @@ var spamAdvice = map[string]string{
 
 // judge applies the word lists, the room's own words and the spam rules to a message, and masks its sender's name.
 // Moderators pass all but the lists. A back end passes the spam rules, but the text that it sends may be a user's.
-func (s *Service) judge(d *draft, now time.Time) (v verdict) {
+func (s *Service) judge(d *draft, tooSoon bool, now time.Time) (v verdict) {
 	m, own := &d.message, s.policies.table().Spam(d.policy, d.settings)
 	v.Outcome = s.rules.Judge(d.room, d.policy, m.Text)
 	if name := s.maskName(d.room, d.policy, own, m.Name); name != m.Name {
@@ -38,7 +38,7 @@ func (s *Service) judge(d *draft, now time.Time) (v verdict) {
 	}
 	v.hit = own.Words(m.Text)
 	if v.spam = own; v.hit.Action == filter.Pass && !d.backEnd {
-		v.hit = s.hub.Guard().Check(own, spam.Message{Room: d.room, User: m.User, Key: m.Key, Text: m.Text}, now)
+		v.hit = s.hub.Guard().Check(own, spam.Message{Room: d.room, User: m.User, Key: m.Key, Text: m.Text, TooSoon: tooSoon}, now)
 	}
 	if v.hit.Action > filter.Pass {
 		s.met.spam.WithLabelValues(v.hit.Rule).Inc()

@@ -68,7 +68,7 @@ func OfPolicy(p *rpc.Policy) *Policy {
 				for i := range from.List().Len() {
 					r, _ := from.List().Get(i).Message().Interface().(*wire.SpamRule)
 					*rules = append(*rules, SpamRule{
-						Rule: r.GetRule(), Action: r.GetAction(), Limit: r.GetLimit(), WindowMS: r.GetWindowMs(), Allow: r.GetAllow(), MuteMS: r.GetMuteMs(),
+						Rule: r.GetRule(), Action: r.GetAction(), Limit: r.Limit, WindowMS: r.GetWindowMs(), Allow: r.GetAllow(), MuteMS: r.GetMuteMs(),
 					})
 				}
 				return

@@ -20,7 +20,7 @@ func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
 	for i := range fields.Len() {
 		switch f := fields.Get(i); {
 		case f.Message() != nil:
-			rule := &wire.SpamRule{Rule: "links", Action: "hold", Limit: 1, WindowMs: 2, Allow: []string{"example.com"}, MuteMs: 3}
+			rule := &wire.SpamRule{Rule: "links", Action: "hold", Limit: new(uint32(1)), WindowMs: 2, Allow: []string{"example.com"}, MuteMs: 3}
 			m.Mutable(f).List().Append(protoreflect.ValueOfMessage(rule.ProtoReflect()))
 		case f.IsList():
 			m.Mutable(f).List().Append(protoreflect.ValueOfString("some"))

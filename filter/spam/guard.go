@@ -9,6 +9,7 @@ import (
 type Message struct {
 	Room, User string
 	Key, Text  []byte
+	TooSoon    bool // slow mode will refuse it, so Check does not count it
 }
 
 const (
@@ -53,7 +54,11 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	g.prefetch(r, text, own)
 	first, lock := g.keys.lock(key, ms, keyMS)
 	if first.count[checked] == 0 || len(m.Key) == 0 {
-		first.count[checked], first.count[verdict] = 1, g.count(r, text, own, checked, ms)
+		n := uint16(1)
+		if m.TooSoon {
+			n = 0
+		}
+		first.count[checked], first.count[verdict] = n, g.count(r, text, own, checked, n, ms)
 	}
 	repeated := first.count[verdict]
 	lock.Unlock()
@@ -69,7 +74,7 @@ func (g *Guard) Saw(r *Rules, room, user string, text []byte, now time.Time) {
 	s.measure(text)
 	id, own := g.identify(room, user, s.fingerprint)
 	g.prefetch(r, id, own)
-	g.count(r, id, own, seen, now.UnixMilli())
+	g.count(r, id, own, seen, 1, now.UnixMilli())
 }
 
 func (g *Guard) prefetch(r *Rules, text, own uint64) {
@@ -87,8 +92,8 @@ func (g *Guard) identify(room, user string, fingerprint uint64) (text, own uint6
 	return text, mix(text, maphash.String(g.seed, user))
 }
 
-// count adds a message to one side of its counts, and returns the bits of the rules whose limits it passes.
-func (g *Guard) count(r *Rules, text, own uint64, side int, ms int64) (repeated uint16) {
+// count adds a message 0 or 1 times to one side of its counts, and returns the bits of the rules whose limits it passes.
+func (g *Guard) count(r *Rules, text, own uint64, side int, times uint16, ms int64) (repeated uint16) {
 	// Rules with the same window share their counts, which must grow only once.
 	type window struct {
 		ms          int64
@@ -104,12 +109,12 @@ func (g *Guard) count(r *Rules, text, own uint64, side int, ms int64) (repeated 
 		}
 		w := &windows[n]
 		if w.ms == 0 {
-			w.ms, w.own = u.windowMS, g.counts.add(own, ms, u.windowMS, side, 1)
+			w.ms, w.own = u.windowMS, g.counts.add(own, ms, u.windowMS, side, times)
 		}
 		before := w.own.larger()
 		if u.kind == crowd {
 			if !w.hasOthers {
-				w.hasOthers, w.others = true, g.counts.add(text, ms, u.windowMS, side, 1-min(w.own[side], 1))
+				w.hasOthers, w.others = true, g.counts.add(text, ms, u.windowMS, side, times-min(w.own[side], times))
 			}
 			before = w.others.larger() - min(before, 1) // without this user
 		}

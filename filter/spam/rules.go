@@ -70,15 +70,15 @@ const defaultMuteMS = 600_000
 // row of emotes.
 var builtInRaid = []*wire.SpamRule{
 	{Rule: protocol.RuleRepeats},
-	{Rule: protocol.RuleCrowd, Limit: 3},
+	{Rule: protocol.RuleCrowd, Limit: new(uint32(3))},
 	{Rule: protocol.RuleLinks},
 	{Rule: protocol.RuleInvisible},
 	{Rule: protocol.RuleMarks},
-	{Rule: protocol.RuleLines, Limit: 3},
-	{Rule: protocol.RuleMentions, Limit: 3},
-	{Rule: protocol.RuleEmoji, Limit: 20},
-	{Rule: protocol.RuleCapitals, Limit: 40},
-	{Rule: protocol.RuleHits, Limit: 3},
+	{Rule: protocol.RuleLines, Limit: new(uint32(3))},
+	{Rule: protocol.RuleMentions, Limit: new(uint32(3))},
+	{Rule: protocol.RuleEmoji, Limit: new(uint32(20))},
+	{Rule: protocol.RuleCapitals, Limit: new(uint32(40))},
+	{Rule: protocol.RuleHits, Limit: new(uint32(3))},
 }
 
 type rule struct {
@@ -137,14 +137,17 @@ func (r *Rules) add(k kind, from *wire.SpamRule, bit uint16, alsoAllow []string)
 	for i, host := range allow {
 		allow[i] = strings.ToLower(strings.TrimRight(host, "."))
 	}
+	limit := kinds[k].limit
+	if from.Limit != nil {
+		limit = int(from.GetLimit())
+	}
 	r.list = append(r.list, rule{
-		kind: k, action: action, bit: bit << (2 * (k % 2)), allow: allow,
-		limit:    cmp.Or(int(from.GetLimit()), kinds[k].limit),
+		kind: k, action: action, bit: bit << (2 * (k % 2)), allow: allow, limit: limit,
 		windowMS: cmp.Or(int64(from.GetWindowMs()), kinds[k].windowMS),
 		muteMS:   cmp.Or(int64(from.GetMuteMs()), defaultMuteMS),
 	})
 	if k == capitals {
-		r.leastCapitals = min(r.leastCapitals, r.list[len(r.list)-1].limit)
+		r.leastCapitals = min(r.leastCapitals, limit)
 	}
 }
 

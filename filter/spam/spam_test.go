@@ -2,6 +2,7 @@ package spam_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,14 +122,14 @@ func TestLinks(t *testing.T) {
 			t.Errorf("%q: %+v, want %q", text, hit, want)
 		}
 	}
-	r = newRoom(&wire.SpamRule{Rule: "links", Limit: 1})
+	r = newRoom(&wire.SpamRule{Rule: "links", Limit: new(uint32(1))})
 	if one, two := r.say("ann", "a.com"), r.say("ann", "a.com b.com"); one.Rule != "" || two.Match != "b.com" {
 		t.Errorf("with one link allowed: %+v, %+v", one, two)
 	}
 }
 
 func TestRepeatsSeeThroughDisguises(t *testing.T) {
-	r := newRoom(&wire.SpamRule{Rule: "repeats", Limit: 1})
+	r := newRoom(&wire.SpamRule{Rule: "repeats", Limit: new(uint32(1))})
 	for _, text := range []string{"buy my stuff", "1", "2", "😀", "😢", "buy my staff", "कि", "का"} {
 		if hit := r.say("ann", text); hit.Rule != "" {
 			t.Errorf("%q: %+v", text, hit)
@@ -197,7 +198,7 @@ func TestACrowdMayCheerButNotAdvertise(t *testing.T) {
 }
 
 func TestMessagesOfOtherEdgesCountOnce(t *testing.T) {
-	r := newRoom(&wire.SpamRule{Rule: "repeats"}, &wire.SpamRule{Rule: "crowd", Limit: 3})
+	r := newRoom(&wire.SpamRule{Rule: "repeats"}, &wire.SpamRule{Rule: "crowd", Limit: new(uint32(3))})
 	saw := func(user string) { r.guard.Saw(r.rules, "live", user, []byte(advert), noon) }
 	for range 2 {
 		if r.say("ann", advert).Rule != "" {
@@ -245,7 +246,7 @@ func TestAFloodDoesNotPushOutARepeater(t *testing.T) {
 }
 
 func TestHitsMuteOnce(t *testing.T) {
-	r := newRoom(&wire.SpamRule{Rule: "hits", Limit: 2, MuteMs: 5000})
+	r := newRoom(&wire.SpamRule{Rule: "hits", Limit: new(uint32(2)), MuteMs: 5000})
 	for range 2 { // the second round is after the mute
 		for i := range 8 {
 			m, want := r.message("ann", "bad"), time.Duration(0)
@@ -274,8 +275,8 @@ func TestPolicyRoomAndRaidCombine(t *testing.T) {
 		{list{{Rule: "links", Action: "pass"}}, nil, false, "evil.io", filter.Pass},
 		{nil, nil, true, "evil.io", filter.Block},
 		{nil, nil, true, "example.com", filter.Pass},
-		{nil, list{{Rule: "lines", Action: "shadow", Limit: 1}}, true, "evil.io\n", filter.Shadow},
-		{nil, list{{Rule: "lines", Action: "shadow", Limit: 1}}, true, "evil.io", filter.Flag},
+		{nil, list{{Rule: "lines", Action: "shadow", Limit: new(uint32(1))}}, true, "evil.io\n", filter.Shadow},
+		{nil, list{{Rule: "lines", Action: "shadow", Limit: new(uint32(1))}}, true, "evil.io", filter.Flag},
 	} {
 		r.rules = spam.Compile(policy, c.own, c.raid, c.raidOn, nil)
 		if hit := r.say(fmt.Sprint(r.sent), c.text); hit.Action != c.want {
@@ -316,4 +317,26 @@ func FuzzMask(f *testing.F) {
 			t.Errorf("%q is masked as %q", text, got)
 		}
 	})
+}
+
+func TestAttemptsThatSlowModeRefusesAreNoRepeats(t *testing.T) {
+	r := newRoom(&wire.SpamRule{Rule: "repeats", Limit: new(uint32(1))})
+	tooSoon := func() filter.Action {
+		m := r.message("ann", advert)
+		m.TooSoon = true
+		return r.guard.Check(r.rules, m, r.now).Action
+	}
+	got := []filter.Action{tooSoon(), tooSoon(), r.say("ann", advert).Action, tooSoon()}
+	if want := []filter.Action{filter.Pass, filter.Pass, filter.Pass, filter.Block}; !slices.Equal(got, want) {
+		t.Errorf("verdicts %v, want %v", got, want)
+	}
+}
+
+func TestALimitOfZeroAllowsNone(t *testing.T) {
+	for rule, text := range map[string]string{"emoji": "hi 😀", "mentions": "hi @bob", "capitals": "OK", "marks": "e\u0301", "invisible": "a\u200bb"} {
+		r := newRoom(&wire.SpamRule{Rule: rule, Limit: new(uint32(0))})
+		if hit, plain := r.say("ann", text), r.say("ann", "hi"); hit.Rule != rule || plain.Action != filter.Pass {
+			t.Errorf("%s: %q gets %v, and a plain text %v", rule, text, hit, plain)
+		}
+	}
 }

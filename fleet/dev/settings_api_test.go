@@ -84,7 +84,7 @@ func testReviewOverHTTP(a application) {
 	if err != nil {
 		a.Fatal(err)
 	}
-	rules := []client.SpamRule{{Rule: protocol.RuleLinks, Action: "hold"}, {Rule: protocol.RuleLines, Action: "mask", Limit: 1}}
+	rules := []client.SpamRule{{Rule: protocol.RuleLinks, Action: "hold"}, {Rule: protocol.RuleLines, Action: "mask", Limit: new(uint32(1))}}
 	if _, err := mia.Configure(a.Context(), client.SettingsChange{Moderators: &[]string{"max"}, Spam: &rules, Data: new([]byte("x"))}); err != nil {
 		a.Fatal(err)
 	}

@@ -31,11 +31,11 @@ type Settings struct {
 	Spam       []SpamRule
 }
 
-// SpamRule replaces the policy's rule of the same name. A zero means the rule's default.
+// SpamRule replaces the policy's rule of the same name. A field without a value has the rule's default.
 type SpamRule struct {
 	Rule   string // one of protocol.SpamRuleNames
 	Action string // "pass" (the rule is off), "flag", "mask", "shadow", "hold" or "block"
-	Limit  uint32
+	Limit  *uint32 // how much is allowed
 	Window time.Duration // repeats, crowd, hits: for how long messages are counted
 	Allow  []string      // links: hosts, with their subdomains
 	Mute   time.Duration // hits: for how long the user is muted
@@ -121,7 +121,7 @@ func toSettings(s *wire.Settings) Settings {
 	}
 	for _, r := range s.GetSpam() {
 		out.Spam = append(out.Spam, SpamRule{
-			r.GetRule(), r.GetAction(), r.GetLimit(), milliseconds(r.GetWindowMs()), r.GetAllow(), time.Duration(r.GetMuteMs()) * time.Millisecond,
+			r.GetRule(), r.GetAction(), r.Limit, milliseconds(r.GetWindowMs()), r.GetAllow(), time.Duration(r.GetMuteMs()) * time.Millisecond,
 		})
 	}
 	return out

@@ -25,7 +25,7 @@ func TestSettingsAreReportedOnceForEachChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.Append("lobby", &wire.Message{Text: "welcome", BackEnd: true, Profile: &wire.Profile{Badges: []string{"staff"}}})
-		spam := []client.SpamRule{{Rule: protocol.RuleHits, Limit: 3, Window: time.Minute, Mute: time.Hour}}
+		spam := []client.SpamRule{{Rule: protocol.RuleHits, Limit: new(uint32(3)), Window: time.Minute, Mute: time.Hour}}
 		set, err := mia.Configure(t.Context(), "lobby", client.SettingsChange{
 			Writers: new(protocol.WritersModerators), Pinned: new(uint64(1)), SlowMode: new(time.Second), Spam: &spam, IfVersion: new(uint64(0)),
 		})

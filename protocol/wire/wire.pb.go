@@ -4271,14 +4271,14 @@ func (x *Settings) GetSpam() []*SpamRule {
 	return nil
 }
 
-// SpamRule is one rule against spam. A zero means the rule's default.
+// SpamRule is one rule against spam. A field without a value has the rule's default.
 type SpamRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "repeats", "crowd", "links", "capitals", "emoji", "marks", "lines", "mentions",
 	// "invisible" or "hits".
 	Rule          string   `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
 	Action        string   `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`                      // "pass" (the rule is off), "flag", "mask", "shadow", "hold" or "block" (also when empty)
-	Limit         uint32   `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`                       // how much is allowed
+	Limit         *uint32  `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`                 // how much is allowed
 	WindowMs      uint32   `protobuf:"varint,4,opt,name=window_ms,json=windowMs,proto3" json:"window_ms,omitempty"` // repeats, crowd, hits: for how long messages are counted
 	Allow         []string `protobuf:"bytes,5,rep,name=allow,proto3" json:"allow,omitempty"`                        // links: hosts, with their subdomains
 	MuteMs        uint64   `protobuf:"varint,6,opt,name=mute_ms,json=muteMs,proto3" json:"mute_ms,omitempty"`       // hits: for how long the user is muted
@@ -4331,8 +4331,8 @@ func (x *SpamRule) GetAction() string {
 }
 
 func (x *SpamRule) GetLimit() uint32 {
-	if x != nil {
-		return x.Limit
+	if x != nil && x.Limit != nil {
+		return *x.Limit
 	}
 	return 0
 }
@@ -5368,14 +5368,15 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"moderators\x12\x14\n" +
 	"\x05words\x18\t \x03(\tR\x05words\x12(\n" +
 	"\x04spam\x18\n" +
-	" \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\"\x98\x01\n" +
+	" \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\"\xa7\x01\n" +
 	"\bSpamRule\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
-	"\x06action\x18\x02 \x01(\tR\x06action\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\x12\x1b\n" +
+	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +
+	"\x05limit\x18\x03 \x01(\rH\x00R\x05limit\x88\x01\x01\x12\x1b\n" +
 	"\twindow_ms\x18\x04 \x01(\rR\bwindowMs\x12\x14\n" +
 	"\x05allow\x18\x05 \x03(\tR\x05allow\x12\x17\n" +
-	"\amute_ms\x18\x06 \x01(\x04R\x06muteMs\"\x90\x01\n" +
+	"\amute_ms\x18\x06 \x01(\x04R\x06muteMsB\b\n" +
+	"\x06_limit\"\x90\x01\n" +
 	"\tConfigure\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12&\n" +
 	"\x03set\x18\x02 \x01(\v2\x14.barrage.v1.SettingsR\x03set\x12\x14\n" +
@@ -5643,6 +5644,7 @@ func file_protocol_wire_wire_proto_init() {
 		(*ServerFrame_Sanctions)(nil),
 	}
 	file_protocol_wire_wire_proto_msgTypes[13].OneofWrappers = []any{}
+	file_protocol_wire_wire_proto_msgTypes[47].OneofWrappers = []any{}
 	file_protocol_wire_wire_proto_msgTypes[48].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -119,6 +119,8 @@ func inline(v reflect.Value) string {
 	switch v.Kind() { //nolint:exhaustive // others are numbers and true
 	case reflect.String:
 		return quoted(v.String())
+	case reflect.Pointer:
+		return inline(v.Elem())
 	case reflect.Slice:
 		for i := range v.Len() {
 			parts = append(parts, inline(v.Index(i)))

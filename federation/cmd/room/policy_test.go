@@ -82,7 +82,7 @@ policies:
     spam:
       - {rule: links, allow: [example.com], action: hold}
       - {rule: hits, limit: 3, window_ms: 60000, mute_ms: 5000}
-    raid: [{rule: crowd}]
+    raid: [{rule: crowd}, {rule: emoji, limit: 0}]
   - pattern: "it's"
 `))
 	if err != nil || !strings.Contains(out, "2 policies") || !strings.Contains(out, "version 5") {
@@ -93,8 +93,8 @@ policies:
 		PublishRate: 50, PublishBurst: 60, UserRate: 1, UserBurst: 2, SlowModeMs: 3000, IdleMs: 60000,
 		PresenceEvents: true, Verbs: []string{"join", "history"}, Owners: []string{"ann"}, Moderators: []string{"bob", "c:d"},
 		Role: "muted", Filter: "report", FilterSeverity: 2, Hook: "closed",
-		ReservedKinds: []string{"paid"}, RetractOwn: true, Raid: []*wire.SpamRule{{Rule: "crowd"}},
-		Spam: []*wire.SpamRule{{Rule: "links", Allow: []string{"example.com"}, Action: "hold"}, {Rule: "hits", Limit: 3, WindowMs: 60000, MuteMs: 5000}},
+		ReservedKinds: []string{"paid"}, RetractOwn: true, Raid: []*wire.SpamRule{{Rule: "crowd"}, {Rule: "emoji", Limit: new(uint32(0))}},
+		Spam: []*wire.SpamRule{{Rule: "links", Allow: []string{"example.com"}, Action: "hold"}, {Rule: "hits", Limit: new(uint32(3)), WindowMs: 60000, MuteMs: 5000}},
 	}
 	set := k.table
 	if !proto.Equal(set.GetPolicies()[0], want) || set.GetPolicies()[1].GetPattern() != "it's" {

@@ -121,14 +121,13 @@ func (p *person) until(command, undo, text string) {
 	})
 }
 
-// hears returns the first push that fits, and forgets those up to it.
-func (p *person) hears(fits func(*wire.ServerFrame) bool) *wire.ServerFrame {
+// hears waits for a push that fits, and forgets those up to it.
+func (p *person) hears(fits func(*wire.ServerFrame) bool) {
 	p.t.Helper()
 	for {
 		if i := slices.IndexFunc(p.pushes, fits); i >= 0 {
-			f := p.pushes[i]
 			p.pushes = p.pushes[i+1:]
-			return f
+			return
 		}
 		p.pushes = append(p.pushes[:0], p.read())
 	}
@@ -146,13 +145,12 @@ func (p *person) gets(text string) (m *wire.Message) {
 	return m
 }
 
-func (s *streamingSite) request(t *testing.T, bearer string, status int, method, path, body string) string {
+func (s *streamingSite) request(t *testing.T, bearer string, status int, method, path, body string) {
 	t.Helper()
 	a, err := send(t.Context(), method, "http://"+s.api+"/v1"+path, body, "Authorization", "Bearer "+bearer, "Content-Type", "application/json")
 	if err != nil || a.status != status {
 		t.Fatalf("%s %s: status %d, want %d: %s %v", method, path, a.status, status, a.body, err)
 	}
-	return a.body
 }
 
 var backEndGrants = []token.Grant{{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}}
@@ -264,6 +262,18 @@ func (s *streamingSite) testSpam(t *testing.T) {
 		t.Errorf("sanctions: %v", got)
 	}
 
+	backEnd := s.sign(t, "server", token.Claims{Rooms: backEndGrants})
+	s.request(t, backEnd, http.StatusBadRequest, "PATCH", "/rooms/strict/settings", `{"spam":[{"rule":"repeats","limit":0}]}`)
+	s.request(t, backEnd, http.StatusOK, "PATCH", "/rooms/strict/settings",
+		`{"spam":[{"rule":"emoji","limit":0},{"rule":"links","action":"hold"},{"rule":"hits","limit":2}]}`)
+	lee := s.person(t, 1, "lee", token.Claims{})
+	lee.does(protocol.OK, `join {room: "strict"}`)
+	for i := range 5 { // they may be approved, so they are no hits
+		lee.does(protocol.Held, `publish {room: "strict" text: "see example.com/%d"}`, i)
+	}
+	lee.does(protocol.Blocked, `publish {room: "strict" text: "hi 😀"}`)
+	lee.does(protocol.OK, `publish {room: "strict" text: "hi"}`)
+
 	mia.does(protocol.OK, `configure {room: "c" set {raid: true}}`)
 	stopped := 0
 	for i := range 20 {
@@ -342,5 +352,10 @@ func (s *streamingSite) testPrefix(t *testing.T) {
 	s.request(t, server, http.StatusForbidden, "POST", "/users/bob/disconnect", "{}")
 	s.request(t, server, http.StatusForbidden, "POST", "/rooms/shop:1/messages", `{"as":"bob","text":"hi"}`)
 	s.request(t, server, http.StatusForbidden, "GET", "/rooms/a/export", "")
+	s.request(t, server, http.StatusForbidden, "POST", "/rooms/shop:1/moderation", `{"action":"ban","user":"bob"}`)
+	s.request(t, server, http.StatusForbidden, "DELETE", "/rooms/shop:1/members/bob", "")
+	s.request(t, server, http.StatusForbidden, "PATCH", "/rooms/shop:1/settings", `{"moderators":["mia"]}`)
+	s.request(t, server, http.StatusOK, "POST", "/rooms/shop:1/moderation", `{"action":"ban","user":"guest-1f"}`)
+	s.request(t, server, http.StatusOK, "PATCH", "/rooms/shop:1/settings", `{"moderators":["shop:mia"]}`)
 	s.request(t, server, http.StatusOK, "POST", "/rooms/shop:1/messages", `{"as":"shop:bob","text":"hi"}`)
 }

@@ -362,7 +362,7 @@ export const schema: Record<string, Record<number, Field>> = {
   SpamRule: {
     1: ["rule", "string"],
     2: ["action", "string"],
-    3: ["limit", "uint32"],
+    3: ["limit", "uint32", "optional"],
     4: ["window_ms", "uint32"],
     5: ["allow", "string", "repeated"],
     6: ["mute_ms", "uint64"],

@@ -157,6 +157,9 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) 
 		d.scalar(n, v, key, signed)
 	case v.Kind() == reflect.Interface:
 		d.anything(n, v, key)
+	case v.Kind() == reflect.Pointer: // a value that may be absent, and may be zero
+		v.Set(reflect.New(v.Type().Elem()))
+		d.value(n, v.Elem(), key, signed)
 	case v.Kind() == reflect.Struct:
 		d.section(n, v, key)
 	case v.Kind() == reflect.Slice:

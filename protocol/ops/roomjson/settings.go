@@ -31,7 +31,7 @@ func SettingsOf(s *wire.Settings) *Settings {
 		Moderators: append([]string{}, s.GetModerators()...), Words: append([]string{}, s.GetWords()...), Spam: []SpamRule{},
 	}
 	for _, r := range s.GetSpam() {
-		out.Spam = append(out.Spam, SpamRule{r.GetRule(), r.GetAction(), r.GetLimit(), r.GetWindowMs(), r.GetAllow(), r.GetMuteMs()})
+		out.Spam = append(out.Spam, SpamRule{r.GetRule(), r.GetAction(), r.Limit, r.GetWindowMs(), r.GetAllow(), r.GetMuteMs()})
 	}
 	return out
 }
@@ -40,7 +40,7 @@ func SettingsOf(s *wire.Settings) *Settings {
 type SpamRule struct {
 	Rule     string   `json:"rule" yaml:"rule" enum:"spam_rule"`
 	Action   string   `json:"action,omitempty" yaml:"action" enum:"spam_action" doc:"default: block; pass switches the rule off"`
-	Limit    uint32   `json:"limit,omitempty" yaml:"limit" doc:"how much is allowed; 0: the rule's default"`
+	Limit    *uint32  `json:"limit,omitempty" yaml:"limit" doc:"how much is allowed; absent: the rule's default"`
 	WindowMS uint32   `json:"window_ms,omitempty" yaml:"window_ms" doc:"repeats, crowd, hits: for how long messages are counted"`
 	Allow    []string `json:"allow,omitempty" yaml:"allow" doc:"links: allowed hosts, with their subdomains"`
 	MuteMS   uint64   `json:"mute_ms,omitempty" yaml:"mute_ms" doc:"hits: for how long the user is muted"`

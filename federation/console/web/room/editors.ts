@@ -98,14 +98,14 @@ function spamRule(rule: string, label: string) {
   const action = select(rule === "hits" ? { ...INHERIT, block: "Mute" } : ACTIONS);
   const limit = input({ type: "number", min: 0, placeholder: "default" });
   const [span, mute] = [secondsBox({ placeholder: "default" }), secondsBox({ placeholder: "default" })];
-  const allow = input({ placeholder: "example.com" });
+  const allow = input({ placeholder: "none" });
   const details = el(
     "div",
     { class: "details" },
     field("Number allowed", limit),
     ["repeats", "crowd", "hits"].includes(rule) && field("Within seconds", span),
     rule === "hits" && field("Mute for seconds", mute),
-    rule === "links" && field("Allowed hosts", allow),
+    rule === "links" && field("Allowed hosts", allow, "These replace the hosts that the policy allows."),
   );
   const adapt = () => {
     details.hidden = action.value in INHERIT;
@@ -120,7 +120,7 @@ function spamRule(rule: string, label: string) {
         {
           rule,
           action: verdict,
-          limit: Number(limit.value),
+          limit: limit.value === "" ? undefined : Number(limit.value),
           window_ms: toMs(span.value),
           mute_ms: toMs(mute.value),
           allow: words(allow.value),
@@ -130,7 +130,7 @@ function spamRule(rule: string, label: string) {
     write(rules: SpamRule[]) {
       const r = rules.find((r) => r.rule === rule);
       action.value = r ? r.action || "block" : "";
-      [limit.value, span.value, mute.value] = [`${r?.limit || ""}`, toSeconds(r?.window_ms), toSeconds(r?.mute_ms)];
+      [limit.value, span.value, mute.value] = [`${r?.limit ?? ""}`, toSeconds(r?.window_ms), toSeconds(r?.mute_ms)];
       allow.value = r?.allow?.join(" ") ?? "";
       adapt();
     },
