@@ -7,12 +7,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The loss that an acknowledged message survives.
-const (
-	surviveRegion = "region"
-	surviveZone   = "zone"
-)
-
 // Objectives after the loss of a region. Drills compare their measurements with them.
 const (
 	// regionRecovery covers an election among the remaining voters, then the lane resets and the edges' retries.
@@ -27,7 +21,7 @@ const (
 // shard's voters.
 func (s *Set) Survives(shard *replica.Shard) string {
 	state := s.State()
-	regions := map[string]bool{}
+	var regions []string
 	for _, p := range shard.Peers() {
 		if !p.Voter {
 			continue
@@ -36,14 +30,9 @@ func (s *Set) Survives(shard *replica.Shard) string {
 		if p.ID == s.self.GetId() {
 			region = s.self.GetRegion()
 		}
-		if region != "" {
-			regions[region] = true
-		}
+		regions = append(regions, region)
 	}
-	if len(regions) >= 3 {
-		return surviveRegion
-	}
-	return surviveZone
+	return rpc.Survives(regions)
 }
 
 // PlacementSurvives returns the largest loss that all shards of the default placement survive.
@@ -59,7 +48,7 @@ func (s *Set) PlacementSurvives(state *rpc.ControlState) string {
 				continue
 			}
 			survive = s.Survives(shard)
-			if survive == surviveZone {
+			if survive == rpc.SurviveZone {
 				return survive
 			}
 		}
@@ -69,7 +58,7 @@ func (s *Set) PlacementSurvives(state *rpc.ControlState) string {
 
 // Objectives returns the recovery point and the recovery time after the loss of a region.
 func Objectives(survive string) (point, recovery time.Duration) {
-	if survive == surviveRegion {
+	if survive == rpc.SurviveRegion {
 		return 0, regionRecovery
 	}
 	return zonePoint, zoneRecovery
