@@ -12,6 +12,7 @@ import (
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/federation"
 	"github.com/barrage-im/barrage/federation/cmd/event"
+	"github.com/barrage-im/barrage/federation/cmd/placement"
 	"github.com/barrage-im/barrage/federation/cmd/region"
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/federation/cmd/webhook"
@@ -50,7 +51,7 @@ barrage chat lobby`,
 	group("Get started", dev.Command(), chat.Command())
 	group("Servers", corecmd.Command(), edgenode.Command(), federation.Command(), predictorCommand())
 	group("Rooms and moderation", room.Command(), filtercmd.Command(), webhook.Command())
-	group("Clusters", region.Command(), event.Command(), fleetCommand())
+	group("Clusters", region.Command(), placement.Command(), event.Command(), fleetCommand())
 	group("Credentials and settings", token.Command(), cert.Command(), cli.Contexts(), config.Command(root))
 	group("Tests and measurements", bench.Command(), drill.Command(), heartbeat.Command())
 	group("Other commands", cli.Completion(), version.Command())

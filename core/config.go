@@ -27,7 +27,7 @@ type Config struct {
 
 	Shards  uint32 `yaml:"shards" help:"of a new cluster: number of room shards; it cannot be changed later"`
 	Survive string `yaml:"survive" help:"of a new cluster: goal for the default placement, region or zone"`
-	Home    string `yaml:"home" help:"of a new cluster: region where the leaders should be; empty: any region"`
+	Home    string `yaml:"home" help:"of a new cluster: region where the leaders should be; empty: any region. barrage placement set changes it later"`
 
 	TLS       string        `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key of role core"`
 	Heartbeat time.Duration `yaml:"heartbeat" help:"a leader is replaced after about this long without contact"`

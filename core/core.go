@@ -272,6 +272,8 @@ func (c *Core) becomeMember(ctx context.Context) {
 		}
 	}
 	c.log.Info("this node is a member of the cluster", "cluster", c.member.Cluster)
+	state, _ := c.server.State()
+	warnOfUnusedKeys(c.cfg, state, c.log)
 	if c.member.Bootstrap {
 		// Otherwise this node would create the cluster again, under the same id, if it lost its logs.
 		done := *c.member

@@ -3,6 +3,7 @@ package core
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -46,4 +47,22 @@ func initOf(m *datadir.Member, cfg Config, level uint32) *rpc.Init {
 	return &rpc.Init{Cluster: m.Cluster, Placements: []*rpc.Placement{{
 		Name: rpc.DefaultPlacement, Shards: m.Shards, Survive: cfg.Survive, Home: cfg.Home,
 	}}, Level: level}
+}
+
+// warnOfUnusedKeys reports the keys for a new cluster that are set, although this cluster has other values.
+func warnOfUnusedKeys(cfg Config, state *rpc.ControlState, log *slog.Logger) {
+	for _, p := range state.GetPlacements() {
+		if p.GetName() != rpc.DefaultPlacement {
+			continue
+		}
+		check := func(key string, configured, unset, used any, remedy string) {
+			if configured != unset && configured != used {
+				log.Warn("this key has no effect, because the cluster already exists", "key", key, "configured", configured, "used", used, "remedy", remedy)
+			}
+		}
+		const remove = "remove the key"
+		check("shards", cfg.Shards, Default().Shards, uint32(len(p.GetShards())), remove)
+		check("survive", cfg.Survive, Default().Survive, p.GetSurvive(), remove)
+		check("home", cfg.Home, Default().Home, p.GetHome(), remove+", or run barrage placement set default --home "+cfg.Home)
+	}
 }

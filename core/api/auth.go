@@ -94,6 +94,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_PushFilter_FullMethodName:     {pki.Operator, pki.Federation},
 	rpc.Operator_DropFilter_FullMethodName:     {pki.Operator, pki.Federation},
 	rpc.Operator_SetRebalancing_FullMethodName: {pki.Operator, pki.Federation},
+	rpc.Operator_SetPlacement_FullMethodName:   {pki.Operator, pki.Federation},
 	rpc.Operator_SetRegion_FullMethodName:      {pki.Operator, pki.Federation},
 	rpc.Operator_StartDrill_FullMethodName:     {pki.Operator, pki.Federation},
 	rpc.Operator_DecideLevel_FullMethodName:    {pki.Operator, pki.Federation},

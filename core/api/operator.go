@@ -218,6 +218,14 @@ func (o operatorService) Audit(_ context.Context, req *rpc.AuditRequest) (*rpc.A
 	return out, nil
 }
 
+// SetPlacement changes a placement. It checks the level first, because older replicas would stop at the command.
+func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacement) (*rpc.ControlResult, error) {
+	if err := control.PlacementsAllowed(o.s.shards.Control().Level()); err != nil {
+		return call.Refusal(err.Code, err.Message), nil
+	}
+	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: proto.CloneOf(req)}})
+}
+
 // SetRegion changes the state of a region.
 func (o operatorService) SetRegion(ctx context.Context, req *rpc.PutRegion) (*rpc.ControlResult, error) {
 	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutRegion{PutRegion: proto.CloneOf(req)}})

@@ -203,6 +203,8 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.putRegion(cmd.Actor, op.PutRegion)
 	case *rpc.ControlCommand_PauseRebalancing:
 		return c.pauseRebalancing(cmd.Actor, op.PauseRebalancing)
+	case *rpc.ControlCommand_ChangePlacement:
+		return c.changePlacement(cmd.Actor, op.ChangePlacement)
 	case *rpc.ControlCommand_PutDrill:
 		return c.putDrill(cmd.Actor, op.PutDrill.GetDrill())
 	case *rpc.ControlCommand_PutWebhook:

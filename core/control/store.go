@@ -14,7 +14,7 @@ import (
 // The key space; every value has a checksum (machine.EndValue).
 //
 //	m              clock and version
-//	i              rpc.Init
+//	i              rpc.Init, with the placements as they are now
 //	p              rpc.Policies
 //	n id           rpc.Node
 //	e incarnation  end of the lease (uvarint), rpc.Edge

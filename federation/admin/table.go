@@ -33,6 +33,8 @@ func (a *API) table() []route {
 		op(access.Viewer, "GET /v1/edges", "All edges that are attached to core.", a.listEdges),
 		op(access.Viewer, "GET /v1/shards", "All shards, with their leaders and voters.", a.listShards),
 		op(access.Operator, "POST /v1/shards/{shard}/transfer", "Transfer the leadership of a shard.", a.transfer),
+		op(access.Viewer, "GET /v1/placements", "All placements: their homes, what their rooms survive, and whether the leaders are at home.", a.listPlacements),
+		strictOp(access.Operator, "PATCH /v1/placements/{placement}", "Choose another home region. The leaders move there in the next seconds.", a.changePlacement),
 		op(access.Viewer, "GET /v1/replicas", "The disk and the problems of each core node, and how far its replicas are.", a.listReplicas),
 		strictOp(access.Operator, "POST /v1/replicas/compare", "Have all replicas calculate a checksum of their state, and compare them.", a.compare),
 		op(access.Viewer, "GET /v1/level", "The level that the cluster uses, and why it is not a higher one.", a.showLevel),

@@ -37,6 +37,7 @@ var sentences = map[string]string{
 	"remove_edge":        "Edge {detail} stopped",
 	"edge_lapsed":        "Edge {detail} stopped answering",
 	"put_region":         "{who} changed a region: {detail}",
+	"change_placement":   "{who} changed the placement {detail}",
 	"pause_rebalancing":  "{who} paused rebalancing in {detail}",
 	"resume_rebalancing": "{who} resumed rebalancing in {detail}",
 	"put_drill":          "{who} started a drill: {detail}",

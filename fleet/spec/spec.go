@@ -99,7 +99,7 @@ type Secrets struct {
 type Core struct {
 	Shards       int          `yaml:"shards" help:"number of shards for rooms; it can never be changed"`
 	Survive      string       `yaml:"survive" help:"failure that the fleet must survive: region or zone"`
-	Home         string       `yaml:"home" help:"preferred region of the leaders; it cannot be changed later; empty: none"`
+	Home         string       `yaml:"home" help:"preferred region of the leaders; to change it, first use barrage placement set; empty: none"`
 	Bootstrap    string       `yaml:"bootstrap" help:"node that creates the cluster, such as core-eu-1-0; empty: the cluster exists"`
 	Storage      config.Bytes `yaml:"storage" help:"of each node; a rollout can enlarge it"`
 	StorageClass string       `yaml:"storage_class" help:"empty: the cluster's default"`

@@ -78,7 +78,7 @@ func (x EdgeLoad_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EdgeLoad_State.Descriptor instead.
 func (EdgeLoad_State) EnumDescriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10, 0}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11, 0}
 }
 
 type ControlEntry struct {
@@ -168,6 +168,7 @@ type ControlCommand struct {
 	//	*ControlCommand_BackupStored
 	//	*ControlCommand_Erasure
 	//	*ControlCommand_PauseRebalancing
+	//	*ControlCommand_ChangePlacement
 	Op            isControlCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -415,6 +416,15 @@ func (x *ControlCommand) GetPauseRebalancing() *PauseRebalancing {
 	return nil
 }
 
+func (x *ControlCommand) GetChangePlacement() *ChangePlacement {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_ChangePlacement); ok {
+			return x.ChangePlacement
+		}
+	}
+	return nil
+}
+
 type isControlCommand_Op interface {
 	isControlCommand_Op()
 }
@@ -509,6 +519,10 @@ type ControlCommand_PauseRebalancing struct {
 	PauseRebalancing *PauseRebalancing `protobuf:"bytes,23,opt,name=pause_rebalancing,json=pauseRebalancing,proto3,oneof"`
 }
 
+type ControlCommand_ChangePlacement struct {
+	ChangePlacement *ChangePlacement `protobuf:"bytes,24,opt,name=change_placement,json=changePlacement,proto3,oneof"`
+}
+
 func (*ControlCommand_Init) isControlCommand_Op() {}
 
 func (*ControlCommand_PutNode) isControlCommand_Op() {}
@@ -552,6 +566,8 @@ func (*ControlCommand_BackupStored) isControlCommand_Op() {}
 func (*ControlCommand_Erasure) isControlCommand_Op() {}
 
 func (*ControlCommand_PauseRebalancing) isControlCommand_Op() {}
+
+func (*ControlCommand_ChangePlacement) isControlCommand_Op() {}
 
 // Init is the first command of a cluster, once.
 type Init struct {
@@ -692,6 +708,59 @@ func (x *Placement) GetHome() string {
 	return ""
 }
 
+// ChangePlacement changes the fields of a placement that it has.
+type ChangePlacement struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Home          *string                `protobuf:"bytes,2,opt,name=home,proto3,oneof" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangePlacement) Reset() {
+	*x = ChangePlacement{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangePlacement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangePlacement) ProtoMessage() {}
+
+func (x *ChangePlacement) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangePlacement.ProtoReflect.Descriptor instead.
+func (*ChangePlacement) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ChangePlacement) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ChangePlacement) GetHome() string {
+	if x != nil && x.Home != nil {
+		return *x.Home
+	}
+	return ""
+}
+
 type Node struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`           // never reused: a lost data directory comes back as a new id
@@ -709,7 +778,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[4]
+	mi := &file_protocol_rpc_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +790,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[4]
+	mi := &file_protocol_rpc_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +803,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{4}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Node) GetId() string {
@@ -807,7 +876,7 @@ type LevelDecision struct {
 
 func (x *LevelDecision) Reset() {
 	*x = LevelDecision{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[5]
+	mi := &file_protocol_rpc_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +888,7 @@ func (x *LevelDecision) String() string {
 func (*LevelDecision) ProtoMessage() {}
 
 func (x *LevelDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[5]
+	mi := &file_protocol_rpc_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +901,7 @@ func (x *LevelDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LevelDecision.ProtoReflect.Descriptor instead.
 func (*LevelDecision) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{5}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *LevelDecision) GetRevision() uint64 {
@@ -879,7 +948,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[6]
+	mi := &file_protocol_rpc_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +960,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[6]
+	mi := &file_protocol_rpc_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +973,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{6}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutNode) GetNode() *Node {
@@ -923,7 +992,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[7]
+	mi := &file_protocol_rpc_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -935,7 +1004,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[7]
+	mi := &file_protocol_rpc_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -948,7 +1017,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -970,7 +1039,7 @@ type PutPolicies struct {
 
 func (x *PutPolicies) Reset() {
 	*x = PutPolicies{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[8]
+	mi := &file_protocol_rpc_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1051,7 @@ func (x *PutPolicies) String() string {
 func (*PutPolicies) ProtoMessage() {}
 
 func (x *PutPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[8]
+	mi := &file_protocol_rpc_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1064,7 @@ func (x *PutPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicies.ProtoReflect.Descriptor instead.
 func (*PutPolicies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *PutPolicies) GetExpect() uint64 {
@@ -1032,7 +1101,7 @@ type Edge struct {
 
 func (x *Edge) Reset() {
 	*x = Edge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[9]
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1113,7 @@ func (x *Edge) String() string {
 func (*Edge) ProtoMessage() {}
 
 func (x *Edge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[9]
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1126,7 @@ func (x *Edge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edge.ProtoReflect.Descriptor instead.
 func (*Edge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Edge) GetIncarnation() uint64 {
@@ -1143,7 +1212,7 @@ type EdgeLoad struct {
 
 func (x *EdgeLoad) Reset() {
 	*x = EdgeLoad{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1155,7 +1224,7 @@ func (x *EdgeLoad) String() string {
 func (*EdgeLoad) ProtoMessage() {}
 
 func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1168,7 +1237,7 @@ func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeLoad.ProtoReflect.Descriptor instead.
 func (*EdgeLoad) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *EdgeLoad) GetState() EdgeLoad_State {
@@ -1211,7 +1280,7 @@ type PauseRebalancing struct {
 
 func (x *PauseRebalancing) Reset() {
 	*x = PauseRebalancing{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1292,7 @@ func (x *PauseRebalancing) String() string {
 func (*PauseRebalancing) ProtoMessage() {}
 
 func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1305,7 @@ func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRebalancing.ProtoReflect.Descriptor instead.
 func (*PauseRebalancing) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PauseRebalancing) GetRegion() string {
@@ -1269,7 +1338,7 @@ type PutEdge struct {
 
 func (x *PutEdge) Reset() {
 	*x = PutEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1350,7 @@ func (x *PutEdge) String() string {
 func (*PutEdge) ProtoMessage() {}
 
 func (x *PutEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1363,7 @@ func (x *PutEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEdge.ProtoReflect.Descriptor instead.
 func (*PutEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PutEdge) GetEdge() *Edge {
@@ -1313,7 +1382,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1394,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1407,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveEdge) GetIncarnation() uint64 {
@@ -1363,7 +1432,7 @@ type PutChunk struct {
 
 func (x *PutChunk) Reset() {
 	*x = PutChunk{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1444,7 @@ func (x *PutChunk) String() string {
 func (*PutChunk) ProtoMessage() {}
 
 func (x *PutChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1457,7 @@ func (x *PutChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChunk.ProtoReflect.Descriptor instead.
 func (*PutChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutChunk) GetDigest() []byte {
@@ -1432,7 +1501,7 @@ type FilterSet struct {
 
 func (x *FilterSet) Reset() {
 	*x = FilterSet{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1513,7 @@ func (x *FilterSet) String() string {
 func (*FilterSet) ProtoMessage() {}
 
 func (x *FilterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1526,7 @@ func (x *FilterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSet.ProtoReflect.Descriptor instead.
 func (*FilterSet) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FilterSet) GetName() string {
@@ -1495,7 +1564,7 @@ type FilterStage struct {
 
 func (x *FilterStage) Reset() {
 	*x = FilterStage{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1507,7 +1576,7 @@ func (x *FilterStage) String() string {
 func (*FilterStage) ProtoMessage() {}
 
 func (x *FilterStage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1520,7 +1589,7 @@ func (x *FilterStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterStage.ProtoReflect.Descriptor instead.
 func (*FilterStage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FilterStage) GetVersion() uint64 {
@@ -1578,7 +1647,7 @@ type PutFilter struct {
 
 func (x *PutFilter) Reset() {
 	*x = PutFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1659,7 @@ func (x *PutFilter) String() string {
 func (*PutFilter) ProtoMessage() {}
 
 func (x *PutFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +1672,7 @@ func (x *PutFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFilter.ProtoReflect.Descriptor instead.
 func (*PutFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutFilter) GetName() string {
@@ -1636,7 +1705,7 @@ type RemoveFilter struct {
 
 func (x *RemoveFilter) Reset() {
 	*x = RemoveFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1648,7 +1717,7 @@ func (x *RemoveFilter) String() string {
 func (*RemoveFilter) ProtoMessage() {}
 
 func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1661,7 +1730,7 @@ func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFilter.ProtoReflect.Descriptor instead.
 func (*RemoveFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveFilter) GetName() string {
@@ -1687,7 +1756,7 @@ type FilterReport struct {
 
 func (x *FilterReport) Reset() {
 	*x = FilterReport{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1768,7 @@ func (x *FilterReport) String() string {
 func (*FilterReport) ProtoMessage() {}
 
 func (x *FilterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1781,7 @@ func (x *FilterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterReport.ProtoReflect.Descriptor instead.
 func (*FilterReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *FilterReport) GetName() string {
@@ -1782,7 +1851,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1863,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1876,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Region) GetName() string {
@@ -1863,7 +1932,7 @@ type PutRegion struct {
 
 func (x *PutRegion) Reset() {
 	*x = PutRegion{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1944,7 @@ func (x *PutRegion) String() string {
 func (*PutRegion) ProtoMessage() {}
 
 func (x *PutRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1957,7 @@ func (x *PutRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegion.ProtoReflect.Descriptor instead.
 func (*PutRegion) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutRegion) GetRegion() *Region {
@@ -1922,7 +1991,7 @@ type Drill struct {
 
 func (x *Drill) Reset() {
 	*x = Drill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2003,7 @@ func (x *Drill) String() string {
 func (*Drill) ProtoMessage() {}
 
 func (x *Drill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2016,7 @@ func (x *Drill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drill.ProtoReflect.Descriptor instead.
 func (*Drill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Drill) GetPart() string {
@@ -2010,7 +2079,7 @@ type PutDrill struct {
 
 func (x *PutDrill) Reset() {
 	*x = PutDrill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2022,7 +2091,7 @@ func (x *PutDrill) String() string {
 func (*PutDrill) ProtoMessage() {}
 
 func (x *PutDrill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2035,7 +2104,7 @@ func (x *PutDrill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDrill.ProtoReflect.Descriptor instead.
 func (*PutDrill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutDrill) GetDrill() *Drill {
@@ -2054,7 +2123,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2135,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2148,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -2098,7 +2167,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2110,7 +2179,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2123,7 +2192,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -2150,7 +2219,7 @@ type DisconnectUser struct {
 
 func (x *DisconnectUser) Reset() {
 	*x = DisconnectUser{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2231,7 @@ func (x *DisconnectUser) String() string {
 func (*DisconnectUser) ProtoMessage() {}
 
 func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2244,7 @@ func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectUser.ProtoReflect.Descriptor instead.
 func (*DisconnectUser) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DisconnectUser) GetUser() string {
@@ -2235,7 +2304,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2247,7 +2316,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2260,7 +2329,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Disconnect) GetUser() string {
@@ -2316,7 +2385,7 @@ type Disconnects struct {
 
 func (x *Disconnects) Reset() {
 	*x = Disconnects{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2397,7 @@ func (x *Disconnects) String() string {
 func (*Disconnects) ProtoMessage() {}
 
 func (x *Disconnects) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2410,7 @@ func (x *Disconnects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnects.ProtoReflect.Descriptor instead.
 func (*Disconnects) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Disconnects) GetTimeMs() int64 {
@@ -2366,7 +2435,7 @@ type ControlTick struct {
 
 func (x *ControlTick) Reset() {
 	*x = ControlTick{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2378,7 +2447,7 @@ func (x *ControlTick) String() string {
 func (*ControlTick) ProtoMessage() {}
 
 func (x *ControlTick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2391,7 +2460,7 @@ func (x *ControlTick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTick.ProtoReflect.Descriptor instead.
 func (*ControlTick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
 }
 
 type ControlResult struct {
@@ -2405,7 +2474,7 @@ type ControlResult struct {
 
 func (x *ControlResult) Reset() {
 	*x = ControlResult{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2417,7 +2486,7 @@ func (x *ControlResult) String() string {
 func (*ControlResult) ProtoMessage() {}
 
 func (x *ControlResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2430,7 +2499,7 @@ func (x *ControlResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlResult.ProtoReflect.Descriptor instead.
 func (*ControlResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ControlResult) GetCode() uint32 {
@@ -2476,7 +2545,7 @@ type ControlState struct {
 
 func (x *ControlState) Reset() {
 	*x = ControlState{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2557,7 @@ func (x *ControlState) String() string {
 func (*ControlState) ProtoMessage() {}
 
 func (x *ControlState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2570,7 @@ func (x *ControlState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlState.ProtoReflect.Descriptor instead.
 func (*ControlState) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ControlState) GetCluster() string {
@@ -2611,7 +2680,7 @@ type StateChange struct {
 
 func (x *StateChange) Reset() {
 	*x = StateChange{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2623,7 +2692,7 @@ func (x *StateChange) String() string {
 func (*StateChange) ProtoMessage() {}
 
 func (x *StateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2636,7 +2705,7 @@ func (x *StateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
 func (*StateChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *StateChange) GetFields() []uint32 {
@@ -2702,7 +2771,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2783,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2796,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -2784,7 +2853,7 @@ type Announce struct {
 
 func (x *Announce) Reset() {
 	*x = Announce{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2865,7 @@ func (x *Announce) String() string {
 func (*Announce) ProtoMessage() {}
 
 func (x *Announce) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2878,7 @@ func (x *Announce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announce.ProtoReflect.Descriptor instead.
 func (*Announce) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Announce) GetName() string {
@@ -2842,7 +2911,7 @@ type RemoveAnnouncement struct {
 
 func (x *RemoveAnnouncement) Reset() {
 	*x = RemoveAnnouncement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +2923,7 @@ func (x *RemoveAnnouncement) String() string {
 func (*RemoveAnnouncement) ProtoMessage() {}
 
 func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +2936,7 @@ func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
 func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RemoveAnnouncement) GetName() string {
@@ -2888,7 +2957,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2900,7 +2969,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2913,7 +2982,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Announcement) GetName() string {
@@ -2946,7 +3015,7 @@ type Announcements struct {
 
 func (x *Announcements) Reset() {
 	*x = Announcements{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3027,7 @@ func (x *Announcements) String() string {
 func (*Announcements) ProtoMessage() {}
 
 func (x *Announcements) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3040,7 @@ func (x *Announcements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
 func (*Announcements) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Announcements) GetAnnouncements() []*Announcement {
@@ -2992,7 +3061,7 @@ type BackupStored struct {
 
 func (x *BackupStored) Reset() {
 	*x = BackupStored{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3073,7 @@ func (x *BackupStored) String() string {
 func (*BackupStored) ProtoMessage() {}
 
 func (x *BackupStored) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3086,7 @@ func (x *BackupStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
 func (*BackupStored) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *BackupStored) GetSettingsOnly() bool {
@@ -3046,7 +3115,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3058,7 +3127,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3071,7 +3140,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Erasure) GetUser() string {
@@ -3103,7 +3172,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\x89\v\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xd7\v\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -3134,7 +3203,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncement\x12C\n" +
 	"\rbackup_stored\x18\x1e \x01(\v2\x1c.barrage.rpc.v1.BackupStoredH\x00R\fbackupStored\x123\n" +
 	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasure\x12O\n" +
-	"\x11pause_rebalancing\x18\x17 \x01(\v2 .barrage.rpc.v1.PauseRebalancingH\x00R\x10pauseRebalancingB\x04\n" +
+	"\x11pause_rebalancing\x18\x17 \x01(\v2 .barrage.rpc.v1.PauseRebalancingH\x00R\x10pauseRebalancing\x12L\n" +
+	"\x10change_placement\x18\x18 \x01(\v2\x1f.barrage.rpc.v1.ChangePlacementH\x00R\x0fchangePlacementB\x04\n" +
 	"\x02op\"\x94\x01\n" +
 	"\x04Init\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x129\n" +
@@ -3147,7 +3217,11 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x18\n" +
 	"\asurvive\x18\x03 \x01(\tR\asurvive\x12\x12\n" +
-	"\x04home\x18\x04 \x01(\tR\x04home\"\xe3\x01\n" +
+	"\x04home\x18\x04 \x01(\tR\x04home\"G\n" +
+	"\x0fChangePlacement\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
+	"\x04home\x18\x02 \x01(\tH\x00R\x04home\x88\x01\x01B\a\n" +
+	"\x05_home\"\xe3\x01\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -3354,116 +3428,118 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(EdgeLoad_State)(0),        // 0: barrage.rpc.v1.EdgeLoad.State
 	(*ControlEntry)(nil),       // 1: barrage.rpc.v1.ControlEntry
 	(*ControlCommand)(nil),     // 2: barrage.rpc.v1.ControlCommand
 	(*Init)(nil),               // 3: barrage.rpc.v1.Init
 	(*Placement)(nil),          // 4: barrage.rpc.v1.Placement
-	(*Node)(nil),               // 5: barrage.rpc.v1.Node
-	(*LevelDecision)(nil),      // 6: barrage.rpc.v1.LevelDecision
-	(*PutNode)(nil),            // 7: barrage.rpc.v1.PutNode
-	(*RemoveNode)(nil),         // 8: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),        // 9: barrage.rpc.v1.PutPolicies
-	(*Edge)(nil),               // 10: barrage.rpc.v1.Edge
-	(*EdgeLoad)(nil),           // 11: barrage.rpc.v1.EdgeLoad
-	(*PauseRebalancing)(nil),   // 12: barrage.rpc.v1.PauseRebalancing
-	(*PutEdge)(nil),            // 13: barrage.rpc.v1.PutEdge
-	(*RemoveEdge)(nil),         // 14: barrage.rpc.v1.RemoveEdge
-	(*PutChunk)(nil),           // 15: barrage.rpc.v1.PutChunk
-	(*FilterSet)(nil),          // 16: barrage.rpc.v1.FilterSet
-	(*FilterStage)(nil),        // 17: barrage.rpc.v1.FilterStage
-	(*PutFilter)(nil),          // 18: barrage.rpc.v1.PutFilter
-	(*RemoveFilter)(nil),       // 19: barrage.rpc.v1.RemoveFilter
-	(*FilterReport)(nil),       // 20: barrage.rpc.v1.FilterReport
-	(*Region)(nil),             // 21: barrage.rpc.v1.Region
-	(*PutRegion)(nil),          // 22: barrage.rpc.v1.PutRegion
-	(*Drill)(nil),              // 23: barrage.rpc.v1.Drill
-	(*PutDrill)(nil),           // 24: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),         // 25: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),      // 26: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),     // 27: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),         // 28: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),        // 29: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),        // 30: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),      // 31: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),       // 32: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),        // 33: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),        // 34: barrage.rpc.v1.AuditRecord
-	(*Announce)(nil),           // 35: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil), // 36: barrage.rpc.v1.RemoveAnnouncement
-	(*Announcement)(nil),       // 37: barrage.rpc.v1.Announcement
-	(*Announcements)(nil),      // 38: barrage.rpc.v1.Announcements
-	(*BackupStored)(nil),       // 39: barrage.rpc.v1.BackupStored
-	(*Erasure)(nil),            // 40: barrage.rpc.v1.Erasure
-	(*RaiseLevel)(nil),         // 41: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 42: barrage.rpc.v1.Moderate
-	(*Policy)(nil),             // 43: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 44: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 45: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 46: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 47: barrage.rpc.v1.PatternSanctions
-	(*Sanction)(nil),           // 48: barrage.rpc.v1.Sanction
+	(*ChangePlacement)(nil),    // 5: barrage.rpc.v1.ChangePlacement
+	(*Node)(nil),               // 6: barrage.rpc.v1.Node
+	(*LevelDecision)(nil),      // 7: barrage.rpc.v1.LevelDecision
+	(*PutNode)(nil),            // 8: barrage.rpc.v1.PutNode
+	(*RemoveNode)(nil),         // 9: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),        // 10: barrage.rpc.v1.PutPolicies
+	(*Edge)(nil),               // 11: barrage.rpc.v1.Edge
+	(*EdgeLoad)(nil),           // 12: barrage.rpc.v1.EdgeLoad
+	(*PauseRebalancing)(nil),   // 13: barrage.rpc.v1.PauseRebalancing
+	(*PutEdge)(nil),            // 14: barrage.rpc.v1.PutEdge
+	(*RemoveEdge)(nil),         // 15: barrage.rpc.v1.RemoveEdge
+	(*PutChunk)(nil),           // 16: barrage.rpc.v1.PutChunk
+	(*FilterSet)(nil),          // 17: barrage.rpc.v1.FilterSet
+	(*FilterStage)(nil),        // 18: barrage.rpc.v1.FilterStage
+	(*PutFilter)(nil),          // 19: barrage.rpc.v1.PutFilter
+	(*RemoveFilter)(nil),       // 20: barrage.rpc.v1.RemoveFilter
+	(*FilterReport)(nil),       // 21: barrage.rpc.v1.FilterReport
+	(*Region)(nil),             // 22: barrage.rpc.v1.Region
+	(*PutRegion)(nil),          // 23: barrage.rpc.v1.PutRegion
+	(*Drill)(nil),              // 24: barrage.rpc.v1.Drill
+	(*PutDrill)(nil),           // 25: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 26: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 27: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 28: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 29: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 30: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 31: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 32: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 33: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 34: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 35: barrage.rpc.v1.AuditRecord
+	(*Announce)(nil),           // 36: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 37: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 38: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 39: barrage.rpc.v1.Announcements
+	(*BackupStored)(nil),       // 40: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 41: barrage.rpc.v1.Erasure
+	(*RaiseLevel)(nil),         // 42: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 43: barrage.rpc.v1.Moderate
+	(*Policy)(nil),             // 44: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 45: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 46: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 47: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 48: barrage.rpc.v1.PatternSanctions
+	(*Sanction)(nil),           // 49: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
 	3,  // 1: barrage.rpc.v1.ControlCommand.init:type_name -> barrage.rpc.v1.Init
-	7,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
-	8,  // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
-	9,  // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
-	13, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
-	14, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
-	30, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	15, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
-	18, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
-	19, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
-	22, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	24, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	41, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	25, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	26, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	27, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	42, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	35, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	36, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	39, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	40, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	12, // 22: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
-	4,  // 23: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	6,  // 24: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	5,  // 25: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	43, // 26: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	20, // 27: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	11, // 28: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 29: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	10, // 30: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	17, // 31: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	17, // 32: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	21, // 33: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	23, // 34: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	44, // 35: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	28, // 36: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	4,  // 37: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	5,  // 38: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	45, // 39: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	10, // 40: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	16, // 41: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	21, // 42: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	23, // 43: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	46, // 44: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	47, // 45: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	32, // 46: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	10, // 47: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	10, // 48: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	48, // 49: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	48, // 50: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	37, // 51: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	52, // [52:52] is the sub-list for method output_type
-	52, // [52:52] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	8,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
+	9,  // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
+	10, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
+	14, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
+	15, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
+	31, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
+	16, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
+	19, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
+	20, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
+	23, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
+	25, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	42, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	26, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	27, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	28, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	43, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	36, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	37, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	40, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	41, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	13, // 22: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	5,  // 23: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
+	4,  // 24: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 25: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	6,  // 26: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	44, // 27: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	21, // 28: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	12, // 29: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 30: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	11, // 31: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	18, // 32: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	18, // 33: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	22, // 34: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	24, // 35: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	45, // 36: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	29, // 37: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	4,  // 38: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	6,  // 39: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	46, // 40: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	11, // 41: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	17, // 42: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	22, // 43: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	24, // 44: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	47, // 45: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	48, // 46: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	33, // 47: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	11, // 48: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	11, // 49: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	49, // 50: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	49, // 51: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	38, // 52: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	53, // [53:53] is the sub-list for method output_type
+	53, // [53:53] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3495,14 +3571,16 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_BackupStored)(nil),
 		(*ControlCommand_Erasure)(nil),
 		(*ControlCommand_PauseRebalancing)(nil),
+		(*ControlCommand_ChangePlacement)(nil),
 	}
+	file_protocol_rpc_control_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

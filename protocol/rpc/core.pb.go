@@ -5958,7 +5958,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fShareHeartbeats\x12\x1e.barrage.rpc.v1.HeartbeatShare\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12@\n" +
 	"\tFindSpans\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12M\n" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12\\\n" +
-	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\xee\x12\n" +
+	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\xbe\x13\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -5988,7 +5988,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"PushFilter\x12!.barrage.rpc.v1.PushFilterRequest\x1a\x1d.barrage.rpc.v1.ControlResult(\x01\x12I\n" +
 	"\n" +
 	"DropFilter\x12\x1c.barrage.rpc.v1.RemoveFilter\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
-	"\tSetRegion\x12\x19.barrage.rpc.v1.PutRegion\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
+	"\tSetRegion\x12\x19.barrage.rpc.v1.PutRegion\x1a\x1d.barrage.rpc.v1.ControlResult\x12N\n" +
+	"\fSetPlacement\x12\x1f.barrage.rpc.v1.ChangePlacement\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x0eSetRebalancing\x12 .barrage.rpc.v1.PauseRebalancing\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
 	"\n" +
 	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
@@ -6113,12 +6114,13 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*RemoveAnnouncement)(nil),    // 99: barrage.rpc.v1.RemoveAnnouncement
 	(*RemoveFilter)(nil),          // 100: barrage.rpc.v1.RemoveFilter
 	(*PutRegion)(nil),             // 101: barrage.rpc.v1.PutRegion
-	(*PauseRebalancing)(nil),      // 102: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 103: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 104: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 105: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 106: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 107: barrage.rpc.v1.Announcements
+	(*ChangePlacement)(nil),       // 102: barrage.rpc.v1.ChangePlacement
+	(*PauseRebalancing)(nil),      // 103: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 104: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 105: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 106: barrage.rpc.v1.ControlResult
+	(*Policies)(nil),              // 107: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 108: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	74,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
@@ -6248,72 +6250,74 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	63,  // 124: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
 	100, // 125: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
 	101, // 126: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	102, // 127: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	103, // 128: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	104, // 129: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	64,  // 130: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	17,  // 131: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	54,  // 132: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	22,  // 133: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	37,  // 134: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	46,  // 135: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 136: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	53,  // 137: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	19,  // 138: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	12,  // 139: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 140: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	7,   // 141: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	10,  // 142: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	105, // 143: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	62,  // 144: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	2,   // 145: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 146: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	4,   // 147: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	59,  // 148: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	53,  // 149: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	105, // 150: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	61,  // 151: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	66,  // 152: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	57,  // 153: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	82,  // 154: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	82,  // 155: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	12,  // 156: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 157: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	7,   // 158: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	55,  // 159: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	67,  // 160: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	66,  // 161: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	105, // 162: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	105, // 163: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	71,  // 164: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	70,  // 165: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	46,  // 166: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 167: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	106, // 168: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	105, // 169: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	105, // 170: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	105, // 171: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	107, // 172: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	105, // 173: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	105, // 174: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	73,  // 175: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	62,  // 176: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	77,  // 177: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	2,   // 178: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 179: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	105, // 180: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	49,  // 181: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	105, // 182: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	105, // 183: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	105, // 184: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	105, // 185: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	105, // 186: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	105, // 187: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	12,  // 188: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 189: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	55,  // 190: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	133, // [133:191] is the sub-list for method output_type
-	75,  // [75:133] is the sub-list for method input_type
+	102, // 127: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	103, // 128: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	104, // 129: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	105, // 130: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	64,  // 131: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	17,  // 132: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	54,  // 133: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	22,  // 134: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	37,  // 135: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	46,  // 136: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 137: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	53,  // 138: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	19,  // 139: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	12,  // 140: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 141: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	7,   // 142: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	10,  // 143: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	106, // 144: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	62,  // 145: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	2,   // 146: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 147: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	4,   // 148: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	59,  // 149: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	53,  // 150: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	106, // 151: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	61,  // 152: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	66,  // 153: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	57,  // 154: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	82,  // 155: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	82,  // 156: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	12,  // 157: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 158: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	7,   // 159: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	55,  // 160: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	67,  // 161: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	66,  // 162: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	106, // 163: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	106, // 164: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	71,  // 165: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	70,  // 166: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	46,  // 167: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 168: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	107, // 169: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	106, // 170: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	106, // 171: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	106, // 172: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	108, // 173: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	106, // 174: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	106, // 175: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	73,  // 176: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	62,  // 177: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	77,  // 178: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	2,   // 179: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 180: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	106, // 181: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 182: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	106, // 183: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	106, // 184: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	106, // 185: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	106, // 186: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	106, // 187: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	106, // 188: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	106, // 189: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	12,  // 190: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 191: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	55,  // 192: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	134, // [134:193] is the sub-list for method output_type
+	75,  // [75:134] is the sub-list for method input_type
 	75,  // [75:75] is the sub-list for extension type_name
 	75,  // [75:75] is the sub-list for extension extendee
 	0,   // [0:75] is the sub-list for field type_name

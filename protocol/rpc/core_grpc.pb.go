@@ -1265,6 +1265,7 @@ const (
 	Operator_PushFilter_FullMethodName       = "/barrage.rpc.v1.Operator/PushFilter"
 	Operator_DropFilter_FullMethodName       = "/barrage.rpc.v1.Operator/DropFilter"
 	Operator_SetRegion_FullMethodName        = "/barrage.rpc.v1.Operator/SetRegion"
+	Operator_SetPlacement_FullMethodName     = "/barrage.rpc.v1.Operator/SetPlacement"
 	Operator_SetRebalancing_FullMethodName   = "/barrage.rpc.v1.Operator/SetRebalancing"
 	Operator_StartDrill_FullMethodName       = "/barrage.rpc.v1.Operator/StartDrill"
 	Operator_DecideLevel_FullMethodName      = "/barrage.rpc.v1.Operator/DecideLevel"
@@ -1315,6 +1316,8 @@ type OperatorClient interface {
 	DropFilter(ctx context.Context, in *RemoveFilter, opts ...grpc.CallOption) (*ControlResult, error)
 	// SetRegion drains a region, takes it back, or gives it up.
 	SetRegion(ctx context.Context, in *PutRegion, opts ...grpc.CallOption) (*ControlResult, error)
+	// SetPlacement changes a placement.
+	SetPlacement(ctx context.Context, in *ChangePlacement, opts ...grpc.CallOption) (*ControlResult, error)
 	// SetRebalancing pauses or resumes rebalancing in a region.
 	SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
@@ -1591,6 +1594,16 @@ func (c *operatorClient) SetRegion(ctx context.Context, in *PutRegion, opts ...g
 	return out, nil
 }
 
+func (c *operatorClient) SetPlacement(ctx context.Context, in *ChangePlacement, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_SetPlacement_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
@@ -1693,6 +1706,8 @@ type OperatorServer interface {
 	DropFilter(context.Context, *RemoveFilter) (*ControlResult, error)
 	// SetRegion drains a region, takes it back, or gives it up.
 	SetRegion(context.Context, *PutRegion) (*ControlResult, error)
+	// SetPlacement changes a placement.
+	SetPlacement(context.Context, *ChangePlacement) (*ControlResult, error)
 	// SetRebalancing pauses or resumes rebalancing in a region.
 	SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
@@ -1790,6 +1805,9 @@ func (UnimplementedOperatorServer) DropFilter(context.Context, *RemoveFilter) (*
 }
 func (UnimplementedOperatorServer) SetRegion(context.Context, *PutRegion) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetRegion not implemented")
+}
+func (UnimplementedOperatorServer) SetPlacement(context.Context, *ChangePlacement) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetPlacement not implemented")
 }
 func (UnimplementedOperatorServer) SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetRebalancing not implemented")
@@ -2269,6 +2287,24 @@ func _Operator_SetRegion_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_SetPlacement_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChangePlacement)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).SetPlacement(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_SetPlacement_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).SetPlacement(ctx, req.(*ChangePlacement))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_SetRebalancing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PauseRebalancing)
 	if err := dec(in); err != nil {
@@ -2479,6 +2515,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetRegion",
 			Handler:    _Operator_SetRegion_Handler,
+		},
+		{
+			MethodName: "SetPlacement",
+			Handler:    _Operator_SetPlacement_Handler,
 		},
 		{
 			MethodName: "SetRebalancing",

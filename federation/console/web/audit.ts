@@ -24,7 +24,7 @@ const KINDS = {
   "out disconnect_user": "Disconnected users",
   "configure slow": "Room settings",
   "put_policies put_filter remove_filter filter_refused": "Policies and word lists",
-  "put_region pause_rebalancing resume_rebalancing": "Regions",
+  "put_region change_placement pause_rebalancing resume_rebalancing": "Regions",
   "put_drill end_drill": "Drills",
   "put_webhook remove_webhook replay_webhook": "Webhooks",
   "put_event remove_event": "Announced events",

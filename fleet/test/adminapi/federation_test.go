@@ -308,6 +308,30 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			}
 		}
 	})
+	t.Run("the leaders follow a new home", func(t *testing.T) {
+		for _, c := range []struct {
+			role, placement, body string
+			status                int
+		}{
+			{"viewer", "default", `{"home":"us"}`, http.StatusForbidden},
+			{"operator", "other", `{"home":"us"}`, http.StatusNotFound},
+			{"operator", "default", `{"home":"mars"}`, http.StatusBadRequest},
+			{"operator", "default", `{}`, http.StatusBadRequest},
+			{"operator", "default", `{"home":"us"}`, http.StatusOK},
+		} {
+			if code, answer := o.ask(t, "olga", c.role, "PATCH /v1/placements/"+c.placement, c.body); code != c.status {
+				t.Errorf("%v: %d %v", c, code, answer)
+			}
+		}
+		await.True(t, "the room is led in us", func() bool {
+			_, answer := o.ask(t, "vic", "viewer", "GET /v1/placements", "")
+			p := answer["placements"].([]any)[0].(map[string]any)
+			return p["home"] == "us" && p["waiting"] == nil && p["at_home"] == 1.0 && p["survives"] == "region"
+		})
+		if code, answer := o.ask(t, "olga", "operator", "PATCH /v1/placements/default", `{"home":""}`); code != http.StatusOK {
+			t.Errorf("without a home: %d %v", code, answer)
+		}
+	})
 	t.Run("a leader is moved", func(t *testing.T) {
 		if code, answer := o.ask(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-mars"}`); code == http.StatusOK {
 			t.Errorf("to a node that does not exist: %v", answer)

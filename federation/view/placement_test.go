@@ -1,0 +1,37 @@
+package view_test
+
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestAPlacementSaysWhyItsLeaderIsNotAtHome(t *testing.T) {
+	all := []string{"c-eu", "c-us", "c-ap"}
+	for _, c := range []struct {
+		home, leader      string
+		voters            []string
+		survives, waiting string
+	}{
+		{"eu", "c-eu", all, "region", ""},
+		{"", "c-us", all, "region", ""},
+		{"", "", all, "region", "shard 1 has no leader"},
+		{"ap", "c-us", all, "region", "region ap is not active"},
+		{"eu", "c-us", all[1:], "zone", "shard 1 has no voter in eu"},
+		{"eu", "c-us", all, "region", "c-us leads shard 1 until a voter in eu answers and has caught up"},
+	} {
+		state := &rpc.ControlState{
+			Placements: []*rpc.Placement{{Name: "default", Shards: []uint32{1}, Home: c.home, Survive: "region"}},
+			Regions:    []*rpc.Region{{Name: "ap", State: rpc.RegionDraining}},
+		}
+		for _, id := range all {
+			state.Nodes = append(state.Nodes, &rpc.Node{Id: id, Region: id[2:]})
+		}
+		nodes := []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Shard: 1, Leader: c.leader, Voters: c.voters}}}}
+		got := view.Placements(&rpc.ClusterStatusResponse{State: state, Nodes: nodes})[0]
+		if got.Survives != c.survives || got.Waiting != c.waiting || (got.AtHome == 1) != (c.waiting == "") {
+			t.Errorf("%v: got %+v", c, got)
+		}
+	}
+}
