@@ -33,9 +33,9 @@ type Settings struct {
 
 // SpamRule replaces the policy's rule of the same name. A field without a value has the rule's default.
 type SpamRule struct {
-	Rule   string // one of protocol.SpamRuleNames
-	Action string // "pass" (the rule is off), "flag", "mask", "shadow", "hold" or "block"
-	Limit  *uint32 // how much is allowed
+	Rule   string        // one of protocol.SpamRuleNames
+	Action string        // "pass" (the rule is off), "flag", "mask", "shadow", "hold" or "block"
+	Limit  *uint32       // how much is allowed
 	Window time.Duration // repeats, crowd, hits: for how long messages are counted
 	Allow  []string      // links: hosts, with their subdomains
 	Mute   time.Duration // hits: for how long the user is muted
