@@ -225,6 +225,18 @@ func TestCoreKnowsBetterThanTheRepository(t *testing.T) {
 	contains(t, must(c.Plan(l)).Refused, `core.shards: "2" cannot become "1"`)
 }
 
+func TestARolloutAcceptsAHomeThatCoreAlreadyHas(t *testing.T) {
+	c := must(New(input("home: eu", "home: us")))
+	l := healthy(c)
+	placement := &rpc.Placement{Name: rpc.DefaultPlacement, Shards: []uint32{1}, Survive: "region", Home: "eu"}
+	l.Core.State.Placements = []*rpc.Placement{placement}
+	contains(t, must(c.Plan(l)).Refused, "barrage placement set")
+	placement.Home = "us"
+	if refused := must(c.Plan(l)).Refused; len(refused) > 0 {
+		t.Errorf("refused: %v", refused)
+	}
+}
+
 func TestMembersLeaveOnlyWhenItIsSafe(t *testing.T) {
 	in := input("voters: 3", "voters: 1", region, "", wave, "")
 	c := must(New(in))

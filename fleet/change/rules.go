@@ -29,7 +29,8 @@ var rules = func() map[string]rule {
 
 	add(rule{"every certificate has the name", "keep it, or " + newFleet}, "", "name")
 	add(rule{"volumes cannot move to another namespace", "keep it, or " + newFleet}, "", "namespace")
-	add(rule{"core keeps the value with which it was created", "keep that value, or start a new, empty fleet"}, "core", "shards survive home")
+	add(rule{"core keeps the value with which it was created", "keep that value, or start a new, empty fleet"}, "core", "shards survive")
+	add(rule{"a rollout does not move the leaders", "keep that value, or first run barrage placement set default --home REGION"}, "core", "home")
 	add(rule{"a volume keeps its class", replaceCluster}, "core "+cluster, "storage_class")
 	add(rule{"Flux would never see a rollout there", "change only this key, run barrage fleet render, and push that commit to the new place and then to the old one"}, "git", "url branch")
 	add(rule{"that would delete or take over the cluster's Flux", "keep it, or remove the cluster, delete its folder and its Flux objects, and add it again" + lendVoters}, "flux "+cluster+".flux", "existing namespace")

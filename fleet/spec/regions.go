@@ -112,7 +112,7 @@ func (c *checker) joined() {
 	}
 	votes, total := f.votes()
 	for _, r := range f.Regions {
-		if f.Core.Survive == "region" && 2*votes[r.Name] > total {
+		if f.Core.Survive == "region" && 2*votes[r.Name] >= total && votes[r.Name] > 0 {
 			c.warn("core.survive", "region %s has %d of %d votes, so its loss stops every room: spread the voters over three regions, or use survive: zone if the fleet is new", r.Name, votes[r.Name], total)
 		}
 	}
