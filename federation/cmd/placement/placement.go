@@ -97,7 +97,10 @@ func set(ctx context.Context, c operator.Call, o *setOptions) error {
 func await(ctx context.Context, c operator.Call, o *setOptions) (view.Placement, error) {
 	waiting := "this core node does not have the change yet, or somebody has made another one"
 	for {
-		st, _ := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{}) // the change is made, so a failure only delays the answer
+		st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
+		if err != nil && ctx.Err() == nil { // the change is made, so keep asking
+			waiting = "the core node does not answer: " + rpc.Detail(err)
+		}
 		all := view.Placements(st)
 		if i := slices.IndexFunc(all, func(p view.Placement) bool { return p.Name == c.Args[0] && p.Home == o.Home }); i >= 0 {
 			if waiting = all[i].Waiting; waiting == "" || o.NoWait {
@@ -107,7 +110,7 @@ func await(ctx context.Context, c operator.Call, o *setOptions) (view.Placement,
 		select {
 		case <-time.After(checkEvery):
 		case <-ctx.Done():
-			return view.Placement{}, fmt.Errorf("the home is set, but not all leaders are there yet: %s; barrage placement list shows the progress", operator.Printable(waiting))
+			return view.Placement{}, fmt.Errorf("the home is set, but the leaders were not seen there: %s; barrage placement list shows the progress", operator.Printable(waiting))
 		}
 	}
 }
