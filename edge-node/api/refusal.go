@@ -54,7 +54,7 @@ var answers = map[protocol.Code]answer{
 	protocol.BadKey:           {http.StatusBadRequest, "make one key for each message, such as the id of the job"},
 	protocol.TokenInvalid:     {http.StatusUnauthorized, "sign a new token, and send it as Authorization: Bearer TOKEN"},
 	protocol.Forbidden:        {http.StatusForbidden, "see the message; if a verb or role is missing, sign a token with a grant for this room that has it"},
-	protocol.Muted:            {http.StatusForbidden, "unmute the user first; a message that is sent as a user has that user's role"},
+	protocol.Muted:            {http.StatusForbidden, "unmute the user first"},
 	protocol.Banned:           {http.StatusForbidden, "unban the user first"},
 	protocol.NotFound:         {http.StatusNotFound, "see the message; if the room is missing, check its name: it is created by its first message or member"},
 	protocol.Future:           {http.StatusNotFound, "read from a number up to head"},
