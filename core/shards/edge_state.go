@@ -30,7 +30,7 @@ func (e *EdgeState) Since(older *EdgeState) ([][]byte, bool) {
 	return e.changes[len(e.changes)-int(n):], true
 }
 
-// ForEdges is Watch without what only operators and federation processes need: the webhooks, and the edges' filter
+// ForEdges is Watch without what only operators and federation processes need: the webhooks, the layout, and the edges' filter
 // reports and numbers of sessions.
 func (s *state) ForEdges() (*EdgeState, <-chan struct{}) {
 	s.mu.Lock()
@@ -43,7 +43,7 @@ func (s *state) ForEdges() (*EdgeState, <-chan struct{}) {
 
 func briefState(state *rpc.ControlState, level uint32) *rpc.ControlState {
 	brief := rpc.ShallowState(state)
-	brief.Webhooks = nil
+	brief.Webhooks, brief.Layout = nil, nil
 	brief.Level = min(brief.GetLevel(), level)
 	brief.Edges = make([]*rpc.Edge, 0, len(state.GetEdges()))
 	for _, e := range state.GetEdges() {

@@ -294,6 +294,7 @@ type Command struct {
 	//	*Command_PatternSanctions
 	//	*Command_ReplayEvents
 	//	*Command_EraseName
+	//	*Command_CutShard
 	Op            isCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -471,6 +472,15 @@ func (x *Command) GetEraseName() *EraseName {
 	return nil
 }
 
+func (x *Command) GetCutShard() *CutShard {
+	if x != nil {
+		if x, ok := x.Op.(*Command_CutShard); ok {
+			return x.CutShard
+		}
+	}
+	return nil
+}
+
 type isCommand_Op interface {
 	isCommand_Op()
 }
@@ -537,6 +547,10 @@ type Command_EraseName struct {
 	EraseName *EraseName `protobuf:"bytes,28,opt,name=erase_name,json=eraseName,proto3,oneof"` // from level 3 on
 }
 
+type Command_CutShard struct {
+	CutShard *CutShard `protobuf:"bytes,29,opt,name=cut_shard,json=cutShard,proto3,oneof"` // from level 3 on
+}
+
 func (*Command_Lease) isCommand_Op() {}
 
 func (*Command_Publish) isCommand_Op() {}
@@ -567,6 +581,8 @@ func (*Command_ReplayEvents) isCommand_Op() {}
 
 func (*Command_EraseName) isCommand_Op() {}
 
+func (*Command_CutShard) isCommand_Op() {}
+
 // Lease is the first command of every generation of a lane, and is repeated to
 // keep the edge's members alive.
 type Lease struct {
@@ -574,6 +590,7 @@ type Lease struct {
 	Edge          string                 `protobuf:"bytes,1,opt,name=edge,proto3" json:"edge,omitempty"` // the edge's name, for people
 	Region        string                 `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	TtlMs         uint32                 `protobuf:"varint,3,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	Cut           uint64                 `protobuf:"varint,4,opt,name=cut,proto3" json:"cut,omitempty"` // the newest cut that the edge knows; a shard that has carried out a newer one refuses the generation
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -625,6 +642,13 @@ func (x *Lease) GetRegion() string {
 func (x *Lease) GetTtlMs() uint32 {
 	if x != nil {
 		return x.TtlMs
+	}
+	return 0
+}
+
+func (x *Lease) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
 	}
 	return 0
 }
@@ -792,6 +816,7 @@ type Moderate struct {
 	Message       *wire.Message   `protobuf:"bytes,14,opt,name=message,proto3" json:"message,omitempty"`     // configure, report: message seq, as the leader has read it. note: what to append
 	Epoch         uint64          `protobuf:"varint,15,opt,name=epoch,proto3" json:"epoch,omitempty"`        // of the room when the leader read the message
 	Held          *Held           `protobuf:"bytes,16,opt,name=held,proto3" json:"held,omitempty"`           // hold; approve and deny without item
+	Cut           uint64          `protobuf:"varint,17,opt,name=cut,proto3" json:"cut,omitempty"`            // of the leader's own command, as in Lease: refused with fenced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -936,6 +961,13 @@ func (x *Moderate) GetHeld() *Held {
 		return x.Held
 	}
 	return nil
+}
+
+func (x *Moderate) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
 }
 
 // Held is a message that the filter keeps back.
@@ -2022,6 +2054,7 @@ type EraseName struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	Rooms         string                 `protobuf:"bytes,2,opt,name=rooms,proto3" json:"rooms,omitempty"` // pattern
+	Cut           uint64                 `protobuf:"varint,3,opt,name=cut,proto3" json:"cut,omitempty"`    // as in Moderate
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2068,6 +2101,13 @@ func (x *EraseName) GetRooms() string {
 		return x.Rooms
 	}
 	return ""
+}
+
+func (x *EraseName) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
 }
 
 // Webhooks replaces the shard's copy of control's webhooks by a newer version.
@@ -2737,6 +2777,7 @@ type Result struct {
 	Sanction      *Sanction              `protobuf:"bytes,9,opt,name=sanction,proto3" json:"sanction,omitempty"`                          // with muted and banned
 	Settings      *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                         // configure, and with settings_changed
 	Item          *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                 // hold, report, approve, deny, and with decided
+	Cut           *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                   // cut_shard: the command that has decided the cut; unset: none has
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2848,11 +2889,18 @@ func (x *Result) GetItem() *wire.ReviewItem {
 	return nil
 }
 
+func (x *Result) GetCut() *CutShard {
+	if x != nil {
+		return x.Cut
+	}
+	return nil
+}
+
 var File_protocol_rpc_command_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\n" +
-	"\x1aprotocol/rpc/command.proto\x12\x0ebarrage.rpc.v1\x1a\x18protocol/wire/wire.proto\"l\n" +
+	"\x1aprotocol/rpc/command.proto\x12\x0ebarrage.rpc.v1\x1a\x19protocol/rpc/layout.proto\x1a\x18protocol/wire/wire.proto\"l\n" +
 	"\x05Entry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x123\n" +
 	"\bsections\x18\x02 \x03(\v2\x17.barrage.rpc.v1.SectionR\bsections\x12\x15\n" +
@@ -2867,7 +2915,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x06traces\x18\x05 \x03(\v2\x15.barrage.rpc.v1.TraceR\x06traces\";\n" +
 	"\x05Trace\x12\x18\n" +
 	"\aordinal\x18\x01 \x01(\x04R\aordinal\x12\x18\n" +
-	"\acontext\x18\x02 \x01(\fR\acontext\"\xee\x06\n" +
+	"\acontext\x18\x02 \x01(\fR\acontext\"\xa7\a\n" +
 	"\aCommand\x12-\n" +
 	"\x05lease\x18\x01 \x01(\v2\x15.barrage.rpc.v1.LeaseH\x00R\x05lease\x123\n" +
 	"\apublish\x18\x02 \x01(\v2\x17.barrage.rpc.v1.PublishH\x00R\apublish\x126\n" +
@@ -2885,12 +2933,14 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x11pattern_sanctions\x18\x18 \x01(\v2 .barrage.rpc.v1.PatternSanctionsH\x00R\x10patternSanctions\x12C\n" +
 	"\rreplay_events\x18\x1b \x01(\v2\x1c.barrage.rpc.v1.ReplayEventsH\x00R\freplayEvents\x12:\n" +
 	"\n" +
-	"erase_name\x18\x1c \x01(\v2\x19.barrage.rpc.v1.EraseNameH\x00R\teraseNameB\x04\n" +
-	"\x02op\"J\n" +
+	"erase_name\x18\x1c \x01(\v2\x19.barrage.rpc.v1.EraseNameH\x00R\teraseName\x127\n" +
+	"\tcut_shard\x18\x1d \x01(\v2\x18.barrage.rpc.v1.CutShardH\x00R\bcutShardB\x04\n" +
+	"\x02op\"\\\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x15\n" +
-	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\"\xbc\x02\n" +
+	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\x12\x10\n" +
+	"\x03cut\x18\x04 \x01(\x04R\x03cut\"\xbc\x02\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
@@ -2906,7 +2956,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	" \x01(\bR\aservice\x12\x14\n" +
 	"\x05facts\x18\v \x01(\fR\x05facts\x12\x1a\n" +
 	"\bsettings\x18\f \x01(\x04R\bsettings\x12\x1a\n" +
-	"\breserved\x18\r \x01(\bR\breserved\"\xc2\x03\n" +
+	"\breserved\x18\r \x01(\bR\breserved\"\xd4\x03\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +
@@ -2926,7 +2976,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\tconfigure\x18\r \x01(\v2\x15.barrage.v1.ConfigureR\tconfigure\x12-\n" +
 	"\amessage\x18\x0e \x01(\v2\x13.barrage.v1.MessageR\amessage\x12\x14\n" +
 	"\x05epoch\x18\x0f \x01(\x04R\x05epoch\x12(\n" +
-	"\x04held\x18\x10 \x01(\v2\x14.barrage.rpc.v1.HeldR\x04held\"]\n" +
+	"\x04held\x18\x10 \x01(\v2\x14.barrage.rpc.v1.HeldR\x04held\x12\x10\n" +
+	"\x03cut\x18\x11 \x01(\x04R\x03cut\"]\n" +
 	"\x04Held\x12*\n" +
 	"\x04item\x18\x01 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x17\n" +
@@ -3007,10 +3058,11 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x0emax_body_bytes\x18\v \x01(\rR\fmaxBodyBytes\"9\n" +
 	"\rWebhookHeader\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"5\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"G\n" +
 	"\tEraseName\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
-	"\x05rooms\x18\x02 \x01(\tR\x05rooms\"\xc1\x01\n" +
+	"\x05rooms\x18\x02 \x01(\tR\x05rooms\x12\x10\n" +
+	"\x03cut\x18\x03 \x01(\x04R\x03cut\"\xc1\x01\n" +
 	"\bWebhooks\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x123\n" +
 	"\bwebhooks\x18\x02 \x03(\v2\x17.barrage.rpc.v1.WebhookR\bwebhooks\x12C\n" +
@@ -3072,7 +3124,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\vretract_own\x18\x1b \x01(\bR\n" +
 	"retractOwn\x12(\n" +
 	"\x04spam\x18\x1c \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\x12(\n" +
-	"\x04raid\x18\x1d \x03(\v2\x14.barrage.v1.SpamRuleR\x04raid\"\xf7\x02\n" +
+	"\x04raid\x18\x1d \x03(\v2\x14.barrage.v1.SpamRuleR\x04raid\"\xa3\x03\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -3086,7 +3138,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bsanction\x18\t \x01(\v2\x18.barrage.rpc.v1.SanctionR\bsanction\x128\n" +
 	"\bsettings\x18\n" +
 	" \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12*\n" +
-	"\x04item\x18\v \x01(\v2\x16.barrage.v1.ReviewItemR\x04item*H\n" +
+	"\x04item\x18\v \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12*\n" +
+	"\x03cut\x18\f \x01(\v2\x18.barrage.rpc.v1.CutShardR\x03cut*H\n" +
 	"\x04Rank\x12\n" +
 	"\n" +
 	"\x06MEMBER\x10\x00\x12\r\n" +
@@ -3144,11 +3197,12 @@ var file_protocol_rpc_command_proto_goTypes = []any{
 	(*Policies)(nil),         // 31: barrage.rpc.v1.Policies
 	(*Policy)(nil),           // 32: barrage.rpc.v1.Policy
 	(*Result)(nil),           // 33: barrage.rpc.v1.Result
-	(*wire.Configure)(nil),   // 34: barrage.v1.Configure
-	(*wire.Message)(nil),     // 35: barrage.v1.Message
-	(*wire.ReviewItem)(nil),  // 36: barrage.v1.ReviewItem
-	(*wire.Settings)(nil),    // 37: barrage.v1.Settings
-	(*wire.SpamRule)(nil),    // 38: barrage.v1.SpamRule
+	(*CutShard)(nil),         // 34: barrage.rpc.v1.CutShard
+	(*wire.Configure)(nil),   // 35: barrage.v1.Configure
+	(*wire.Message)(nil),     // 36: barrage.v1.Message
+	(*wire.ReviewItem)(nil),  // 37: barrage.v1.ReviewItem
+	(*wire.Settings)(nil),    // 38: barrage.v1.Settings
+	(*wire.SpamRule)(nil),    // 39: barrage.v1.SpamRule
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
@@ -3168,32 +3222,34 @@ var file_protocol_rpc_command_proto_depIdxs = []int32{
 	12, // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
 	28, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
 	25, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
-	34, // 17: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
-	35, // 18: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
-	8,  // 19: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
-	36, // 20: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
-	37, // 21: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
-	36, // 22: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
-	11, // 23: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	11, // 24: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	15, // 25: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	16, // 26: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	18, // 27: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
-	24, // 28: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
-	23, // 29: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	27, // 30: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
-	30, // 31: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	32, // 32: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	38, // 33: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
-	38, // 34: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
-	11, // 35: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
-	9,  // 36: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
-	36, // 37: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
-	38, // [38:38] is the sub-list for method output_type
-	38, // [38:38] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	34, // 17: barrage.rpc.v1.Command.cut_shard:type_name -> barrage.rpc.v1.CutShard
+	35, // 18: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
+	36, // 19: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
+	8,  // 20: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
+	37, // 21: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
+	38, // 22: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
+	37, // 23: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
+	11, // 24: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	11, // 25: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	15, // 26: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	16, // 27: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	18, // 28: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	24, // 29: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
+	23, // 30: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	27, // 31: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
+	30, // 32: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	32, // 33: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	39, // 34: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
+	39, // 35: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
+	11, // 36: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
+	9,  // 37: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
+	37, // 38: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
+	34, // 39: barrage.rpc.v1.Result.cut:type_name -> barrage.rpc.v1.CutShard
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -3201,6 +3257,7 @@ func file_protocol_rpc_command_proto_init() {
 	if File_protocol_rpc_command_proto != nil {
 		return
 	}
+	file_protocol_rpc_layout_proto_init()
 	file_protocol_rpc_command_proto_msgTypes[3].OneofWrappers = []any{
 		(*Command_Lease)(nil),
 		(*Command_Publish)(nil),
@@ -3217,6 +3274,7 @@ func file_protocol_rpc_command_proto_init() {
 		(*Command_PatternSanctions)(nil),
 		(*Command_ReplayEvents)(nil),
 		(*Command_EraseName)(nil),
+		(*Command_CutShard)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

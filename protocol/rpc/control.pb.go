@@ -78,7 +78,7 @@ func (x EdgeLoad_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EdgeLoad_State.Descriptor instead.
 func (EdgeLoad_State) EnumDescriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11, 0}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12, 0}
 }
 
 type ControlEntry struct {
@@ -169,6 +169,9 @@ type ControlCommand struct {
 	//	*ControlCommand_Erasure
 	//	*ControlCommand_PauseRebalancing
 	//	*ControlCommand_ChangePlacement
+	//	*ControlCommand_SplitShard
+	//	*ControlCommand_PauseLayout
+	//	*ControlCommand_LayoutStep
 	Op            isControlCommand_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -425,6 +428,33 @@ func (x *ControlCommand) GetChangePlacement() *ChangePlacement {
 	return nil
 }
 
+func (x *ControlCommand) GetSplitShard() *SplitShard {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_SplitShard); ok {
+			return x.SplitShard
+		}
+	}
+	return nil
+}
+
+func (x *ControlCommand) GetPauseLayout() *PauseLayout {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_PauseLayout); ok {
+			return x.PauseLayout
+		}
+	}
+	return nil
+}
+
+func (x *ControlCommand) GetLayoutStep() *LayoutStep {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_LayoutStep); ok {
+			return x.LayoutStep
+		}
+	}
+	return nil
+}
+
 type isControlCommand_Op interface {
 	isControlCommand_Op()
 }
@@ -523,6 +553,18 @@ type ControlCommand_ChangePlacement struct {
 	ChangePlacement *ChangePlacement `protobuf:"bytes,24,opt,name=change_placement,json=changePlacement,proto3,oneof"`
 }
 
+type ControlCommand_SplitShard struct {
+	SplitShard *SplitShard `protobuf:"bytes,25,opt,name=split_shard,json=splitShard,proto3,oneof"`
+}
+
+type ControlCommand_PauseLayout struct {
+	PauseLayout *PauseLayout `protobuf:"bytes,26,opt,name=pause_layout,json=pauseLayout,proto3,oneof"`
+}
+
+type ControlCommand_LayoutStep struct {
+	LayoutStep *LayoutStep `protobuf:"bytes,27,opt,name=layout_step,json=layoutStep,proto3,oneof"` // of control's leader
+}
+
 func (*ControlCommand_Init) isControlCommand_Op() {}
 
 func (*ControlCommand_PutNode) isControlCommand_Op() {}
@@ -568,6 +610,12 @@ func (*ControlCommand_Erasure) isControlCommand_Op() {}
 func (*ControlCommand_PauseRebalancing) isControlCommand_Op() {}
 
 func (*ControlCommand_ChangePlacement) isControlCommand_Op() {}
+
+func (*ControlCommand_SplitShard) isControlCommand_Op() {}
+
+func (*ControlCommand_PauseLayout) isControlCommand_Op() {}
+
+func (*ControlCommand_LayoutStep) isControlCommand_Op() {}
 
 // Init is the first command of a cluster, once.
 type Init struct {
@@ -638,14 +686,19 @@ func (x *Init) GetRenewedFrom() []string {
 	return nil
 }
 
-// Placement: rooms hash onto shards[fnv1a64(room) mod len]. The number of
-// shards is fixed when the placement is made.
+// Placement says where the rooms of the policies that name it are to be stored.
 type Placement struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Shards        []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"`
-	Survive       string                 `protobuf:"bytes,3,opt,name=survive,proto3" json:"survive,omitempty"` // goal: "region" or "zone"
-	Home          string                 `protobuf:"bytes,4,opt,name=home,proto3" json:"home,omitempty"`       // preferred region of the leaders; empty: none
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Shards  []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"` // sorted; a placement that no policy has named has none
+	Survive string                 `protobuf:"bytes,3,opt,name=survive,proto3" json:"survive,omitempty"`       // goal: "region" or "zone"
+	Home    string                 `protobuf:"bytes,4,opt,name=home,proto3" json:"home,omitempty"`             // preferred region of the leaders; empty: none
+	// From level 3 on:
+	Regions       []string `protobuf:"bytes,5,rep,name=regions,proto3" json:"regions,omitempty"`                          // the only ones that may store its rooms, sorted; empty: all
+	Voters        uint32   `protobuf:"varint,6,opt,name=voters,proto3" json:"voters,omitempty"`                           // of each shard; 0: every node of its regions has every shard, in its own role
+	Learners      uint32   `protobuf:"varint,7,opt,name=learners,proto3" json:"learners,omitempty"`                       // of each shard, outside the home region
+	MinShards     uint32   `protobuf:"varint,8,opt,name=min_shards,json=minShards,proto3" json:"min_shards,omitempty"`    // its shards are split until there are this many
+	ConfinedMs    int64    `protobuf:"varint,9,opt,name=confined_ms,json=confinedMs,proto3" json:"confined_ms,omitempty"` // since when its rooms are stored only in regions; 0: not known yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -708,11 +761,55 @@ func (x *Placement) GetHome() string {
 	return ""
 }
 
-// ChangePlacement changes the fields of a placement that it has.
+func (x *Placement) GetRegions() []string {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *Placement) GetVoters() uint32 {
+	if x != nil {
+		return x.Voters
+	}
+	return 0
+}
+
+func (x *Placement) GetLearners() uint32 {
+	if x != nil {
+		return x.Learners
+	}
+	return 0
+}
+
+func (x *Placement) GetMinShards() uint32 {
+	if x != nil {
+		return x.MinShards
+	}
+	return 0
+}
+
+func (x *Placement) GetConfinedMs() int64 {
+	if x != nil {
+		return x.ConfinedMs
+	}
+	return 0
+}
+
+// ChangePlacement changes the fields of a placement that it has. A new placement has three
+// voters, and survives the loss of a region.
 type ChangePlacement struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Home          *string                `protobuf:"bytes,2,opt,name=home,proto3,oneof" json:"home,omitempty"`
+	Survive       *string                `protobuf:"bytes,3,opt,name=survive,proto3,oneof" json:"survive,omitempty"`
+	Regions       *RegionList            `protobuf:"bytes,4,opt,name=regions,proto3" json:"regions,omitempty"`
+	Voters        *uint32                `protobuf:"varint,5,opt,name=voters,proto3,oneof" json:"voters,omitempty"`
+	Learners      *uint32                `protobuf:"varint,6,opt,name=learners,proto3,oneof" json:"learners,omitempty"`
+	MinShards     *uint32                `protobuf:"varint,7,opt,name=min_shards,json=minShards,proto3,oneof" json:"min_shards,omitempty"`
+	Create        bool                   `protobuf:"varint,8,opt,name=create,proto3" json:"create,omitempty"`                // add the placement if there is none of this name
+	Remove        bool                   `protobuf:"varint,9,opt,name=remove,proto3" json:"remove,omitempty"`                // remove it; no policy may name it
+	DryRun        bool                   `protobuf:"varint,10,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check the change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -761,6 +858,106 @@ func (x *ChangePlacement) GetHome() string {
 	return ""
 }
 
+func (x *ChangePlacement) GetSurvive() string {
+	if x != nil && x.Survive != nil {
+		return *x.Survive
+	}
+	return ""
+}
+
+func (x *ChangePlacement) GetRegions() *RegionList {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+func (x *ChangePlacement) GetVoters() uint32 {
+	if x != nil && x.Voters != nil {
+		return *x.Voters
+	}
+	return 0
+}
+
+func (x *ChangePlacement) GetLearners() uint32 {
+	if x != nil && x.Learners != nil {
+		return *x.Learners
+	}
+	return 0
+}
+
+func (x *ChangePlacement) GetMinShards() uint32 {
+	if x != nil && x.MinShards != nil {
+		return *x.MinShards
+	}
+	return 0
+}
+
+func (x *ChangePlacement) GetCreate() bool {
+	if x != nil {
+		return x.Create
+	}
+	return false
+}
+
+func (x *ChangePlacement) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+func (x *ChangePlacement) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RegionList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RegionList) Reset() {
+	*x = RegionList{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegionList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegionList) ProtoMessage() {}
+
+func (x *RegionList) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegionList.ProtoReflect.Descriptor instead.
+func (*RegionList) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RegionList) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 type Node struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`           // never reused: a lost data directory comes back as a new id
@@ -778,7 +975,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[5]
+	mi := &file_protocol_rpc_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +987,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[5]
+	mi := &file_protocol_rpc_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +1000,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{5}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Node) GetId() string {
@@ -876,7 +1073,7 @@ type LevelDecision struct {
 
 func (x *LevelDecision) Reset() {
 	*x = LevelDecision{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[6]
+	mi := &file_protocol_rpc_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -888,7 +1085,7 @@ func (x *LevelDecision) String() string {
 func (*LevelDecision) ProtoMessage() {}
 
 func (x *LevelDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[6]
+	mi := &file_protocol_rpc_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -901,7 +1098,7 @@ func (x *LevelDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LevelDecision.ProtoReflect.Descriptor instead.
 func (*LevelDecision) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{6}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LevelDecision) GetRevision() uint64 {
@@ -948,7 +1145,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[7]
+	mi := &file_protocol_rpc_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1157,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[7]
+	mi := &file_protocol_rpc_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1170,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *PutNode) GetNode() *Node {
@@ -992,7 +1189,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[8]
+	mi := &file_protocol_rpc_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1004,7 +1201,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[8]
+	mi := &file_protocol_rpc_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1017,7 +1214,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1039,7 +1236,7 @@ type PutPolicies struct {
 
 func (x *PutPolicies) Reset() {
 	*x = PutPolicies{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[9]
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1051,7 +1248,7 @@ func (x *PutPolicies) String() string {
 func (*PutPolicies) ProtoMessage() {}
 
 func (x *PutPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[9]
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1064,7 +1261,7 @@ func (x *PutPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicies.ProtoReflect.Descriptor instead.
 func (*PutPolicies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *PutPolicies) GetExpect() uint64 {
@@ -1101,7 +1298,7 @@ type Edge struct {
 
 func (x *Edge) Reset() {
 	*x = Edge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1310,7 @@ func (x *Edge) String() string {
 func (*Edge) ProtoMessage() {}
 
 func (x *Edge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1323,7 @@ func (x *Edge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edge.ProtoReflect.Descriptor instead.
 func (*Edge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Edge) GetIncarnation() uint64 {
@@ -1212,7 +1409,7 @@ type EdgeLoad struct {
 
 func (x *EdgeLoad) Reset() {
 	*x = EdgeLoad{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1421,7 @@ func (x *EdgeLoad) String() string {
 func (*EdgeLoad) ProtoMessage() {}
 
 func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1434,7 @@ func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeLoad.ProtoReflect.Descriptor instead.
 func (*EdgeLoad) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *EdgeLoad) GetState() EdgeLoad_State {
@@ -1280,7 +1477,7 @@ type PauseRebalancing struct {
 
 func (x *PauseRebalancing) Reset() {
 	*x = PauseRebalancing{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1489,7 @@ func (x *PauseRebalancing) String() string {
 func (*PauseRebalancing) ProtoMessage() {}
 
 func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1502,7 @@ func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRebalancing.ProtoReflect.Descriptor instead.
 func (*PauseRebalancing) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *PauseRebalancing) GetRegion() string {
@@ -1338,7 +1535,7 @@ type PutEdge struct {
 
 func (x *PutEdge) Reset() {
 	*x = PutEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1547,7 @@ func (x *PutEdge) String() string {
 func (*PutEdge) ProtoMessage() {}
 
 func (x *PutEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1560,7 @@ func (x *PutEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEdge.ProtoReflect.Descriptor instead.
 func (*PutEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PutEdge) GetEdge() *Edge {
@@ -1382,7 +1579,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1591,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1604,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RemoveEdge) GetIncarnation() uint64 {
@@ -1432,7 +1629,7 @@ type PutChunk struct {
 
 func (x *PutChunk) Reset() {
 	*x = PutChunk{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1641,7 @@ func (x *PutChunk) String() string {
 func (*PutChunk) ProtoMessage() {}
 
 func (x *PutChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1654,7 @@ func (x *PutChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChunk.ProtoReflect.Descriptor instead.
 func (*PutChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutChunk) GetDigest() []byte {
@@ -1501,7 +1698,7 @@ type FilterSet struct {
 
 func (x *FilterSet) Reset() {
 	*x = FilterSet{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1513,7 +1710,7 @@ func (x *FilterSet) String() string {
 func (*FilterSet) ProtoMessage() {}
 
 func (x *FilterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1526,7 +1723,7 @@ func (x *FilterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSet.ProtoReflect.Descriptor instead.
 func (*FilterSet) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FilterSet) GetName() string {
@@ -1564,7 +1761,7 @@ type FilterStage struct {
 
 func (x *FilterStage) Reset() {
 	*x = FilterStage{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1576,7 +1773,7 @@ func (x *FilterStage) String() string {
 func (*FilterStage) ProtoMessage() {}
 
 func (x *FilterStage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1786,7 @@ func (x *FilterStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterStage.ProtoReflect.Descriptor instead.
 func (*FilterStage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *FilterStage) GetVersion() uint64 {
@@ -1647,7 +1844,7 @@ type PutFilter struct {
 
 func (x *PutFilter) Reset() {
 	*x = PutFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1659,7 +1856,7 @@ func (x *PutFilter) String() string {
 func (*PutFilter) ProtoMessage() {}
 
 func (x *PutFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1672,7 +1869,7 @@ func (x *PutFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFilter.ProtoReflect.Descriptor instead.
 func (*PutFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PutFilter) GetName() string {
@@ -1705,7 +1902,7 @@ type RemoveFilter struct {
 
 func (x *RemoveFilter) Reset() {
 	*x = RemoveFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1914,7 @@ func (x *RemoveFilter) String() string {
 func (*RemoveFilter) ProtoMessage() {}
 
 func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1927,7 @@ func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFilter.ProtoReflect.Descriptor instead.
 func (*RemoveFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveFilter) GetName() string {
@@ -1756,7 +1953,7 @@ type FilterReport struct {
 
 func (x *FilterReport) Reset() {
 	*x = FilterReport{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1768,7 +1965,7 @@ func (x *FilterReport) String() string {
 func (*FilterReport) ProtoMessage() {}
 
 func (x *FilterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1781,7 +1978,7 @@ func (x *FilterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterReport.ProtoReflect.Descriptor instead.
 func (*FilterReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *FilterReport) GetName() string {
@@ -1851,7 +2048,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1863,7 +2060,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1876,7 +2073,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Region) GetName() string {
@@ -1932,7 +2129,7 @@ type PutRegion struct {
 
 func (x *PutRegion) Reset() {
 	*x = PutRegion{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2141,7 @@ func (x *PutRegion) String() string {
 func (*PutRegion) ProtoMessage() {}
 
 func (x *PutRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2154,7 @@ func (x *PutRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegion.ProtoReflect.Descriptor instead.
 func (*PutRegion) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutRegion) GetRegion() *Region {
@@ -1991,7 +2188,7 @@ type Drill struct {
 
 func (x *Drill) Reset() {
 	*x = Drill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2003,7 +2200,7 @@ func (x *Drill) String() string {
 func (*Drill) ProtoMessage() {}
 
 func (x *Drill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2016,7 +2213,7 @@ func (x *Drill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drill.ProtoReflect.Descriptor instead.
 func (*Drill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Drill) GetPart() string {
@@ -2079,7 +2276,7 @@ type PutDrill struct {
 
 func (x *PutDrill) Reset() {
 	*x = PutDrill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2091,7 +2288,7 @@ func (x *PutDrill) String() string {
 func (*PutDrill) ProtoMessage() {}
 
 func (x *PutDrill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2104,7 +2301,7 @@ func (x *PutDrill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDrill.ProtoReflect.Descriptor instead.
 func (*PutDrill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PutDrill) GetDrill() *Drill {
@@ -2123,7 +2320,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2332,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2345,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -2167,7 +2364,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2179,7 +2376,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2192,7 +2389,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -2219,7 +2416,7 @@ type DisconnectUser struct {
 
 func (x *DisconnectUser) Reset() {
 	*x = DisconnectUser{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2428,7 @@ func (x *DisconnectUser) String() string {
 func (*DisconnectUser) ProtoMessage() {}
 
 func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2441,7 @@ func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectUser.ProtoReflect.Descriptor instead.
 func (*DisconnectUser) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DisconnectUser) GetUser() string {
@@ -2304,7 +2501,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2316,7 +2513,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2329,7 +2526,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Disconnect) GetUser() string {
@@ -2385,7 +2582,7 @@ type Disconnects struct {
 
 func (x *Disconnects) Reset() {
 	*x = Disconnects{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2594,7 @@ func (x *Disconnects) String() string {
 func (*Disconnects) ProtoMessage() {}
 
 func (x *Disconnects) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2607,7 @@ func (x *Disconnects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnects.ProtoReflect.Descriptor instead.
 func (*Disconnects) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Disconnects) GetTimeMs() int64 {
@@ -2435,7 +2632,7 @@ type ControlTick struct {
 
 func (x *ControlTick) Reset() {
 	*x = ControlTick{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2447,7 +2644,7 @@ func (x *ControlTick) String() string {
 func (*ControlTick) ProtoMessage() {}
 
 func (x *ControlTick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2460,7 +2657,7 @@ func (x *ControlTick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTick.ProtoReflect.Descriptor instead.
 func (*ControlTick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
 }
 
 type ControlResult struct {
@@ -2474,7 +2671,7 @@ type ControlResult struct {
 
 func (x *ControlResult) Reset() {
 	*x = ControlResult{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2683,7 @@ func (x *ControlResult) String() string {
 func (*ControlResult) ProtoMessage() {}
 
 func (x *ControlResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2696,7 @@ func (x *ControlResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlResult.ProtoReflect.Descriptor instead.
 func (*ControlResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ControlResult) GetCode() uint32 {
@@ -2539,13 +2736,15 @@ type ControlState struct {
 	Webhooks      *Webhooks              `protobuf:"bytes,11,opt,name=webhooks,proto3" json:"webhooks,omitempty"`                          // not sent to edges
 	RenewedFrom   []string               `protobuf:"bytes,12,rep,name=renewed_from,json=renewedFrom,proto3" json:"renewed_from,omitempty"` // as in Init
 	Sanctions     *PatternSanctions      `protobuf:"bytes,20,opt,name=sanctions,proto3" json:"sanctions,omitempty"`
+	Routes        *Routes                `protobuf:"bytes,21,opt,name=routes,proto3" json:"routes,omitempty"` // unset: rooms are hashed onto the shards of the placement default
+	Layout        *Layout                `protobuf:"bytes,22,opt,name=layout,proto3" json:"layout,omitempty"` // not sent to edges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ControlState) Reset() {
 	*x = ControlState{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2756,7 @@ func (x *ControlState) String() string {
 func (*ControlState) ProtoMessage() {}
 
 func (x *ControlState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2769,7 @@ func (x *ControlState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlState.ProtoReflect.Descriptor instead.
 func (*ControlState) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ControlState) GetCluster() string {
@@ -2664,6 +2863,20 @@ func (x *ControlState) GetSanctions() *PatternSanctions {
 	return nil
 }
 
+func (x *ControlState) GetRoutes() *Routes {
+	if x != nil {
+		return x.Routes
+	}
+	return nil
+}
+
+func (x *ControlState) GetLayout() *Layout {
+	if x != nil {
+		return x.Layout
+	}
+	return nil
+}
+
 // StateChange is the difference between two control states.
 type StateChange struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -2680,7 +2893,7 @@ type StateChange struct {
 
 func (x *StateChange) Reset() {
 	*x = StateChange{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2905,7 @@ func (x *StateChange) String() string {
 func (*StateChange) ProtoMessage() {}
 
 func (x *StateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2918,7 @@ func (x *StateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
 func (*StateChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *StateChange) GetFields() []uint32 {
@@ -2771,7 +2984,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2996,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +3009,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -2853,7 +3066,7 @@ type Announce struct {
 
 func (x *Announce) Reset() {
 	*x = Announce{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +3078,7 @@ func (x *Announce) String() string {
 func (*Announce) ProtoMessage() {}
 
 func (x *Announce) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +3091,7 @@ func (x *Announce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announce.ProtoReflect.Descriptor instead.
 func (*Announce) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Announce) GetName() string {
@@ -2911,7 +3124,7 @@ type RemoveAnnouncement struct {
 
 func (x *RemoveAnnouncement) Reset() {
 	*x = RemoveAnnouncement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2923,7 +3136,7 @@ func (x *RemoveAnnouncement) String() string {
 func (*RemoveAnnouncement) ProtoMessage() {}
 
 func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2936,7 +3149,7 @@ func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
 func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveAnnouncement) GetName() string {
@@ -2957,7 +3170,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3182,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3195,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Announcement) GetName() string {
@@ -3015,7 +3228,7 @@ type Announcements struct {
 
 func (x *Announcements) Reset() {
 	*x = Announcements{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3240,7 @@ func (x *Announcements) String() string {
 func (*Announcements) ProtoMessage() {}
 
 func (x *Announcements) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3253,7 @@ func (x *Announcements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
 func (*Announcements) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Announcements) GetAnnouncements() []*Announcement {
@@ -3061,7 +3274,7 @@ type BackupStored struct {
 
 func (x *BackupStored) Reset() {
 	*x = BackupStored{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3286,7 @@ func (x *BackupStored) String() string {
 func (*BackupStored) ProtoMessage() {}
 
 func (x *BackupStored) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3299,7 @@ func (x *BackupStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
 func (*BackupStored) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BackupStored) GetSettingsOnly() bool {
@@ -3115,7 +3328,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3127,7 +3340,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3140,7 +3353,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Erasure) GetUser() string {
@@ -3168,11 +3381,11 @@ var File_protocol_rpc_control_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\n" +
-	"\x1aprotocol/rpc/control.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\"z\n" +
+	"\x1aprotocol/rpc/control.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x19protocol/rpc/layout.proto\"z\n" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xd7\v\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\x97\r\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -3204,7 +3417,12 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\rbackup_stored\x18\x1e \x01(\v2\x1c.barrage.rpc.v1.BackupStoredH\x00R\fbackupStored\x123\n" +
 	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasure\x12O\n" +
 	"\x11pause_rebalancing\x18\x17 \x01(\v2 .barrage.rpc.v1.PauseRebalancingH\x00R\x10pauseRebalancing\x12L\n" +
-	"\x10change_placement\x18\x18 \x01(\v2\x1f.barrage.rpc.v1.ChangePlacementH\x00R\x0fchangePlacementB\x04\n" +
+	"\x10change_placement\x18\x18 \x01(\v2\x1f.barrage.rpc.v1.ChangePlacementH\x00R\x0fchangePlacement\x12=\n" +
+	"\vsplit_shard\x18\x19 \x01(\v2\x1a.barrage.rpc.v1.SplitShardH\x00R\n" +
+	"splitShard\x12@\n" +
+	"\fpause_layout\x18\x1a \x01(\v2\x1b.barrage.rpc.v1.PauseLayoutH\x00R\vpauseLayout\x12=\n" +
+	"\vlayout_step\x18\x1b \x01(\v2\x1a.barrage.rpc.v1.LayoutStepH\x00R\n" +
+	"layoutStepB\x04\n" +
 	"\x02op\"\x94\x01\n" +
 	"\x04Init\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x129\n" +
@@ -3212,16 +3430,41 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"placements\x18\x02 \x03(\v2\x19.barrage.rpc.v1.PlacementR\n" +
 	"placements\x12\x14\n" +
 	"\x05level\x18\x03 \x01(\rR\x05level\x12!\n" +
-	"\frenewed_from\x18\x04 \x03(\tR\vrenewedFrom\"e\n" +
+	"\frenewed_from\x18\x04 \x03(\tR\vrenewedFrom\"\xf3\x01\n" +
 	"\tPlacement\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x18\n" +
 	"\asurvive\x18\x03 \x01(\tR\asurvive\x12\x12\n" +
-	"\x04home\x18\x04 \x01(\tR\x04home\"G\n" +
+	"\x04home\x18\x04 \x01(\tR\x04home\x12\x18\n" +
+	"\aregions\x18\x05 \x03(\tR\aregions\x12\x16\n" +
+	"\x06voters\x18\x06 \x01(\rR\x06voters\x12\x1a\n" +
+	"\blearners\x18\a \x01(\rR\blearners\x12\x1d\n" +
+	"\n" +
+	"min_shards\x18\b \x01(\rR\tminShards\x12\x1f\n" +
+	"\vconfined_ms\x18\t \x01(\x03R\n" +
+	"confinedMs\"\xfa\x02\n" +
 	"\x0fChangePlacement\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
-	"\x04home\x18\x02 \x01(\tH\x00R\x04home\x88\x01\x01B\a\n" +
-	"\x05_home\"\xe3\x01\n" +
+	"\x04home\x18\x02 \x01(\tH\x00R\x04home\x88\x01\x01\x12\x1d\n" +
+	"\asurvive\x18\x03 \x01(\tH\x01R\asurvive\x88\x01\x01\x124\n" +
+	"\aregions\x18\x04 \x01(\v2\x1a.barrage.rpc.v1.RegionListR\aregions\x12\x1b\n" +
+	"\x06voters\x18\x05 \x01(\rH\x02R\x06voters\x88\x01\x01\x12\x1f\n" +
+	"\blearners\x18\x06 \x01(\rH\x03R\blearners\x88\x01\x01\x12\"\n" +
+	"\n" +
+	"min_shards\x18\a \x01(\rH\x04R\tminShards\x88\x01\x01\x12\x16\n" +
+	"\x06create\x18\b \x01(\bR\x06create\x12\x16\n" +
+	"\x06remove\x18\t \x01(\bR\x06remove\x12\x17\n" +
+	"\adry_run\x18\n" +
+	" \x01(\bR\x06dryRunB\a\n" +
+	"\x05_homeB\n" +
+	"\n" +
+	"\b_surviveB\t\n" +
+	"\a_votersB\v\n" +
+	"\t_learnersB\r\n" +
+	"\v_min_shards\"\"\n" +
+	"\n" +
+	"RegionList\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names\"\xe3\x01\n" +
 	"\x04Node\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x16\n" +
@@ -3357,7 +3600,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\rControlResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xce\x04\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xae\x05\n" +
 	"\fControlState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x129\n" +
@@ -3374,7 +3617,9 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	" \x01(\rR\x05level\x124\n" +
 	"\bwebhooks\x18\v \x01(\v2\x18.barrage.rpc.v1.WebhooksR\bwebhooks\x12!\n" +
 	"\frenewed_from\x18\f \x03(\tR\vrenewedFrom\x12>\n" +
-	"\tsanctions\x18\x14 \x01(\v2 .barrage.rpc.v1.PatternSanctionsR\tsanctions\"\xe2\x02\n" +
+	"\tsanctions\x18\x14 \x01(\v2 .barrage.rpc.v1.PatternSanctionsR\tsanctions\x12.\n" +
+	"\x06routes\x18\x15 \x01(\v2\x16.barrage.rpc.v1.RoutesR\x06routes\x12.\n" +
+	"\x06layout\x18\x16 \x01(\v2\x16.barrage.rpc.v1.LayoutR\x06layout\"\xe2\x02\n" +
 	"\vStateChange\x12\x16\n" +
 	"\x06fields\x18\x01 \x03(\rR\x06fields\x124\n" +
 	"\x06values\x18\x02 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x06values\x12*\n" +
@@ -3428,7 +3673,7 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(EdgeLoad_State)(0),        // 0: barrage.rpc.v1.EdgeLoad.State
 	(*ControlEntry)(nil),       // 1: barrage.rpc.v1.ControlEntry
@@ -3436,110 +3681,122 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*Init)(nil),               // 3: barrage.rpc.v1.Init
 	(*Placement)(nil),          // 4: barrage.rpc.v1.Placement
 	(*ChangePlacement)(nil),    // 5: barrage.rpc.v1.ChangePlacement
-	(*Node)(nil),               // 6: barrage.rpc.v1.Node
-	(*LevelDecision)(nil),      // 7: barrage.rpc.v1.LevelDecision
-	(*PutNode)(nil),            // 8: barrage.rpc.v1.PutNode
-	(*RemoveNode)(nil),         // 9: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),        // 10: barrage.rpc.v1.PutPolicies
-	(*Edge)(nil),               // 11: barrage.rpc.v1.Edge
-	(*EdgeLoad)(nil),           // 12: barrage.rpc.v1.EdgeLoad
-	(*PauseRebalancing)(nil),   // 13: barrage.rpc.v1.PauseRebalancing
-	(*PutEdge)(nil),            // 14: barrage.rpc.v1.PutEdge
-	(*RemoveEdge)(nil),         // 15: barrage.rpc.v1.RemoveEdge
-	(*PutChunk)(nil),           // 16: barrage.rpc.v1.PutChunk
-	(*FilterSet)(nil),          // 17: barrage.rpc.v1.FilterSet
-	(*FilterStage)(nil),        // 18: barrage.rpc.v1.FilterStage
-	(*PutFilter)(nil),          // 19: barrage.rpc.v1.PutFilter
-	(*RemoveFilter)(nil),       // 20: barrage.rpc.v1.RemoveFilter
-	(*FilterReport)(nil),       // 21: barrage.rpc.v1.FilterReport
-	(*Region)(nil),             // 22: barrage.rpc.v1.Region
-	(*PutRegion)(nil),          // 23: barrage.rpc.v1.PutRegion
-	(*Drill)(nil),              // 24: barrage.rpc.v1.Drill
-	(*PutDrill)(nil),           // 25: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),         // 26: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),      // 27: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),     // 28: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),         // 29: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),        // 30: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),        // 31: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),      // 32: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),       // 33: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),        // 34: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),        // 35: barrage.rpc.v1.AuditRecord
-	(*Announce)(nil),           // 36: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil), // 37: barrage.rpc.v1.RemoveAnnouncement
-	(*Announcement)(nil),       // 38: barrage.rpc.v1.Announcement
-	(*Announcements)(nil),      // 39: barrage.rpc.v1.Announcements
-	(*BackupStored)(nil),       // 40: barrage.rpc.v1.BackupStored
-	(*Erasure)(nil),            // 41: barrage.rpc.v1.Erasure
-	(*RaiseLevel)(nil),         // 42: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 43: barrage.rpc.v1.Moderate
-	(*Policy)(nil),             // 44: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 45: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 46: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 47: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 48: barrage.rpc.v1.PatternSanctions
-	(*Sanction)(nil),           // 49: barrage.rpc.v1.Sanction
+	(*RegionList)(nil),         // 6: barrage.rpc.v1.RegionList
+	(*Node)(nil),               // 7: barrage.rpc.v1.Node
+	(*LevelDecision)(nil),      // 8: barrage.rpc.v1.LevelDecision
+	(*PutNode)(nil),            // 9: barrage.rpc.v1.PutNode
+	(*RemoveNode)(nil),         // 10: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),        // 11: barrage.rpc.v1.PutPolicies
+	(*Edge)(nil),               // 12: barrage.rpc.v1.Edge
+	(*EdgeLoad)(nil),           // 13: barrage.rpc.v1.EdgeLoad
+	(*PauseRebalancing)(nil),   // 14: barrage.rpc.v1.PauseRebalancing
+	(*PutEdge)(nil),            // 15: barrage.rpc.v1.PutEdge
+	(*RemoveEdge)(nil),         // 16: barrage.rpc.v1.RemoveEdge
+	(*PutChunk)(nil),           // 17: barrage.rpc.v1.PutChunk
+	(*FilterSet)(nil),          // 18: barrage.rpc.v1.FilterSet
+	(*FilterStage)(nil),        // 19: barrage.rpc.v1.FilterStage
+	(*PutFilter)(nil),          // 20: barrage.rpc.v1.PutFilter
+	(*RemoveFilter)(nil),       // 21: barrage.rpc.v1.RemoveFilter
+	(*FilterReport)(nil),       // 22: barrage.rpc.v1.FilterReport
+	(*Region)(nil),             // 23: barrage.rpc.v1.Region
+	(*PutRegion)(nil),          // 24: barrage.rpc.v1.PutRegion
+	(*Drill)(nil),              // 25: barrage.rpc.v1.Drill
+	(*PutDrill)(nil),           // 26: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 27: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 28: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 29: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 30: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 31: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 32: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 33: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 34: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 35: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 36: barrage.rpc.v1.AuditRecord
+	(*Announce)(nil),           // 37: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 38: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 39: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 40: barrage.rpc.v1.Announcements
+	(*BackupStored)(nil),       // 41: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 42: barrage.rpc.v1.Erasure
+	(*RaiseLevel)(nil),         // 43: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 44: barrage.rpc.v1.Moderate
+	(*SplitShard)(nil),         // 45: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),        // 46: barrage.rpc.v1.PauseLayout
+	(*LayoutStep)(nil),         // 47: barrage.rpc.v1.LayoutStep
+	(*Policy)(nil),             // 48: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 49: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 50: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 51: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 52: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 53: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 54: barrage.rpc.v1.Layout
+	(*Sanction)(nil),           // 55: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
 	3,  // 1: barrage.rpc.v1.ControlCommand.init:type_name -> barrage.rpc.v1.Init
-	8,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
-	9,  // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
-	10, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
-	14, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
-	15, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
-	31, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	16, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
-	19, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
-	20, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
-	23, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	25, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	42, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	26, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	27, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	28, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	43, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	36, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	37, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	40, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	41, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	13, // 22: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	9,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
+	10, // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
+	11, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
+	15, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
+	16, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
+	32, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
+	17, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
+	20, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
+	21, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
+	24, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
+	26, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	43, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	27, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	28, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	29, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	44, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	37, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	38, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	41, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	42, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	14, // 22: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
 	5,  // 23: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
-	4,  // 24: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 25: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	6,  // 26: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	44, // 27: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	21, // 28: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	12, // 29: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 30: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	11, // 31: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	18, // 32: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	18, // 33: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	22, // 34: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	24, // 35: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	45, // 36: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	29, // 37: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	4,  // 38: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	6,  // 39: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	46, // 40: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	11, // 41: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	17, // 42: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	22, // 43: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	24, // 44: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	47, // 45: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	48, // 46: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	33, // 47: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	11, // 48: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	11, // 49: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	49, // 50: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	49, // 51: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	38, // 52: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	53, // [53:53] is the sub-list for method output_type
-	53, // [53:53] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	45, // 24: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
+	46, // 25: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
+	47, // 26: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
+	4,  // 27: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	6,  // 28: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
+	8,  // 29: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	7,  // 30: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	48, // 31: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	22, // 32: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	13, // 33: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 34: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	12, // 35: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	19, // 36: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	19, // 37: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	23, // 38: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	25, // 39: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	49, // 40: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	30, // 41: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	4,  // 42: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 43: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	50, // 44: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	12, // 45: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	18, // 46: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	23, // 47: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	25, // 48: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	51, // 49: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	52, // 50: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	53, // 51: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	54, // 52: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	34, // 53: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	12, // 54: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	12, // 55: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	55, // 56: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	55, // 57: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	39, // 58: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	59, // [59:59] is the sub-list for method output_type
+	59, // [59:59] is the sub-list for method input_type
+	59, // [59:59] is the sub-list for extension type_name
+	59, // [59:59] is the sub-list for extension extendee
+	0,  // [0:59] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3548,6 +3805,7 @@ func file_protocol_rpc_control_proto_init() {
 		return
 	}
 	file_protocol_rpc_command_proto_init()
+	file_protocol_rpc_layout_proto_init()
 	file_protocol_rpc_control_proto_msgTypes[1].OneofWrappers = []any{
 		(*ControlCommand_Init)(nil),
 		(*ControlCommand_PutNode)(nil),
@@ -3572,6 +3830,9 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_Erasure)(nil),
 		(*ControlCommand_PauseRebalancing)(nil),
 		(*ControlCommand_ChangePlacement)(nil),
+		(*ControlCommand_SplitShard)(nil),
+		(*ControlCommand_PauseLayout)(nil),
+		(*ControlCommand_LayoutStep)(nil),
 	}
 	file_protocol_rpc_control_proto_msgTypes[4].OneofWrappers = []any{}
 	type x struct{}
@@ -3580,7 +3841,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   41,
+			NumMessages:   42,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5496,7 +5496,7 @@ var File_protocol_rpc_core_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x18protocol/wire/wire.proto\"\xa5\x01\n" +
+	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x19protocol/rpc/layout.proto\x1a\x18protocol/wire/wire.proto\"\xa5\x01\n" +
 	"\vRoomRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -5945,7 +5945,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fReadSettings\x12\x1b.barrage.rpc.v1.RoomRequest\x1a .barrage.rpc.v1.SettingsResponse\x12I\n" +
 	"\n" +
 	"ReadReview\x12\x1b.barrage.rpc.v1.RoomRequest\x1a\x1e.barrage.rpc.v1.ReviewResponse\x12O\n" +
-	"\rReadSanctions\x12\x1b.barrage.rpc.v1.RoomRequest\x1a!.barrage.rpc.v1.SanctionsResponse2\xf6\x06\n" +
+	"\rReadSanctions\x12\x1b.barrage.rpc.v1.RoomRequest\x1a!.barrage.rpc.v1.SanctionsResponse2\x83\t\n" +
 	"\x04Peer\x12H\n" +
 	"\x05Relay\x12\x1c.barrage.rpc.v1.RelayRequest\x1a\x1d.barrage.rpc.v1.RelayResponse(\x010\x01\x12A\n" +
 	"\x04Head\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1c.barrage.rpc.v1.HeadResponse\x12H\n" +
@@ -5958,7 +5958,11 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fShareHeartbeats\x12\x1e.barrage.rpc.v1.HeartbeatShare\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12@\n" +
 	"\tFindSpans\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12M\n" +
 	"\bFindKeys\x12\x1f.barrage.rpc.v1.FindKeysRequest\x1a .barrage.rpc.v1.FindKeysResponse\x12\\\n" +
-	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse2\xbe\x13\n" +
+	"\rBeginChecksum\x12$.barrage.rpc.v1.BeginChecksumRequest\x1a%.barrage.rpc.v1.BeginChecksumResponse\x12?\n" +
+	"\fPrepareSplit\x12\x13.barrage.rpc.v1.Cut\x1a\x1a.barrage.rpc.v1.StepResult\x12=\n" +
+	"\tDecideCut\x12\x18.barrage.rpc.v1.CutShard\x1a\x16.barrage.rpc.v1.Result\x12D\n" +
+	"\fMoveReplicas\x12\x18.barrage.rpc.v1.Replicas\x1a\x1a.barrage.rpc.v1.StepResult\x12E\n" +
+	"\aCleanUp\x12\x1e.barrage.rpc.v1.CleanUpRequest\x1a\x1a.barrage.rpc.v1.StepResult2\xd8\x14\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -5989,7 +5993,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
 	"DropFilter\x12\x1c.barrage.rpc.v1.RemoveFilter\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
 	"\tSetRegion\x12\x19.barrage.rpc.v1.PutRegion\x1a\x1d.barrage.rpc.v1.ControlResult\x12N\n" +
-	"\fSetPlacement\x12\x1f.barrage.rpc.v1.ChangePlacement\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
+	"\fSetPlacement\x12\x1f.barrage.rpc.v1.ChangePlacement\x1a\x1d.barrage.rpc.v1.ControlResult\x12I\n" +
+	"\fRequestSplit\x12\x1a.barrage.rpc.v1.SplitShard\x1a\x1d.barrage.rpc.v1.ControlResult\x12M\n" +
+	"\x0fSetLayoutPaused\x12\x1b.barrage.rpc.v1.PauseLayout\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x0eSetRebalancing\x12 .barrage.rpc.v1.PauseRebalancing\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
 	"\n" +
 	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
@@ -6106,21 +6112,28 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*DisconnectUser)(nil),        // 91: barrage.rpc.v1.DisconnectUser
 	(*Moderate)(nil),              // 92: barrage.rpc.v1.Moderate
 	(*ControlCommand)(nil),        // 93: barrage.rpc.v1.ControlCommand
-	(*RemoveNode)(nil),            // 94: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 95: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 96: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 97: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 98: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 99: barrage.rpc.v1.RemoveAnnouncement
-	(*RemoveFilter)(nil),          // 100: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 101: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 102: barrage.rpc.v1.ChangePlacement
-	(*PauseRebalancing)(nil),      // 103: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 104: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 105: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 106: barrage.rpc.v1.ControlResult
-	(*Policies)(nil),              // 107: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 108: barrage.rpc.v1.Announcements
+	(*Cut)(nil),                   // 94: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 95: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 96: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 97: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 98: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 99: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 100: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 101: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 102: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 103: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 104: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 105: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 106: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 107: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 108: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 109: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 110: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 111: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 112: barrage.rpc.v1.ControlResult
+	(*StepResult)(nil),            // 113: barrage.rpc.v1.StepResult
+	(*Policies)(nil),              // 114: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 115: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	74,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
@@ -6225,99 +6238,111 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	17,  // 99: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
 	5,   // 100: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
 	54,  // 101: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	64,  // 102: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	64,  // 103: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	94,  // 104: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	68,  // 105: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	69,  // 106: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	52,  // 107: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	45,  // 108: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	50,  // 109: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	64,  // 110: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	95,  // 111: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	96,  // 112: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	97,  // 113: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	64,  // 114: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	98,  // 115: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	99,  // 116: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	72,  // 117: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	92,  // 118: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	52,  // 119: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	0,   // 120: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 121: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	91,  // 122: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	47,  // 123: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	63,  // 124: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	100, // 125: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	101, // 126: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	102, // 127: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	103, // 128: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	104, // 129: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	105, // 130: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	64,  // 131: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	17,  // 132: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	54,  // 133: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	22,  // 134: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	37,  // 135: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	46,  // 136: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 137: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	53,  // 138: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	19,  // 139: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	12,  // 140: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 141: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	7,   // 142: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	10,  // 143: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	106, // 144: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	62,  // 145: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	2,   // 146: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 147: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	4,   // 148: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	59,  // 149: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	53,  // 150: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	106, // 151: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	61,  // 152: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	66,  // 153: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	57,  // 154: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	82,  // 155: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	82,  // 156: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	12,  // 157: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 158: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	7,   // 159: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	55,  // 160: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	67,  // 161: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	66,  // 162: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	106, // 163: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	106, // 164: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	71,  // 165: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	70,  // 166: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	46,  // 167: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 168: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	107, // 169: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	106, // 170: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	106, // 171: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	106, // 172: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	108, // 173: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	106, // 174: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	106, // 175: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	73,  // 176: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	62,  // 177: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	77,  // 178: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	2,   // 179: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 180: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	106, // 181: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	49,  // 182: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	106, // 183: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	106, // 184: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	106, // 185: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	106, // 186: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	106, // 187: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	106, // 188: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	106, // 189: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	12,  // 190: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 191: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	55,  // 192: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	134, // [134:193] is the sub-list for method output_type
-	75,  // [75:134] is the sub-list for method input_type
+	94,  // 102: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	95,  // 103: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	96,  // 104: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	97,  // 105: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	64,  // 106: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	64,  // 107: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	98,  // 108: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	68,  // 109: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	69,  // 110: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	52,  // 111: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	45,  // 112: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 113: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	64,  // 114: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	99,  // 115: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	100, // 116: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	101, // 117: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	64,  // 118: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	102, // 119: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	103, // 120: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	72,  // 121: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	92,  // 122: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	52,  // 123: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	0,   // 124: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 125: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	91,  // 126: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	47,  // 127: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	63,  // 128: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	104, // 129: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	105, // 130: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	106, // 131: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	107, // 132: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	108, // 133: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	109, // 134: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	110, // 135: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	111, // 136: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	64,  // 137: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	17,  // 138: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	54,  // 139: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	22,  // 140: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	37,  // 141: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	46,  // 142: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 143: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	53,  // 144: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	19,  // 145: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	12,  // 146: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 147: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	7,   // 148: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	10,  // 149: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	112, // 150: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	62,  // 151: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	2,   // 152: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 153: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	4,   // 154: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	59,  // 155: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	53,  // 156: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	112, // 157: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	61,  // 158: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	66,  // 159: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	57,  // 160: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	82,  // 161: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	82,  // 162: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	12,  // 163: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 164: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	7,   // 165: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	55,  // 166: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	113, // 167: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	82,  // 168: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	113, // 169: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	113, // 170: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	67,  // 171: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	66,  // 172: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	112, // 173: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	112, // 174: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	71,  // 175: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	70,  // 176: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	46,  // 177: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 178: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	114, // 179: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	112, // 180: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	112, // 181: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	112, // 182: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	115, // 183: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	112, // 184: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	112, // 185: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	73,  // 186: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	62,  // 187: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	77,  // 188: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	2,   // 189: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 190: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	112, // 191: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 192: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	112, // 193: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	112, // 194: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	112, // 195: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	112, // 196: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	112, // 197: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	112, // 198: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	112, // 199: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	112, // 200: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	112, // 201: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	12,  // 202: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 203: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	55,  // 204: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	140, // [140:205] is the sub-list for method output_type
+	75,  // [75:140] is the sub-list for method input_type
 	75,  // [75:75] is the sub-list for extension type_name
 	75,  // [75:75] is the sub-list for extension extendee
 	0,   // [0:75] is the sub-list for field type_name
@@ -6330,6 +6355,7 @@ func file_protocol_rpc_core_proto_init() {
 	}
 	file_protocol_rpc_command_proto_init()
 	file_protocol_rpc_control_proto_init()
+	file_protocol_rpc_layout_proto_init()
 	file_protocol_rpc_core_proto_msgTypes[20].OneofWrappers = []any{
 		(*AttachRequest_Hello)(nil),
 		(*AttachRequest_Proposal)(nil),

@@ -707,6 +707,10 @@ const (
 	Peer_FindSpans_FullMethodName       = "/barrage.rpc.v1.Peer/FindSpans"
 	Peer_FindKeys_FullMethodName        = "/barrage.rpc.v1.Peer/FindKeys"
 	Peer_BeginChecksum_FullMethodName   = "/barrage.rpc.v1.Peer/BeginChecksum"
+	Peer_PrepareSplit_FullMethodName    = "/barrage.rpc.v1.Peer/PrepareSplit"
+	Peer_DecideCut_FullMethodName       = "/barrage.rpc.v1.Peer/DecideCut"
+	Peer_MoveReplicas_FullMethodName    = "/barrage.rpc.v1.Peer/MoveReplicas"
+	Peer_CleanUp_FullMethodName         = "/barrage.rpc.v1.Peer/CleanUp"
 )
 
 // PeerClient is the client API for Peer service.
@@ -740,6 +744,14 @@ type PeerClient interface {
 	// BeginChecksum is for the shard's leader only. It has every replica calculate the
 	// checksum of its state at the same index.
 	BeginChecksum(ctx context.Context, in *BeginChecksumRequest, opts ...grpc.CallOption) (*BeginChecksumResponse, error)
+	// PrepareSplit has this node's replica copy what it can before a split, so that the
+	// pause is short. It answers at once. The copy is dropped when the calls stop.
+	PrepareSplit(ctx context.Context, in *Cut, opts ...grpc.CallOption) (*StepResult, error)
+	// DecideCut is for the leader of the shard that the cut takes names from.
+	DecideCut(ctx context.Context, in *CutShard, opts ...grpc.CallOption) (*Result, error)
+	// MoveReplicas is for the shard's leader only. It brings the Raft group closer to the list.
+	MoveReplicas(ctx context.Context, in *Replicas, opts ...grpc.CallOption) (*StepResult, error)
+	CleanUp(ctx context.Context, in *CleanUpRequest, opts ...grpc.CallOption) (*StepResult, error)
 }
 
 type peerClient struct {
@@ -873,6 +885,46 @@ func (c *peerClient) BeginChecksum(ctx context.Context, in *BeginChecksumRequest
 	return out, nil
 }
 
+func (c *peerClient) PrepareSplit(ctx context.Context, in *Cut, opts ...grpc.CallOption) (*StepResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StepResult)
+	err := c.cc.Invoke(ctx, Peer_PrepareSplit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) DecideCut(ctx context.Context, in *CutShard, opts ...grpc.CallOption) (*Result, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Result)
+	err := c.cc.Invoke(ctx, Peer_DecideCut_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) MoveReplicas(ctx context.Context, in *Replicas, opts ...grpc.CallOption) (*StepResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StepResult)
+	err := c.cc.Invoke(ctx, Peer_MoveReplicas_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) CleanUp(ctx context.Context, in *CleanUpRequest, opts ...grpc.CallOption) (*StepResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(StepResult)
+	err := c.cc.Invoke(ctx, Peer_CleanUp_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -904,6 +956,14 @@ type PeerServer interface {
 	// BeginChecksum is for the shard's leader only. It has every replica calculate the
 	// checksum of its state at the same index.
 	BeginChecksum(context.Context, *BeginChecksumRequest) (*BeginChecksumResponse, error)
+	// PrepareSplit has this node's replica copy what it can before a split, so that the
+	// pause is short. It answers at once. The copy is dropped when the calls stop.
+	PrepareSplit(context.Context, *Cut) (*StepResult, error)
+	// DecideCut is for the leader of the shard that the cut takes names from.
+	DecideCut(context.Context, *CutShard) (*Result, error)
+	// MoveReplicas is for the shard's leader only. It brings the Raft group closer to the list.
+	MoveReplicas(context.Context, *Replicas) (*StepResult, error)
+	CleanUp(context.Context, *CleanUpRequest) (*StepResult, error)
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -949,6 +1009,18 @@ func (UnimplementedPeerServer) FindKeys(context.Context, *FindKeysRequest) (*Fin
 }
 func (UnimplementedPeerServer) BeginChecksum(context.Context, *BeginChecksumRequest) (*BeginChecksumResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method BeginChecksum not implemented")
+}
+func (UnimplementedPeerServer) PrepareSplit(context.Context, *Cut) (*StepResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method PrepareSplit not implemented")
+}
+func (UnimplementedPeerServer) DecideCut(context.Context, *CutShard) (*Result, error) {
+	return nil, status.Error(codes.Unimplemented, "method DecideCut not implemented")
+}
+func (UnimplementedPeerServer) MoveReplicas(context.Context, *Replicas) (*StepResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method MoveReplicas not implemented")
+}
+func (UnimplementedPeerServer) CleanUp(context.Context, *CleanUpRequest) (*StepResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method CleanUp not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -1176,6 +1248,78 @@ func _Peer_BeginChecksum_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_PrepareSplit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Cut)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).PrepareSplit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_PrepareSplit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).PrepareSplit(ctx, req.(*Cut))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_DecideCut_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CutShard)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).DecideCut(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_DecideCut_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).DecideCut(ctx, req.(*CutShard))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_MoveReplicas_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Replicas)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).MoveReplicas(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_MoveReplicas_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).MoveReplicas(ctx, req.(*Replicas))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_CleanUp_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CleanUpRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).CleanUp(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_CleanUp_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).CleanUp(ctx, req.(*CleanUpRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1227,6 +1371,22 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "BeginChecksum",
 			Handler:    _Peer_BeginChecksum_Handler,
 		},
+		{
+			MethodName: "PrepareSplit",
+			Handler:    _Peer_PrepareSplit_Handler,
+		},
+		{
+			MethodName: "DecideCut",
+			Handler:    _Peer_DecideCut_Handler,
+		},
+		{
+			MethodName: "MoveReplicas",
+			Handler:    _Peer_MoveReplicas_Handler,
+		},
+		{
+			MethodName: "CleanUp",
+			Handler:    _Peer_CleanUp_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -1266,6 +1426,8 @@ const (
 	Operator_DropFilter_FullMethodName       = "/barrage.rpc.v1.Operator/DropFilter"
 	Operator_SetRegion_FullMethodName        = "/barrage.rpc.v1.Operator/SetRegion"
 	Operator_SetPlacement_FullMethodName     = "/barrage.rpc.v1.Operator/SetPlacement"
+	Operator_RequestSplit_FullMethodName     = "/barrage.rpc.v1.Operator/RequestSplit"
+	Operator_SetLayoutPaused_FullMethodName  = "/barrage.rpc.v1.Operator/SetLayoutPaused"
 	Operator_SetRebalancing_FullMethodName   = "/barrage.rpc.v1.Operator/SetRebalancing"
 	Operator_StartDrill_FullMethodName       = "/barrage.rpc.v1.Operator/StartDrill"
 	Operator_DecideLevel_FullMethodName      = "/barrage.rpc.v1.Operator/DecideLevel"
@@ -1316,8 +1478,12 @@ type OperatorClient interface {
 	DropFilter(ctx context.Context, in *RemoveFilter, opts ...grpc.CallOption) (*ControlResult, error)
 	// SetRegion drains a region, takes it back, or gives it up.
 	SetRegion(ctx context.Context, in *PutRegion, opts ...grpc.CallOption) (*ControlResult, error)
-	// SetPlacement changes a placement.
+	// SetPlacement adds, changes or removes a placement. The shards follow afterwards.
 	SetPlacement(ctx context.Context, in *ChangePlacement, opts ...grpc.CallOption) (*ControlResult, error)
+	// RequestSplit notes that a shard is to be split in two.
+	RequestSplit(ctx context.Context, in *SplitShard, opts ...grpc.CallOption) (*ControlResult, error)
+	// SetLayoutPaused pauses or resumes the work on placements.
+	SetLayoutPaused(ctx context.Context, in *PauseLayout, opts ...grpc.CallOption) (*ControlResult, error)
 	// SetRebalancing pauses or resumes rebalancing in a region.
 	SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
@@ -1604,6 +1770,26 @@ func (c *operatorClient) SetPlacement(ctx context.Context, in *ChangePlacement, 
 	return out, nil
 }
 
+func (c *operatorClient) RequestSplit(ctx context.Context, in *SplitShard, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_RequestSplit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) SetLayoutPaused(ctx context.Context, in *PauseLayout, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_SetLayoutPaused_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
@@ -1706,8 +1892,12 @@ type OperatorServer interface {
 	DropFilter(context.Context, *RemoveFilter) (*ControlResult, error)
 	// SetRegion drains a region, takes it back, or gives it up.
 	SetRegion(context.Context, *PutRegion) (*ControlResult, error)
-	// SetPlacement changes a placement.
+	// SetPlacement adds, changes or removes a placement. The shards follow afterwards.
 	SetPlacement(context.Context, *ChangePlacement) (*ControlResult, error)
+	// RequestSplit notes that a shard is to be split in two.
+	RequestSplit(context.Context, *SplitShard) (*ControlResult, error)
+	// SetLayoutPaused pauses or resumes the work on placements.
+	SetLayoutPaused(context.Context, *PauseLayout) (*ControlResult, error)
 	// SetRebalancing pauses or resumes rebalancing in a region.
 	SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
@@ -1808,6 +1998,12 @@ func (UnimplementedOperatorServer) SetRegion(context.Context, *PutRegion) (*Cont
 }
 func (UnimplementedOperatorServer) SetPlacement(context.Context, *ChangePlacement) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetPlacement not implemented")
+}
+func (UnimplementedOperatorServer) RequestSplit(context.Context, *SplitShard) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method RequestSplit not implemented")
+}
+func (UnimplementedOperatorServer) SetLayoutPaused(context.Context, *PauseLayout) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetLayoutPaused not implemented")
 }
 func (UnimplementedOperatorServer) SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetRebalancing not implemented")
@@ -2305,6 +2501,42 @@ func _Operator_SetPlacement_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_RequestSplit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SplitShard)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).RequestSplit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_RequestSplit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).RequestSplit(ctx, req.(*SplitShard))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_SetLayoutPaused_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PauseLayout)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).SetLayoutPaused(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_SetLayoutPaused_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).SetLayoutPaused(ctx, req.(*PauseLayout))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_SetRebalancing_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(PauseRebalancing)
 	if err := dec(in); err != nil {
@@ -2519,6 +2751,14 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetPlacement",
 			Handler:    _Operator_SetPlacement_Handler,
+		},
+		{
+			MethodName: "RequestSplit",
+			Handler:    _Operator_RequestSplit_Handler,
+		},
+		{
+			MethodName: "SetLayoutPaused",
+			Handler:    _Operator_SetLayoutPaused_Handler,
 		},
 		{
 			MethodName: "SetRebalancing",

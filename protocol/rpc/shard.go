@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"cmp"
-	"hash/fnv"
 	"maps"
 	"slices"
 
@@ -21,21 +20,6 @@ func MatchPolicy(policies []*Policy, room string) *Policy {
 		}
 	}
 	return nil
-}
-
-// ShardOf returns the shard of a room. The room's policy names a placement, and the
-// FNV-1a hash of the room's name (64 bits), modulo the number of its shards, selects the
-// shard. ok is false if state has no such placement.
-func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
-	name := cmp.Or(MatchPolicy(state.GetPolicies().GetPolicies(), room).GetPlacement(), DefaultPlacement)
-	for _, p := range state.GetPlacements() {
-		if p.GetName() == name && len(p.GetShards()) > 0 {
-			h := fnv.New64a()
-			h.Write([]byte(room))
-			return p.GetShards()[h.Sum64()%uint64(len(p.GetShards()))], true
-		}
-	}
-	return 0, false
 }
 
 // NewestShards returns the status of each shard, by number. It uses the report of the

@@ -1,0 +1,87 @@
+package rpc
+
+import (
+	"cmp"
+	"hash/fnv"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// ShardOf returns the shard of a room. The FNV-1a hash of the room's name (64 bits), modulo the number of shards that
+// the cluster was created with, selects one of those. Then each cut in turn may take the name to another shard.
+// ok is false if state is of no cluster yet.
+func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
+	first := FirstShards(state)
+	if len(first) == 0 {
+		return 0, false
+	}
+	shard = first[hashName(room)%uint64(len(first))]
+	for _, cut := range state.GetRoutes().GetCuts() {
+		if cut.GetFrom() == shard && cut.Moves(room) {
+			shard = cut.GetTo()
+		}
+	}
+	return shard, true
+}
+
+// FirstShards returns the room shards that the cluster was created with.
+func FirstShards(state *ControlState) []uint32 {
+	if routes := state.GetRoutes(); routes != nil {
+		return routes.GetFirst()
+	}
+	return FindPlacement(state, DefaultPlacement).GetShards()
+}
+
+// NewestCut returns the id of the newest cut of the routes, or 0. Cuts are published in the order of their ids.
+func NewestCut(state *ControlState) uint64 {
+	cuts := state.GetRoutes().GetCuts()
+	if len(cuts) == 0 {
+		return 0
+	}
+	return cuts[len(cuts)-1].GetId()
+}
+
+// Moves reports whether a name of the shard From goes to the shard To. A moderation feed goes where its room goes.
+func (c *Cut) Moves(room string) bool {
+	room = subject(room)
+	if c.GetShare() != 0 {
+		return uint32(mix(hashName(room)+mix(c.GetId()))>>32) < c.GetShare()
+	}
+	for _, rule := range c.GetRules() {
+		if protocol.MatchPattern(rule.GetPattern(), room) {
+			return rule.GetMoves()
+		}
+	}
+	return false
+}
+
+// WantedPlacement returns the name of the placement that the policies choose for a room. A moderation feed has that of
+// its room, so the policies for feeds do not count.
+func WantedPlacement(policies []*Policy, room string) string {
+	room = subject(room)
+	for _, p := range policies {
+		if !protocol.IsFeed(p.GetPattern()) && protocol.MatchPattern(p.GetPattern(), room) {
+			return cmp.Or(p.GetPlacement(), DefaultPlacement)
+		}
+	}
+	return DefaultPlacement
+}
+
+var feedPrefix = protocol.FeedRoom("")
+
+func subject(room string) string { return strings.TrimPrefix(room, feedPrefix) }
+
+func hashName(room string) uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(room))
+	return h.Sum64()
+}
+
+// mix is the finaliser of SplitMix64. The low bits of FNV have already chosen the first shard, and its high bits hardly
+// differ between similar names.
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
