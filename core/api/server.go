@@ -72,6 +72,7 @@ type Server struct {
 	ctx     context.Context //nolint:containedctx // the server's life; Close ends it
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	closing sync.Mutex // held while ctx is ended, and while a replica adds to wg
 
 	shards   *shards.Set
 	port     *port.Port
@@ -155,9 +156,30 @@ func (s *Server) Start(node *replica.Node) {
 	s.wg.Go(func() { s.clocks.Run(s.ctx) })
 	s.wg.Go(func() { s.followShares(s.ctx) })
 	s.wg.Go(func() { s.networks.Spread(s.ctx, s.peers) })
-	for _, shard := range node.Shards() {
-		s.wg.Go(func() { s.doDuties(s.ctx, shard) })
+}
+
+// opened begins the duties for a replica. They end with it, or with the server.
+func (s *Server) opened(shard *replica.Shard) {
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	if s.ctx.Err() != nil {
+		return
 	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	s.wg.Go(func() {
+		defer cancel()
+		select {
+		case <-shard.Done():
+		case <-ctx.Done():
+		}
+	})
+	s.wg.Go(func() {
+		select {
+		case <-s.shards.Opened():
+			s.doDuties(ctx, shard)
+		case <-ctx.Done():
+		}
+	})
 }
 
 // doDuties does all recurring work for one shard, until ctx ends.
@@ -185,7 +207,9 @@ func (s *Server) Serve(ln net.Listener) error { return s.port.Serve(ln, s.node.H
 
 // Close ends every call and connection, and waits for all goroutines. Close the replicas after it.
 func (s *Server) Close() {
+	s.closing.Lock()
 	s.cancel()
+	s.closing.Unlock()
 	s.port.Close()
 	s.wg.Wait()
 	s.lanes.Wait()
@@ -199,7 +223,7 @@ func (s *Server) Close() {
 // Replicas returns cfg with the functions by which the replicas call this server.
 func (s *Server) Replicas(cfg replica.Config) replica.Config {
 	cfg.Machine, cfg.Codec, cfg.LeaderPriority = shards.NewMachine, shards.NewCodec, s.shards.LeaderPriority
-	cfg.Applied, cfg.Restored, cfg.Dial = s.applied, s.restored, s.port.DialRaft
+	cfg.Applied, cfg.Restored, cfg.Opened, cfg.Dial = s.applied, s.restored, s.opened, s.port.DialRaft
 	return cfg
 }
 

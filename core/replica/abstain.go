@@ -58,8 +58,9 @@ func (s *Shard) mayElect(candidate []byte, end logEnd) bool {
 	}
 	a.heard.Lock()
 	defer a.heard.Unlock()
-	complete := true
-	for _, p := range s.Peers() {
+	peers := s.Peers()
+	complete := len(peers) > 0
+	for _, p := range peers {
 		if p.ID == string(candidate) {
 			a.ends[p.ID] = end
 		}
@@ -79,7 +80,7 @@ func reachesEnd(req *raft.AppendEntriesRequest) bool {
 // watchRefill passes Raft's answer on, and ends the abstention if it is a success.
 func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
 	answer := make(chan raft.RPCResponse, 1)
-	s.node.run(func(ctx context.Context) {
+	s.run(func(ctx context.Context) {
 		select {
 		case a := <-answer:
 			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {

@@ -54,7 +54,7 @@ func (s *Shard) calculateChecksum(at position) error {
 	}
 	snap := s.node.store.db.NewSnapshot()
 	s.wanted.Store(at.index)
-	started := s.node.run(func(ctx context.Context) {
+	started := s.run(func(ctx context.Context) {
 		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.index }
 		hash := sha256.New()
 		_, err := writeStream(writerWhile{wanted, hash}, streamHeader{shard: s.id}, snap, prefix(s.id, at.generation))

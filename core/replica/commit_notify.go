@@ -35,7 +35,7 @@ func (s *Shard) notifyCommit() {
 		s.notifier.busy[peer.ID] = busy
 		s.notifier.mu.Unlock()
 		if !busy {
-			s.node.run(func(ctx context.Context) { s.notifyPeer(ctx, peer) })
+			s.run(func(ctx context.Context) { s.notifyPeer(ctx, peer) })
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (n *Node) keepClocks(ctx context.Context) {
 		}
 		is := map[uint32]int64{}
 		differ := false
-		for _, s := range n.shards {
+		for _, s := range n.Shards() {
 			zero, sure := s.clock.counted()
 			if !sure {
 				continue

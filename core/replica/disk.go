@@ -18,7 +18,7 @@ type diskGuard struct {
 	opened      os.FileInfo // the data directory; nil if os.Stat failed
 	free, total atomic.Uint64
 	refuse      atomic.Bool
-	stopped     bool // owned by check
+	stopped     atomic.Bool // this node no longer votes
 }
 
 const ballastFile = "BALLAST"
@@ -92,12 +92,11 @@ func (d *diskGuard) check() {
 		d.node.fatal(why)
 		return
 	}
-	if !d.measure() || d.stopped {
+	if !d.measure() || d.stopped.Swap(true) {
 		return
 	}
-	d.stopped = true
 	d.node.log.Error("disk full: this node has stopped voting; free some space, then restart it", "free", d.free.Load())
-	for _, s := range d.node.shards {
-		d.node.run(func(context.Context) { s.leave(fmt.Errorf("%w: this node has stopped voting", ErrDiskFull)) })
+	for _, s := range d.node.Shards() {
+		s.run(func(context.Context) { s.leave(fmt.Errorf("%w: this node has stopped voting", ErrDiskFull)) })
 	}
 }

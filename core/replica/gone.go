@@ -15,7 +15,7 @@ const flushTimeout = 20 * time.Second
 func (n *Node) closeStore() error {
 	done := make(chan error, 1)
 	n.writing.Go(func() {
-		for _, s := range n.shards {
+		for _, s := range n.Shards() {
 			_ = s.storeApplied() // its error was reported as fatal
 		}
 		done <- n.store.close()

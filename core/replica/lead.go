@@ -131,7 +131,7 @@ func (s *Shard) startTerm(term uint64) {
 	if s.codec.Term == nil {
 		s.proposer.lead(nil)
 		f := s.raft.Barrier(0)
-		s.node.run(func(context.Context) {
+		s.run(func(context.Context) {
 			if f.Error() == nil {
 				s.termStarted(term)
 			}

@@ -1,16 +1,22 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/hashicorp/raft"
 )
 
 // loadShard opens the log and loads the state.
 func loadShard(n *Node, id uint32) (_ *Shard, err error) {
-	dir := filepath.Join(n.cfg.Dir, fmt.Sprintf("shard-%d", id))
+	lastTerm, deleted, err := n.finishDeletion(id)
+	if err != nil {
+		return nil, err
+	}
+	dir := shardDir(n.cfg.Dir, id)
 	walDir := filepath.Join(dir, "log")
 	if err := makeDir(n.cfg.Dir, walDir); err != nil {
 		return nil, err
@@ -19,6 +25,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 		id: id, node: n, log: n.log, codec: n.cfg.Codec(id), machine: n.cfg.Machine(id),
 		metrics: n.metrics.shard(id), notify: make(chan bool, 16), halted: make(chan struct{}),
 	}
+	s.ctx, s.cancel = context.WithCancel(n.ctx)
 	s.clock.clock = n.cfg.Clock
 	s.leadership.changed = make(chan struct{})
 	if s.codec.Frame == nil {
@@ -62,13 +69,18 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if s.snaps, err = openSnapshots(filepath.Join(dir, "snapshots"), s); err != nil {
 		return nil, err
 	}
+	if deleted {
+		if err := s.comeBack(lastTerm); err != nil {
+			return nil, fmt.Errorf("shard %d: %w", id, err)
+		}
+	}
 	// A copy of a running node has its files from different moments, and abstains anyway.
 	if doubt == "" && !n.cfg.salvage {
 		if err := s.checkProgress(); err != nil {
 			return nil, fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
-	if len(n.cfg.Bootstrap) > 0 {
+	if len(n.cfg.Bootstrap) > 0 && slices.Contains(n.cfg.Shards, id) && !deleted {
 		if err := s.bootstrap(n.cfg.Bootstrap); err != nil {
 			return nil, fmt.Errorf("bootstrap shard %d: %w", id, storeError(err))
 		}

@@ -99,7 +99,7 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	f := s.raft.LeadershipTransferToServer(to.server().ID, to.server().Address)
 	// transfers is unlocked when Raft has finished, even if the caller has stopped waiting.
 	done := make(chan error, 1)
-	started := s.node.run(func(life context.Context) {
+	started := s.run(func(life context.Context) {
 		err := s.await(life, f)
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
 			s.transferSeen(s.proposeEmpty(life))

@@ -102,3 +102,10 @@ func (m *metrics) shard(id uint32) *shardMetrics {
 		lag: m.lag.WithLabelValues(l), problem: m.problem.MustCurryWith(prometheus.Labels{"shard": l}), overruns: m.overruns.WithLabelValues(l),
 	}
 }
+
+// forget removes the gauges of a replica that was deleted, so that no alert sees their last values.
+func (m *metrics) forget(id uint32) {
+	for _, vec := range []*prometheus.GaugeVec{m.leader, m.known, m.unreachable, m.pending, m.lag, m.problem} {
+		vec.DeletePartialMatch(prometheus.Labels{"shard": strconv.FormatUint(uint64(id), 10)})
+	}
+}

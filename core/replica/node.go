@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
-// A Node holds this process's replicas of all shards. Close ends everything
+// A Node holds this process's replicas. Close ends everything
 // that Open started.
 type Node struct {
 	// Set by Open, never changed.
@@ -30,13 +29,13 @@ type Node struct {
 	metrics *metrics
 	lock    *os.File
 	store   *store
-	shards  []*Shard
-	byID    map[uint32]*Shard
 	disk    *diskGuard
 	counted map[uint32]int64 // see readClocks
 	ctx     context.Context  //nolint:containedctx // the node's lifetime, for callbacks of Raft that have no context
 	cancel  context.CancelFunc
 
+	shards   atomic.Pointer[[]*Shard] // by number; replaced, never changed
+	changing sync.Mutex               // held while a replica is opened or deleted
 	writes   writeTimes
 	running  sync.WaitGroup // goroutines of the node
 	writing  sync.WaitGroup // closeStore, which may be abandoned
@@ -49,7 +48,7 @@ type Node struct {
 	why    error // the first fatal error
 }
 
-// Open opens the data directory and starts a replica of every shard. It
+// Open opens the data directory and starts the replicas of Config.Shards and those that it has stored. It
 // returns ErrLocked, ErrCorrupt or ErrNewerSchema, wrapped, when the directory
 // cannot be used.
 func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err error) {
@@ -62,20 +61,14 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 			err = errors.Join(err, n.Close())
 		}
 	}()
-	for _, id := range n.shardIDs() {
-		s, err := openShard(n, id)
-		if err != nil {
+	ids, err := n.stored()
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids {
+		if _, err := n.OpenShard(id); err != nil {
 			return nil, err
 		}
-		n.shards = append(n.shards, s)
-		n.byID[id] = s
-	}
-	for _, s := range n.shards {
-		s.reportProblem(time.Now())
-		s.proposer.start()
-		n.run(s.lead)
-		n.run(s.placeLeader)
-		n.run(s.verifyInBackground)
 	}
 	n.run(n.watch)
 	n.run(n.keepClocks)
@@ -83,17 +76,14 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 	return n, nil
 }
 
-func (n *Node) shardIDs() []uint32 {
-	return slices.Compact(slices.Sorted(slices.Values(n.cfg.Shards)))
-}
-
 // openDir opens the data directory, without the shards.
 func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err error) {
 	if err := cfg.defaults(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, opened: time.Now(), log: log, byID: map[uint32]*Shard{}, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, opened: time.Now(), log: log, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.shards.Store(&[]*Shard{})
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.Close())
@@ -143,9 +133,11 @@ func (n *Node) Close() error {
 	n.closed = true
 	n.mu.Unlock()
 	n.cancel()
-	errs := make([]error, len(n.shards))
+	n.changing.Lock() // from now on, the list of replicas stays as it is
+	errs := make([]error, len(n.Shards()))
+	n.changing.Unlock()
 	var stopping sync.WaitGroup
-	for i, s := range n.shards {
+	for i, s := range n.Shards() {
 		stopping.Go(func() { errs[i] = s.shutdown() })
 	}
 	stopping.Wait()
@@ -199,12 +191,6 @@ func (n *Node) watched(f func() error) error {
 		return n.fatalErr()
 	}
 }
-
-// Shard returns a shard of this node, or nil if this node does not have it.
-func (n *Node) Shard(id uint32) *Shard { return n.byID[id] }
-
-// Shards returns all shards, by number.
-func (n *Node) Shards() []*Shard { return n.shards }
 
 // Disk returns the free bytes and the size of the data directory's file system, as last measured.
 func (n *Node) Disk() (free, total uint64) { return n.disk.free.Load(), n.disk.total.Load() }
@@ -289,7 +275,7 @@ func (n *Node) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			for _, s := range n.shards {
+			for _, s := range n.Shards() {
 				if d := s.logs.hung(now); d > n.cfg.WriteTimeout {
 					n.fatal(fmt.Errorf("shard %d: a write to the log has been hanging for %s: check the disk", s.id, d.Round(time.Millisecond)))
 				}

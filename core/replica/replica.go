@@ -84,19 +84,21 @@ type Config struct {
 	Node    string // id, never reused
 	Address string // host:port at which peers reach this node
 	Dir     string
-	Shards  []uint32 // 0 is control
+	Shards  []uint32 // to open even if they are not stored yet, unless they were deleted; 0 is control
 
-	// Bootstrap lists the first members of every shard that has none. It must include this node. Empty: this node
+	// Bootstrap lists the first members of each of Shards that has none. It must include this node. Empty: this node
 	// joins existing shards.
 	Bootstrap []Peer
 
-	Machine func(shard uint32) machine.Machine // called once per shard, by Open
+	Machine func(shard uint32) machine.Machine // called once for each replica that is opened
 	Codec   func(shard uint32) Codec
 	Applied Applied // may be nil
 	// Restored is called after a snapshot from a peer has replaced a shard's state, so that cursors read the state
 	// again. It is called by the apply goroutine, and may be nil.
 	Restored func(shard uint32)
-	Dial     Dialer
+	// Opened is called for each replica when it has started, also by Open. It must not block, and may be nil.
+	Opened func(*Shard)
+	Dial   Dialer
 	// The store sends on Work, without blocking, when it begins to write or merge files. It may be nil.
 	Work chan<- struct{}
 

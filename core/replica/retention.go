@@ -70,7 +70,7 @@ func (s *Shard) logBudget() int64 {
 	if _, total := s.node.Disk(); total > 0 {
 		budget = min(budget, int64(total/10))
 	}
-	return budget / int64(max(len(s.node.cfg.Shards)-1, 1))
+	return budget / int64(s.node.roomShards())
 }
 
 // listLog returns the files of a log, the newest one first. Their names begin with their first index.

@@ -26,7 +26,7 @@ func (n *Node) scrubDaily(ctx context.Context) {
 // scrub merges all of the store into its lowest level. It takes the range of one file of that level at a time, so that
 // it needs little free space and can stop soon.
 func (n *Node) scrub(ctx context.Context) error {
-	for _, s := range n.shards {
+	for _, s := range n.Shards() {
 		if err := s.storeApplied(); err != nil {
 			return err
 		}

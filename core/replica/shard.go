@@ -39,6 +39,7 @@ type Shard struct {
 	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
 	beating sync.RWMutex       // read-locked while Raft handles a heartbeat
 
+	life
 	proposer   *proposer
 	notifier   commitNotifier
 	beats      *beats
@@ -154,7 +155,7 @@ func (s *Shard) startRaft() (err error) {
 		return s.raft.Shutdown()
 	})
 	s.start = s.raft.LastIndex()
-	n.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
+	s.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
 	return nil
 }
 
@@ -301,7 +302,7 @@ func (s *Shard) Status() *rpc.ShardStatus {
 // bytes returns roughly how much space the log and the state need on the disk.
 func (s *Shard) bytes() uint64 {
 	var total uint64
-	_ = filepath.WalkDir(filepath.Join(s.node.cfg.Dir, fmt.Sprintf("shard-%d", s.id)), func(_ string, d os.DirEntry, err error) error {
+	_ = filepath.WalkDir(shardDir(s.node.cfg.Dir, s.id), func(_ string, d os.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
 			if i, err := d.Info(); err == nil {
 				total += uint64(i.Size())

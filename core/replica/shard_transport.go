@@ -32,7 +32,7 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		return t.transport.AppendEntries(id, target, &beat, resp)
 	}
 	// After each failure Raft pauses longer, up to 10 s, even if the follower has returned meanwhile.
-	if err := t.shard.awaitReturn(t.node.ctx, args.Term, string(id)); err != nil {
+	if err := t.shard.awaitReturn(t.shard.ctx, args.Term, string(id)); err != nil {
 		return err
 	}
 	// Raft limits only the number of entries. Over a slow link, a full request would time out again and again.

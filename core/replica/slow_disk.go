@@ -65,14 +65,14 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 		}
 		s.log.Warn("the disk is slow; handing over the leadership", "shard", s.id, "to", to.ID)
 		// Raft's own transfer would wait for the disk at each step. If this election fails, an ordinary one follows.
-		s.node.run(func(context.Context) {
+		s.run(func(context.Context) {
 			request := &raft.TimeoutNowRequest{RPCHeader: s.header()}
 			if err := timeoutNow(s.trans, to.server().ID, to.server().Address, request); err != nil {
 				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
 			}
 		})
 	case s.differs.isSet(), s.checkAddress():
-		s.node.run(func(ctx context.Context) {
+		s.run(func(ctx context.Context) {
 			if err := s.Transfer(ctx, ""); err != nil {
 				s.log.Warn("this replica should not lead, but the leadership could not be transferred", "shard", s.id, "error", err)
 			}

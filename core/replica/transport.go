@@ -273,7 +273,7 @@ func (n *Node) handoff(conn net.Conn) error {
 		n.metrics.conns.WithLabelValues("no_header").Inc()
 		return fmt.Errorf("read shard: %w", err)
 	}
-	s := n.byID[uint32(id)]
+	s := n.Shard(uint32(id))
 	if id >= maxShard || s == nil {
 		n.metrics.conns.WithLabelValues("unknown_shard").Inc()
 		return fmt.Errorf("unknown shard %d", id)

@@ -41,7 +41,7 @@ func (s *Shard) unstoredWrites() *batch {
 }
 
 // maxUnstored returns this shard's part of unstoredBytes. The control shard writes too little to count.
-func (s *Shard) maxUnstored() int { return unstoredBytes / max(len(s.node.cfg.Shards)-1, 1) }
+func (s *Shard) maxUnstored() int { return unstoredBytes / s.node.roomShards() }
 
 // storeIfFull stores the writes if there are enough of them. view is held to write.
 func (s *Shard) storeIfFull() error {

@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/barrage-im/barrage/protocol/ops/durable"
+)
+
+// A deleted replica leaves a file with its last term. A peer that has missed the removal may still count it as a voter.
+// So if the replica comes back, it refuses the leaders of older terms, and abstains until a leader has refilled it.
+const deletedSuffix = ".deleted"
+
+func deletedFile(dir string, id uint32) string { return shardDir(dir, id) + deletedSuffix }
+
+func wasDeleted(dir string, id uint32) bool {
+	_, err := os.Stat(deletedFile(dir, id))
+	return err == nil
+}
+
+// DeleteShard stops a replica, and deletes its log and its state. The caller must know that the shard's group no longer
+// needs it. Whoever still has the replica gets ErrClosed from its readers.
+func (n *Node) DeleteShard(id uint32) error {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	s, err := n.stopShard(id)
+	if s == nil {
+		return err
+	}
+	if err := durable.Write(deletedFile(n.cfg.Dir, id), 0o600, fmt.Appendln(nil, s.raft.CurrentTerm())); err != nil {
+		return err
+	}
+	_, _, err = n.finishDeletion(id)
+	return err
+}
+
+// stopShard takes a replica out of the list and stops it. Node.changing is held.
+func (n *Node) stopShard(id uint32) (*Shard, error) {
+	all := n.Shards()
+	i, open := findShard(all, id)
+	if !open || n.ctx.Err() != nil {
+		return nil, n.ctx.Err()
+	}
+	s := all[i]
+	n.shards.Store(new(slices.Delete(slices.Clone(all), i, i+1)))
+	n.mu.Lock()
+	s.cancel()
+	n.mu.Unlock()
+	if err := s.shutdown(); err != nil {
+		n.fatal(err)
+		return nil, err
+	}
+	s.running.Wait()
+	s.view.Lock()
+	s.broken, s.unstored.err = ErrClosed, ErrClosed
+	s.view.Unlock()
+	n.metrics.forget(id)
+	return s, nil
+}
+
+// finishDeletions completes the deletions that a crash has interrupted. It returns all deleted shards.
+func (n *Node) finishDeletions() (ids []uint32, _ error) {
+	entries, err := os.ReadDir(n.cfg.Dir)
+	for _, e := range entries {
+		number, ok := strings.CutSuffix(strings.TrimPrefix(e.Name(), "shard-"), deletedSuffix)
+		if id, bad := strconv.ParseUint(number, 10, 16); ok && bad == nil && err == nil {
+			ids = append(ids, uint32(id))
+			_, _, err = n.finishDeletion(uint32(id))
+		}
+	}
+	return ids, err
+}
+
+// finishDeletion removes what is left of a replica, if it was deleted. The directory goes last.
+func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error) {
+	path, dir := deletedFile(n.cfg.Dir, id), shardDir(n.cfg.Dir, id)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return 0, false, nil
+	} else if err != nil {
+		return 0, false, err
+	}
+	if lastTerm, err = strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err != nil {
+		return 0, false, fmt.Errorf("%s: %w", path, ErrCorrupt)
+	}
+	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
+		return lastTerm, true, nil
+	}
+	db := n.store.db
+	err = n.watched(func() error {
+		return errors.Join(
+			db.DeleteRange(prefix(id, 0), prefix(id+1, 0), pebble.NoSync),
+			db.DeleteRange(metaKey(id, 0), metaKey(id+1, 0), pebble.NoSync),
+			db.Flush())
+	})
+	if err == nil {
+		err = errors.Join(os.RemoveAll(dir), durable.SyncDir(filepath.Dir(dir)))
+	}
+	return lastTerm, true, err
+}
+
+// comeBack prepares the empty log of a replica that was deleted earlier.
+func (s *Shard) comeBack(lastTerm uint64) error {
+	if err := s.abstention.set("this node had deleted its replica"); err != nil {
+		return err
+	}
+	if err := s.logs.SetUint64([]byte(keyCurrentTerm), lastTerm); err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(deletedFile(s.node.cfg.Dir, s.id)), durable.SyncDir(s.node.cfg.Dir))
+}

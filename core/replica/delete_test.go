@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+func TestAReplicaIsDeletedAndComesBack(t *testing.T) {
+	t.Parallel()
+	c := three(t, nil)
+	c.put(1, "before")
+	c.equal(1)
+	leader, m := c.leader(1), c.followers(1)[0]
+	old := m.Shard(1)
+	term, self := old.raft.CurrentTerm(), Peer{ID: m.cfg.Node, Address: m.cfg.Address, Voter: true}
+	if err := errors.Join(leader.Shard(1).RemovePeer(t.Context(), self.ID), m.DeleteShard(1)); err != nil {
+		t.Fatal(err)
+	}
+	<-old.Done()
+	r, closer := old.Reader()
+	if _, _, err := r.Get([]byte("x")); !errors.Is(err, ErrClosed) || closer.Close() != nil {
+		t.Errorf("a read of the deleted replica: %v", err)
+	}
+
+	// A crash has left the directory behind. The configuration still lists the shard.
+	c.stop(self.ID)
+	if err := os.Mkdir(shardDir(m.cfg.Dir, 1), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	m = c.must(c.restart(m, func(cfg *Config) { cfg.Bootstrap = []Peer{self} }))
+	if _, err := os.Stat(shardDir(m.cfg.Dir, 1)); m.Shard(1) != nil || !os.IsNotExist(err) {
+		t.Fatalf("after a restart the replica is back, or its directory is: %v", err)
+	}
+
+	s, err := m.OpenShard(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.AppliedIndex() != 0 || len(s.Peers()) != 0 || s.raft.CurrentTerm() < term {
+		t.Fatalf("it came back at %d in term %d with members %v; want it empty, in term %d", s.AppliedIndex(), s.raft.CurrentTerm(), s.Peers(), term)
+	}
+	if s.mayElect([]byte("stale"), logEnd{term + 1, 1}) {
+		t.Error("the empty replica would vote for a peer that has missed its removal")
+	}
+	c.addPeer(c.leader(1), self)
+	c.put(1, "after")
+	c.equal(1)
+	eventually(t, "it to vote again", func() bool { return s.Abstains() == "" })
+	if ids, err := StoredShards(m.cfg.Dir); err != nil || !slices.Equal(ids, []uint32{1}) || s.raft.State() == raft.Shutdown {
+		t.Errorf("stored shards: %v, %v", ids, err)
+	}
+}
+
+// The first node of a cluster would otherwise start a second group with the number of a shard that it is to join.
+func TestOnlyTheFirstShardsAreBootstrapped(t *testing.T) {
+	t.Parallel()
+	c, m := one(t, nil)
+	if _, err := m.OpenShard(7); err != nil {
+		t.Fatal(err)
+	}
+	c.stop("a")
+	m = c.must(c.restart(m, m.tune))
+	if s := m.Shard(7); s == nil || len(s.Peers()) != 0 {
+		t.Fatalf("after a restart, shard 7 is %v", s)
+	}
+}
