@@ -16,8 +16,17 @@ func encode(c *rpc.Command) []byte {
 	return b
 }
 
-func encodeLease(edge, region string, ttlMS uint32) []byte {
-	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS}}})
+// decode reverses encode.
+func decode(b []byte) *rpc.Command {
+	c := &rpc.Command{}
+	if err := proto.Unmarshal(b, c); err != nil {
+		panic("upstream: cannot decode its own command: " + err.Error())
+	}
+	return c
+}
+
+func encodeLease(edge, region string, ttlMS uint32, cut uint64) []byte {
+	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS, Cut: cut}}})
 }
 
 func encodePublish(p *Publish, m *Message) []byte {

@@ -73,10 +73,11 @@ func (o *op) expired(now time.Time) bool {
 	return !due.IsZero() && now.After(due)
 }
 
-func (o *op) answer(r *rpc.Result) answer { return answer{&o.publish, o.done, r} }
+func (o *op) answer(r *rpc.Result) answer { return answer{o.room, &o.publish, o.done, r} }
 
 // An answer is the result of a publish or, if done is set, of a moderator's command.
 type answer struct {
+	room    string
 	publish *Publish
 	done    func(*rpc.Result)
 	result  *rpc.Result
@@ -148,12 +149,20 @@ func (l *lane) push(o *op) *protocol.Error {
 			return &protocol.Error{Code: protocol.RateLimited, Message: "the room refuses messages temporarily; send the message again", RetryAfter: 100}
 		}
 	}
+	l.add(o)
+	return nil
+}
+
+// add appends a command, whatever the limits say.
+func (l *lane) add(o *op) {
 	l.queue = append(l.queue, o)
 	l.bytes += len(o.data) + opOverhead
 	if o.kind == opPresence {
 		l.presence += len(o.data) + opOverhead
 	}
-	return nil
+	if o.kind == opReact {
+		l.reactions.queued++
+	}
 }
 
 // restart starts the next generation: first the lease, then all unanswered commands, in
@@ -303,7 +312,10 @@ func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
 		}
 	}
 	if l.held == nil {
-		l.held, l.reconfigured = make(map[string]int), make(map[string]bool)
+		l.held = make(map[string]int)
+	}
+	if l.reconfigured == nil {
+		l.reconfigured = make(map[string]bool)
 	}
 	if l.held[key] = left; code == protocol.SettingsChanged {
 		l.reconfigured[key] = true
@@ -338,7 +350,7 @@ func (l *lane) release() {
 		}
 		delete(l.held, room)
 		delete(l.reconfigured, room)
-		_ = l.push(&op{kind: opRelease, room: room, data: encodeRelease(room)}) // only clients' commands are refused
+		l.add(&op{kind: opRelease, room: room, data: encodeRelease(room)})
 	}
 }
 

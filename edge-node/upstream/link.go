@@ -357,17 +357,30 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			if v.leave != nil {
 				notify(l.leave)
 			}
-			c.mu.Lock()
-			stuck := false
-			for _, ln := range c.lanes {
-				stuck = stuck || ln.stuck(now, silenceLimit)
-			}
-			c.mu.Unlock()
-			if stuck {
+			if c.stuck(now) {
 				return fmt.Errorf("core node %s has left commands unanswered for %v", l.node, silenceLimit)
 			}
 		}
 	}
+}
+
+// stuck reports whether the link should end because a lane gets no answer. With several placements the cause may be a
+// far region that is cut off. Then only that lane restarts, which also frees what it uses of the node's budget for
+// this edge.
+func (c *Client) stuck(now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, ln := range c.lanes {
+		if !ln.stuck(now, silenceLimit) {
+			continue
+		}
+		if len(c.state.Load().GetPlacements()) <= 1 {
+			return true
+		}
+		ln.stop(now, now)
+		c.signal()
+	}
+	return false
 }
 
 func sleep(ctx context.Context, d time.Duration) {

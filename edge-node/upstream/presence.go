@@ -53,6 +53,7 @@ type roomRoster struct {
 	peaks    struct{ users, changed shrink.Peak }
 	unsent   bool // no presence command has considered this room yet
 	full     bool // core knows nothing of this room: send all users
+	again    bool // send the number of sessions, even if it has not changed
 	// countsOnly: the room is above its roster limit, so core ignores names.
 	countsOnly bool
 }
@@ -81,9 +82,9 @@ func (r *roster) init() {
 // Enter adds a session of a user to a room. The first member of a room is sent to core
 // immediately, or after gatherRooms if other rooms are new too. Later members are collected.
 func (c *Client) Enter(room, user, name string, profile []byte) {
-	shard, known := c.shard(room)
 	r := &c.roster
 	r.mu.Lock()
+	shard, known := c.shard(room)
 	rr := r.rooms[room]
 	first, alone := rr == nil, false
 	if first {
@@ -115,10 +116,10 @@ func (c *Client) Enter(room, user, name string, profile []byte) {
 
 // Rename changes the display name and the profile of a user who is in a room.
 func (c *Client) Rename(room, user, name string, profile []byte) {
-	shard, known := c.shard(room)
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	shard, known := c.shard(room)
 	rr := r.rooms[room]
 	if rr == nil || rr.users[user] == nil || !rr.users[user].show(name, profile) {
 		return
@@ -139,10 +140,10 @@ func (r *roster) hurryUnsent() {
 
 // Exit undoes one Enter.
 func (c *Client) Exit(room, user string) {
-	shard, known := c.shard(room)
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	shard, known := c.shard(room)
 	rr := r.rooms[room]
 	if rr == nil {
 		return
@@ -176,13 +177,22 @@ func (rr *roomRoster) settle(name string, u *userRoster) {
 	}
 }
 
+// restate has all members sent again. Unlike full it removes nobody, so no member of a room that needs several commands
+// seems to leave.
+func (rr *roomRoster) restate() {
+	rr.again = true
+	for name, u := range rr.users {
+		u.renamed, rr.changed[name] = u.stated > 0, u
+	}
+}
+
 // Crowded sets whether core keeps only counts of a room. Meanwhile names are not sent, and
 // afterwards all of them are, because core has forgotten them.
 func (c *Client) Crowded(room string, crowded bool) {
-	shard, known := c.shard(room)
 	r := &c.roster
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	shard, known := c.shard(room)
 	rr := r.rooms[room]
 	if rr == nil || rr.countsOnly == crowded {
 		return
@@ -256,6 +266,9 @@ func (c *Client) queueStatement(shard uint32) bool {
 	defer r.mu.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if r.dirty[shard] == nil { // the routes have changed meanwhile
+		return false
+	}
 	l := c.lane(shard, time.Now())
 	if l.morePresence = l.presence >= maxPresenceBytes; l.morePresence || !l.open {
 		return false
@@ -275,10 +288,6 @@ func (r *roster) statement(shard uint32, rooms map[string]*roomRoster) []*rpc.Ro
 	for name, rr := range rooms {
 		if len(out) == maxPresenceRooms || users >= maxPresenceUsers {
 			return out
-		}
-		if r.rooms[name] != rr { // forgotten while a new policy had moved it to another shard
-			delete(rooms, name)
-			continue
 		}
 		if rr.unsent {
 			rr.unsent = false
@@ -311,7 +320,7 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 			rr.changed[name] = u
 		}
 	}
-	changed := rr.full || rr.sessions != rr.stated
+	changed := rr.full || rr.again || rr.sessions != rr.stated
 	if rr.countsOnly {
 		for name, u := range rr.changed {
 			rr.settle(name, u)
@@ -328,7 +337,7 @@ func (rr *roomRoster) state(limit int) (p *rpc.RoomPresence, all bool) {
 		}
 		rr.settle(name, u)
 	}
-	rr.full, rr.stated = false, rr.sessions
+	rr.full, rr.again, rr.stated = false, false, rr.sessions
 	if !changed {
 		return nil, len(rr.changed) == 0
 	}

@@ -21,13 +21,13 @@ type laneReactions struct {
 // React counts n reactions in a room. They reach core with the room's next sum. While core
 // cannot be reached, the sum grows and waits.
 func (c *Client) React(room, kind string, n uint32) *protocol.Error {
+	now := time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	shard, ok := c.shard(room)
 	if !ok {
 		return unavailable()
 	}
-	now := time.Now()
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	return c.lane(shard, now).reactions.add(room, kind, n)
 }
 
@@ -62,12 +62,17 @@ func (l *lane) queueReactions() bool {
 		return false
 	}
 	for room, counts := range r.rooms {
-		for _, c := range counts {
-			r.cumulative += c.GetCount()
-		}
-		sum := &rpc.React{Room: room, Counts: counts, Cumulative: r.cumulative}
-		_ = l.push(&op{kind: opReact, room: room, data: encode(&rpc.Command{Op: &rpc.Command_React{React: sum}})}) // only clients' commands are refused
+		l.add(r.command(room, counts))
 	}
-	r.queued, r.rooms = len(r.rooms), nil
+	r.rooms = nil
 	return r.queued > 0
+}
+
+// command returns the lane's next command with reactions.
+func (r *laneReactions) command(room string, counts []*rpc.ReactionCount) *op {
+	for _, c := range counts {
+		r.cumulative += c.GetCount()
+	}
+	sum := &rpc.React{Room: room, Counts: counts, Cumulative: r.cumulative}
+	return &op{kind: opReact, room: room, data: encode(&rpc.Command{Op: &rpc.Command_React{React: sum}})}
 }

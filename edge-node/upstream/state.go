@@ -43,12 +43,17 @@ func (c *Client) accept(state *rpc.ControlState) error {
 
 // learn stores a control state, unless it is older than the current one.
 func (c *Client) learn(state *rpc.ControlState) {
-	if state == nil {
+	old := c.state.Load()
+	same := old.GetCluster() == state.GetCluster()
+	switch {
+	case state == nil, old != nil && same && (old.GetVersion() > state.GetVersion() || rpc.NewestCut(old) > rpc.NewestCut(state)):
 		return
-	}
-	if old := c.state.Load(); old != nil && old.GetCluster() == state.GetCluster() && old.GetVersion() > state.GetVersion() {
+	case len(rpc.FirstShards(old)) == 0, same && rpc.NewestCut(old) == rpc.NewestCut(state):
+		c.state.Store(state)
+	case len(rpc.FirstShards(state)) == 0: // of a node that has no cluster yet
 		return
+	default:
+		c.reroute(old, state)
 	}
-	c.state.Store(state)
 	c.watchers.wake()
 }

@@ -56,7 +56,7 @@ func TestDeadlinesAreByTheShardsTime(t *testing.T) {
 	publish(t0.Add(3 * time.Second))
 	want("after a quicker answer", t0.Add(3*time.Second), shard+8020, true)
 
-	l.restart(encodeLease("e", "r", 1000), t0.Add(4*time.Second))
+	l.restart(encodeLease("e", "r", 1000, 0), t0.Add(4*time.Second))
 	want("sent again", t0.Add(4*time.Second), shard+8020, true)
 	say(1, shard-3_600_000, t0.Add(4*time.Second)) // core was down for an hour, and its time did not advance
 	publish(t0.Add(4 * time.Second))

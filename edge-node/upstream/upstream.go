@@ -151,7 +151,7 @@ type Client struct {
 	gaveUp atomic.Bool // a lane has answers that expire must deliver
 
 	// delivering is held while answers are delivered to their owners: from taking them
-	// off a lane until the lane may continue. It is taken before mu.
+	// off a lane until the lane may continue. It is taken before roster.mu, and that before mu.
 	delivering sync.Mutex
 
 	roster    roster
@@ -300,12 +300,13 @@ func (c *Client) unreachable() bool {
 
 // push appends a client's command to the lane of its room.
 func (c *Client) push(o *op) *protocol.Error {
-	shard, ok := c.shard(o.room)
-	if !ok {
-		return unavailable()
-	}
 	now := time.Now()
 	c.mu.Lock()
+	shard, ok := c.shard(o.room)
+	if !ok {
+		c.mu.Unlock()
+		return unavailable()
+	}
 	l := c.lane(shard, now)
 	if !l.open && now.Sub(l.stalled) >= c.cfg.Hold {
 		c.mu.Unlock()
@@ -324,7 +325,8 @@ func unavailable() *protocol.Error {
 	return &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be reached at the moment; try again", RetryAfter: 1000}
 }
 
-// shard returns the shard of a room; false until core has been reached once.
+// shard returns the shard of a room; false until core has been reached once. The answer holds while the caller
+// has mu or roster.mu.
 func (c *Client) shard(room string) (uint32, bool) {
 	state := c.state.Load()
 	if state == nil {
@@ -349,7 +351,7 @@ func (c *Client) lane(shard uint32, now time.Time) *lane {
 }
 
 func (c *Client) lease() []byte {
-	return encodeLease(c.cfg.Edge, c.cfg.Region, uint32(c.cfg.TTL.Milliseconds()))
+	return encodeLease(c.cfg.Edge, c.cfg.Region, uint32(c.cfg.TTL.Milliseconds()), rpc.NewestCut(c.state.Load()))
 }
 
 // signal wakes the goroutine that sends proposals.

@@ -1,0 +1,168 @@
+package upstream
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// reroute stores a state that has other routes than old, and deals everything that waits to the lanes that now own its
+// rooms. It holds all locks meanwhile, so no command overtakes those, and none is routed by the old routes.
+func (c *Client) reroute(old, state *rpc.ControlState) {
+	c.delivering.Lock()
+	defer c.delivering.Unlock()
+	c.roster.mu.Lock()
+	defer c.roster.mu.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.Store(state)
+	now := time.Now()
+	if cuts, ok := newCuts(old, state); ok {
+		for _, cut := range cuts {
+			c.follow(cut, now)
+		}
+	} else {
+		c.dealAgain(state, now)
+	}
+	r := &c.roster
+	clear(r.dirty)
+	for name, rr := range r.rooms {
+		if shard, ok := rpc.ShardOf(state, name); ok && (rr.again || rr.full || rr.unsent || rr.sessions != rr.stated || len(rr.changed) > 0) {
+			r.mark(shard, rr)
+		}
+	}
+	c.gaveUp.Store(true)
+	c.signal()
+}
+
+// newCuts returns the cuts that state has in addition to old. ok is false if its routes do not continue those of old,
+// which happens when a cluster is restored from older data.
+func newCuts(old, state *rpc.ControlState) (cuts []*rpc.Cut, ok bool) {
+	had, has := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
+	if len(has) < len(had) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) {
+		return nil, false
+	}
+	same := func(a, b *rpc.Cut) bool { return proto.Equal(a, b) }
+	return has[len(had):], old.GetCluster() == state.GetCluster() || slices.EqualFunc(had, has[:len(had)], same)
+}
+
+// follow carries out one cut. Caller holds the locks of reroute.
+func (c *Client) follow(cut *rpc.Cut, now time.Time) {
+	from := c.lanes[cut.GetFrom()]
+	if from == nil {
+		return // the shard knows nothing of this edge
+	}
+	from.restart(c.lease(), now) // the cut has ended its generation
+	if cut.GetSplit() {
+		// The new shard has inherited this edge's members, so it needs a lane even if nothing is to be sent.
+		child := from.child(cut.GetTo(), now)
+		c.lanes[child.shard] = child
+		child.restart(c.lease(), now)
+		from.deal(child, cut.Moves, true)
+		return
+	}
+	from.deal(c.lane(cut.GetTo(), now), cut.Moves, false)
+	for name, rr := range c.roster.rooms {
+		if shard, _ := c.shard(name); shard != cut.GetFrom() && cut.Moves(name) {
+			rr.restate() // the shard had nothing of the room, perhaps because this edge's lease had expired
+		}
+	}
+}
+
+// dealAgain follows routes that have nothing to do with the earlier ones. Caller holds the locks of reroute.
+func (c *Client) dealAgain(state *rpc.ControlState, now time.Time) {
+	shards := rpc.RoomShards(state)
+	for _, from := range slices.Collect(maps.Values(c.lanes)) {
+		from.restart(c.lease(), now)
+		for _, shard := range shards {
+			if shard != from.shard {
+				from.deal(c.lane(shard, now), func(room string) bool { to, _ := rpc.ShardOf(state, room); return to == shard }, false)
+			}
+		}
+		if !slices.Contains(shards, from.shard) {
+			delete(c.lanes, from.shard)
+		}
+	}
+	for _, rr := range c.roster.rooms {
+		rr.full = true
+	}
+}
+
+// child returns the lane to a shard that was split off l's. That shard has a copy of what l's knew about this edge.
+func (l *lane) child(shard uint32, now time.Time) *lane {
+	child := newLane(shard, now)
+	child.generation, child.time, child.reactions.cumulative = l.generation, l.time, l.reactions.cumulative
+	return child
+}
+
+// deal passes everything about the rooms that move to another lane, in order. l must just have restarted. inherited says
+// that the other shard continues l's count of reactions; otherwise it has counted none of these.
+func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
+	queue := l.queue
+	l.queue, l.bytes, l.presence, l.reactions.queued = nil, 0, 0, 0
+	for _, o := range queue {
+		switch {
+		case o.kind == opPresence:
+			dealPresence(o, l, to, moves)
+		case o.kind == opLease || !moves(roomOfKey(o.room)):
+			l.add(o)
+		case o.kind == opReact && !inherited:
+			to.add(to.reactions.command(o.room, decode(o.data).GetReact().GetCounts()))
+		default:
+			to.add(o)
+		}
+	}
+	moveKeys(l.reactions.rooms, &to.reactions.rooms, moves)
+	moveKeys(l.held, &to.held, moves)
+	moveKeys(l.reconfigured, &to.reconfigured, moves)
+	l.late = slices.DeleteFunc(l.late, func(a answer) bool {
+		if !moves(a.room) {
+			return false
+		}
+		to.late, to.dropping = append(to.late, a), true
+		return true
+	})
+	l.dropping = len(l.late) > 0
+	if !to.dropping {
+		to.release()
+	}
+}
+
+// dealPresence divides a presence command. No part may be dropped, because the roster has forgotten who has left.
+func dealPresence(o *op, from, to *lane, moves func(room string) bool) {
+	parts := map[*lane][]*rpc.RoomPresence{}
+	for _, p := range decode(o.data).GetPresence().GetRooms() {
+		l := from
+		if moves(p.GetRoom()) {
+			l = to
+		}
+		parts[l] = append(parts[l], p)
+	}
+	for l, rooms := range parts {
+		l.add(&op{kind: opPresence, data: encodePresence(rooms)})
+	}
+}
+
+func moveKeys[V any](from map[string]V, to *map[string]V, moves func(room string) bool) {
+	for key, v := range from {
+		if !moves(roomOfKey(key)) {
+			continue
+		}
+		if *to == nil {
+			*to = map[string]V{}
+		}
+		(*to)[key] = v
+		delete(from, key)
+	}
+}
+
+// roomOfKey returns the room of a key of lane.held: a room's name, or rpc.UserInRoom.
+func roomOfKey(key string) string {
+	room, _, _ := strings.Cut(key, rpc.UserInRoom("", ""))
+	return room
+}
