@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/backup"
@@ -183,7 +184,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	ln, opts.Dial = power.Listener(ln), power.Dial(opts.Dial)
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
-		Self: self, Cluster: clusterOf(c.member), Shards: c.member.All(), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
+		Self: self, Cluster: clusterOf(c.member), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
 		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return heldBy(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
 		Replaced:     func(err error) { c.fail(&Mismatch{err}) },

@@ -3,9 +3,11 @@ package api
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/core/activity"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -14,15 +16,7 @@ type activityService struct {
 	rpc.UnimplementedActivityServer
 	s     *Server
 	edges activity.Edges
-	rooms map[uint32]*activity.Rooms // by shard; the map never changes
-}
-
-func newActivityService(s *Server) *activityService {
-	a := &activityService{s: s, rooms: map[uint32]*activity.Rooms{}}
-	for _, id := range s.cfg.Shards {
-		a.rooms[id] = &activity.Rooms{}
-	}
-	return a
+	rooms shards.Each[activity.Rooms]
 }
 
 // Report keeps the figures of an edge.
@@ -36,11 +30,13 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 	if err := cmp.Or(a.s.health.Ready(), a.s.members.NotJoined()); err != nil {
 		out.Problem = err.Error()
 	}
-	for id, rooms := range a.rooms {
-		if shard := a.s.shards.RoomShard(id); shard != nil {
-			now, _ := shard.Time()
-			out.Rooms = append(out.Rooms, rooms.Busiest(now)...)
-		}
+	state := a.s.shards.State()
+	for _, shard := range a.s.shards.Served()[1:] {
+		now, _ := shard.Time()
+		out.Rooms = append(out.Rooms, slices.DeleteFunc(a.rooms.Of(shard.ID()).Busiest(now), func(r *rpc.RoomActivity) bool {
+			id, _ := rpc.ShardOf(state, r.GetRoom())
+			return id != shard.ID() // a cut has just taken the room
+		})...)
 	}
 	out.Rooms = rpc.Busiest(out.Rooms)
 	for _, r := range out.Rooms {

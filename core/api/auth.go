@@ -50,6 +50,11 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_ReadSettings_FullMethodName: {pki.Operator, pki.Federation},
 	rpc.Operator_ReadReview_FullMethodName:   {pki.Operator, pki.Federation},
 
+	rpc.Peer_WatchReplicas_FullMethodName: {pki.Core},
+	rpc.Peer_Feed_FullMethodName:          {pki.Core},
+	rpc.Peer_QueryShard_FullMethodName:    {pki.Core},
+	rpc.Peer_CopyShard_FullMethodName:     {pki.Core},
+
 	rpc.Peer_Relay_FullMethodName:   {pki.Core},
 	rpc.Peer_Head_FullMethodName:    {pki.Core},
 	rpc.Peer_Propose_FullMethodName: {pki.Core},

@@ -37,7 +37,7 @@ func startAlone(t *testing.T, registry prometheus.Registerer) *Server {
 	}
 	log, ids := slog.New(slog.DiscardHandler), []uint32{shards.ControlID, 1}
 	self := &rpc.Node{Id: "n1", Address: "127.0.0.1:1", Region: "r", Voter: true, Level: rpc.Level} // no node connects to it
-	s, err := New(Config{Self: self, Cluster: port.Cluster{ID: "c"}, Shards: ids, Credentials: creds}, log, registry)
+	s, err := New(Config{Self: self, Cluster: port.Cluster{ID: "c"}, Credentials: creds}, log, registry)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,7 +41,6 @@ import (
 type Config struct {
 	Self        *rpc.Node
 	Cluster     port.Cluster
-	Shards      []uint32 // including control
 	Credentials *pki.Credentials
 	// Dial opens connections to other nodes; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -133,11 +131,10 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.shards, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
 	s.health = health.NewMonitor(s.shards, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
 	s.feeds = feed.NewServer(s.ctx, feed.Config{
-		RoomShards: slices.DeleteFunc(slices.Clone(cfg.Shards), func(id uint32) bool { return id == shards.ControlID }),
-		Head:       s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
+		Head: s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
-	s.activity = newActivityService(s)
+	s.activity = &activityService{s: s}
 
 	rpc.RegisterCoreServer(s.port, coreService{s: s})
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
@@ -186,6 +183,7 @@ func (s *Server) opened(shard *replica.Shard) {
 func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
 	comparer := duty.NewComparer(shard, s.shards, s.peers, s.log)
 	defer comparer.Wait()
+	s.wg.Go(func() { s.shards.Track(ctx, shard) })
 	duty.Repeat(ctx, s.shards, shard, func() {
 		comparer.Check(ctx)
 		s.feeds.CheckVoters(shard)
@@ -238,7 +236,7 @@ func (s *Server) applied(shard uint32, _ uint64, effects any) {
 		s.feeds.Applied(shard, e)
 		s.tracing.Applied(shard, e)
 		s.events.Applied(shard, e)
-		s.activity.rooms[shard].Applied(e)
+		s.activity.rooms.Of(shard).Applied(e)
 	}
 }
 

@@ -297,7 +297,7 @@ func (l *Level) raiseShardLevel(shard *replica.Shard) {
 // the highest level that any shard has or will have soon: a version that does not understand that level would stop.
 func (l *Level) reportLevel() {
 	reached, highest := rpc.Level, uint32(1)
-	for _, shard := range l.shards.All() {
+	for _, shard := range l.shards.Served() {
 		reached, highest = min(reached, shard.Level()), max(highest, shard.Level())
 	}
 	if t := &l.wait; t.soon(l.cfg.After, time.Now()) {

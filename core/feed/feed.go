@@ -121,7 +121,7 @@ func (f *feed) subscribe(ask *rpc.Subscribe) error {
 	if shard == nil {
 		return status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}
-	c := &cursor{feed: f, shard: shard, tails: f.s.tails[shard.ID()], room: name}
+	c := &cursor{feed: f, shard: shard, tails: f.s.tails.Of(shard.ID()), room: name}
 	c.ask.Epoch, c.ask.After, c.ask.Recent = ask.GetEpoch(), ask.GetAfter(), min(ask.GetRecent(), protocol.MaxRecent)
 	c.ask.Resume, c.ask.Sanctions = ask.GetResume(), ask.GetSanctions()
 	f.unsubscribe(name)

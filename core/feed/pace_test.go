@@ -19,7 +19,7 @@ func TestOnlyABusyRoomWithManyEdgesWaits(t *testing.T) {
 		{"busy", minPacedFeeds, 1, 2 * time.Millisecond, paceBurst + 8},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			h := newTailCache()
+			h := new(tailCache)
 			var last *cursor
 			for range c.edges {
 				last = watchRoom(h, "r")

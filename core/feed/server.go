@@ -22,7 +22,6 @@ import (
 
 // Config is what a Server needs from the rest of the node.
 type Config struct {
-	RoomShards []uint32
 	// Head asks the leader of a room's shard.
 	Head func(context.Context, *rpc.HeadRequest) (*rpc.HeadResponse, error)
 	// SendAway returns an error if this node must not serve edges at all.
@@ -39,12 +38,12 @@ type Server struct {
 	ctx     context.Context //nolint:containedctx // the life of the node
 	cfg     Config
 	shards  *shards.Set
-	tails   map[uint32]*tailCache // by shard
 	reads   call.Slots
 	metrics *metrics
 
 	wg        sync.WaitGroup
 	frontiers frontiers
+	tails     shards.Each[tailCache] // of this node's replicas
 
 	mu    sync.Mutex // guards the field below
 	feeds map[*feed]*watchedFeed
@@ -53,11 +52,8 @@ type Server struct {
 // NewServer returns a server whose feeds end with ctx.
 func NewServer(ctx context.Context, cfg Config, set *shards.Set, reg prometheus.Registerer) *Server {
 	s := &Server{
-		ctx: ctx, cfg: cfg, shards: set, tails: map[uint32]*tailCache{}, reads: make(call.Slots, maxStoreReads), metrics: newMetrics(reg),
+		ctx: ctx, cfg: cfg, shards: set, reads: make(call.Slots, maxStoreReads), metrics: newMetrics(reg),
 		frontiers: frontiers{by: map[uint32]frontier{}}, feeds: map[*feed]*watchedFeed{},
-	}
-	for _, id := range cfg.RoomShards {
-		s.tails[id] = newTailCache()
 	}
 	return s
 }
@@ -66,15 +62,15 @@ func NewServer(ctx context.Context, cfg Config, set *shards.Set, reg prometheus.
 func (s *Server) Wait() { s.wg.Wait() }
 
 // Applied wakes the cursors of the rooms that an entry has changed. The shard's apply goroutine calls it.
-func (s *Server) Applied(shard uint32, e *room.Effects) { s.tails[shard].applied(e) }
+func (s *Server) Applied(shard uint32, e *room.Effects) { s.tails.Of(shard).applied(e) }
 
 // Restored wakes all cursors of a shard whose state a snapshot has replaced.
-func (s *Server) Restored(shard uint32) { s.tails[shard].restored() }
+func (s *Server) Restored(shard uint32) { s.tails.Of(shard).restored() }
 
 // CheckVoters tells the subscribers of a shard's rooms if a change of voters has changed what they survive.
 func (s *Server) CheckVoters(shard *replica.Shard) {
-	if tails := s.tails[shard.ID()]; tails != nil {
-		tails.setSurvive(s.shards.Survives(shard))
+	if shard.ID() != shards.ControlID {
+		s.tails.Of(shard.ID()).setSurvive(s.shards.Survives(shard))
 	}
 }
 

@@ -34,12 +34,13 @@ type tail struct {
 	pace   pace
 }
 
-func newTailCache() *tailCache { return &tailCache{rooms: map[string]*tail{}} }
-
 // watch adds a cursor.
 func (tc *tailCache) watch(c *cursor) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
+	if tc.rooms == nil {
+		tc.rooms = map[string]*tail{}
+	}
 	t := tc.rooms[c.room]
 	if t == nil {
 		t = &tail{subs: map[*cursor]struct{}{}}

@@ -27,7 +27,7 @@ func block(epoch, first uint64, count int, text string) room.Block {
 func apply(h *tailCache, blocks ...room.Block) { h.applied(&room.Effects{Blocks: blocks}) }
 
 func TestATailIsKeptAsLongAsACursorNeedsIt(t *testing.T) {
-	h := newTailCache()
+	h := new(tailCache)
 	quick, slow := watchRoom(h, "r"), watchRoom(h, "r")
 	for _, c := range []*cursor{quick, slow} {
 		h.place(c, 9, 1, 0)
@@ -60,7 +60,7 @@ func TestATailIsKeptAsLongAsACursorNeedsIt(t *testing.T) {
 }
 
 func TestATailIsBounded(t *testing.T) {
-	h := newTailCache()
+	h := new(tailCache)
 	c := watchRoom(h, "r")
 	h.place(c, 9, 1, 0)
 	for i := range uint64(2 * maxTailBlocks) {
@@ -80,7 +80,7 @@ func TestATailIsBounded(t *testing.T) {
 }
 
 func TestATailDoesNotContinueAnotherEpoch(t *testing.T) {
-	h := newTailCache()
+	h := new(tailCache)
 	c := watchRoom(h, "r")
 	h.place(c, 9, 1, 0)
 	apply(h, block(9, 1, 1, "old"))
@@ -109,7 +109,7 @@ func TestUpdatesAddUp(t *testing.T) {
 		}
 		return out
 	}
-	h := newTailCache()
+	h := new(tailCache)
 	c := watchRoom(h, "r")
 	h.place(c, 9, 1, 0)
 	for i, u := range []room.Update{

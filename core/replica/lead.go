@@ -37,6 +37,9 @@ func (s *Shard) Leader() (id, address string, ok bool) {
 // IsLeader reports whether this node leads the shard and accepts proposals.
 func (s *Shard) IsLeader() bool { return s.elected.Load() }
 
+// Term returns the newest Raft term that this replica knows.
+func (s *Shard) Term() uint64 { return s.raft.CurrentTerm() }
+
 // LeaderChanges returns a channel that is closed at the next change of leadership. To miss no change, call it before
 // Leader.
 func (s *Shard) LeaderChanges() <-chan struct{} {

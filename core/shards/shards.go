@@ -26,6 +26,7 @@ type Set struct {
 
 	controlMoved chan struct{} // capacity 1: control has applied an entry
 	disconnects  disconnectSignal
+	standings    standings
 }
 
 // NewSet returns the shards of the node self, without replicas yet.
@@ -49,16 +50,16 @@ func (s *Set) Opened() <-chan struct{} { return s.opened }
 // Self returns this node's record as it is configured. It is shared and never changed.
 func (s *Set) Self() *rpc.Node { return s.self }
 
-// All returns all shards, including control.
+// All returns all open replicas, control first. Some may be empty: see Served.
 func (s *Set) All() []*replica.Shard { return s.node.Shards() }
 
-// Get returns a shard, or nil if there is none with this number.
+// Get returns the open replica of a shard, or nil.
 func (s *Set) Get(id uint32) *replica.Shard { return s.node.Shard(id) }
 
 // Control returns the control shard.
 func (s *Set) Control() *replica.Shard { return s.Get(ControlID) }
 
-// RoomShard returns a shard that holds rooms, or nil if there is none with this number.
+// RoomShard is Get for a shard that holds rooms.
 func (s *Set) RoomShard(id uint32) *replica.Shard {
 	if id == ControlID {
 		return nil
@@ -66,7 +67,7 @@ func (s *Set) RoomShard(id uint32) *replica.Shard {
 	return s.Get(id)
 }
 
-// OfRoom returns the shard of a room, or nil if the placements are not known yet.
+// OfRoom returns the open replica of a room's shard, or nil.
 func (s *Set) OfRoom(name string) *replica.Shard {
 	id, ok := rpc.ShardOf(s.State(), name)
 	if !ok {

@@ -124,13 +124,14 @@ func (r *Recorder) Applied(shard uint32, e *room.Effects) {
 		default:
 			return // the replicas are replaying their logs
 		}
-		if r.shards.Get(shard).IsLeader() {
-			continue // the leader has recorded a commit span
+		own := r.shards.Get(shard)
+		if own == nil || own.IsLeader() {
+			return // the replica is replaying its log, or has recorded a commit span as the leader
 		}
 		// The delay is measured by the shard's own time, so that a wrong clock has no effect. It is relative to the
 		// fastest entries, whose delay is the network latency between the nodes.
 		now, late := time.Now(), time.Duration(0)
-		if ms, sure := r.shards.Get(shard).Time(); sure {
+		if ms, sure := own.Time(); sure {
 			late = max(0, time.Duration(ms-e.Time)*time.Millisecond)
 		}
 		for _, t := range b.Traces {

@@ -690,7 +690,7 @@ func (x *LookAtRoomsResponse) GetRooms() []*RoomGlance {
 
 type RoomGlance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"` // 0, or not_found
+	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"` // 0, not_found, or unavailable
 	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	First         uint64                 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	Head          uint64                 `protobuf:"varint,4,opt,name=head,proto3" json:"head,omitempty"`
@@ -1732,7 +1732,8 @@ func (x *Health) GetProblems() []*ShardProblem {
 type ShardProblem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
-	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"` // for people
+	Problem       string                 `protobuf:"bytes,2,opt,name=problem,proto3" json:"problem,omitempty"`  // for people
+	Limited       bool                   `protobuf:"varint,3,opt,name=limited,proto3" json:"limited,omitempty"` // the node is still of use for other shards: the edge may look for a better one, but is not lost
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1779,6 +1780,13 @@ func (x *ShardProblem) GetProblem() string {
 		return x.Problem
 	}
 	return ""
+}
+
+func (x *ShardProblem) GetLimited() bool {
+	if x != nil {
+		return x.Limited
+	}
+	return false
 }
 
 // Proposal: consecutive commands of the lane (edge incarnation, shard).
@@ -2336,6 +2344,7 @@ type Subscribe struct {
 	// there if that is earlier, but at most protocol.MaxRecent messages before the head.
 	Resume        *Resume `protobuf:"bytes,5,opt,name=resume,proto3" json:"resume,omitempty"`
 	Sanctions     uint64  `protobuf:"fixed64,6,opt,name=sanctions,proto3" json:"sanctions,omitempty"` // digest of the sanctions that the edge has; if they are current, they are not sent again
+	Cut           uint64  `protobuf:"varint,7,opt,name=cut,proto3" json:"cut,omitempty"`              // the last one that has moved the room, as the caller knows; the node waits until it knows it too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2408,6 +2417,13 @@ func (x *Subscribe) GetResume() *Resume {
 func (x *Subscribe) GetSanctions() uint64 {
 	if x != nil {
 		return x.Sanctions
+	}
+	return 0
+}
+
+func (x *Subscribe) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
 	}
 	return 0
 }
@@ -3977,6 +3993,8 @@ type HeadResponse struct {
 	// The index of the last entry that the leader has: no room has a higher epoch,
 	// unless it is of another life of the cluster. 0: not said.
 	Index         uint64 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
+	Shard         uint32 `protobuf:"varint,6,opt,name=shard,proto3" json:"shard,omitempty"` // that index is of; 0: not said
+	Cut           uint64 `protobuf:"varint,7,opt,name=cut,proto3" json:"cut,omitempty"`     // the last one that the shard has carried out. Rooms that it took away may have higher epochs
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4046,6 +4064,431 @@ func (x *HeadResponse) GetIndex() uint64 {
 	return 0
 }
 
+func (x *HeadResponse) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *HeadResponse) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
+}
+
+type ReplicaReports struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Replicas      []*ReplicaReport       `protobuf:"bytes,1,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaReports) Reset() {
+	*x = ReplicaReports{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaReports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaReports) ProtoMessage() {}
+
+func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
+func (*ReplicaReports) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *ReplicaReports) GetReplicas() []*ReplicaReport {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+type ReplicaReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Serves        bool                   `protobuf:"varint,2,opt,name=serves,proto3" json:"serves,omitempty"`                        // reads may use it
+	Troubled      bool                   `protobuf:"varint,3,opt,name=troubled,proto3" json:"troubled,omitempty"`                    // it may lack new messages
+	LeadsTerm     uint64                 `protobuf:"varint,4,opt,name=leads_term,json=leadsTerm,proto3" json:"leads_term,omitempty"` // 0: it does not lead
+	Level         uint32                 `protobuf:"varint,5,opt,name=level,proto3" json:"level,omitempty"`
+	Survive       string                 `protobuf:"bytes,6,opt,name=survive,proto3" json:"survive,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,7,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // as in ShardTime; 0: the node is not sure of it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaReport) Reset() {
+	*x = ReplicaReport{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaReport) ProtoMessage() {}
+
+func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
+func (*ReplicaReport) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+}
+
+func (x *ReplicaReport) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetServes() bool {
+	if x != nil {
+		return x.Serves
+	}
+	return false
+}
+
+func (x *ReplicaReport) GetTroubled() bool {
+	if x != nil {
+		return x.Troubled
+	}
+	return false
+}
+
+func (x *ReplicaReport) GetLeadsTerm() uint64 {
+	if x != nil {
+		return x.LeadsTerm
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetSurvive() string {
+	if x != nil {
+		return x.Survive
+	}
+	return ""
+}
+
+func (x *ReplicaReport) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+// ShardQuery is one shard's part of a request about many rooms.
+type ShardQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Shard uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Cut   uint64                 `protobuf:"varint,2,opt,name=cut,proto3" json:"cut,omitempty"`     // the newest one of the routes that the caller has used
+	Fresh bool                   `protobuf:"varint,3,opt,name=fresh,proto3" json:"fresh,omitempty"` // first wait for everything that the leader has acknowledged
+	// Types that are valid to be assigned to Query:
+	//
+	//	*ShardQuery_List
+	//	*ShardQuery_Names
+	//	*ShardQuery_Look
+	//	*ShardQuery_Wrote
+	//	*ShardQuery_Backup
+	Query         isShardQuery_Query `protobuf_oneof:"query"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardQuery) Reset() {
+	*x = ShardQuery{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardQuery) ProtoMessage() {}
+
+func (x *ShardQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardQuery.ProtoReflect.Descriptor instead.
+func (*ShardQuery) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ShardQuery) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *ShardQuery) GetCut() uint64 {
+	if x != nil {
+		return x.Cut
+	}
+	return 0
+}
+
+func (x *ShardQuery) GetFresh() bool {
+	if x != nil {
+		return x.Fresh
+	}
+	return false
+}
+
+func (x *ShardQuery) GetQuery() isShardQuery_Query {
+	if x != nil {
+		return x.Query
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetList() *ListRoomsRequest {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_List); ok {
+			return x.List
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetNames() *ListRoomsRequest {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_Names); ok {
+			return x.Names
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetLook() *LookAtRoomsRequest {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_Look); ok {
+			return x.Look
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetWrote() *AuthorSearch {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_Wrote); ok {
+			return x.Wrote
+		}
+	}
+	return nil
+}
+
+func (x *ShardQuery) GetBackup() *BackupRequest {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_Backup); ok {
+			return x.Backup
+		}
+	}
+	return nil
+}
+
+type isShardQuery_Query interface {
+	isShardQuery_Query()
+}
+
+type ShardQuery_List struct {
+	List *ListRoomsRequest `protobuf:"bytes,4,opt,name=list,proto3,oneof"`
+}
+
+type ShardQuery_Names struct {
+	Names *ListRoomsRequest `protobuf:"bytes,5,opt,name=names,proto3,oneof"` // list only names, also those of the rooms' moderation feeds
+}
+
+type ShardQuery_Look struct {
+	Look *LookAtRoomsRequest `protobuf:"bytes,6,opt,name=look,proto3,oneof"`
+}
+
+type ShardQuery_Wrote struct {
+	Wrote *AuthorSearch `protobuf:"bytes,7,opt,name=wrote,proto3,oneof"`
+}
+
+type ShardQuery_Backup struct {
+	Backup *BackupRequest `protobuf:"bytes,8,opt,name=backup,proto3,oneof"`
+}
+
+func (*ShardQuery_List) isShardQuery_Query() {}
+
+func (*ShardQuery_Names) isShardQuery_Query() {}
+
+func (*ShardQuery_Look) isShardQuery_Query() {}
+
+func (*ShardQuery_Wrote) isShardQuery_Query() {}
+
+func (*ShardQuery_Backup) isShardQuery_Query() {}
+
+type AuthorSearch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Rooms         []string               `protobuf:"bytes,2,rep,name=rooms,proto3" json:"rooms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuthorSearch) Reset() {
+	*x = AuthorSearch{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuthorSearch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuthorSearch) ProtoMessage() {}
+
+func (x *AuthorSearch) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuthorSearch.ProtoReflect.Descriptor instead.
+func (*AuthorSearch) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+}
+
+func (x *AuthorSearch) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *AuthorSearch) GetRooms() []string {
+	if x != nil {
+		return x.Rooms
+	}
+	return nil
+}
+
+type ShardAnswer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rooms         []*RoomDetail          `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"`         // list, names
+	Glances       []*RoomGlance          `protobuf:"bytes,2,rep,name=glances,proto3" json:"glances,omitempty"`     // look
+	Wrote         []bool                 `protobuf:"varint,3,rep,packed,name=wrote,proto3" json:"wrote,omitempty"` // for as many of the first rooms as there was time for
+	Refusal       *Refusal               `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`     // wrote: why the next room could not be searched
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShardAnswer) Reset() {
+	*x = ShardAnswer{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShardAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShardAnswer) ProtoMessage() {}
+
+func (x *ShardAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShardAnswer.ProtoReflect.Descriptor instead.
+func (*ShardAnswer) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+}
+
+func (x *ShardAnswer) GetRooms() []*RoomDetail {
+	if x != nil {
+		return x.Rooms
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetGlances() []*RoomGlance {
+	if x != nil {
+		return x.Glances
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetWrote() []bool {
+	if x != nil {
+		return x.Wrote
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetRefusal() *Refusal {
+	if x != nil {
+		return x.Refusal
+	}
+	return nil
+}
+
 type BeginChecksumRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
@@ -4055,7 +4498,7 @@ type BeginChecksumRequest struct {
 
 func (x *BeginChecksumRequest) Reset() {
 	*x = BeginChecksumRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4067,7 +4510,7 @@ func (x *BeginChecksumRequest) String() string {
 func (*BeginChecksumRequest) ProtoMessage() {}
 
 func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[54]
+	mi := &file_protocol_rpc_core_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4080,7 +4523,7 @@ func (x *BeginChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumRequest.ProtoReflect.Descriptor instead.
 func (*BeginChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BeginChecksumRequest) GetShard() uint32 {
@@ -4101,7 +4544,7 @@ type BeginChecksumResponse struct {
 
 func (x *BeginChecksumResponse) Reset() {
 	*x = BeginChecksumResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4556,7 @@ func (x *BeginChecksumResponse) String() string {
 func (*BeginChecksumResponse) ProtoMessage() {}
 
 func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[55]
+	mi := &file_protocol_rpc_core_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4569,7 @@ func (x *BeginChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginChecksumResponse.ProtoReflect.Descriptor instead.
 func (*BeginChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *BeginChecksumResponse) GetCode() uint32 {
@@ -4158,7 +4601,7 @@ type ClockRequest struct {
 
 func (x *ClockRequest) Reset() {
 	*x = ClockRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4170,7 +4613,7 @@ func (x *ClockRequest) String() string {
 func (*ClockRequest) ProtoMessage() {}
 
 func (x *ClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[56]
+	mi := &file_protocol_rpc_core_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4183,7 +4626,7 @@ func (x *ClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockRequest.ProtoReflect.Descriptor instead.
 func (*ClockRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{56}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
 }
 
 type ClockResponse struct {
@@ -4196,7 +4639,7 @@ type ClockResponse struct {
 
 func (x *ClockResponse) Reset() {
 	*x = ClockResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4208,7 +4651,7 @@ func (x *ClockResponse) String() string {
 func (*ClockResponse) ProtoMessage() {}
 
 func (x *ClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[57]
+	mi := &file_protocol_rpc_core_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4221,7 +4664,7 @@ func (x *ClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockResponse.ProtoReflect.Descriptor instead.
 func (*ClockResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{57}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ClockResponse) GetDayUs() int64 {
@@ -4248,7 +4691,7 @@ type RelayRequest struct {
 
 func (x *RelayRequest) Reset() {
 	*x = RelayRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4260,7 +4703,7 @@ func (x *RelayRequest) String() string {
 func (*RelayRequest) ProtoMessage() {}
 
 func (x *RelayRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[58]
+	mi := &file_protocol_rpc_core_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4273,7 +4716,7 @@ func (x *RelayRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayRequest.ProtoReflect.Descriptor instead.
 func (*RelayRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{58}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RelayRequest) GetEdge() uint64 {
@@ -4304,7 +4747,7 @@ type RelayResponse struct {
 
 func (x *RelayResponse) Reset() {
 	*x = RelayResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4316,7 +4759,7 @@ func (x *RelayResponse) String() string {
 func (*RelayResponse) ProtoMessage() {}
 
 func (x *RelayResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[59]
+	mi := &file_protocol_rpc_core_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4329,7 +4772,7 @@ func (x *RelayResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayResponse.ProtoReflect.Descriptor instead.
 func (*RelayResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{59}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RelayResponse) GetEdge() uint64 {
@@ -4389,7 +4832,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4844,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[60]
+	mi := &file_protocol_rpc_core_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4857,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{60}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *JoinRequest) GetNode() *Node {
@@ -4436,7 +4879,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4448,7 +4891,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[61]
+	mi := &file_protocol_rpc_core_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4461,7 +4904,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{61}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *JoinResponse) GetCode() uint32 {
@@ -4502,7 +4945,7 @@ type ModerateResponse struct {
 
 func (x *ModerateResponse) Reset() {
 	*x = ModerateResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4514,7 +4957,7 @@ func (x *ModerateResponse) String() string {
 func (*ModerateResponse) ProtoMessage() {}
 
 func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[62]
+	mi := &file_protocol_rpc_core_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4527,7 +4970,7 @@ func (x *ModerateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ModerateResponse.ProtoReflect.Descriptor instead.
 func (*ModerateResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{62}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ModerateResponse) GetResult() *Result {
@@ -4557,7 +5000,7 @@ type PushFilterRequest struct {
 
 func (x *PushFilterRequest) Reset() {
 	*x = PushFilterRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4569,7 +5012,7 @@ func (x *PushFilterRequest) String() string {
 func (*PushFilterRequest) ProtoMessage() {}
 
 func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[63]
+	mi := &file_protocol_rpc_core_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4582,7 +5025,7 @@ func (x *PushFilterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushFilterRequest.ProtoReflect.Descriptor instead.
 func (*PushFilterRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{63}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PushFilterRequest) GetFrame() isPushFilterRequest_Frame {
@@ -4634,7 +5077,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4646,7 +5089,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[64]
+	mi := &file_protocol_rpc_core_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4659,7 +5102,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{64}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
 }
 
 type ShardStatus struct {
@@ -4687,7 +5130,7 @@ type ShardStatus struct {
 
 func (x *ShardStatus) Reset() {
 	*x = ShardStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +5142,7 @@ func (x *ShardStatus) String() string {
 func (*ShardStatus) ProtoMessage() {}
 
 func (x *ShardStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[65]
+	mi := &file_protocol_rpc_core_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +5155,7 @@ func (x *ShardStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShardStatus.ProtoReflect.Descriptor instead.
 func (*ShardStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{65}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShardStatus) GetShard() uint32 {
@@ -4860,7 +5303,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +5315,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[66]
+	mi := &file_protocol_rpc_core_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +5328,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{66}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *NodeStatus) GetNode() *Node {
@@ -5012,7 +5455,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5024,7 +5467,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[67]
+	mi := &file_protocol_rpc_core_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5037,7 +5480,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{67}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ClusterStatusResponse) GetState() *ControlState {
@@ -5078,7 +5521,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5533,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[68]
+	mi := &file_protocol_rpc_core_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5546,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{68}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TransferLeaderRequest) GetShard() uint32 {
@@ -5131,7 +5574,7 @@ type ListRoomsRequest struct {
 
 func (x *ListRoomsRequest) Reset() {
 	*x = ListRoomsRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[69]
+	mi := &file_protocol_rpc_core_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5143,7 +5586,7 @@ func (x *ListRoomsRequest) String() string {
 func (*ListRoomsRequest) ProtoMessage() {}
 
 func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[69]
+	mi := &file_protocol_rpc_core_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5156,7 +5599,7 @@ func (x *ListRoomsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsRequest.ProtoReflect.Descriptor instead.
 func (*ListRoomsRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{69}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ListRoomsRequest) GetPattern() string {
@@ -5203,7 +5646,7 @@ type RoomDetail struct {
 
 func (x *RoomDetail) Reset() {
 	*x = RoomDetail{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[70]
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5215,7 +5658,7 @@ func (x *RoomDetail) String() string {
 func (*RoomDetail) ProtoMessage() {}
 
 func (x *RoomDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[70]
+	mi := &file_protocol_rpc_core_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5671,7 @@ func (x *RoomDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomDetail.ProtoReflect.Descriptor instead.
 func (*RoomDetail) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{70}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RoomDetail) GetCode() uint32 {
@@ -5346,7 +5789,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[71]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5358,7 +5801,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[71]
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5371,7 +5814,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{71}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -5399,7 +5842,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[72]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5854,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[72]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5867,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{72}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -5457,7 +5900,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[73]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5912,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[73]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5925,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{73}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -5496,7 +5939,7 @@ var File_protocol_rpc_core_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x19protocol/rpc/layout.proto\x1a\x18protocol/wire/wire.proto\"\xa5\x01\n" +
+	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x19protocol/rpc/backup.proto\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x19protocol/rpc/layout.proto\x1a\x18protocol/wire/wire.proto\"\xa5\x01\n" +
 	"\vRoomRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
@@ -5607,10 +6050,11 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fStateChanges\x12\x18\n" +
 	"\achanges\x18\x01 \x03(\fR\achanges\"B\n" +
 	"\x06Health\x128\n" +
-	"\bproblems\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.ShardProblemR\bproblems\">\n" +
+	"\bproblems\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.ShardProblemR\bproblems\"X\n" +
 	"\fShardProblem\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x18\n" +
-	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xc0\x01\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\x12\x18\n" +
+	"\alimited\x18\x03 \x01(\bR\alimited\"\xc0\x01\n" +
 	"\bProposal\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1e\n" +
 	"\n" +
@@ -5655,14 +6099,15 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\tFeedHello\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x14\n" +
 	"\x05packs\x18\x0f \x01(\bR\x05packs\x12-\n" +
-	"\x12moderation_changes\x18\x02 \x01(\bR\x11moderationChanges\"\xb1\x01\n" +
+	"\x12moderation_changes\x18\x02 \x01(\bR\x11moderationChanges\"\xc3\x01\n" +
 	"\tSubscribe\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\x04R\x05after\x12\x16\n" +
 	"\x06recent\x18\x04 \x01(\rR\x06recent\x12.\n" +
 	"\x06resume\x18\x05 \x01(\v2\x16.barrage.rpc.v1.ResumeR\x06resume\x12\x1c\n" +
-	"\tsanctions\x18\x06 \x01(\x06R\tsanctions\"4\n" +
+	"\tsanctions\x18\x06 \x01(\x06R\tsanctions\x12\x10\n" +
+	"\x03cut\x18\a \x01(\x04R\x03cut\"4\n" +
 	"\x06Resume\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\"!\n" +
@@ -5803,13 +6248,45 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\tR\x06cursor\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"x\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xa0\x01\n" +
 	"\fHeadResponse\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x14\n" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x14\n" +
-	"\x05index\x18\x05 \x01(\x04R\x05index\",\n" +
+	"\x05index\x18\x05 \x01(\x04R\x05index\x12\x14\n" +
+	"\x05shard\x18\x06 \x01(\rR\x05shard\x12\x10\n" +
+	"\x03cut\x18\a \x01(\x04R\x03cut\"K\n" +
+	"\x0eReplicaReports\x129\n" +
+	"\breplicas\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.ReplicaReportR\breplicas\"\xc1\x01\n" +
+	"\rReplicaReport\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n" +
+	"\x06serves\x18\x02 \x01(\bR\x06serves\x12\x1a\n" +
+	"\btroubled\x18\x03 \x01(\bR\btroubled\x12\x1d\n" +
+	"\n" +
+	"leads_term\x18\x04 \x01(\x04R\tleadsTerm\x12\x14\n" +
+	"\x05level\x18\x05 \x01(\rR\x05level\x12\x18\n" +
+	"\asurvive\x18\x06 \x01(\tR\asurvive\x12\x17\n" +
+	"\atime_ms\x18\a \x01(\x03R\x06timeMs\"\xee\x02\n" +
+	"\n" +
+	"ShardQuery\x12\x14\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x10\n" +
+	"\x03cut\x18\x02 \x01(\x04R\x03cut\x12\x14\n" +
+	"\x05fresh\x18\x03 \x01(\bR\x05fresh\x126\n" +
+	"\x04list\x18\x04 \x01(\v2 .barrage.rpc.v1.ListRoomsRequestH\x00R\x04list\x128\n" +
+	"\x05names\x18\x05 \x01(\v2 .barrage.rpc.v1.ListRoomsRequestH\x00R\x05names\x128\n" +
+	"\x04look\x18\x06 \x01(\v2\".barrage.rpc.v1.LookAtRoomsRequestH\x00R\x04look\x124\n" +
+	"\x05wrote\x18\a \x01(\v2\x1c.barrage.rpc.v1.AuthorSearchH\x00R\x05wrote\x127\n" +
+	"\x06backup\x18\b \x01(\v2\x1d.barrage.rpc.v1.BackupRequestH\x00R\x06backupB\a\n" +
+	"\x05query\"8\n" +
+	"\fAuthorSearch\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
+	"\x05rooms\x18\x02 \x03(\tR\x05rooms\"\xbe\x01\n" +
+	"\vShardAnswer\x120\n" +
+	"\x05rooms\x18\x01 \x03(\v2\x1a.barrage.rpc.v1.RoomDetailR\x05rooms\x124\n" +
+	"\aglances\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.RoomGlanceR\aglances\x12\x14\n" +
+	"\x05wrote\x18\x03 \x03(\bR\x05wrote\x121\n" +
+	"\arefusal\x18\x04 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\",\n" +
 	"\x14BeginChecksumRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\"[\n" +
 	"\x15BeginChecksumResponse\x12\x12\n" +
@@ -5945,7 +6422,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fReadSettings\x12\x1b.barrage.rpc.v1.RoomRequest\x1a .barrage.rpc.v1.SettingsResponse\x12I\n" +
 	"\n" +
 	"ReadReview\x12\x1b.barrage.rpc.v1.RoomRequest\x1a\x1e.barrage.rpc.v1.ReviewResponse\x12O\n" +
-	"\rReadSanctions\x12\x1b.barrage.rpc.v1.RoomRequest\x1a!.barrage.rpc.v1.SanctionsResponse2\x83\t\n" +
+	"\rReadSanctions\x12\x1b.barrage.rpc.v1.RoomRequest\x1a!.barrage.rpc.v1.SanctionsResponse2\xab\v\n" +
 	"\x04Peer\x12H\n" +
 	"\x05Relay\x12\x1c.barrage.rpc.v1.RelayRequest\x1a\x1d.barrage.rpc.v1.RelayResponse(\x010\x01\x12A\n" +
 	"\x04Head\x12\x1b.barrage.rpc.v1.HeadRequest\x1a\x1c.barrage.rpc.v1.HeadResponse\x12H\n" +
@@ -5962,7 +6439,12 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\fPrepareSplit\x12\x13.barrage.rpc.v1.Cut\x1a\x1a.barrage.rpc.v1.StepResult\x12=\n" +
 	"\tDecideCut\x12\x18.barrage.rpc.v1.CutShard\x1a\x16.barrage.rpc.v1.Result\x12D\n" +
 	"\fMoveReplicas\x12\x18.barrage.rpc.v1.Replicas\x1a\x1a.barrage.rpc.v1.StepResult\x12E\n" +
-	"\aCleanUp\x12\x1e.barrage.rpc.v1.CleanUpRequest\x1a\x1a.barrage.rpc.v1.StepResult2\xd8\x14\n" +
+	"\aCleanUp\x12\x1e.barrage.rpc.v1.CleanUpRequest\x1a\x1a.barrage.rpc.v1.StepResult\x12P\n" +
+	"\rWatchReplicas\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1e.barrage.rpc.v1.ReplicaReports0\x01\x12E\n" +
+	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12E\n" +
+	"\n" +
+	"QueryShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.ShardAnswer\x12F\n" +
+	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xd8\x14\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -6016,7 +6498,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*RoomRequest)(nil),           // 0: barrage.rpc.v1.RoomRequest
 	(*Refusal)(nil),               // 1: barrage.rpc.v1.Refusal
@@ -6072,97 +6554,104 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*MembersResponse)(nil),       // 51: barrage.rpc.v1.MembersResponse
 	(*HeadRequest)(nil),           // 52: barrage.rpc.v1.HeadRequest
 	(*HeadResponse)(nil),          // 53: barrage.rpc.v1.HeadResponse
-	(*BeginChecksumRequest)(nil),  // 54: barrage.rpc.v1.BeginChecksumRequest
-	(*BeginChecksumResponse)(nil), // 55: barrage.rpc.v1.BeginChecksumResponse
-	(*ClockRequest)(nil),          // 56: barrage.rpc.v1.ClockRequest
-	(*ClockResponse)(nil),         // 57: barrage.rpc.v1.ClockResponse
-	(*RelayRequest)(nil),          // 58: barrage.rpc.v1.RelayRequest
-	(*RelayResponse)(nil),         // 59: barrage.rpc.v1.RelayResponse
-	(*JoinRequest)(nil),           // 60: barrage.rpc.v1.JoinRequest
-	(*JoinResponse)(nil),          // 61: barrage.rpc.v1.JoinResponse
-	(*ModerateResponse)(nil),      // 62: barrage.rpc.v1.ModerateResponse
-	(*PushFilterRequest)(nil),     // 63: barrage.rpc.v1.PushFilterRequest
-	(*StatusRequest)(nil),         // 64: barrage.rpc.v1.StatusRequest
-	(*ShardStatus)(nil),           // 65: barrage.rpc.v1.ShardStatus
-	(*NodeStatus)(nil),            // 66: barrage.rpc.v1.NodeStatus
-	(*ClusterStatusResponse)(nil), // 67: barrage.rpc.v1.ClusterStatusResponse
-	(*TransferLeaderRequest)(nil), // 68: barrage.rpc.v1.TransferLeaderRequest
-	(*ListRoomsRequest)(nil),      // 69: barrage.rpc.v1.ListRoomsRequest
-	(*RoomDetail)(nil),            // 70: barrage.rpc.v1.RoomDetail
-	(*ListRoomsResponse)(nil),     // 71: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 72: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 73: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 74: barrage.rpc.v1.Sanction
-	(*RoomSettings)(nil),          // 75: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 76: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 77: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 78: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 79: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 80: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 81: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 82: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 83: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 84: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 85: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 86: barrage.rpc.v1.UserPresence
-	(*EraseName)(nil),             // 87: barrage.rpc.v1.EraseName
-	(*Node)(nil),                  // 88: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 89: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 90: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 91: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 92: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 93: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 94: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 95: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 96: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 97: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 98: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 99: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 100: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 101: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 102: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 103: barrage.rpc.v1.RemoveAnnouncement
-	(*RemoveFilter)(nil),          // 104: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 105: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 106: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 107: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 108: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 109: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 110: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 111: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 112: barrage.rpc.v1.ControlResult
-	(*StepResult)(nil),            // 113: barrage.rpc.v1.StepResult
-	(*Policies)(nil),              // 114: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 115: barrage.rpc.v1.Announcements
+	(*ReplicaReports)(nil),        // 54: barrage.rpc.v1.ReplicaReports
+	(*ReplicaReport)(nil),         // 55: barrage.rpc.v1.ReplicaReport
+	(*ShardQuery)(nil),            // 56: barrage.rpc.v1.ShardQuery
+	(*AuthorSearch)(nil),          // 57: barrage.rpc.v1.AuthorSearch
+	(*ShardAnswer)(nil),           // 58: barrage.rpc.v1.ShardAnswer
+	(*BeginChecksumRequest)(nil),  // 59: barrage.rpc.v1.BeginChecksumRequest
+	(*BeginChecksumResponse)(nil), // 60: barrage.rpc.v1.BeginChecksumResponse
+	(*ClockRequest)(nil),          // 61: barrage.rpc.v1.ClockRequest
+	(*ClockResponse)(nil),         // 62: barrage.rpc.v1.ClockResponse
+	(*RelayRequest)(nil),          // 63: barrage.rpc.v1.RelayRequest
+	(*RelayResponse)(nil),         // 64: barrage.rpc.v1.RelayResponse
+	(*JoinRequest)(nil),           // 65: barrage.rpc.v1.JoinRequest
+	(*JoinResponse)(nil),          // 66: barrage.rpc.v1.JoinResponse
+	(*ModerateResponse)(nil),      // 67: barrage.rpc.v1.ModerateResponse
+	(*PushFilterRequest)(nil),     // 68: barrage.rpc.v1.PushFilterRequest
+	(*StatusRequest)(nil),         // 69: barrage.rpc.v1.StatusRequest
+	(*ShardStatus)(nil),           // 70: barrage.rpc.v1.ShardStatus
+	(*NodeStatus)(nil),            // 71: barrage.rpc.v1.NodeStatus
+	(*ClusterStatusResponse)(nil), // 72: barrage.rpc.v1.ClusterStatusResponse
+	(*TransferLeaderRequest)(nil), // 73: barrage.rpc.v1.TransferLeaderRequest
+	(*ListRoomsRequest)(nil),      // 74: barrage.rpc.v1.ListRoomsRequest
+	(*RoomDetail)(nil),            // 75: barrage.rpc.v1.RoomDetail
+	(*ListRoomsResponse)(nil),     // 76: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 77: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 78: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 79: barrage.rpc.v1.Sanction
+	(*RoomSettings)(nil),          // 80: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 81: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 82: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 83: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 84: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 85: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 86: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 87: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 88: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 89: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 90: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 91: barrage.rpc.v1.UserPresence
+	(*EraseName)(nil),             // 92: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 93: barrage.rpc.v1.BackupRequest
+	(*Node)(nil),                  // 94: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 95: barrage.rpc.v1.PutFilter
+	(*AuditRecord)(nil),           // 96: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 97: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 98: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 99: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 100: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 101: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 102: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 103: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 104: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 105: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 106: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 107: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 108: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 109: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 110: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 111: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 112: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 113: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 114: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 115: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 116: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 117: barrage.rpc.v1.LevelDecision
+	(*ControlResult)(nil),         // 118: barrage.rpc.v1.ControlResult
+	(*StepResult)(nil),            // 119: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 120: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 121: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 122: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	74,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	79,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	1,   // 1: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	75,  // 2: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	80,  // 2: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	1,   // 3: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	76,  // 4: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	81,  // 4: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	1,   // 5: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	77,  // 6: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	82,  // 6: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	6,   // 7: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	8,   // 8: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	11,  // 9: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
 	13,  // 10: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	15,  // 11: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	78,  // 12: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	83,  // 12: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	27,  // 13: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	21,  // 14: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	30,  // 15: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	28,  // 16: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	29,  // 17: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	79,  // 18: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	80,  // 19: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	84,  // 18: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	85,  // 19: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	25,  // 20: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	24,  // 21: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	23,  // 22: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	26,  // 23: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	81,  // 24: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	82,  // 25: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	79,  // 26: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	86,  // 24: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	87,  // 25: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	84,  // 26: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	31,  // 27: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	25,  // 28: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	33,  // 29: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -6175,177 +6664,194 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	42,  // 36: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	43,  // 37: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	44,  // 38: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	83,  // 39: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	77,  // 40: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	84,  // 41: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	88,  // 39: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	82,  // 40: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	89,  // 41: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	39,  // 42: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	75,  // 43: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	85,  // 44: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	74,  // 45: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	74,  // 46: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	80,  // 43: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	90,  // 44: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	79,  // 45: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	79,  // 46: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	41,  // 47: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	86,  // 48: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	86,  // 49: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	83,  // 50: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	77,  // 51: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	84,  // 52: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	91,  // 48: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	91,  // 49: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	88,  // 50: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	82,  // 51: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	89,  // 52: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	39,  // 53: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	75,  // 54: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	85,  // 55: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
-	74,  // 56: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	87,  // 57: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	86,  // 58: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	74,  // 59: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
-	31,  // 60: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	27,  // 61: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	28,  // 62: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	29,  // 63: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	88,  // 64: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	79,  // 65: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	82,  // 66: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	89,  // 67: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	88,  // 68: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	65,  // 69: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	79,  // 70: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	66,  // 71: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	83,  // 72: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	70,  // 73: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	90,  // 74: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	20,  // 75: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	32,  // 76: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	45,  // 77: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	50,  // 78: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	52,  // 79: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	18,  // 80: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	12,  // 81: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 82: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	5,   // 83: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	9,   // 84: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	91,  // 85: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	92,  // 86: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	0,   // 87: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 88: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 89: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	58,  // 90: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	52,  // 91: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	93,  // 92: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	60,  // 93: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	64,  // 94: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	56,  // 95: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	92,  // 96: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	48,  // 97: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	12,  // 98: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	17,  // 99: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	5,   // 100: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	54,  // 101: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	94,  // 102: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	95,  // 103: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	96,  // 104: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	97,  // 105: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	64,  // 106: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	64,  // 107: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	98,  // 108: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	68,  // 109: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	69,  // 110: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	52,  // 111: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	45,  // 112: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	50,  // 113: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	64,  // 114: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	99,  // 115: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	100, // 116: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	101, // 117: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	64,  // 118: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	102, // 119: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	103, // 120: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	72,  // 121: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	92,  // 122: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	52,  // 123: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	0,   // 124: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 125: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	91,  // 126: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	47,  // 127: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	63,  // 128: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	104, // 129: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	105, // 130: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	106, // 131: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	107, // 132: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	108, // 133: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	109, // 134: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	110, // 135: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	111, // 136: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	64,  // 137: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	17,  // 138: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	54,  // 139: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	22,  // 140: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	37,  // 141: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	46,  // 142: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 143: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	53,  // 144: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	19,  // 145: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	12,  // 146: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 147: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	7,   // 148: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	10,  // 149: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	112, // 150: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	62,  // 151: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	2,   // 152: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 153: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	4,   // 154: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	59,  // 155: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	53,  // 156: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	112, // 157: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	61,  // 158: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	66,  // 159: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	57,  // 160: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	82,  // 161: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	82,  // 162: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	12,  // 163: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 164: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	7,   // 165: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	55,  // 166: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	113, // 167: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	82,  // 168: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	113, // 169: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	113, // 170: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	67,  // 171: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	66,  // 172: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	112, // 173: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	112, // 174: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	71,  // 175: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	70,  // 176: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	46,  // 177: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 178: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	114, // 179: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	112, // 180: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	112, // 181: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	112, // 182: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	115, // 183: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	112, // 184: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	112, // 185: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	73,  // 186: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	62,  // 187: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	77,  // 188: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	2,   // 189: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 190: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	112, // 191: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	49,  // 192: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	112, // 193: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	112, // 194: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	112, // 195: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	112, // 196: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	112, // 197: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	112, // 198: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	112, // 199: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	112, // 200: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	112, // 201: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	12,  // 202: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 203: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	55,  // 204: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	140, // [140:205] is the sub-list for method output_type
-	75,  // [75:140] is the sub-list for method input_type
-	75,  // [75:75] is the sub-list for extension type_name
-	75,  // [75:75] is the sub-list for extension extendee
-	0,   // [0:75] is the sub-list for field type_name
+	80,  // 54: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	90,  // 55: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	79,  // 56: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	92,  // 57: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	91,  // 58: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	79,  // 59: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	55,  // 60: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
+	74,  // 61: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
+	74,  // 62: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
+	9,   // 63: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
+	57,  // 64: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
+	93,  // 65: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	75,  // 66: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	11,  // 67: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
+	1,   // 68: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
+	31,  // 69: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	27,  // 70: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	28,  // 71: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	29,  // 72: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	94,  // 73: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	84,  // 74: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	87,  // 75: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	95,  // 76: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	94,  // 77: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	70,  // 78: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	84,  // 79: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	71,  // 80: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	88,  // 81: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	75,  // 82: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	96,  // 83: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	20,  // 84: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	32,  // 85: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	45,  // 86: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 87: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	52,  // 88: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	18,  // 89: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	12,  // 90: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 91: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	5,   // 92: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	9,   // 93: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	97,  // 94: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	98,  // 95: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	0,   // 96: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 97: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 98: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	63,  // 99: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	52,  // 100: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	99,  // 101: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	65,  // 102: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	69,  // 103: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	61,  // 104: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	98,  // 105: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	48,  // 106: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	12,  // 107: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	17,  // 108: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	5,   // 109: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	59,  // 110: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	100, // 111: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	101, // 112: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	102, // 113: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	103, // 114: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	69,  // 115: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	32,  // 116: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	56,  // 117: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	56,  // 118: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	69,  // 119: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	69,  // 120: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	104, // 121: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	73,  // 122: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	74,  // 123: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	52,  // 124: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	45,  // 125: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 126: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	69,  // 127: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	105, // 128: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	106, // 129: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	107, // 130: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	69,  // 131: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	108, // 132: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	109, // 133: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	77,  // 134: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	98,  // 135: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	52,  // 136: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	0,   // 137: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 138: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	97,  // 139: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	47,  // 140: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	68,  // 141: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	110, // 142: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	111, // 143: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	112, // 144: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	113, // 145: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	114, // 146: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	115, // 147: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	116, // 148: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	117, // 149: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	69,  // 150: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	17,  // 151: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	59,  // 152: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	22,  // 153: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	37,  // 154: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	46,  // 155: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 156: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	53,  // 157: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	19,  // 158: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	12,  // 159: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 160: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	7,   // 161: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	10,  // 162: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	118, // 163: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	67,  // 164: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	2,   // 165: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 166: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	4,   // 167: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	64,  // 168: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	53,  // 169: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	118, // 170: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	66,  // 171: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	71,  // 172: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	62,  // 173: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	87,  // 174: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	87,  // 175: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	12,  // 176: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 177: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	7,   // 178: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	60,  // 179: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	119, // 180: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	87,  // 181: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	119, // 182: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	119, // 183: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	54,  // 184: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	37,  // 185: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	58,  // 186: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	120, // 187: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	72,  // 188: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	71,  // 189: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	118, // 190: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	118, // 191: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	76,  // 192: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	75,  // 193: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	46,  // 194: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 195: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	121, // 196: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	118, // 197: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	118, // 198: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	118, // 199: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	122, // 200: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	118, // 201: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	118, // 202: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	78,  // 203: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	67,  // 204: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	82,  // 205: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	2,   // 206: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 207: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	118, // 208: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 209: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	118, // 210: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	118, // 211: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	118, // 212: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	118, // 213: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	118, // 214: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	118, // 215: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	118, // 216: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	118, // 217: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	118, // 218: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	12,  // 219: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 220: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	60,  // 221: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	153, // [153:222] is the sub-list for method output_type
+	84,  // [84:153] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -6353,6 +6859,7 @@ func file_protocol_rpc_core_proto_init() {
 	if File_protocol_rpc_core_proto != nil {
 		return
 	}
+	file_protocol_rpc_backup_proto_init()
 	file_protocol_rpc_command_proto_init()
 	file_protocol_rpc_control_proto_init()
 	file_protocol_rpc_layout_proto_init()
@@ -6383,23 +6890,30 @@ func file_protocol_rpc_core_proto_init() {
 		(*FeedResponse_Update)(nil),
 		(*FeedResponse_Gone)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[59].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[56].OneofWrappers = []any{
+		(*ShardQuery_List)(nil),
+		(*ShardQuery_Names)(nil),
+		(*ShardQuery_Look)(nil),
+		(*ShardQuery_Wrote)(nil),
+		(*ShardQuery_Backup)(nil),
+	}
+	file_protocol_rpc_core_proto_msgTypes[64].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
 		(*RelayResponse_Reset_)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[63].OneofWrappers = []any{
+	file_protocol_rpc_core_proto_msgTypes[68].OneofWrappers = []any{
 		(*PushFilterRequest_Put)(nil),
 		(*PushFilterRequest_Data)(nil),
 	}
-	file_protocol_rpc_core_proto_msgTypes[66].OneofWrappers = []any{}
-	file_protocol_rpc_core_proto_msgTypes[67].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[71].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[72].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   74,
+			NumMessages:   79,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

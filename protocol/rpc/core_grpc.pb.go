@@ -50,12 +50,12 @@ type CoreClient interface {
 	// state. One per edge incarnation; a second one fences off the first.
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AttachRequest, AttachResponse], error)
 	// Feed carries committed messages of the rooms the edge subscribes to, from
-	// this node's own replica. Every subscription is a cursor: a slow edge costs
+	// the nearest replica. Every subscription is a cursor: a slow edge costs
 	// its distance and nothing else.
 	Feed(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FeedRequest, FeedResponse], error)
-	// ReadHistory reads from this node's own replica.
+	// ReadHistory reads from the nearest replica.
 	ReadHistory(ctx context.Context, in *HistoryRequest, opts ...grpc.CallOption) (*HistoryPage, error)
-	// ListMembers reads from this node's own replica.
+	// ListMembers reads from the nearest replica.
 	ListMembers(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
 	// Head asks the room's leader, linearizably.
 	Head(ctx context.Context, in *HeadRequest, opts ...grpc.CallOption) (*HeadResponse, error)
@@ -70,7 +70,7 @@ type CoreClient interface {
 	// FindKeys asks the room's leader which messages its history has, by their keys. It
 	// is for messages that are older than the keys that the shard remembers.
 	FindKeys(ctx context.Context, in *FindKeysRequest, opts ...grpc.CallOption) (*FindKeysResponse, error)
-	// LookAtRooms reads from this node's own replica.
+	// LookAtRooms reads from the nearest replicas.
 	LookAtRooms(ctx context.Context, in *LookAtRoomsRequest, opts ...grpc.CallOption) (*LookAtRoomsResponse, error)
 	// Disconnect tells all edges to end a user's connections. The edge has checked that
 	// the caller may do that.
@@ -78,7 +78,7 @@ type CoreClient interface {
 	// ModerateRoom is for the actions that need more than one command of a lane: see
 	// NeedsLeader. The edge has checked the actor and its rank.
 	ModerateRoom(ctx context.Context, in *Moderate, opts ...grpc.CallOption) (*ModerateResponse, error)
-	// ReadSettings, ReadReview and ReadSanctions read from this node's own replica.
+	// ReadSettings, ReadReview and ReadSanctions read from the nearest replica.
 	ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error)
 	ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error)
 	ReadSanctions(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SanctionsResponse, error)
@@ -267,12 +267,12 @@ type CoreServer interface {
 	// state. One per edge incarnation; a second one fences off the first.
 	Attach(grpc.BidiStreamingServer[AttachRequest, AttachResponse]) error
 	// Feed carries committed messages of the rooms the edge subscribes to, from
-	// this node's own replica. Every subscription is a cursor: a slow edge costs
+	// the nearest replica. Every subscription is a cursor: a slow edge costs
 	// its distance and nothing else.
 	Feed(grpc.BidiStreamingServer[FeedRequest, FeedResponse]) error
-	// ReadHistory reads from this node's own replica.
+	// ReadHistory reads from the nearest replica.
 	ReadHistory(context.Context, *HistoryRequest) (*HistoryPage, error)
-	// ListMembers reads from this node's own replica.
+	// ListMembers reads from the nearest replica.
 	ListMembers(context.Context, *MembersRequest) (*MembersResponse, error)
 	// Head asks the room's leader, linearizably.
 	Head(context.Context, *HeadRequest) (*HeadResponse, error)
@@ -287,7 +287,7 @@ type CoreServer interface {
 	// FindKeys asks the room's leader which messages its history has, by their keys. It
 	// is for messages that are older than the keys that the shard remembers.
 	FindKeys(context.Context, *FindKeysRequest) (*FindKeysResponse, error)
-	// LookAtRooms reads from this node's own replica.
+	// LookAtRooms reads from the nearest replicas.
 	LookAtRooms(context.Context, *LookAtRoomsRequest) (*LookAtRoomsResponse, error)
 	// Disconnect tells all edges to end a user's connections. The edge has checked that
 	// the caller may do that.
@@ -295,7 +295,7 @@ type CoreServer interface {
 	// ModerateRoom is for the actions that need more than one command of a lane: see
 	// NeedsLeader. The edge has checked the actor and its rank.
 	ModerateRoom(context.Context, *Moderate) (*ModerateResponse, error)
-	// ReadSettings, ReadReview and ReadSanctions read from this node's own replica.
+	// ReadSettings, ReadReview and ReadSanctions read from the nearest replica.
 	ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error)
 	ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error)
 	ReadSanctions(context.Context, *RoomRequest) (*SanctionsResponse, error)
@@ -711,6 +711,10 @@ const (
 	Peer_DecideCut_FullMethodName       = "/barrage.rpc.v1.Peer/DecideCut"
 	Peer_MoveReplicas_FullMethodName    = "/barrage.rpc.v1.Peer/MoveReplicas"
 	Peer_CleanUp_FullMethodName         = "/barrage.rpc.v1.Peer/CleanUp"
+	Peer_WatchReplicas_FullMethodName   = "/barrage.rpc.v1.Peer/WatchReplicas"
+	Peer_Feed_FullMethodName            = "/barrage.rpc.v1.Peer/Feed"
+	Peer_QueryShard_FullMethodName      = "/barrage.rpc.v1.Peer/QueryShard"
+	Peer_CopyShard_FullMethodName       = "/barrage.rpc.v1.Peer/CopyShard"
 )
 
 // PeerClient is the client API for Peer service.
@@ -752,6 +756,15 @@ type PeerClient interface {
 	// MoveReplicas is for the shard's leader only. It brings the Raft group closer to the list.
 	MoveReplicas(ctx context.Context, in *Replicas, opts ...grpc.CallOption) (*StepResult, error)
 	CleanUp(ctx context.Context, in *CleanUpRequest, opts ...grpc.CallOption) (*StepResult, error)
+	// WatchReplicas describes this node's replicas: at once, after each change, and twice a second.
+	WatchReplicas(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReplicaReports], error)
+	// Feed is Core.Feed for a node that mirrors rooms. It uses only this node's replicas. A room
+	// that does not exist is answered with RoomGone, with epoch 0.
+	Feed(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FeedRequest, FeedResponse], error)
+	// QueryShard reads from this node's replica. Aborted: the routes of the query are outdated.
+	QueryShard(ctx context.Context, in *ShardQuery, opts ...grpc.CallOption) (*ShardAnswer, error)
+	// CopyShard is the same for a query with backup. It sends a backup file with only that shard.
+	CopyShard(ctx context.Context, in *ShardQuery, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupChunk], error)
 }
 
 type peerClient struct {
@@ -925,6 +938,67 @@ func (c *peerClient) CleanUp(ctx context.Context, in *CleanUpRequest, opts ...gr
 	return out, nil
 }
 
+func (c *peerClient) WatchReplicas(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReplicaReports], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[1], Peer_WatchReplicas_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[StatusRequest, ReplicaReports]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_WatchReplicasClient = grpc.ServerStreamingClient[ReplicaReports]
+
+func (c *peerClient) Feed(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[FeedRequest, FeedResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[2], Peer_Feed_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[FeedRequest, FeedResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_FeedClient = grpc.BidiStreamingClient[FeedRequest, FeedResponse]
+
+func (c *peerClient) QueryShard(ctx context.Context, in *ShardQuery, opts ...grpc.CallOption) (*ShardAnswer, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ShardAnswer)
+	err := c.cc.Invoke(ctx, Peer_QueryShard_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *peerClient) CopyShard(ctx context.Context, in *ShardQuery, opts ...grpc.CallOption) (grpc.ServerStreamingClient[BackupChunk], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &Peer_ServiceDesc.Streams[3], Peer_CopyShard_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ShardQuery, BackupChunk]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_CopyShardClient = grpc.ServerStreamingClient[BackupChunk]
+
 // PeerServer is the server API for Peer service.
 // All implementations must embed UnimplementedPeerServer
 // for forward compatibility.
@@ -964,6 +1038,15 @@ type PeerServer interface {
 	// MoveReplicas is for the shard's leader only. It brings the Raft group closer to the list.
 	MoveReplicas(context.Context, *Replicas) (*StepResult, error)
 	CleanUp(context.Context, *CleanUpRequest) (*StepResult, error)
+	// WatchReplicas describes this node's replicas: at once, after each change, and twice a second.
+	WatchReplicas(*StatusRequest, grpc.ServerStreamingServer[ReplicaReports]) error
+	// Feed is Core.Feed for a node that mirrors rooms. It uses only this node's replicas. A room
+	// that does not exist is answered with RoomGone, with epoch 0.
+	Feed(grpc.BidiStreamingServer[FeedRequest, FeedResponse]) error
+	// QueryShard reads from this node's replica. Aborted: the routes of the query are outdated.
+	QueryShard(context.Context, *ShardQuery) (*ShardAnswer, error)
+	// CopyShard is the same for a query with backup. It sends a backup file with only that shard.
+	CopyShard(*ShardQuery, grpc.ServerStreamingServer[BackupChunk]) error
 	mustEmbedUnimplementedPeerServer()
 }
 
@@ -1021,6 +1104,18 @@ func (UnimplementedPeerServer) MoveReplicas(context.Context, *Replicas) (*StepRe
 }
 func (UnimplementedPeerServer) CleanUp(context.Context, *CleanUpRequest) (*StepResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method CleanUp not implemented")
+}
+func (UnimplementedPeerServer) WatchReplicas(*StatusRequest, grpc.ServerStreamingServer[ReplicaReports]) error {
+	return status.Error(codes.Unimplemented, "method WatchReplicas not implemented")
+}
+func (UnimplementedPeerServer) Feed(grpc.BidiStreamingServer[FeedRequest, FeedResponse]) error {
+	return status.Error(codes.Unimplemented, "method Feed not implemented")
+}
+func (UnimplementedPeerServer) QueryShard(context.Context, *ShardQuery) (*ShardAnswer, error) {
+	return nil, status.Error(codes.Unimplemented, "method QueryShard not implemented")
+}
+func (UnimplementedPeerServer) CopyShard(*ShardQuery, grpc.ServerStreamingServer[BackupChunk]) error {
+	return status.Error(codes.Unimplemented, "method CopyShard not implemented")
 }
 func (UnimplementedPeerServer) mustEmbedUnimplementedPeerServer() {}
 func (UnimplementedPeerServer) testEmbeddedByValue()              {}
@@ -1320,6 +1415,53 @@ func _Peer_CleanUp_Handler(srv interface{}, ctx context.Context, dec func(interf
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Peer_WatchReplicas_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(StatusRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(PeerServer).WatchReplicas(m, &grpc.GenericServerStream[StatusRequest, ReplicaReports]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_WatchReplicasServer = grpc.ServerStreamingServer[ReplicaReports]
+
+func _Peer_Feed_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(PeerServer).Feed(&grpc.GenericServerStream[FeedRequest, FeedResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_FeedServer = grpc.BidiStreamingServer[FeedRequest, FeedResponse]
+
+func _Peer_QueryShard_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ShardQuery)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServer).QueryShard(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Peer_QueryShard_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServer).QueryShard(ctx, req.(*ShardQuery))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Peer_CopyShard_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ShardQuery)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(PeerServer).CopyShard(m, &grpc.GenericServerStream[ShardQuery, BackupChunk]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type Peer_CopyShardServer = grpc.ServerStreamingServer[BackupChunk]
+
 // Peer_ServiceDesc is the grpc.ServiceDesc for Peer service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -1387,6 +1529,10 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "CleanUp",
 			Handler:    _Peer_CleanUp_Handler,
 		},
+		{
+			MethodName: "QueryShard",
+			Handler:    _Peer_QueryShard_Handler,
+		},
 	},
 	Streams: []grpc.StreamDesc{
 		{
@@ -1394,6 +1540,22 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 			Handler:       _Peer_Relay_Handler,
 			ServerStreams: true,
 			ClientStreams: true,
+		},
+		{
+			StreamName:    "WatchReplicas",
+			Handler:       _Peer_WatchReplicas_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "Feed",
+			Handler:       _Peer_Feed_Handler,
+			ServerStreams: true,
+			ClientStreams: true,
+		},
+		{
+			StreamName:    "CopyShard",
+			Handler:       _Peer_CopyShard_Handler,
+			ServerStreams: true,
 		},
 	},
 	Metadata: "protocol/rpc/core.proto",

@@ -1,0 +1,118 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// How often Track looks at a replica, apart from changes of the leader and of the control state.
+const (
+	fillingEvery = 50 * time.Millisecond // while it does not serve
+	servingEvery = time.Second
+)
+
+// standings are what Track has last found out about the open replicas.
+type standings struct {
+	by      sync.Map // *replica.Shard → *rpc.ReplicaReport, which is never changed
+	changed Signal
+}
+
+// Serving returns this node's replica of a shard if reads may use it, or nil. In a cluster with a layout, an open replica
+// may still be filling, or may have been taken out of its group. The calls for a leader can use any open replica.
+func (s *Set) Serving(id uint32) *replica.Shard {
+	shard := s.Get(id)
+	if shard == nil || id == ControlID || s.State().GetLayout() == nil || s.standing(shard).GetServes() {
+		return shard
+	}
+	return nil
+}
+
+// Served returns the replicas that serve reads, control first.
+func (s *Set) Served() []*replica.Shard {
+	if s.State().GetLayout() == nil {
+		return s.All()
+	}
+	return slices.DeleteFunc(slices.Clone(s.All()), func(shard *replica.Shard) bool { return s.Serving(shard.ID()) != shard })
+}
+
+func (s *Set) standing(shard *replica.Shard) *rpc.ReplicaReport {
+	v, _ := s.standings.by.Load(shard)
+	report, _ := v.(*rpc.ReplicaReport)
+	return report
+}
+
+// Reports describes the open replicas to other nodes. The channel is closed when more than their times has changed.
+func (s *Set) Reports() ([]*rpc.ReplicaReport, <-chan struct{}) {
+	changed := s.StandingChanges()
+	var all []*rpc.ReplicaReport
+	for _, shard := range s.All() {
+		if r := proto.CloneOf(s.standing(shard)); r != nil {
+			if ms, sure := shard.Time(); sure {
+				r.TimeMs = ms
+			}
+			all = append(all, r)
+		}
+	}
+	return all, changed
+}
+
+// StandingChanges returns a channel that is closed when a replica begins or ceases to serve or to lead.
+func (s *Set) StandingChanges() <-chan struct{} { return s.standings.changed.Next() }
+
+// Track decides whether a replica serves, until ctx ends or the replica is closed.
+func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
+	defer s.standings.changed.Wake()
+	defer s.standings.by.Delete(shard)
+	filled := shard.AppliedIndex() > 0 // by a split, or before a restart: then Problem says how far behind it is
+	for {
+		moved := shard.LeaderChanges()
+		state, changed := s.Watch()
+		filled = filled || shard.AppliedIndex() > 0 && (state.GetLayout() == nil || shard.Problem() == nil)
+		report := s.judge(state, shard, filled)
+		if !proto.Equal(report, s.standing(shard)) {
+			s.standings.by.Store(shard, report)
+			s.standings.changed.Wake()
+		}
+		var again <-chan time.Time
+		switch {
+		case !report.GetServes():
+			again = time.After(fillingEvery)
+		case state.GetLayout() != nil:
+			again = time.After(servingEvery)
+		}
+		select {
+		case <-moved:
+		case <-changed:
+		case <-again:
+		case <-shard.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Set) judge(state *rpc.ControlState, shard *replica.Shard, filled bool) *rpc.ReplicaReport {
+	r := &rpc.ReplicaReport{Shard: shard.ID(), Serves: filled}
+	if state.GetLayout() == nil {
+		return r // Serves is for the moment at which the cluster gets a layout
+	}
+	self, listed, problem := s.self.GetId(), rpc.ReplicasOf(state, shard.ID()), shard.Problem()
+	member := slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == self })
+	// A replica may never learn that it was removed. It only loses its leader.
+	wanted := listed == nil || listed.Wants(self) || listed.Holds(self) && !errors.Is(problem, replica.ErrNoLeader)
+	r.Serves = filled && member && wanted && !errors.Is(problem, replica.ErrDiffers)
+	r.Troubled, r.Level, r.Survive = problem != nil, shard.Level(), s.Survives(shard)
+	if shard.IsLeader() {
+		r.LeadsTerm = shard.Term()
+	}
+	return r
+}
