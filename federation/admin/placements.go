@@ -2,9 +2,11 @@ package admin
 
 import (
 	"context"
-	"slices"
+	"net/http"
 
+	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -21,20 +23,112 @@ func (a *API) listPlacements(ctx context.Context, _ *nothing) (*placementList, e
 	return &placementList{view.Placements(st)}, nil
 }
 
+type placementIn struct {
+	Placement string `path:"placement"`
+}
+
+func (a *API) showPlacement(ctx context.Context, in *placementIn) (*view.Placement, error) {
+	st, err := a.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if p := view.FindPlacement(st, in.Placement); p != nil {
+		return p, nil
+	}
+	return nil, protocol.Errorf(protocol.NotFound, "unknown placement %.80q; GET /v1/placements lists them", in.Placement)
+}
+
 type changePlacementIn struct {
-	Placement string  `path:"placement"`
-	Home      *string `json:"home,omitempty" doc:"region where the leaders should be; empty: any region"`
+	Placement string    `path:"placement"`
+	Home      *string   `json:"home,omitempty" doc:"region where the leaders should be; empty: any region"`
+	Survive   *string   `json:"survive,omitempty" doc:"region: the voters are in three regions or more; zone: they are in the home region"`
+	Regions   *[]string `json:"regions,omitempty" doc:"the only regions that may store its rooms; empty: all"`
+	Voters    *uint32   `json:"voters,omitempty" doc:"of each shard: 3, 5 or 7; 0: every node has every shard"`
+	Learners  *uint32   `json:"learners,omitempty" doc:"copies of each shard outside the home region, without a vote"`
+	MinShards *uint32   `json:"min_shards,omitempty" doc:"split its shards until there are this many; they are never merged"`
+	DryRun    bool      `json:"dry_run,omitempty" doc:"only check the change"`
+}
+
+func (in *changePlacementIn) wire() *rpc.ChangePlacement {
+	c := &rpc.ChangePlacement{
+		Name: in.Placement, Home: in.Home, Survive: in.Survive, Voters: in.Voters, Learners: in.Learners, MinShards: in.MinShards, DryRun: in.DryRun,
+	}
+	if in.Regions != nil {
+		c.Regions = &rpc.RegionList{Names: *in.Regions}
+	}
+	return c
+}
+
+func (a *API) addPlacement(ctx context.Context, in *changePlacementIn) (*placementList, error) {
+	st, err := a.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if rpc.FindPlacement(st.GetState(), in.Placement) != nil {
+		return nil, &Problem{Status: http.StatusConflict, Code: "conflict", Message: "there is already a placement " + in.Placement, Hint: "change it, or choose another name"}
+	}
+	c := in.wire()
+	c.Create = true
+	return a.setPlacement(ctx, c)
 }
 
 func (a *API) changePlacement(ctx context.Context, in *changePlacementIn) (*placementList, error) {
-	if in.Home == nil {
-		return nil, rest.Invalid("set home to a region, or to an empty string")
+	if *in == (changePlacementIn{Placement: in.Placement, DryRun: in.DryRun}) {
+		return nil, rest.Invalid("set at least one of home, survive, regions, voters, learners and min_shards")
 	}
-	if err := failure(a.core.SetPlacement(ctx, &rpc.ChangePlacement{Name: in.Placement, Home: in.Home})); err != nil {
+	c := in.wire()
+	// Where data may be stored is for admins, like the policies. Operators move leaders and add capacity.
+	if caller, _ := ctx.Value(callerKey{}).(*access.Caller); c.Regions != nil && caller.Role < access.Admin {
+		return nil, &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: "changing regions requires the role admin", Hint: "ask a user with that role, or get a token with it"}
+	}
+	return a.setPlacement(ctx, c)
+}
+
+func (a *API) removePlacement(ctx context.Context, in *placementIn) (*placementList, error) {
+	return a.setPlacement(ctx, &rpc.ChangePlacement{Name: in.Placement, Remove: true})
+}
+
+func (a *API) setPlacement(ctx context.Context, c *rpc.ChangePlacement) (*placementList, error) {
+	if err := failure(a.core.SetPlacement(ctx, c)); err != nil {
 		return nil, err
 	}
-	a.await(ctx, rpc.Hearsay, func(st *rpc.ClusterStatusResponse) bool {
-		return slices.ContainsFunc(st.GetState().GetPlacements(), func(p *rpc.Placement) bool { return p.GetName() == in.Placement && p.GetHome() == *in.Home })
+	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return c.GetDryRun() || view.HasChange(s, c) })
+}
+
+type splitIn struct {
+	Shard uint32 `path:"shard"`
+}
+
+func (a *API) splitShard(ctx context.Context, in *splitIn) (*placementList, error) {
+	st, err := a.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	before, _ := view.Splits(st.GetState(), in.Shard)
+	if err := failure(a.core.RequestSplit(ctx, &rpc.SplitShard{Shard: in.Shard})); err != nil {
+		return nil, err
+	}
+	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool {
+		done, pending := view.Splits(s, in.Shard)
+		return pending || done > before
 	})
+}
+
+type pauseMovesIn struct {
+	Paused *bool `json:"paused" doc:"true: no shard is split and no replica moves"`
+}
+
+func (a *API) pauseMoves(ctx context.Context, in *pauseMovesIn) (*placementList, error) {
+	if in.Paused == nil {
+		return nil, rest.Invalid("set paused to true or false")
+	}
+	if err := failure(a.core.SetLayoutPaused(ctx, &rpc.PauseLayout{Paused: *in.Paused})); err != nil {
+		return nil, err
+	}
+	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return s.GetLayout().GetPaused() == *in.Paused })
+}
+
+func (a *API) placementsWhen(ctx context.Context, shows func(*rpc.ControlState) bool) (*placementList, error) {
+	a.await(ctx, rpc.Hearsay, func(st *rpc.ClusterStatusResponse) bool { return shows(st.GetState()) })
 	return a.listPlacements(ctx, nil)
 }

@@ -1,5 +1,5 @@
-// Package placement is the command "barrage placement". It shows where the leaders of rooms are, and moves them to
-// another region. It uses the Operator service of a core node.
+// Package placement is the command "barrage placement". It shows and changes where rooms are stored and led, and
+// splits shards. It uses the Operator service of a core node.
 package placement
 
 import (
@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"text/tabwriter"
+	"strconv"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
@@ -19,98 +19,227 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-const (
-	moveTimeout = 2 * time.Minute // leaders move one at a time
-	checkEvery  = 200 * time.Millisecond
-)
+const moveTimeout = time.Hour // whole shards may be copied between regions
+
+const aboutWaiting = "The command shows the progress until the change is complete. The change goes on if you\ninterrupt it; barrage placement show --wait resumes waiting."
 
 // Command returns the command "barrage placement".
 func Command() *cli.Command {
-	patient := operator.Defaults()
+	quick, patient := operator.Defaults(), waitOptions{Options: operator.Defaults()}
 	patient.Timeout = moveTimeout
 	return &cli.Command{
-		Name: "placement", Summary: "Show where rooms are led, and choose their home region", About: operator.About,
+		Name: "placement", Summary: "Choose where rooms are stored and led, and split shards", About: operator.About,
 		Commands: []*cli.Command{
 			{
 				Name: "list", Summary: "List the placements with their homes, and what their rooms survive",
-				Examples: "barrage placement list", Action: operator.Do(operator.Defaults(), list),
+				Examples: "barrage placement list", Action: operator.Do(quick, list),
 			},
 			{
-				Name: "set", Args: "PLACEMENT", Summary: "Move the leaders of a placement to another home region",
-				About:    "The command waits until all leaders are there. They still move if you interrupt it; run it\nagain to resume waiting.",
-				Examples: "barrage placement set default --home us\nbarrage placement set default --home ''",
-				Action:   operator.Do(setOptions{Options: patient}, set),
+				Name: "show", Args: "PLACEMENT", Summary: "Show a placement's shards, their nodes, and the progress of a change",
+				Examples: "barrage placement show default\nbarrage placement show eu --wait", Action: operator.Do(showOptions{Options: patient.Options}, show),
+			},
+			{
+				Name: "add", Args: "PLACEMENT", Summary: "Add a placement, which policies can then choose for their rooms",
+				About:    "Without flags, each of its shards has three voters and survives the loss of a region.",
+				Examples: "barrage placement add tokyo --home ap --survive zone\nbarrage placement add eu --home eu --survive zone --regions eu",
+				Action:   operator.Do(wishOptions{waitOptions: patient}, add),
+			},
+			{
+				Name: "set", Args: "PLACEMENT", Summary: "Change a placement; its leaders and replicas follow",
+				About:    "Only the flags that you give are changed.\n" + aboutWaiting,
+				Examples: "barrage placement set default --home us\nbarrage placement set default --voters 3 --shards 6",
+				Action:   operator.Do(setOptions{wishOptions: wishOptions{waitOptions: patient}}, set),
+			},
+			{
+				Name: "remove", Args: "PLACEMENT", Summary: "Remove a placement that no policy chooses",
+				Examples: "barrage placement remove tokyo", Action: operator.Do(quick, remove),
+			},
+			{
+				Name: "split", Args: "SHARD", Summary: "Move half of a shard's rooms to a new shard",
+				About:    "Shards are never merged again.\n" + aboutWaiting,
+				Examples: "barrage placement split 1", Action: operator.Do(patient, split),
+			},
+			{
+				Name: "pause", Summary: "Stop splitting shards and moving replicas, in all placements",
+				Examples: "barrage placement pause", Action: operator.Do(quick, pause(true)),
+			},
+			{
+				Name: "resume", Summary: "Continue after a pause",
+				Examples: "barrage placement resume", Action: operator.Do(quick, pause(false)),
 			},
 		},
 	}
 }
 
-func list(ctx context.Context, c operator.Call, _ *operator.Options) error {
+// readStatus does not wait for the long timeout of a change if the node hangs.
+func readStatus(ctx context.Context, c operator.Call) (*rpc.ClusterStatusResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
 	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err == nil && st.GetState().GetCluster() == "" {
+		err = errors.New("this core node is not a member of a cluster yet; choose another node with --server")
+	}
+	return st, err
+}
+
+func list(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	st, err := readStatus(ctx, c)
 	if err != nil {
 		return err
 	}
-	if st.GetState().GetCluster() == "" {
-		return errors.New("this core node is not a member of a cluster yet; choose another node with --server")
-	}
 	all := view.Placements(st)
-	return c.Print(all, func(w io.Writer) error { return write(w, all...) })
+	return c.Print(all, func(w io.Writer) error { return writeList(w, all) })
 }
 
-func write(w io.Writer, all ...view.Placement) error {
-	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "PLACEMENT\tHOME\tSHARDS\tGOAL\tSURVIVES\tLEADERS")
-	for _, p := range all {
-		leaders := "in place"
-		if p.Waiting != "" {
-			leaders = fmt.Sprintf("%d in place; %s", p.AtHome, p.Waiting)
-		}
-		fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%s\t%s\n",
-			operator.Printable(p.Name), operator.Printable(cmp.Or(p.Home, "any")), len(p.Shards), p.Goal, p.Survives, operator.Printable(leaders))
+type showOptions struct {
+	operator.Options `yaml:",inline"`
+
+	Wait bool `yaml:"wait" help:"first wait until its rooms, replicas and leaders are in place"`
+}
+
+func show(ctx context.Context, c operator.Call, o *showOptions) error {
+	st, err := readStatus(ctx, c)
+	if err != nil {
+		return err
 	}
-	return table.Flush()
+	p := view.FindPlacement(st, c.Args[0])
+	if p == nil {
+		return fmt.Errorf("unknown placement %.80q; barrage placement list shows them", c.Args[0])
+	}
+	if o.Wait {
+		return follow(ctx, c, change{placement: p.Name, arrived: func(*rpc.ControlState) bool { return true }}, false)
+	}
+	return printPlacement(c, p)
+}
+
+type waitOptions struct {
+	operator.Options `yaml:",inline"`
+
+	NoWait bool `yaml:"no_wait" help:"do not wait until the change is complete"`
+}
+
+type wishOptions struct {
+	waitOptions `yaml:",inline"`
+
+	Home     string   `yaml:"home" value:"REGION" help:"region where the leaders should be; empty: any region"`
+	Survive  string   `yaml:"survive" value:"LOSS" help:"region: the voters are in three regions or more; zone: they are in the home region"`
+	Regions  []string `yaml:"regions" value:"REGION,..." help:"the only regions that may store its rooms; empty: all"`
+	Voters   string   `yaml:"voters" value:"N" help:"voters of each shard: 3, 5 or 7; all: every node has every shard"`
+	Learners uint32   `yaml:"learners" help:"copies of each shard outside the home region, without a vote"`
+	Shards   uint32   `yaml:"shards" help:"split its shards until there are this many; they are never merged"`
+	DryRun   bool     `yaml:"dry_run" help:"only check that the cluster can do it"`
+}
+
+// wish returns the change that the given flags ask for.
+func (o *wishOptions) wish(c operator.Call) (*rpc.ChangePlacement, error) {
+	w := &rpc.ChangePlacement{
+		Name: c.Args[0], DryRun: o.DryRun, Home: given(c, "home", o.Home), Survive: given(c, "survive", o.Survive),
+		Learners: given(c, "learners", o.Learners), MinShards: given(c, "shards", o.Shards),
+	}
+	if c.Given("regions") {
+		w.Regions = &rpc.RegionList{Names: o.Regions}
+	}
+	switch n, err := strconv.ParseUint(o.Voters, 10, 32); {
+	case !c.Given("voters"):
+	case o.Voters == "all":
+		w.Voters = new(uint32(0))
+	case err != nil || n == 0:
+		return nil, ops.Usagef("--voters %.20q: use 3, 5, 7 or all", o.Voters)
+	default:
+		w.Voters = new(uint32(n))
+	}
+	return w, nil
+}
+
+func given[T any](c operator.Call, flag string, value T) *T {
+	if !c.Given(flag) {
+		return nil
+	}
+	return &value
+}
+
+func add(ctx context.Context, c operator.Call, o *wishOptions) error {
+	return o.apply(ctx, c, true, false)
 }
 
 type setOptions struct {
-	operator.Options `yaml:",inline"`
+	wishOptions `yaml:",inline"`
 
-	Home   string `yaml:"home" value:"REGION" help:"region where the leaders should be; empty: any region"`
-	NoWait bool   `yaml:"no_wait" help:"do not wait until the leaders have moved"`
+	Create bool `yaml:"create" help:"add the placement if it does not exist"`
 }
 
 func set(ctx context.Context, c operator.Call, o *setOptions) error {
-	if !c.Given("home") {
-		return ops.Usagef("set the new home region with --home")
+	if !o.Create && !slices.ContainsFunc([]string{"home", "survive", "regions", "voters", "learners", "shards"}, c.Given) {
+		return ops.Usagef("say what to change, with --home, --survive, --regions, --voters, --learners or --shards")
 	}
-	res, err := c.Core.SetPlacement(ctx, &rpc.ChangePlacement{Name: c.Args[0], Home: &o.Home})
-	if err := cmp.Or(err, res.Err()); err != nil {
-		return err
-	}
-	p, err := await(ctx, c, o)
+	return o.apply(ctx, c, o.Create, true)
+}
+
+func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExist bool) error {
+	w, err := o.wish(c)
 	if err != nil {
 		return err
 	}
-	return c.Print(p, func(w io.Writer) error { return write(w, p) })
+	st, err := readStatus(ctx, c)
+	if err != nil {
+		return err
+	}
+	old := rpc.FindPlacement(st.GetState(), w.GetName())
+	if old != nil && !mayExist {
+		return fmt.Errorf("there is already a placement %s; change it with barrage placement set", old.GetName())
+	}
+	w.Create = create
+	res, err := c.Core.SetPlacement(ctx, w)
+	if err := cmp.Or(err, res.Err()); err != nil {
+		return err
+	}
+	if o.DryRun {
+		return c.Printf(map[string]bool{"possible": true}, "the cluster can do this; nothing was changed")
+	}
+	return follow(ctx, c, change{
+		placement: w.GetName(), undo: undo(old, w), arrived: func(s *rpc.ControlState) bool { return view.HasChange(s, w) },
+	}, o.NoWait)
 }
 
-// await returns the placement when this node has the new home, and the leaders are there.
-func await(ctx context.Context, c operator.Call, o *setOptions) (view.Placement, error) {
-	waiting := "this core node does not have the change yet, or somebody has made another one"
-	for {
-		st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
-		if err != nil && ctx.Err() == nil { // the change is made, so keep asking
-			waiting = "the core node does not answer: " + rpc.Detail(err)
+func remove(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	res, err := c.Core.SetPlacement(ctx, &rpc.ChangePlacement{Name: c.Args[0], Remove: true})
+	if err := cmp.Or(err, res.Err()); err != nil {
+		return err
+	}
+	return c.Printf(map[string]string{"removed": c.Args[0]}, "the placement %s is removed", operator.Printable(c.Args[0]))
+}
+
+func split(ctx context.Context, c operator.Call, o *waitOptions) error {
+	n, err := strconv.ParseUint(c.Args[0], 10, 32)
+	if err != nil {
+		return ops.Usagef("%.20q is not the number of a shard; barrage placement show PLACEMENT lists them", c.Args[0])
+	}
+	st, err := readStatus(ctx, c)
+	if err != nil {
+		return err
+	}
+	shard := uint32(n)
+	before, _ := view.Splits(st.GetState(), shard)
+	res, err := c.Core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard})
+	if err := cmp.Or(err, res.Err()); err != nil {
+		return err
+	}
+	return follow(ctx, c, change{placement: rpc.PlacementOf(st.GetState(), shard).GetName(), shard: shard, arrived: func(s *rpc.ControlState) bool {
+		done, pending := view.Splits(s, shard)
+		return done > before || pending
+	}}, o.NoWait)
+}
+
+func pause(paused bool) func(context.Context, operator.Call, *operator.Options) error {
+	return func(ctx context.Context, c operator.Call, _ *operator.Options) error {
+		res, err := c.Core.SetLayoutPaused(ctx, &rpc.PauseLayout{Paused: paused})
+		if err := cmp.Or(err, res.Err()); err != nil {
+			return err
 		}
-		all := view.Placements(st)
-		if i := slices.IndexFunc(all, func(p view.Placement) bool { return p.Name == c.Args[0] && p.Home == o.Home }); i >= 0 {
-			if waiting = all[i].Waiting; waiting == "" || o.NoWait {
-				return all[i], nil
-			}
+		text := "splits and moves continue; barrage placement list shows their progress"
+		if paused {
+			text = "no shard is split and no replica moves until you run barrage placement resume"
 		}
-		select {
-		case <-time.After(checkEvery):
-		case <-ctx.Done():
-			return view.Placement{}, fmt.Errorf("the home is set, but the leaders were not seen there: %s; barrage placement list shows the progress", operator.Printable(waiting))
-		}
+		return c.Printf(map[string]bool{"paused": paused}, "%s", text)
 	}
 }

@@ -57,12 +57,12 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 	for i := range file.Policies {
 		put.Policies = append(put.Policies, file.Policies[i].Wire())
 	}
+	old, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
 	if file.Version == noVersion {
-		now, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
-		if err != nil {
-			return err
-		}
-		put.Expect = now.GetVersion()
+		put.Expect = old.GetVersion()
 	}
 	res, err := view.SetPolicies(ctx, c.Core, put)
 	if err != nil {
@@ -77,8 +77,11 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 	default:
 		return res.Err()
 	}
-	return c.Printf(map[string]any{"version": res.GetVersion(), "count": len(put.GetPolicies())},
-		"%s in force, version %d", human.Count(len(put.GetPolicies()), "policy is", "policies are"), res.GetVersion())
+	result, note := map[string]any{"version": res.GetVersion(), "count": len(put.GetPolicies())}, ""
+	if view.MovesRooms(old.GetPolicies(), put.GetPolicies()) {
+		result["moves_rooms"], note = true, "\nrooms whose placement has changed now move there; barrage placement list shows the progress"
+	}
+	return c.Printf(result, "%s in force, version %d%s", human.Count(len(put.GetPolicies()), "policy is", "policies are"), res.GetVersion(), note)
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

@@ -65,9 +65,9 @@ function explain(error) {
   const parts = error instanceof ApiError ? [error.message, error.hint] : [error instanceof Error ? error.message : `${error}`];
   return parts.flatMap((part) => part ? capital(part.replace(/\.?$/, ".")) : []).join(" ");
 }
-async function send(path2, init = {}, token = session.token) {
+async function send(path3, init = {}, token = session.token) {
   const headers = { "Content-Type": "application/json", ...token && { Authorization: `Bearer ${token}` } };
-  const response = await fetch(path2, { cache: "no-store", headers, ...init }).catch((error) => {
+  const response = await fetch(path3, { cache: "no-store", headers, ...init }).catch((error) => {
     const cause = error.name === "TimeoutError" ? "the server did not answer in time" : "the server cannot be reached";
     throw new ApiError(0, "unreachable", cause, init.method && token && "check whether the change was made before you try again");
   });
@@ -76,15 +76,15 @@ async function send(path2, init = {}, token = session.token) {
   if (response.status === 401 && token && token === session.token) session.onExpired();
   throw new ApiError(response.status, problem.code, problem.message ?? `the server answered ${response.status}`, problem.hint);
 }
-function withQuery(path2, query) {
+function withQuery(path3, query) {
   const given = Object.entries(query).flatMap(([name, value]) => [value].flat().flatMap((v) => v ? [[name, String(v)]] : []));
-  return given.length ? `${path2}?${new URLSearchParams(given)}` : path2;
+  return given.length ? `${path3}?${new URLSearchParams(given)}` : path3;
 }
-async function get(path2, query = {}, token) {
-  return (await send(withQuery(path2, query), { signal: AbortSignal.timeout(READ_TIMEOUT) }, token)).json();
+async function get(path3, query = {}, token) {
+  return (await send(withQuery(path3, query), { signal: AbortSignal.timeout(READ_TIMEOUT) }, token)).json();
 }
-async function change(method, path2, body, token) {
-  return (await send(path2, { method, body: JSON.stringify(body), signal: AbortSignal.timeout(CHANGE_TIMEOUT) }, token)).json();
+async function change(method, path3, body, token) {
+  return (await send(path3, { method, body: JSON.stringify(body), signal: AbortSignal.timeout(CHANGE_TIMEOUT) }, token)).json();
 }
 var ifMissing = (value) => (error) => {
   if (error instanceof ApiError && error.status === 404) return value;
@@ -375,7 +375,9 @@ var KINDS = {
   "out disconnect_user": "Disconnected users",
   "configure slow": "Room settings",
   "put_policies put_filter remove_filter filter_refused": "Policies and word lists",
-  "put_region change_placement pause_rebalancing resume_rebalancing": "Regions",
+  "put_region pause_rebalancing resume_rebalancing": "Regions",
+  "change_placement remove_placement placement_confined pause_placements resume_placements": "Placements",
+  "request_split cancel_split split hand_over reassign_shard move_shard": "Shards",
   "put_drill end_drill": "Drills",
   "put_webhook remove_webhook replay_webhook": "Webhooks",
   "put_event remove_event": "Announced events",
@@ -508,7 +510,7 @@ function confirm(region, verb, label, title, effect) {
   const obstacles = verb === "drain" ? region.obstacles : [];
   const force = input({ type: "checkbox", required: true });
   const reason = input({ maxlength: 200, required: verb === "lose" });
-  const path2 = `v1/regions/${encodeURIComponent(region.name)}/${verb}`;
+  const path3 = `v1/regions/${encodeURIComponent(region.name)}/${verb}`;
   ask({
     title,
     content: [
@@ -521,7 +523,7 @@ function confirm(region, verb, label, title, effect) {
       label,
       danger: verb !== "return",
       async run() {
-        await change("POST", path2, { reason: reason.value.trim(), force: force.checked || void 0 });
+        await change("POST", path3, { reason: reason.value.trim(), force: force.checked || void 0 });
       }
     }
   });
@@ -578,17 +580,17 @@ function edgesPanel(regions, { source }) {
   function row5(edge) {
     const now = source.data?.edges.find((e) => e.name === edge.name);
     const reports = typeof now?.clients === "number";
-    const state = !reports ? tag("no report", "bad") : edge.draining ? tag("draining", "warn") : tag("serving", "good");
+    const state2 = !reports ? tag("no report", "bad") : edge.draining ? tag("draining", "warn") : tag("serving", "good");
     const age = typeof now?.age_ms === "number" ? `${duration(now.age_ms)} ago` : "–";
-    const cells = [el("b", {}, edge.name), edge.region, state, number(now?.clients), number(now?.published_per_s), age];
+    const cells = [el("b", {}, edge.name), edge.region, state2, number(now?.clients), number(now?.published_per_s), age];
     return { key: edge.name, cells };
   }
   const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
   const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row5), "No edge is attached.");
   return panel("Edges", regions, draw, { sources: [regions, source] });
 }
-function lag({ lag_ms, state }) {
-  if (lag_ms === void 0) return tag(state === "stopped" ? state : "no leader", "bad");
+function lag({ lag_ms, state: state2 }) {
+  if (lag_ms === void 0) return tag(state2 === "stopped" ? state2 : "no leader", "bad");
   return lag_ms > BEHIND ? tag(number(lag_ms, " ms"), "warn") : number(lag_ms, " ms");
 }
 function nodesPanel(regions, replicas) {
@@ -596,11 +598,11 @@ function nodesPanel(regions, replicas) {
     const now = replicas.data?.nodes?.find((n) => n.id === node.id);
     const problem = now?.problem ?? node.problem;
     const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
-    const state = !node.reachable ? tag("does not answer", "bad") : problem ? tag("has a problem", "warn") : tag("answers", "good");
+    const state2 = !node.reachable ? tag("does not answer", "bad") : problem ? tag("has a problem", "warn") : tag("answers", "good");
     const cells = [
       el("b", {}, node.id),
       node.region,
-      [state, problem && el("small", {}, capital(problem))],
+      [state2, problem && el("small", {}, capital(problem))],
       node.voter ? "voter" : "learner",
       node.version ?? "–",
       number(node.leads),
@@ -613,8 +615,8 @@ function nodesPanel(regions, replicas) {
   const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row5), "No core nodes.");
   return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
 }
-function shards({ nodes: nodes2 }) {
-  const all2 = (nodes2 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
+function shards({ nodes: nodes3 }) {
+  const all2 = (nodes3 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
   const rows = [...new Set(all2.map((r) => r.shard))].sort((a, b) => a - b).map((shard) => {
     const own = all2.filter((r) => r.shard === shard);
     const leader = own.find((r) => r.state === "leader");
@@ -832,6 +834,116 @@ function overviewPage(life, activity) {
   ];
 }
 
+// cluster/placements.ts
+var MIB = 1 << 20;
+var path = (name) => `v1/placements/${encodeURIComponent(name)}`;
+function edit(old) {
+  const name = input({ required: true });
+  const home = input({ value: old?.home ?? "" });
+  const survive = select({ region: "The loss of a region", zone: "The loss of a zone" });
+  const regions = input({ value: old?.regions?.join(", ") ?? "" });
+  const voters = select({ 3: "3", 5: "5", 7: "7", 0: "Every node" });
+  const learners = input({ type: "number", min: 0, value: old?.learners ?? 0 });
+  const shards3 = input({ type: "number", min: 0, value: old?.min_shards ?? 0 });
+  survive.value = old?.goal ?? "region";
+  voters.value = `${old?.voters ?? 3}`;
+  const read = () => ({
+    home: home.value.trim(),
+    survive: survive.value,
+    regions: words(regions.value),
+    voters: Number(voters.value),
+    learners: Number(learners.value),
+    min_shards: Number(shards3.value)
+  });
+  const before = new Map(Object.entries(read()));
+  ask({
+    title: old ? `Change ${old.name}` : "Add a placement",
+    content: [
+      !old && field("Name", name, "A policy chooses the placement by this name."),
+      field("Home region", home, "Its rooms are led there. Empty: any region."),
+      field("Survive", survive, "With zone, all voters are in the home region."),
+      may("admin") && field("Only these regions", regions, "They alone may store its rooms. Empty: all."),
+      field("Voters", voters),
+      field("Learners", learners, "Copies outside the home region, without a vote."),
+      field("Shards, at least", shards3, "Shards are never merged again.")
+    ],
+    action: {
+      label: old ? "Change" : "Add",
+      async run() {
+        const edited = Object.entries(read()).filter(([key, value]) => `${value}` !== `${before.get(key)}`);
+        if (old && edited.length === 0) return;
+        await change(old ? "PATCH" : "POST", path(old?.name ?? name.value.trim()), Object.fromEntries(edited));
+      }
+    }
+  });
+}
+function confirm2(label, title, effect, method, target) {
+  const run = async () => void await change(method, target, method === "POST" ? {} : void 0);
+  return button(label, () => ask({ title, content: note(effect), action: { label, danger: true, run } }));
+}
+function state(p) {
+  const left = p.steps ?? (p.waiting ? [p.waiting] : []);
+  const busy = p.paused ? tag("paused", "warn") : tag("changing", "accent");
+  return [
+    p.blocked ? tag("blocked", "bad") : left.length ? busy : tag("in place", "good"),
+    left.map((step) => el("small", {}, capital(step)))
+  ];
+}
+function stored({ regions, confined_since }) {
+  if (!regions) return "In any region";
+  const where = regions.join(", ");
+  return confined_since ? [`Only in ${where}`, el("small", {}, `since ${clock(confined_since)}`)] : tag(`Not yet only in ${where}`, "warn");
+}
+var survives = (now, goal) => now === "zone" && goal === "region" ? tag("zone, not region", "warn") : now ?? "–";
+function placements({ placements: all2 }) {
+  const operator = may("operator");
+  const rows = all2.map((p) => {
+    const builtIn = p.name === "default";
+    const remove2 = confirm2("Remove", `Remove ${p.name}?`, "This works only if no policy chooses it.", "DELETE", path(p.name));
+    const controls3 = buttons(
+      button("Change", () => edit(p)),
+      may("admin") && !builtIn && remove2
+    );
+    const rooms = [...p.patterns, ...builtIn ? ["all without a policy"] : []].join(", ") || "No policy chooses it";
+    const cells = [el("b", {}, p.name), rooms, p.home ?? "any", survives(p.survives, p.goal), stored(p), state(p)];
+    return { key: p.name, cells: operator ? [...cells, controls3] : cells };
+  });
+  const paused = all2.some((p) => p.paused);
+  const pause = () => act(paused ? "Moves continue." : "Moves are paused.", change("PUT", "v1/moves", { paused: !paused }));
+  return [
+    table(["Placement", "Rooms", "Home", "Survives", "Stored", "State", ...operator ? [""] : []], rows, "No placements."),
+    paused && note("No shard is split and no replica moves until an operator resumes."),
+    operator && buttons(may("admin") && button("Add a placement", () => edit()), button(paused ? "Resume moves" : "Pause moves", pause))
+  ];
+}
+var nodes2 = (all2) => all2.length ? all2.map((n) => el("div", {}, `${n.node} (${n.region})`)) : "–";
+function shards2({ placements: all2 }) {
+  const operator = may("operator");
+  const effect = "Half of its rooms move to a new shard, and all of them pause for a moment. Shards are never merged again.";
+  const rows = all2.flatMap(
+    (p) => p.shard_details.map((s) => {
+      const cells = [
+        el("b", {}, `${s.shard}`),
+        p.name,
+        number(s.rooms),
+        number(s.bytes / MIB, " MiB"),
+        survives(s.survives, p.goal),
+        s.leader ?? tag("no leader", "bad"),
+        nodes2(s.voters),
+        nodes2(s.learners)
+      ];
+      const split = confirm2("Split", `Split shard ${s.shard}?`, effect, "POST", `v1/shards/${s.shard}/split`);
+      return { key: `${s.shard}`, cells: operator ? [...cells, split] : cells };
+    })
+  );
+  const headings = ["Shard", "Placement", "#Rooms", "#Size", "Survives", "Leader", "Voters", "Learners"];
+  return table(operator ? [...headings, ""] : headings, rows, "No shards.");
+}
+function placementsPage(life) {
+  const source = new Source(life, 2 * SECOND, () => get("v1/placements"));
+  return [panel("Placements", source, placements), panel("Shards", source, shards2)];
+}
+
 // room/export.ts
 function exportMessages(room) {
   const [from, to] = [input({ type: "datetime-local" }), input({ type: "datetime-local" })];
@@ -1003,11 +1115,11 @@ function messagesPanel(life, room) {
   const inUse = () => scrolledUp || list2.matches(matchMedia("(hover: hover)").matches ? ":hover, :has(:focus-visible)" : ":focus-within") || document.querySelector("dialog") !== null;
   const hiddenBelow = () => scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight;
   const source = new Source(life, SECOND, async () => {
-    const path2 = roomPath(room, "history");
-    const newest = () => get(path2, { limit: NEWEST }).catch(ifMissing({ first: 0, head: 0, messages: [] }));
+    const path3 = roomPath(room, "history");
+    const newest = () => get(path3, { limit: NEWEST }).catch(ifMissing({ first: 0, head: 0, messages: [] }));
     const latest = inUse() ? void 0 : await newest();
     from = inUse() ? from ?? drawn?.messages[0]?.seq : void 0;
-    const held = from && await get(path2, { from, limit: HELD }).catch(ifMissing(void 0));
+    const held = from && await get(path3, { from, limit: HELD }).catch(ifMissing(void 0));
     if (held) return held;
     from = void 0;
     return latest ?? newest();
@@ -1167,18 +1279,18 @@ var row3 = (room, item) => el(
   item.state === "waiting" ? controls2(room, item) : decision(item)
 );
 function queuePanel(life, room) {
-  const state = select({ waiting: "Waiting", decided: "Decided" }, { "aria-label": "Items to show" });
+  const state2 = select({ waiting: "Waiting", decided: "Decided" }, { "aria-label": "Items to show" });
   const pages2 = new Pages(() => source.restart());
   const source = new Source(
     life,
     2 * SECOND,
     () => get(roomPath(room, "review"), {
-      state: state.value,
+      state: state2.value,
       cursor: pages2.cursor
     })
   );
-  state.onchange = () => pages2.reset();
-  const none = () => state.value === "waiting" ? "Nothing waits for a decision." : "Nothing has been decided yet.";
+  state2.onchange = () => pages2.reset();
+  const none = () => state2.value === "waiting" ? "Nothing waits for a decision." : "Nothing has been decided yet.";
   return panel(
     "Review queue",
     source,
@@ -1190,7 +1302,7 @@ function queuePanel(life, room) {
       ),
       pages2.controls(cursor)
     ],
-    { tools: state, kind: "queue" }
+    { tools: state2, kind: "queue" }
   );
 }
 
@@ -1349,14 +1461,14 @@ var Field = class {
     this.shown = json(this.editor.read());
   }
 };
-function pinned(path2, m) {
+function pinned(path3, m) {
   if (!m) return null;
-  const unpin = button("Unpin", () => act("The message is no longer pinned.", change("PATCH", path2, { pinned: null })));
+  const unpin = button("Unpin", () => act("The message is no longer pinned.", change("PATCH", path3, { pinned: null })));
   return el("blockquote", {}, el("div", { class: "head" }, tag("pinned", "accent"), author(m), unpin), content(m));
 }
 function settingsPanel(life, room) {
-  const path2 = roomPath(room, "settings");
-  const source = new Source(life, 2 * SECOND, () => get(path2));
+  const path3 = roomPath(room, "settings");
+  const source = new Source(life, 2 * SECOND, () => get(path3));
   const fields = Object.entries(newEditors()).map(([name, editor]) => new Field(name, editor));
   const [pin, status] = [el("div"), el("div", { class: "grow", role: "status" })];
   const failure = el("p", { class: "alarm", role: "alert" });
@@ -1373,7 +1485,7 @@ function settingsPanel(life, room) {
     if (!settings || saving) return;
     for (const f of fields) if (!f.edited && f.differsFrom(settings)) f.reset(settings);
     const lost = conflicts().map((f) => f.editor.label);
-    update(pin, pinned(path2, settings.pinned));
+    update(pin, pinned(path3, settings.pinned));
     update(
       status,
       lost.length > 0 ? el(
@@ -1395,7 +1507,7 @@ function settingsPanel(life, room) {
     const body = { ...Object.fromEntries(edited.map((f) => [f.name, f.editor.read()])), if_version: source.data?.version };
     saving = true;
     try {
-      const saved = await change("PATCH", path2, body);
+      const saved = await change("PATCH", path3, body);
       source.data = saved;
       for (const [f, value] of sent) f[json(f.editor.read()) === value ? "reset" : "rebase"](saved);
       announce("The settings are saved.");
@@ -1457,8 +1569,8 @@ function roomPage(life, room) {
 
 // webhooks.ts
 var KIB = 1 << 10;
-var MIB = 1 << 20;
-var path = (name) => `v1/webhooks/${encodeURIComponent(name)}`;
+var MIB2 = 1 << 20;
+var path2 = (name) => `v1/webhooks/${encodeURIComponent(name)}`;
 var all = async () => (await get("v1/webhooks")).webhooks;
 var amount = (box, unit) => box.value ? Math.round(box.valueAsNumber * unit) : void 0;
 function header(line) {
@@ -1466,20 +1578,20 @@ function header(line) {
   return { name: name.trim(), value: rest.join(":").trim() };
 }
 async function amend(name, changes) {
-  const { url, rooms, events, off } = await get(path(name));
-  await change("PUT", path(name), { url, rooms, events, off, ...changes });
+  const { url, rooms, events, off } = await get(path2(name));
+  await change("PUT", path2(name), { url, rooms, events, off, ...changes });
 }
 async function add(name, settings) {
   if ((await all()).some((w) => w.name === name)) throw new Error(`A webhook named ${name} already exists. Choose another name`);
-  return keys(await change("PUT", path(name), settings));
+  return keys(await change("PUT", path2(name), settings));
 }
-function edit(w) {
+function edit2(w) {
   const size = (min, value) => input({ type: "number", min, step: "any", value, placeholder: "default" });
   const name = input({ required: true, pattern: "[\\w\\-]+" });
   const url = input({ required: true, value: w?.url, placeholder: "https://example.com/barrage" });
   const rooms = input({ value: w?.rooms.join(" "), placeholder: "all" });
   const events = input({ value: w?.events.join(" "), placeholder: "all but message.*" });
-  const keep = size(1, w && w.keep_bytes / MIB);
+  const keep = size(1, w && w.keep_bytes / MIB2);
   const age = size(0, w && w.replay_ms / MINUTE);
   const body = size(4, w && w.max_body_bytes / KIB);
   const headers = el("textarea", { spellcheck: "false" }, w?.headers.map((h) => `${h.name}: ${h.value}`).join("\n"));
@@ -1502,7 +1614,7 @@ function edit(w) {
           url: url.value.trim(),
           rooms: words(rooms.value),
           events: words(events.value),
-          keep_bytes: amount(keep, MIB),
+          keep_bytes: amount(keep, MIB2),
           replay_ms: amount(age, MINUTE),
           max_body_bytes: amount(body, KIB),
           headers: lines(headers.value).map(header)
@@ -1536,7 +1648,7 @@ var switchOn = (w) => ({
 var remove = (w) => ({
   title: `Delete ${w.name}?`,
   content: note("Undelivered events will be lost."),
-  action: { label: "Delete", danger: true, run: () => change("DELETE", path(w.name)).then(() => void 0) }
+  action: { label: "Delete", danger: true, run: () => change("DELETE", path2(w.name)).then(() => void 0) }
 });
 function attempts(made) {
   const item = (a) => el(
@@ -1550,11 +1662,11 @@ function attempts(made) {
   return list(made.map(item), "None yet.");
 }
 async function test(w) {
-  const a = await change("POST", `${path(w.name)}/test`);
+  const a = await change("POST", `${path2(w.name)}/test`);
   return { title: `The test event was ${a.error ? "not " : ""}delivered`, content: attempts([a]) };
 }
 async function deliveries(w) {
-  const answer = await get(`${path(w.name)}/deliveries`);
+  const answer = await get(`${path2(w.name)}/deliveries`);
   return {
     title: `Deliveries to ${w.name}`,
     content: [note("The most recent requests from this federation process."), attempts(answer.deliveries)]
@@ -1564,7 +1676,7 @@ function replay(w) {
   const last = input({ type: "number", required: true, min: 1, max: 24 * 60, value: 10 });
   async function run() {
     const body = { last_ms: amount(last, MINUTE) };
-    const { since, missing } = await change("POST", `${path(w.name)}/replay`, body);
+    const { since, missing } = await change("POST", `${path2(w.name)}/replay`, body);
     return {
       title: "Replay started",
       content: [el("p", {}, `Resending events since ${clock(since)}.`), missing && note(missing)]
@@ -1597,15 +1709,15 @@ function row4(w) {
       control("operator", "Test", () => ask(() => test(w))),
       control("operator", "Deliveries", () => ask(() => deliveries(w))),
       !w.off && control("operator", "Replay", () => ask(replay(w))),
-      control("admin", "Keys", () => ask(async () => keys(await get(path(w.name))))),
-      control("admin", "Change", () => ask(edit(w))),
+      control("admin", "Keys", () => ask(async () => keys(await get(path2(w.name))))),
+      control("admin", "Change", () => ask(edit2(w))),
       w.off ? control("admin", "Switch on", () => ask(switchOn(w))) : control("admin", "Switch off", () => ask(switchOff(w))),
       control("admin", "Delete", () => ask(remove(w)))
     )
   );
 }
 var webhooksPage = (life) => panel("Receivers", new Source(life, 3 * SECOND, all), (webhooks) => list(webhooks.map(row4), "No webhooks yet."), {
-  tools: may("admin") && button("Add a webhook", () => ask(edit()))
+  tools: may("admin") && button("Add a webhook", () => ask(edit2()))
 });
 
 // routes.ts
@@ -1621,6 +1733,7 @@ function showPages(nav2, main2, signedIn) {
   const routes = [
     { path: "", title: "Overview", role: "viewer", page: (life) => overviewPage(life, activity) },
     { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
+    { path: "placements", title: "Placements", role: "viewer", page: placementsPage },
     { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
     { path: "audit", title: "Audit log", role: "moderator", page: auditPage },
     { path: "webhooks", title: "Webhooks", role: "operator", page: webhooksPage }
@@ -1630,9 +1743,9 @@ function showPages(nav2, main2, signedIn) {
     current.abort();
     current = new AbortController();
     closeDialogs();
-    const [, path2 = "", name = "", query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
-    const route = routes.find((r) => r.path === path2);
-    const room = path2 === "rooms" && decode(name);
+    const [, path3 = "", name = "", query] = /^#?\/?([^/?]*)\/?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
+    const route = routes.find((r) => r.path === path3);
+    const room = path3 === "rooms" && decode(name);
     const title = room || route?.title || "No such page";
     const link = (r) => el("a", { href: `#/${r.path}`, "aria-current": r === route && "page" }, r.title);
     update(nav2, routes.filter((r) => may(r.role)).map(link));

@@ -3,6 +3,7 @@ import { auditPage } from "./audit.ts";
 import { watchActivity } from "./cluster/activity.ts";
 import { machinesPage } from "./cluster/machines.ts";
 import { overviewPage } from "./cluster/overview.ts";
+import { placementsPage } from "./cluster/placements.ts";
 import { roomPage } from "./room/page.ts";
 import { roomsPage } from "./rooms.ts";
 import { may, type Role } from "./session.ts";
@@ -32,6 +33,7 @@ export function showPages(nav: HTMLElement, main: HTMLElement, signedIn: AbortSi
   const routes: Route[] = [
     { path: "", title: "Overview", role: "viewer", page: (life) => overviewPage(life, activity) },
     { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
+    { path: "placements", title: "Placements", role: "viewer", page: placementsPage },
     { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
     { path: "audit", title: "Audit log", role: "moderator", page: auditPage },
     { path: "webhooks", title: "Webhooks", role: "operator", page: webhooksPage },

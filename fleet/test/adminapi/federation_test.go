@@ -317,6 +317,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			{"operator", "other", `{"home":"us"}`, http.StatusNotFound},
 			{"operator", "default", `{"home":"mars"}`, http.StatusBadRequest},
 			{"operator", "default", `{}`, http.StatusBadRequest},
+			{"operator", "default", `{"regions":["us"]}`, http.StatusForbidden},
 			{"operator", "default", `{"home":"us"}`, http.StatusOK},
 		} {
 			if code, answer := o.ask(t, "olga", c.role, "PATCH /v1/placements/"+c.placement, c.body); code != c.status {

@@ -118,6 +118,27 @@ await run(async () => {
     await says(panel(page, "Core nodes").locator("tr", { hasText: "core-ap" }), /\d ms/);
     await looksRight(page, "machines");
   });
+  await step("an operator changes a placement, and sees why another change is refused", async () => {
+    await go(page, "Placements");
+    const row = panel(page, "Placements").locator("tr[data-key=default]");
+    await says(panel(page, "Shards").locator("tr[data-key='1']"), "core-ap (ap)");
+    await button(row, "Change").click();
+    await dialog(page).getByLabel("Home region").fill(MARKUP);
+    await button(dialog(page), "Change").click();
+    await says(dialog(page).getByRole("alert"), "onerror");
+    await looksRight(page, "placement-dialog");
+    await dialog(page).getByLabel("Home region").fill("us");
+    await button(dialog(page), "Change").click();
+    await says(panel(page, "Shards").locator("tr[data-key='1'] [data-label=Leader]"), "core-us");
+    await button(row, "Change").click();
+    await dialog(page).getByLabel("Home region").fill("eu");
+    await button(dialog(page), "Change").click();
+    await says(panel(page, "Shards").locator("tr[data-key='1'] [data-label=Leader]"), "core-eu");
+    await button(page, "Pause moves").click();
+    await button(page, "Resume moves").click();
+    await says(row, "in place");
+    await looksRight(page, "placements");
+  });
   await step("a region is drained by keyboard, and only when somebody says yes", async () => {
     await go(page, "Overview");
     const drain = button(region(page, "ap"), "Drain");
@@ -187,7 +208,7 @@ await run(async () => {
     const limited = await open(office, viewer);
     await region(limited, "eu").waitFor();
     assert.equal(await limited.locator("main button").count(), 0);
-    assert.deepEqual(await limited.locator("nav a").allTextContents(), ["Overview", "Machines", "Rooms"]);
+    assert.deepEqual(await limited.locator("nav a").allTextContents(), ["Overview", "Machines", "Placements", "Rooms"]);
     await limited.goto(`${office}#/rooms/lobby`);
     await says(limited, "need the role moderator");
     await limited.context().close();

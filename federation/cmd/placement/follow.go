@@ -1,0 +1,108 @@
+package placement
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+)
+
+const (
+	checkEvery    = 200 * time.Millisecond
+	statusTimeout = 10 * time.Second
+)
+
+// A change has been accepted by control, and is being carried out.
+type change struct {
+	placement string
+	shard     uint32                       // that is split; 0: none
+	undo      string                       // the command that takes it back; empty: there is none
+	arrived   func(*rpc.ControlState) bool // whether the node that answers has the change
+}
+
+// follow prints the steps of a change until it is complete, and then the placement.
+func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error {
+	began, shown, arrived := time.Now(), "", false
+	left := "this core node does not have the change yet"
+	for {
+		st, err := readStatus(ctx, c)
+		p := view.FindPlacement(st, ch.placement)
+		switch {
+		case err != nil:
+			if ctx.Err() == nil { // the change is made, so keep asking
+				left = "the core node does not answer: " + rpc.Detail(err)
+			}
+		case p == nil || !ch.arrived(st.GetState()):
+			if arrived || time.Since(began) > statusTimeout {
+				return fmt.Errorf("another user has changed %s in the meantime, or this core node is behind; see barrage placement list", ch.placement)
+			}
+		default:
+			arrived, left = true, remains(p)
+			if _, pending := view.Splits(st.GetState(), ch.shard); pending && left == "" {
+				left = fmt.Sprintf("shard %d is about to be split", ch.shard)
+			}
+			switch {
+			case left == "" || noWait:
+				return printPlacement(c, p)
+			case p.Blocked:
+				return ch.unfinished("blocked", left, "It continues by itself when the cause is gone")
+			case p.Paused && left != p.Waiting:
+				return ch.unfinished("paused", left, "Continue with barrage placement resume")
+			}
+		}
+		if left != shown && !c.JSON && (arrived || time.Since(began) > time.Second) {
+			if _, err := fmt.Fprintf(c.Out, "%6s  %s\n", human.Duration(time.Since(began).Round(time.Second)), operator.Printable(left)); err != nil {
+				return err
+			}
+			shown = left
+		}
+		select {
+		case <-time.After(checkEvery):
+		case <-ctx.Done():
+			why := "not complete after " + human.Duration(time.Since(began).Round(time.Second))
+			if errors.Is(ctx.Err(), context.Canceled) {
+				why = "interrupted"
+			}
+			return ch.unfinished(why, left, "The change goes on. Pause it with barrage placement pause")
+		}
+	}
+}
+
+func (ch change) unfinished(why, left, next string) error {
+	text := fmt.Sprintf("%s: %s\n%s. Keep waiting with barrage placement show %s --wait", why, operator.Printable(left), next, ch.placement)
+	if ch.undo != "" {
+		text += "\nTake it back with " + ch.undo
+	}
+	return errors.New(text)
+}
+
+// remains says what a placement waits for; empty: nothing.
+func remains(p *view.Placement) string { return cmp.Or(strings.Join(p.Steps, "; "), p.Waiting) }
+
+// undo returns the command that restores what a change replaces. Shards that were split stay.
+func undo(old *rpc.Placement, w *rpc.ChangePlacement) string {
+	if old == nil {
+		return "barrage placement remove " + w.GetName()
+	}
+	text := "barrage placement set " + old.GetName()
+	flag := func(changed bool, name string, value any) {
+		if changed {
+			text += fmt.Sprintf(" --%s %s", name, cmp.Or(fmt.Sprint(value), "''"))
+		}
+	}
+	flag(w.Home != nil, "home", old.GetHome())
+	flag(w.Survive != nil, "survive", old.GetSurvive())
+	flag(w.Regions != nil, "regions", strings.Join(old.GetRegions(), ","))
+	// The others replace "all" by three voters.
+	flag(w.Voters != nil || old.GetVoters() == 0 && (w.Survive != nil || w.Regions != nil || w.Learners != nil), "voters", voters(old.GetVoters()))
+	flag(w.Learners != nil, "learners", old.GetLearners())
+	flag(w.MinShards != nil, "shards", old.GetMinShards())
+	return text
+}
