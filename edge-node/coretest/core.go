@@ -30,6 +30,7 @@ type Core struct {
 	rooms         map[string]*room
 	lanes         map[laneKey]*lane
 	epochs        uint64
+	cuts          []*rpc.Cut // that shards have carried out
 	attach        []*attachment
 	refuse        func(*rpc.Publish) protocol.Code
 	beat          time.Duration
@@ -37,6 +38,7 @@ type Core struct {
 	health        *rpc.Health
 	silent        bool
 	headless      bool
+	deaf          bool
 	reset         map[laneKey]uint64 // generations that were reset because there was no leader
 	gone          bool               // see Vanish
 	lagging       bool
@@ -67,6 +69,7 @@ type laneKey struct {
 type lane struct {
 	generation, next uint64
 	leased           bool
+	cut              bool   // a cut has ended the generation
 	reacted          uint64 // see rpc.React
 	held             map[string]bool
 }
@@ -195,6 +198,9 @@ func (c *Core) Vanish(gone bool) { c.change(func() { c.gone = gone }) }
 // Silence stops the answers to proposals, which are still applied. Reset lets the lanes
 // continue.
 func (c *Core) Silence(silent bool) { c.change(func() { c.silent = silent }) }
+
+// Deaf drops proposals without an answer. Reset lets the lanes continue.
+func (c *Core) Deaf(deaf bool) { c.change(func() { c.deaf = deaf }) }
 
 // Headless simulates a shard without a leader: proposals are not applied, and their lanes
 // are reset.

@@ -127,6 +127,10 @@ func (c *Core) read(a *attachment, recv func() (*rpc.AttachRequest, error)) erro
 // apply applies a proposal, as a shard does. Caller holds mu.
 func (c *Core) apply(a *attachment, p *rpc.Proposal) {
 	key := laneKey{a.edge, p.GetShard()}
+	if c.deaf {
+		c.reset[key] = p.GetGeneration()
+		return
+	}
 	if c.headless || c.reset[key] == p.GetGeneration() { // after a reset the rest of the generation is ignored
 		c.reset[key] = p.GetGeneration()
 		a.reset(p.GetShard(), p.GetGeneration(), protocol.NoLeader, 20)
@@ -144,12 +148,16 @@ func (c *Core) apply(a *attachment, p *rpc.Proposal) {
 		commands, rest = append(commands, command), after
 	}
 	switch {
+	case c.fenced(l, p, commands[0]):
+		c.reset[key] = p.GetGeneration()
+		a.reset(p.GetShard(), p.GetGeneration(), protocol.Fenced, 20)
+		return
 	case l == nil:
 		l = &lane{held: map[string]bool{}}
 		c.lanes[key] = l
 		fallthrough
 	case p.GetGeneration() > l.generation:
-		l.generation, l.next = p.GetGeneration(), 1
+		l.generation, l.next, l.cut = p.GetGeneration(), 1, false
 		if commands[0].GetLease() == nil {
 			c.faults = append(c.faults, fmt.Sprintf("generation %d does not start with a lease", l.generation))
 		}
@@ -164,6 +172,7 @@ func (c *Core) apply(a *attachment, p *rpc.Proposal) {
 	l.next += uint64(len(commands))
 	results := make([]*rpc.Result, len(commands))
 	for i, command := range commands {
+		c.checkRoute(p.GetShard(), command)
 		results[i] = c.command(l, command)
 	}
 	if !c.silent {

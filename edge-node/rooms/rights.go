@@ -105,6 +105,9 @@ func (s *Service) allowedInRoom(claims *auth.Claims, settings *hub.Settings, ver
 	if !claims.Reaches(room) {
 		return Permission{}, outsidePrefix(claims, "rooms")
 	}
+	if err := s.checkConfinable(verb, room); err != nil {
+		return Permission{}, err
+	}
 	policy := s.policies.of(room)
 	p := Permission{Role: roleIn(claims, policy, settings, room), Policy: policy, settings: settings}
 	if claims.Service && claims.May(token.Manage, room) {
@@ -127,6 +130,22 @@ func (s *Service) allowedInRoom(claims *auth.Claims, settings *hub.Settings, ver
 		return p, protocol.Errorf(protocol.Forbidden, "the token does not allow moderate in this room; if the room's settings make you a moderator, join it first")
 	}
 	return p, protocol.Errorf(protocol.Forbidden, "the token does not allow %s in this room", verb)
+}
+
+// maxConfinedName is the longest name that is a part of the name of its moderation feed, in bytes.
+var maxConfinedName = protocol.MaxRoomName - len(protocol.FeedRoom(""))
+
+// checkConfinable refuses to write to a room that must be kept in named regions, if its moderation feed cannot follow it
+// there. What the room already has can still be read and moderated.
+func (s *Service) checkConfinable(verb, room string) *protocol.Error {
+	if len(room) <= maxConfinedName || verb != token.Join && verb != token.Publish && verb != token.Speak {
+		return nil
+	}
+	state := s.core.State()
+	if len(rpc.FindPlacement(state, rpc.WantedPlacement(state.GetPolicies().GetPolicies(), room)).GetRegions()) == 0 {
+		return nil
+	}
+	return protocol.Errorf(protocol.BadRoom, "this room must be stored in certain regions, so its name may have at most %d bytes; use a shorter name", maxConfinedName)
 }
 
 // grants reports whether the user's claims or the room's policy allow a verb.

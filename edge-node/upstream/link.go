@@ -374,7 +374,7 @@ func (c *Client) stuck(now time.Time) bool {
 		if !ln.stuck(now, silenceLimit) {
 			continue
 		}
-		if len(c.state.Load().GetPlacements()) <= 1 {
+		if !c.spread() {
 			return true
 		}
 		ln.stop(now, now)

@@ -33,10 +33,18 @@ func ask[Q, A any](ctx context.Context, c *Client, what string, method func(rpc.
 		return nil, unavailable()
 	}
 	defer l.conn.release()
+	room := ""
+	if q, ok := any(question).(interface{ GetRoom() string }); ok {
+		room = q.GetRoom()
+	}
+	end, err := c.beginRead(room)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	answer, err := method(l.core, ctx, question)
-	if err != nil {
+	if end(err == nil); err != nil {
 		return nil, fmt.Errorf("request %s from core node %s: %w", what, l.node, err)
 	}
 	return answer, nil
@@ -50,10 +58,14 @@ func (c *Client) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc
 		return nil, unavailable()
 	}
 	defer l.conn.release()
+	end, err := c.beginRead(req.GetRoom())
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	page, err := l.core.ReadHistory(ctx, req)
-	if err != nil {
+	if end(err == nil); err != nil {
 		return nil, fmt.Errorf("read history from core node %s: %w", l.node, err)
 	}
 	if protocol.CRC(page.GetRecords()) != page.GetCrc() {

@@ -143,6 +143,7 @@ type Client struct {
 	load        load
 	trouble     trouble
 	standstills standstills
+	reads       shardReads
 
 	mu    sync.Mutex // guards the lanes
 	lanes map[uint32]*lane
@@ -308,7 +309,7 @@ func (c *Client) push(o *op) *protocol.Error {
 		return unavailable()
 	}
 	l := c.lane(shard, now)
-	if !l.open && now.Sub(l.stalled) >= c.cfg.Hold {
+	if !l.open && now.Sub(l.stalled) >= c.cfg.Hold || l.unanswered(now, silenceLimit) && c.spread() {
 		c.mu.Unlock()
 		return unavailable()
 	}

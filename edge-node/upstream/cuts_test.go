@@ -1,0 +1,120 @@
+package upstream_test
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"github.com/barrage-im/barrage/edge-node/coretest"
+	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// accepting is the owner of publishes that must be stored.
+type accepting struct{ t *testing.T }
+
+func (accepting) Flush() {}
+func (a accepting) Answered(p *upstream.Publish, r *rpc.Result) {
+	if r.GetCode() != 0 {
+		a.t.Errorf("a publish to %s got code %d", p.Room, r.GetCode())
+	}
+}
+
+func TestCommandsFollowCuts(t *testing.T) {
+	t.Parallel()
+	all := []*rpc.CutRule{{Pattern: "room-1*", Moves: true}}
+	for name, test := range map[string]struct {
+		cuts    []*rpc.Cut
+		stored  bool // the commands before the cut are applied, but not answered
+		welcome bool // the edge learns the cuts from a new link
+	}{
+		"a split":             {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}}, stored: true},
+		"a handover":          {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}}},
+		"splits in a welcome": {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}, {Id: 3, From: 3, To: 4, Split: true, Share: 1 << 31}}, stored: true, welcome: true},
+		"both kinds at once":  {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}, {Id: 2, From: 2, To: 3, Split: true, Rules: all}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			core := coretest.New()
+			if err := core.Start(); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(core.Stop)
+			c, err := upstream.Start(upstream.Config{Nodes: []string{core.Address()}, Edge: "edge-1", Region: "eu", Hold: 1 << 40}, slog.New(slog.DiscardHandler), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(c.Close)
+			await.True(t, "the edge is connected", c.Connected)
+			var rooms []string
+			for i := range 24 {
+				rooms = append(rooms, fmt.Sprint("room-", i))
+				c.Enter(rooms[i], "ann", "", nil)
+				c.Enter(rooms[i], "ben", "", nil)
+			}
+			everywhere := func(what string, ok func(room string) bool) {
+				t.Helper()
+				await.True(t, what, func() bool { return !slices.ContainsFunc(rooms, func(room string) bool { return !ok(room) }) })
+			}
+			members := func(n uint32) func(string) bool {
+				return func(room string) bool { got, _ := core.Members(room); return got == n }
+			}
+			act := func(text string) {
+				for _, room := range rooms {
+					if err := c.Publish(upstream.Publish{Room: room, Owner: accepting{t}}, &upstream.Message{User: "ann", Key: []byte(text), Text: []byte(text)}); err != nil {
+						t.Fatal(err)
+					}
+					if err := c.React(room, "heart", 1); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			everywhere("two members", members(2))
+
+			core.Silence(test.stored)
+			core.Deaf(!test.stored)
+			act("before")
+			for _, room := range rooms {
+				c.Exit(room, "ben")
+			}
+			if test.stored {
+				everywhere("the first reaction", func(room string) bool { return core.Reactions(room) == 1 })
+			} else {
+				await.True(t, "the sums of reactions are in the lanes", func() bool { return upstream.ReactionsQueued(c) == len(rooms) })
+			}
+			for _, cut := range test.cuts {
+				core.CutShard(cut)
+			}
+			act("fenced")
+			if test.welcome {
+				core.Stop()
+			}
+			core.Route()
+			core.Silence(false)
+			core.Deaf(false)
+			if core.Reset(); test.welcome {
+				if err := core.Start(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			act("after")
+
+			await.True(t, "everything is answered", func() bool { return c.Unanswered() == 0 })
+			everywhere("one member", members(1))
+			for _, room := range rooms {
+				if texts, n := core.Texts(room), core.Reactions(room); !slices.Equal(texts, []string{"before", "fenced", "after"}) || n != 3 {
+					t.Errorf("%s has %q and %d reactions, want three of each, in order", room, texts, n)
+				}
+			}
+			if faults := core.Faults(); len(faults) > 0 {
+				t.Error(faults)
+			}
+
+			core.CutShard(&rpc.Cut{Id: 9, From: 2, To: 9, Split: true, Share: 1 << 31})
+			core.Route()
+			await.True(t, "an idle edge has leased the new shard", func() bool { return core.Generation(c.Incarnation(), 9) > 0 })
+		})
+	}
+}

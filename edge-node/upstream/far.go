@@ -1,0 +1,63 @@
+package upstream
+
+import (
+	"sync"
+	"time"
+)
+
+// With several placements, one shard may be out of reach while the others work. Requests that wait for it would use up
+// the edge's limits for reads and for calls of the server API. So they are refused once the shard has stopped answering.
+
+// readPatience is how long a shard may answer no read before only one at a time is sent to it.
+const readPatience = time.Second
+
+// spread reports whether the shards may stand on different nodes.
+func (c *Client) spread() bool {
+	state := c.state.Load()
+	return len(state.GetPlacements()) > 1 || state.GetRoutes() != nil
+}
+
+// shardReads counts the reads that wait for each shard.
+type shardReads struct {
+	mu sync.Mutex // guards the field below
+	by map[uint32]*waitingReads
+}
+
+type waitingReads struct {
+	running int
+	since   time.Time // the last answer, or the first read after it; zero: none is awaited
+}
+
+// beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.
+func (c *Client) beginRead(room string) (end func(answered bool), _ error) {
+	if room == "" || !c.spread() {
+		return func(bool) {}, nil
+	}
+	shard, _ := c.shard(room)
+	r := &c.reads
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.by == nil {
+		r.by = map[uint32]*waitingReads{}
+	}
+	w := r.by[shard]
+	if w == nil {
+		w = &waitingReads{}
+		r.by[shard] = w
+	}
+	if w.since.IsZero() {
+		w.since = time.Now()
+	} else if w.running > 0 && time.Since(w.since) >= readPatience {
+		return nil, unavailable()
+	}
+	w.running++
+	return func(answered bool) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if w.running--; answered && w.running == 0 {
+			w.since = time.Time{}
+		} else if answered {
+			w.since = time.Now()
+		}
+	}, nil
+}

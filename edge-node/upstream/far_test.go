@@ -1,0 +1,41 @@
+package upstream
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// ReactionsQueued returns the number of sums of reactions that are commands of a lane.
+func ReactionsQueued(c *Client) (n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range c.lanes {
+		n += l.reactions.queued
+	}
+	return n
+}
+
+func TestASilentShardHoldsUpOnlyItsOwnRooms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &Client{cfg: Config{}.withDefaults(), lanes: map[uint32]*lane{}}
+		c.link.Store(&link{})
+		c.learn(&rpc.ControlState{Routes: &rpc.Routes{First: []uint32{1}, Cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "far", Moves: true}}}}}})
+		publish := func(room string) bool { return c.Publish(Publish{Room: room}, &Message{}) == nil }
+		read := func(room string) bool { _, err := c.beginRead(room); return err == nil }
+		end, _ := c.beginRead("far")
+		if !publish("far") || !read("far") {
+			t.Fatal("a shard is refused before it was silent")
+		}
+		c.lanes[2].take(time.Now())
+		time.Sleep(silenceLimit)
+		if c.stuck(time.Now()) || publish("far") || read("far") || !publish("near") || !read("near") {
+			t.Error("the link must stay, and only the silent shard's rooms be refused")
+		}
+		if end(true); !read("far") {
+			t.Error("a shard that has answered is refused")
+		}
+	})
+}
