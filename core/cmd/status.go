@@ -40,15 +40,20 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error
 		if n.GetRemoved() {
 			continue
 		}
-		row := nodeRow(n, survey.Node(st.GetNodes(), n.GetId()), rpc.NewestShards(st.GetNodes()))
+		row := nodeRow(n, survey.Node(st.GetNodes(), n.GetId()), votedIn(st, n))
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
 	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS")
-	for _, s := range rpc.NewestShards(st.GetNodes()) {
+	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
 			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms())
 	}
 	printReplicas(w, st.GetNodes())
+	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		if s.GetState() == "" && s.GetProblem() != "" {
+			fmt.Fprintf(w, "%s\t%s\n", survey.ShardName(s.GetShard()), s.GetProblem())
+		}
+	}
 	return w.Flush()
 }
 
@@ -93,6 +98,14 @@ func entriesBehind(s, newest *rpc.ShardStatus) string {
 		return "all"
 	}
 	return fmt.Sprint(newest.GetAppliedIndex() - s.GetAppliedIndex())
+}
+
+// votedIn returns the shards in which a node is to vote, if it is a voter.
+func votedIn(st *rpc.ClusterStatusResponse, n *rpc.Node) []*rpc.ShardStatus {
+	return slices.DeleteFunc(rpc.NewestShards(st.GetNodes()), func(s *rpc.ShardStatus) bool {
+		r := rpc.ReplicasOf(st.GetState(), s.GetShard())
+		return r != nil && !slices.Contains(r.GetVoters(), n.GetId())
+	})
 }
 
 func nodeRow(n *rpc.Node, st *rpc.NodeStatus, shards []*rpc.ShardStatus) []string {

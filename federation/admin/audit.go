@@ -34,8 +34,8 @@ func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 	if err := rest.CheckMilliseconds("before_ms", q.BeforeMS); err != nil {
 		return nil, err
 	}
-	s := a.cluster.Latest() // placements never change
-	if len(s.State.GetPlacements()) == 0 {
+	s := a.cluster.Latest()
+	if len(s.State.GetPlacements()) == 0 || s.State.GetLayout() != nil { // then the shards may have changed just now
 		if s = a.cluster.Refresh(ctx); s.Err != nil {
 			return nil, noStatus(s)
 		}

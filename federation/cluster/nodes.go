@@ -134,6 +134,7 @@ var changes = map[string]bool{
 	rpc.Operator_SetWebhook_FullMethodName:     true,
 	rpc.Operator_DropWebhook_FullMethodName:    true,
 
+	rpc.Operator_RequestSplit_FullMethodName:     true,
 	rpc.Operator_SetAnnouncement_FullMethodName:  true,
 	rpc.Operator_DropAnnouncement_FullMethodName: true,
 }

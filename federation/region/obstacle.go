@@ -2,6 +2,7 @@ package region
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -11,6 +12,8 @@ import (
 type Obstacle struct {
 	Kind    string `json:"kind" enum:"obstacle" doc:"last_active, no_edge, no_leader or no_majority"`
 	Message string `json:"message"`
+
+	Placement string `json:"-"` // that keeps its leaders in the region until operators change it
 }
 
 // Kinds of obstacles.
@@ -41,11 +44,12 @@ func (v *View) obstacles(r *Region) (list []Obstacle) {
 	}
 	switch {
 	case others == 0:
-		list = append(list, Obstacle{LastActive, "no other region is active, so its clients could not connect anywhere; return another region to service first"})
+		list = append(list, Obstacle{Kind: LastActive, Message: "no other region is active, so its clients could not connect anywhere; return another region to service first"})
 	case edges == 0:
-		list = append(list, Obstacle{NoEdge, "the other active regions have no edge, so its clients could not connect anywhere; start edges there first"})
+		list = append(list, Obstacle{Kind: NoEdge, Message: "the other active regions have no edge, so its clients could not connect anywhere; start edges there first"})
 	}
 	var stuck, stopped []uint32
+	var placements []string // that have all voters of a shard here
 	for _, s := range v.Shards {
 		here, left := 0, 0 // voters in this region, and voters that remain when it and all inactive regions are off
 		for _, id := range s.Voters {
@@ -58,17 +62,24 @@ func (v *View) obstacles(r *Region) (list []Obstacle) {
 		}
 		switch {
 		case here == 0: // the region has no voter of this shard
+		case here == len(s.Voters) && s.placement != "":
+			if !slices.Contains(placements, s.placement) {
+				placements = append(placements, s.placement)
+			}
 		case left == 0:
 			stuck = append(stuck, s.Shard)
 		case left <= len(s.Voters)/2:
 			stopped = append(stopped, s.Shard)
 		}
 	}
+	for _, name := range placements {
+		list = append(list, Obstacle{Kind: NoLeader, Placement: name, Message: "placement " + name + " has all its voters in this region, so its leaders cannot leave and its rooms stop with the region; give it another home with barrage placement first"})
+	}
 	if len(stuck) > 0 {
-		list = append(list, Obstacle{NoLeader, names(stuck) + " cannot have a leader in another active region, because their voters are here or cannot be reached; start voters in other regions first"})
+		list = append(list, Obstacle{Kind: NoLeader, Message: names(stuck) + " cannot have a leader in another active region, because their voters are here or cannot be reached; start voters in other regions first"})
 	}
 	if len(stopped) > 0 {
-		list = append(list, Obstacle{NoMajority, names(stopped) + " would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running"})
+		list = append(list, Obstacle{Kind: NoMajority, Message: names(stopped) + " would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running"})
 	}
 	return list
 }

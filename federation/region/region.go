@@ -68,6 +68,8 @@ type Shard struct {
 	Voters   []string `json:"voters"`
 	Learners []string `json:"learners"`
 	Rooms    uint64   `json:"rooms"`
+
+	placement string // empty: control, or every node has the shard
 }
 
 // NewView makes a view from the control state and the answers of the nodes.
@@ -96,7 +98,7 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 			regionOf[n.GetId()] = n.GetRegion()
 		}
 	}
-	shards := shardsOf(answers, regionOf)
+	shards := shardsOf(state, answers, regionOf)
 	for _, n := range state.GetNodes() {
 		if n.GetRemoved() {
 			continue
@@ -164,18 +166,28 @@ func (v *View) Region(name string) *Region {
 // isEmpty reports whether a draining region has no leaders and no clients left. An
 // edge counts until it reports that it redirects its clients, because its number of
 // sessions may be out of date before that. If a shard's leader is not known, it may
-// still be in the region.
+// still be in the region, unless the shard has no voter there.
 func (v *View) isEmpty(r *Region) bool {
 	return r.State == rpc.RegionDraining && r.Sessions == 0 && r.liveEdges() == 0 && r.Leads == 0 &&
-		len(v.Shards) > 0 && !slices.ContainsFunc(v.Shards, func(s Shard) bool { return s.Leader == "" })
+		len(v.Shards) > 0 && !slices.ContainsFunc(v.Shards, func(s Shard) bool { return s.Leader == "" && r.MayLead(s) })
+}
+
+// MayLead reports whether a shard's leader can be in the region.
+func (r *Region) MayLead(s Shard) bool {
+	return s.placement == "" || slices.ContainsFunc(r.Nodes, func(n Node) bool { return slices.Contains(s.Voters, n.ID) })
 }
 
 // shardsOf returns the shards with the region from which each is led.
-func shardsOf(answers []*rpc.NodeStatus, regionOf map[string]string) []Shard {
+func shardsOf(state *rpc.ControlState, answers []*rpc.NodeStatus, regionOf map[string]string) []Shard {
 	shards := []Shard{}
-	for _, s := range rpc.NewestShards(answers) {
+	for _, s := range rpc.AllShards(state, answers) {
+		placement := ""
+		if p := rpc.PlacementOf(state, s.GetShard()); p.GetVoters() > 0 || len(p.GetRegions()) > 0 {
+			placement = p.GetName()
+		}
 		shards = append(shards, Shard{
-			Shard: s.GetShard(), Leader: s.GetLeader(), Region: regionOf[s.GetLeader()], Rooms: s.GetRooms(),
+			placement: placement,
+			Shard:     s.GetShard(), Leader: s.GetLeader(), Region: regionOf[s.GetLeader()], Rooms: s.GetRooms(),
 			Voters: append([]string{}, s.GetVoters()...), Learners: append([]string{}, s.GetNonvoters()...),
 		})
 	}

@@ -66,18 +66,13 @@ func (q *AuditQuery) matches(r *rpc.AuditRecord) bool {
 
 // ReadAudit merges the audit logs of control and of the room shards, by time, and
 // returns the newest records. more reports whether there are older ones. With a room
-// it only reads that room's shard.
+// it only reads the shards that have had the room, because records stay where they were written.
 func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, q AuditQuery) (records []Audit, more bool, err error) {
-	shards := []uint32{0} // control
-	for _, p := range state.GetPlacements() {
-		shards = append(shards, p.GetShards()...)
-	}
+	shards := append([]uint32{0}, rpc.RoomShards(state)...) // with control
 	if q.Room != "" {
-		shard, ok := rpc.ShardOf(state, q.Room)
-		if !ok {
+		if shards = shardsEver(state, q.Room); len(shards) == 0 {
 			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard holds %s; try again", q.Room)
 		}
-		shards = []uint32{shard}
 	}
 	var kept []*rpc.AuditRecord
 	for _, shard := range shards {
@@ -110,6 +105,23 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 		})
 	}
 	return records, more || from > 0, nil
+}
+
+// shardsEver returns the shards that have had a name.
+func shardsEver(state *rpc.ControlState, room string) []uint32 {
+	shard, ok := rpc.ShardOf(&rpc.ControlState{Routes: &rpc.Routes{First: rpc.FirstShards(state)}}, room)
+	if !ok {
+		return nil
+	}
+	shards := []uint32{shard}
+	for _, cut := range state.GetRoutes().GetCuts() {
+		if cut.GetFrom() == shard && cut.Moves(room) {
+			if shard = cut.GetTo(); !slices.Contains(shards, shard) {
+				shards = append(shards, shard)
+			}
+		}
+	}
+	return shards
 }
 
 // startOfMillisecond returns the place of the first record that has the time of record i.

@@ -101,3 +101,16 @@ func TestPagesOfTheAuditLogSkipNothing(t *testing.T) {
 		t.Errorf("%d records were not read", next)
 	}
 }
+
+func TestTheAuditLogOfARoomCoversItsEarlierShards(t *testing.T) {
+	l := &auditLog{} // every room shard has this record
+	l.add(1, "mia", "ban", "room lobby, user eve, as moderator")
+	lobby := []*rpc.CutRule{{Pattern: "lobby", Moves: true}}
+	state := &rpc.ControlState{Routes: &rpc.Routes{First: []uint32{1}, Cuts: []*rpc.Cut{
+		{From: 1, To: 2}, {From: 1, To: 3, Rules: lobby}, {From: 3, To: 1, Rules: lobby},
+	}}}
+	records, _, err := view.ReadAudit(t.Context(), l, state, view.AuditQuery{Room: "lobby", Limit: 10})
+	if err != nil || len(records) != 2 || records[0].Shard != 1 || records[1].Shard != 3 {
+		t.Errorf("got %+v, %v; want the records of shards 1 and 3", records, err)
+	}
+}

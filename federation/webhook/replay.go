@@ -33,26 +33,35 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 	if w.GetOff() != "" {
 		return nil, protocol.Errorf(protocol.BadArgument, "webhook %s is off; switch it on first", name)
 	}
-	var shards []uint32
-	for _, shard := range state.View.Shards {
-		if shard.Shard != 0 { // control has no rooms
-			shards = append(shards, shard.Shard)
-		}
-	}
-	answers, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
-	var asking sync.WaitGroup
-	for i, shard := range shards {
-		asking.Go(func() {
-			answers[i], errs[i] = s.streams.Replay(ctx, &rpc.ReplayRequest{Webhook: name, Shard: shard, LastMs: lastMS})
-		})
-	}
-	asking.Wait()
 	since, complete := int64(0), true
-	for i, a := range answers {
-		if errs[i] != nil {
-			return nil, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may come already; it is safe to ask again", shards[i], rpc.Detail(errs[i]))
+	asked := map[uint32]bool{0: true} // control has no rooms
+	for {
+		var shards []uint32
+		for _, shard := range state.View.Shards {
+			if !asked[shard.Shard] {
+				shards, asked[shard.Shard] = append(shards, shard.Shard), true
+			}
 		}
-		since, complete = max(since, a.GetSinceMs()), complete && a.GetComplete()
+		if len(shards) == 0 {
+			break
+		}
+		answers, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
+		var asking sync.WaitGroup
+		for i, shard := range shards {
+			asking.Go(func() {
+				answers[i], errs[i] = s.streams.Replay(ctx, &rpc.ReplayRequest{Webhook: name, Shard: shard, LastMs: lastMS})
+			})
+		}
+		asking.Wait()
+		for i, a := range answers {
+			if errs[i] != nil {
+				return nil, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may come already; it is safe to ask again", shards[i], rpc.Detail(errs[i]))
+			}
+			since, complete = max(since, a.GetSinceMs()), complete && a.GetComplete()
+		}
+		if state.State.GetLayout() != nil {
+			state = s.cluster.Refresh(ctx) // a shard may have been split before it was asked
+		}
 	}
 	if t := s.target(name); t != nil {
 		t.resume()

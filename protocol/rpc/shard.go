@@ -37,6 +37,23 @@ func NewestShards(nodes []*NodeStatus) []*ShardStatus {
 	return slices.SortedFunc(maps.Values(newest), func(a, b *ShardStatus) int { return cmp.Compare(a.GetShard(), b.GetShard()) })
 }
 
+// AllShards is NewestShards, and also has the shards of which no answering node has a replica with data. Those have no
+// leader, and the members that they are meant to have.
+func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
+	all := NewestShards(nodes)
+	for _, id := range RoomShards(state) {
+		i, found := slices.BinarySearchFunc(all, id, func(s *ShardStatus, id uint32) int { return cmp.Compare(s.GetShard(), id) })
+		r := ReplicasOf(state, id)
+		unknown := &ShardStatus{Shard: id, Voters: r.GetVoters(), Nonvoters: r.GetLearners(), Problem: "no node that answers has its data"}
+		if !found {
+			all = slices.Insert(all, i, unknown)
+		} else if r != nil && len(all[i].GetVoters()) == 0 && all[i].GetLeader() == "" {
+			all[i] = unknown
+		}
+	}
+	return all
+}
+
 func newer(a, b *ShardStatus) bool {
 	knows := func(s *ShardStatus) int { return min(1, len(s.GetLeader())) }
 	leads := func(s *ShardStatus) int {

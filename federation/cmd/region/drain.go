@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	regions "github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -90,6 +92,10 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionVi
 			}
 			if left == "" {
 				return v, nil
+			}
+			if i := slices.IndexFunc(v.Obstacles, func(o regions.Obstacle) bool { return o.Placement != "" }); i >= 0 && left == remains(regionView{Leads: v.Leads, Bound: v.Bound}) && len(v.Leads) == len(v.Bound) {
+				return v, fmt.Errorf("the clients have left %s, but it cannot become empty: %s. It is still being drained; to cancel the drain, run barrage region return %[1]s",
+					v.Region, operator.Printable(v.Obstacles[i].Message))
 			}
 			if left != shown && !c.JSON {
 				c.Progressf("")

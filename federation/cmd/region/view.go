@@ -52,14 +52,14 @@ type edgeView struct {
 // viewRegions returns all regions, by name, that have a node, an edge or a state.
 func viewRegions(st *rpc.ClusterStatusResponse) []regionView {
 	state, now := st.GetState(), regions.NewView(st.GetState(), st.GetNodes())
-	leaderless := 0
-	for _, s := range now.Shards {
-		if s.Leader == "" {
-			leaderless++
-		}
-	}
 	views := make([]regionView, 0, len(now.Regions))
 	for _, r := range now.Regions {
+		leaderless := 0
+		for _, s := range now.Shards {
+			if s.Leader == "" && r.MayLead(s) {
+				leaderless++
+			}
+		}
 		v := regionView{
 			Region: r.Name, State: r.State, Since: r.Since, Reason: r.Reason, Sessions: uint32(r.Sessions),
 			Endpoints: append([]string{}, rpc.RegionOf(state, r.Name).GetEndpoints()...),

@@ -32,13 +32,14 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		return nil, err
 	}
 	var sums []Checksum
-	for _, shard := range rpc.NewestShards(st.GetNodes()) {
+	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
 		res, err := core.CompareReplicas(ctx, &rpc.BeginChecksumRequest{Shard: shard.GetShard()})
 		if err := cmp.Or(err, (&rpc.ControlResult{Code: res.GetCode(), Message: res.GetMessage()}).Err()); err != nil {
 			return nil, err
 		}
+		everywhere := rpc.ReplicasOf(st.GetState(), shard.GetShard()) == nil
 		for _, n := range st.GetState().GetNodes() {
-			if !n.GetRemoved() {
+			if !n.GetRemoved() && (everywhere || slices.Contains(shard.GetVoters(), n.GetId()) || slices.Contains(shard.GetNonvoters(), n.GetId())) {
 				sums = append(sums, Checksum{Shard: shard.GetShard(), Index: res.GetIndex(), Node: n.GetId(), Version: n.GetVersion()})
 			}
 		}
