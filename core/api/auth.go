@@ -55,6 +55,9 @@ var allowed = map[string][]pki.Role{
 	rpc.Peer_QueryShard_FullMethodName:    {pki.Core},
 	rpc.Peer_CopyShard_FullMethodName:     {pki.Core},
 
+	rpc.Peer_DecideCut_FullMethodName:    {pki.Core},
+	rpc.Peer_PrepareSplit_FullMethodName: {pki.Core},
+
 	rpc.Peer_Relay_FullMethodName:   {pki.Core},
 	rpc.Peer_Head_FullMethodName:    {pki.Core},
 	rpc.Peer_Propose_FullMethodName: {pki.Core},

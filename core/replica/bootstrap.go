@@ -4,14 +4,20 @@ import (
 	"math/rand/v2"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A shard's log begins at a random index, so that a re-created cluster does not use the same indexes again. Epochs of
 // rooms are log indexes, and clients may return with an epoch of the old cluster. For two clusters that have written
 // a billion entries each, the probability of a common index is one in two million.
 const (
-	minStart = 1 << 40 // above the logs that began at 1
+	// minStart is above the logs that began at 1. A restore shifts the inherited epochs of a split shard to below the
+	// start, so it also leaves space for 128 generations of splits.
+	minStart = 1 << 49
 	maxStart = 1 << 52 // indexes stay below 2^53, because many JSON parsers lose digits above it
+	// childDistance is how far a new shard's log begins above its parent's: at least this, and less than twice as far.
+	childDistance = 1 << 41
 )
 
 // bootstrap makes peers the members of a shard that has none. The shard gets an empty state at a random index, as if
@@ -38,4 +44,12 @@ func (s *Shard) bootstrap(peers []Peer) error {
 		meta.Configuration.Servers = append(meta.Configuration.Servers, p.server())
 	}
 	return s.snaps.setMark(meta)
+}
+
+// PlanChild returns the first index and the members of a shard that is split from this one. Leader only.
+func (s *Shard) PlanChild() (firstIndex uint64, members []*rpc.ShardMember) {
+	for _, p := range s.Peers() {
+		members = append(members, &rpc.ShardMember{Id: p.ID, Address: p.Address, Voter: p.Voter})
+	}
+	return s.LastIndex() + childDistance + rand.Uint64N(childDistance), members
 }

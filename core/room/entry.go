@@ -78,6 +78,7 @@ const (
 	opPatterns        = 24
 	opReplayEvents    = 27
 	opEraseName       = 28
+	opCutShard        = 29
 )
 
 // Known reports whether every replica can apply an encoded rpc.Command of an edge. A core node refuses other commands
@@ -86,7 +87,7 @@ const (
 func Known(cmd []byte) bool {
 	c, err := parseCommand(cmd)
 	// Only the leader writes these, when all replicas are ready.
-	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns && c.op != opEraseName
+	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns && c.op != opEraseName && c.op != opCutShard
 }
 
 // parseCommand finds the only operation of a command. A new meaning needs a new operation, because an old version
@@ -103,7 +104,7 @@ func parseCommand(cmd []byte) (command, error) {
 			return command{}, nil
 		}
 		switch num {
-		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName:
+		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opCutShard:
 			if fields > 0 || kind != protowire.BytesType {
 				return command{}, nil
 			}

@@ -39,6 +39,10 @@ func (s *Shard) eraseName(body []byte, res *rpc.Result) {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
+	if in.Cut < s.cuts.last {
+		res.Code = uint32(protocol.Fenced)
+		return
+	}
 	s.eraseCopies(in.User, in.Rooms)
 	o := s.outbox
 	if o == nil {

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -26,6 +27,9 @@ const (
 	maxTTL = 600_000 // ms; members of a dead edge stay visible for this long
 )
 
+// ended is the next ordinal of a generation that a cut has ended.
+const ended = 0
+
 // lane is what the shard knows about one edge incarnation.
 type lane struct {
 	edge         uint64
@@ -33,7 +37,7 @@ type lane struct {
 	ttl          int64 // ms
 	until        int64 // the lease is valid while time <= until
 	generation   uint64
-	next         uint64              // ordinal of the generation's next command; >= 2
+	next         uint64              // ordinal of the generation's next command; >= 2, or ended
 	held         map[string]struct{} // rooms in which a publish was refused temporarily, and users in rooms (slow mode)
 
 	rooms map[*room]struct{} // rooms in which the edge has sessions
@@ -52,6 +56,11 @@ func (s *Shard) accept(sec *section) (l *lane, fresh bool, reset protocol.Code) 
 	}
 	l = s.lanes[sec.edge]
 	switch {
+	case starts && lease.Cut < s.cuts.last:
+		if l != nil && l.next == ended {
+			s.extend(l) // the edge is alive, and waits for the route
+		}
+		return nil, false, protocol.Fenced
 	case l == nil && !starts:
 		return nil, false, protocol.LaneUnknown
 	case l == nil && len(s.lanes) >= s.limits.lanes, len(sec.commands) > s.limits.holds:
@@ -64,7 +73,7 @@ func (s *Shard) accept(sec *section) (l *lane, fresh bool, reset protocol.Code) 
 		return nil, false, protocol.Fenced
 	case sec.generation > l.generation && !starts:
 		return nil, false, protocol.Fenced
-	case sec.generation == l.generation && sec.first != l.next:
+	case sec.generation == l.generation && (sec.first != l.next || l.next == ended):
 		return nil, false, protocol.Fenced
 	case sec.generation == l.generation && len(l.held)+len(sec.commands) > s.limits.holds:
 		return nil, false, protocol.Overloaded
@@ -94,7 +103,9 @@ func (l *lane) renew(lease *rpc.Lease) {
 
 // extend renews a lane's lease for its ttl, from now on.
 func (s *Shard) extend(l *lane) {
-	l.until = s.time + l.ttl
+	if l.until = s.time + l.ttl; l.next == ended {
+		l.until = max(l.until, s.time+cutTTL)
+	}
 	s.nextLeaseEnd = min(s.nextLeaseEnd, l.until)
 	if !l.dirty {
 		l.dirty = true
@@ -141,9 +152,13 @@ func (s *Shard) expireLeases() {
 
 // renewAll extends every lease, because no edge could renew its lease during an election.
 func (s *Shard) renewAll() {
-	for _, edge := range slices.Sorted(maps.Keys(s.lanes)) {
-		s.extend(s.lanes[edge])
+	for _, l := range s.lanesInOrder() {
+		s.extend(l)
 	}
+}
+
+func (s *Shard) lanesInOrder() []*lane {
+	return slices.SortedFunc(maps.Values(s.lanes), func(a, b *lane) int { return cmp.Compare(a.edge, b.edge) })
 }
 
 // ofLeader reports whether l only stands in for a lane, because the shard publishes a message itself.

@@ -41,6 +41,7 @@ func (s *Shard) Load(r machine.Reader) error {
 		{keyReacted, s.loadReacted},
 		{keyDigest, s.loadDigest},
 		{keyQueue, s.loadQueue},
+		{keyCut, s.loadCut},
 	} {
 		err := scanKind(r, part.kind, func(key, value []byte) error {
 			v, err := machine.OpenValue(key, value)

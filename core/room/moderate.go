@@ -11,13 +11,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// moderate applies a Moderate command of a lane or of the leader. top is the highest rank that this caller may use. A
-// repeated command is harmless: a mute starts again, and everything else has no further effect.
-func (s *Shard) moderate(body []byte, top rpc.Rank, res *rpc.Result) {
+// moderate applies a Moderate command of a lane or of the leader. top is the highest rank that this caller may use, and
+// cut is one that it must know. A repeated command is harmless: a mute starts again, and everything else has no further
+// effect.
+func (s *Shard) moderate(body []byte, top rpc.Rank, cut uint64, res *rpc.Result) {
 	m := &rpc.Moderate{}
 	if proto.Unmarshal(body, m) != nil || !validName(m.Room, protocol.MaxRoomName) || !validName(m.Actor, protocol.MaxUser) ||
 		len(m.Name) > protocol.MaxName || !s.mayUse(top, m.Rank) {
 		res.Code = uint32(protocol.BadCommand)
+		return
+	}
+	if m.Cut < cut {
+		res.Code = uint32(protocol.Fenced)
 		return
 	}
 	if r := s.rooms[m.Room]; r != nil {

@@ -53,6 +53,7 @@ type eventQueue struct {
 type reference struct {
 	time  int64 // the shard's time
 	bytes int
+	name  string // of its room; empty: it is about none
 	room  *room  // nil: it refers to no messages
 	last  uint64 // seq of the last message
 }
@@ -254,7 +255,7 @@ func (s *Shard) loadEvent(k, v []byte) bool {
 	if !ok {
 		return false
 	}
-	ref := reference{time: h.time, bytes: h.bytes}
+	ref := reference{time: h.time, bytes: h.bytes, name: h.room}
 	if h.count > 0 {
 		if ref.room = s.rooms[h.room]; ref.room == nil || ref.room.epoch != h.epoch {
 			return false
@@ -274,7 +275,7 @@ func (s *Shard) referIn(queue int, h *happening, r *room) {
 	v := h.append(machine.BeginValue(s.value))
 	s.batch.Set(k, machine.EndValue(k, v))
 	s.key, s.value = k, v
-	ref := reference{time: h.time, bytes: h.bytes}
+	ref := reference{time: h.time, bytes: h.bytes, name: h.room}
 	if h.count > 0 {
 		ref.room, ref.last = r, h.last()
 	}

@@ -164,7 +164,7 @@ func (x *Restore) retractLater() error {
 		if m.Action == protocol.Purge && x.shard.Level() < rpc.LevelPurge {
 			return fmt.Errorf("data of level 1 cannot erase user %q: restore without the list and without newer settings, and use barrage room erase once the level has risen", m.User)
 		}
-		m.Actor, m.Rank = restoreActor, uint32(rpc.Rank_OPERATOR)
+		m.Actor, m.Rank, m.Cut = restoreActor, uint32(rpc.Rank_OPERATOR), x.shard.LastCut()
 		res, err := x.apply(wait, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 		switch code := protocol.Code(res.GetCode()); {
 		case err != nil:
@@ -193,7 +193,7 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 		if s.Level() < rpc.LevelEraseName || !hasNames && !s.hasCopiesBefore(e) {
 			continue
 		}
-		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms}}})
+		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastCut()}}})
 		if code := protocol.Code(res.GetCode()); err != nil || code != protocol.OK {
 			return cmp.Or(err, fmt.Errorf("erase the name of user %q in events: %s", e.User, code))
 		}

@@ -27,6 +27,9 @@ type Effects struct {
 	// Erased is set if a user was erased. Events that were read before may still have the name or the messages.
 	Erased bool
 
+	// Cut is the cut that the entry has carried out, after all of its sections; nil: none. Shared, read only.
+	Cut *rpc.CutShard
+
 	ReactCommands int // in the entry, including repeated ones
 }
 

@@ -57,6 +57,7 @@ type Shard struct {
 
 	settings settingsTotals
 	reviews  reviewTotals
+	cuts     cuts
 
 	// Derived.
 	peaks        struct{ rooms, moderated shrink.Peak }
@@ -219,7 +220,7 @@ func (s *Shard) laneCommand(l *lane, c command, res *rpc.Result) {
 		if s.Level() >= rpc.LevelBackEnd {
 			top = rpc.Rank_BACK_END
 		}
-		s.moderate(c.body, top, res)
+		s.moderate(c.body, top, 0, res) // the lane was checked when its generation began
 	case opReact:
 		s.react(l, c.body, res)
 	case opLease:
@@ -251,7 +252,7 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 	case opRaiseLevel:
 		s.raiseLevel(c.body, res)
 	case opModerate:
-		s.moderate(c.body, rpc.Rank_OPERATOR, res)
+		s.moderate(c.body, rpc.Rank_OPERATOR, s.cuts.last, res)
 	case opWebhooks:
 		s.setWebhooks(c.body, res)
 	case opEventsDelivered:
@@ -260,6 +261,8 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 		s.replayEvents(c.body, res)
 	case opEraseName:
 		s.eraseName(c.body, res)
+	case opCutShard:
+		s.cuts.asked = append(s.cuts.asked, askedCut{c.body, res})
 	case opPatterns:
 		s.setPatterns(c.body, res)
 	case opPolicies:
@@ -312,6 +315,7 @@ func (s *Shard) finish() *Effects {
 	for i := range s.decisions {
 		s.happened(&s.decisions[i], nil)
 	}
+	s.decideCuts()
 	s.decisions, s.written = nil, nil
 
 	effects := s.effects

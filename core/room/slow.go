@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"encoding/binary"
+	"strings"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
@@ -88,6 +89,11 @@ func (s *Shard) endFirstPause() {
 	x := s.pauses.byEnd[0]
 	s.pauses.remove(x)
 	s.batch.Delete(pauseKey(x))
+}
+
+func roomOfPause(key string) string {
+	name, _, _ := strings.Cut(key, "\x00")
+	return name
 }
 
 func pauseKey(x *pause) []byte { return append([]byte{keyPause}, x.key...) }

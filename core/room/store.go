@@ -54,6 +54,8 @@ import (
 //	N room                     review queue: held and reported messages that wait, decisions, version (uvarints);
 //	                           without room: see reviewTotals
 //	Q length room id           rpc.StoredReview
+//	C                          the id of the last cut that was carried out (uvarint), and the newest decision, an rpc.CutShard
+//	G                          the shards that have stored the inherited references: see origins
 //	S length room source user  how many waiting items the user has added (uvarint); source h (held) or r (report)
 //
 // The indexes of review queues have the id of an item as their value (uvarint):
@@ -101,6 +103,9 @@ const (
 	keyEpochShift = 'q'
 
 	keyPause = 'z'
+
+	keyCut     = 'C'
+	keyOrigins = 'G'
 
 	keySettings = 'v'
 	keyDigest   = 'V'
