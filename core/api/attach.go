@@ -50,7 +50,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	if s.shards.State().GetCluster() == "" {
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; attach to another one")
 	}
-	problems, err := s.admit(stream, e.mostProblems) // before attach, which ends the edge's older stream
+	problems, err := s.admit(stream, e.mostProblems, hello.GetRegion()) // before attach, which ends the edge's older stream
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 
 	state := stateCursor{changes: e.stateChanges}
 	state.sent, state.moved = s.shards.ForEdges()
-	survive := s.shards.PlacementSurvives(state.sent.State)
+	survive := s.directory.PlacementSurvives(state.sent.State)
 	err = stream.Send(s.welcome(state.sent.State, survive, problems))
 	sent := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
@@ -77,7 +77,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 			if err = s.reportHealth(stream, &told); err == nil {
 				err = stream.Send(s.beat(hello.GetIncarnation()))
 			}
-			if now := s.shards.PlacementSurvives(state.sent.State); err == nil && now != survive {
+			if now := s.directory.PlacementSurvives(state.sent.State); err == nil && now != survive {
 				survive = now
 				err = stream.Send(s.welcome(state.sent.State, survive, told.sent))
 			}
@@ -112,7 +112,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 func (s *Server) welcome(state *rpc.ControlState, survive string, problems *rpc.Health) *rpc.AttachResponse {
 	return &rpc.AttachResponse{Frame: &rpc.AttachResponse_Welcome{Welcome: &rpc.Welcome{
 		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: survive,
-		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.shards.Times(), Health: problems,
+		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.directory.Times(), Health: problems,
 	}}}
 }
 
@@ -168,13 +168,15 @@ func checkHello(h *rpc.Edge, incarnation uint64) error {
 }
 
 // admit returns this node's health for a new edge, or an error if the edge has asked for a healthier node.
-func (s *Server) admit(stream rpc.Core_AttachServer, mostProblems *uint32) (*rpc.Health, error) {
+func (s *Server) admit(stream rpc.Core_AttachServer, mostProblems *uint32, region string) (*rpc.Health, error) {
 	if err := s.health.SendAway(); err != nil {
 		return nil, err
 	}
 	h := s.health.Problems()
-	if mostProblems != nil && uint32(len(h.GetProblems())) > *mostProblems {
-		first := h.GetProblems()[0]
+	if mostProblems == nil {
+		return h, nil
+	}
+	if first := s.health.Objection(h, *mostProblems, region); first != nil {
 		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
 		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %d: %s", s.cfg.Self.GetId(), first.GetShard(), first.GetProblem())
 	}
@@ -201,7 +203,9 @@ func (s *Server) reportHealth(stream rpc.Core_AttachServer, r *healthReport) err
 	}
 	before := r.sent
 	r.set(s.health.Problems())
-	if slices.EqualFunc(before.GetProblems(), r.sent.GetProblems(), func(a, b *rpc.ShardProblem) bool { return a.GetShard() == b.GetShard() }) {
+	if slices.EqualFunc(before.GetProblems(), r.sent.GetProblems(), func(a, b *rpc.ShardProblem) bool {
+		return a.GetShard() == b.GetShard() && a.GetLimited() == b.GetLimited()
+	}) {
 		return nil
 	}
 	return stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Health{Health: r.sent}})

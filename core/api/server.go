@@ -18,6 +18,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/directory"
 	"github.com/barrage-im/barrage/core/duty"
 	"github.com/barrage-im/barrage/core/events"
 	"github.com/barrage-im/barrage/core/feed"
@@ -72,21 +73,22 @@ type Server struct {
 	wg      sync.WaitGroup
 	closing sync.Mutex // held while ctx is ended, and while a replica adds to wg
 
-	shards   *shards.Set
-	port     *port.Port
-	peers    *peers.Pool
-	control  *peers.Control
-	tracing  *tracing.Recorder
-	lanes    *lane.Router
-	members  *members.Manager
-	health   *health.Monitor
-	feeds    *feed.Server
-	events   *events.Server
-	level    *duty.Level
-	clocks   *duty.Clocks
-	tables   *duty.Tables
-	networks *networks.Store
-	activity *activityService
+	shards    *shards.Set
+	port      *port.Port
+	peers     *peers.Pool
+	directory *directory.Directory
+	control   *peers.Control
+	tracing   *tracing.Recorder
+	lanes     *lane.Router
+	members   *members.Manager
+	health    *health.Monitor
+	feeds     *feed.Server
+	events    *events.Server
+	level     *duty.Level
+	clocks    *duty.Clocks
+	tables    *duty.Tables
+	networks  *networks.Store
+	activity  *activityService
 
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
@@ -112,6 +114,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	}, s.shards, log, reg)
 	ownCluster := []grpc.DialOption{peers.Naming(cfg.Cluster.ID), grpc.WithUnaryInterceptor(s.port.CheckStatus)}
 	s.peers = peers.NewPool(s.shards, cfg.Credentials, s.port.Dial, log, ownCluster...)
+	s.directory = directory.New(s.shards, s.peers)
 	s.control = peers.NewControl(s.shards, s.peers)
 	if s.tracing, err = tracing.Start(s.shards, s.peers, log, reg); err != nil {
 		s.cancel()
@@ -128,8 +131,8 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
 		},
 	}, s.shards, s.peers, s.control, log)
-	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.shards, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
-	s.health = health.NewMonitor(s.shards, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
+	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
+	s.health = health.NewMonitor(s.shards, s.directory, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
 	s.feeds = feed.NewServer(s.ctx, feed.Config{
 		Head: s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
 	}, s.shards, reg)
@@ -150,6 +153,8 @@ func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.shards.Open(node)
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
+	s.wg.Go(func() { s.directory.Run(s.ctx) })
+	s.wg.Go(func() { s.followDirectory(s.ctx) })
 	s.wg.Go(func() { s.clocks.Run(s.ctx) })
 	s.wg.Go(func() { s.followShares(s.ctx) })
 	s.wg.Go(func() { s.networks.Spread(s.ctx, s.peers) })
@@ -192,12 +197,27 @@ func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
 			s.reportBackups()
 			s.feeds.Sweep(time.Now())
 		} else {
-			s.lanes.ResetStale(shard)
+			s.lanes.ResetStale(shard.ID())
 			s.tables.Sync(shard)
 			s.events.LogDelivered(shard)
 		}
 		s.level.Check(ctx, shard)
 	})
+}
+
+// followDirectory tells the lanes and the feeds when a shard is to be reached in another way, until ctx ends.
+func (s *Server) followDirectory(ctx context.Context) {
+	for {
+		changed := s.directory.Changes()
+		for _, shard := range rpc.RoomShards(s.shards.State()) {
+			s.lanes.ResetStale(shard)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Serve accepts connections until Close. It may be called once.

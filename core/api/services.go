@@ -45,6 +45,11 @@ func (p peerService) Relay(stream rpc.Peer_RelayServer) error {
 	return p.s.lanes.ServeRelay(stream)
 }
 
+// WatchReplicas describes this node's replicas to another node.
+func (p peerService) WatchReplicas(_ *rpc.StatusRequest, stream rpc.Peer_WatchReplicasServer) error {
+	return p.s.directory.Report(p.s.ctx, stream)
+}
+
 // Follow reads one queue of a shard for one webhook.
 func (e eventsService) Follow(stream rpc.Events_FollowServer) error {
 	return e.s.events.Follow(stream)
@@ -103,17 +108,19 @@ func (p peerService) BeginChecksum(ctx context.Context, req *rpc.BeginChecksumRe
 
 // CompareReplicas passes BeginChecksum on to the shard's leader.
 func (o operatorService) CompareReplicas(ctx context.Context, req *rpc.BeginChecksumRequest) (*rpc.BeginChecksumResponse, error) {
-	shard := o.s.shards.Get(req.GetShard())
-	if shard != nil && shard.Allows(rpc.LevelChecksums) {
-		if id, address, ok := shard.Leader(); ok && id != o.s.cfg.Self.GetId() {
-			conn, err := o.s.peers.Conn(address)
-			if err != nil {
-				return nil, err
-			}
-			return rpc.NewPeerClient(conn).BeginChecksum(ctx, req)
+	shard := o.s.shards.Serving(req.GetShard())
+	id, address, led := o.s.directory.Leader(req.GetShard())
+	switch {
+	case led && id != o.s.cfg.Self.GetId() && (shard == nil || shard.Allows(rpc.LevelChecksums)):
+		conn, err := o.s.peers.Conn(address)
+		if err != nil {
+			return nil, err
 		}
+		return rpc.NewPeerClient(conn).BeginChecksum(ctx, req)
+	case !led && shard == nil && rpc.PlacementOf(o.s.shards.State(), req.GetShard()) != nil:
+		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "this node reaches no leader of the shard; try again when it has one"}, nil
 	}
-	return duty.BeginChecksum(ctx, shard), nil
+	return duty.BeginChecksum(ctx, o.s.shards.Get(req.GetShard())), nil
 }
 
 // KeepSpans stores the spans of an edge.

@@ -18,7 +18,7 @@ import (
 )
 
 // Follow reads one queue of a shard for one webhook. It ends without an error when this node no longer leads the shard,
-// after a replay or an erasure, and when another reader has taken over: a service mesh would count an error against the node.
+// after a replay, an erasure or a cut, and when another reader has taken over: a service mesh would count an error against the node.
 func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -37,6 +37,9 @@ func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 		return call.ErrClosing
 	}
 	f := &eventStream{s: s, stream: stream, acks: acks, broken: broken, webhook: start.GetWebhook(), at: eventQueue{start.GetShard(), start.GetQueue()}}
+	if err := s.elsewhere(start.GetShard()); err != nil {
+		return err
+	}
 	if f.shard = s.shards.RoomShard(start.GetShard()); f.shard == nil || start.GetQueue() >= rpc.EventQueues {
 		return status.Errorf(codes.InvalidArgument, "there is no queue %d of a shard %d with rooms; a shard has queues 0 to %d", start.GetQueue(), start.GetShard(), rpc.EventQueues-1)
 	}
@@ -191,6 +194,8 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 		case <-f.reader.wake:
 			more = true
 		case <-f.reader.evicted:
+			return nil
+		case <-f.shard.Done():
 			return nil
 		case <-moved:
 			if moved = f.shard.LeaderChanges(); !f.shard.IsLeader() {

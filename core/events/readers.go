@@ -116,14 +116,14 @@ func (e *eventReaders) notify(shard uint32, queues uint16) {
 	}
 }
 
-// evictWaiting ends the streams of a shard that have unacknowledged events, so that those are read again.
-func (e *eventReaders) evictWaiting(shard uint32) {
+// evict ends the streams of a shard: all, or those with unacknowledged events. These events are then read again.
+func (e *eventReaders) evict(shard uint32, all bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for q := range uint32(rpc.EventQueues) {
 		readers := e.active[eventQueue{shard, q}]
 		for webhook, r := range readers {
-			if !r.unanswered.IsZero() {
+			if all || !r.unanswered.IsZero() {
 				close(r.evicted)
 				delete(readers, webhook)
 			}

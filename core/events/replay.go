@@ -14,6 +14,9 @@ import (
 
 // Replay moves the cursors of a webhook back, in a shard that this node leads.
 func (s *Server) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.ReplayResponse, error) {
+	if err := s.elsewhere(req.GetShard()); err != nil {
+		return nil, err
+	}
 	shard := s.shards.RoomShard(req.GetShard())
 	switch {
 	case shard == nil:

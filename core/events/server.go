@@ -9,6 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
@@ -47,8 +49,16 @@ func NewServer(ctx context.Context, set *shards.Set, reg prometheus.Registerer) 
 // Wait waits for the server's goroutines, after its context and all streams have ended.
 func (s *Server) Wait() { s.wg.Wait() }
 
-// Restored wakes all readers of a shard whose state a snapshot has replaced.
-func (s *Server) Restored(shard uint32) { s.readers.notify(shard, 1<<rpc.EventQueues-1) }
+// Restored ends the streams of a shard whose state a snapshot or a split has replaced.
+func (s *Server) Restored(shard uint32) { s.readers.evict(shard, true) }
+
+// elsewhere returns an error for a shard that only other nodes may have. This node may not even know of it yet.
+func (s *Server) elsewhere(shard uint32) error {
+	if shard == shards.ControlID || s.shards.Get(shard) != nil || s.shards.State().GetLayout() == nil {
+		return nil
+	}
+	return status.Errorf(codes.Unavailable, "%s has no replica of shard %d: ask the shard's leader", s.shards.Self().GetId(), shard)
+}
 
 // Applied wakes readers, and counts what was lost.
 func (s *Server) Applied(shard uint32, e *room.Effects) {
@@ -56,7 +66,7 @@ func (s *Server) Applied(shard uint32, e *room.Effects) {
 		s.readers.notify(shard, e.Events)
 	}
 	if e.Erased {
-		s.readers.evictWaiting(shard)
+		s.readers.evict(shard, false)
 	}
 	if e.EventsExpired > 0 {
 		s.metrics.eventsLost.WithLabelValues("age").Add(float64(e.EventsExpired))

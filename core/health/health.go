@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/directory"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
@@ -24,6 +25,7 @@ import (
 // A Monitor knows whether this node is of use to edges.
 type Monitor struct {
 	shards     *shards.Set
+	directory  *directory.Directory
 	peers      *peers.Pool
 	relayFails func(address string) bool
 	notJoined  func() error
@@ -31,13 +33,14 @@ type Monitor struct {
 
 	wg      sync.WaitGroup
 	removed atomic.Bool // the other nodes have removed this one from the cluster
+	wasFit  atomic.Bool // this node has once had no problem that made it unready
 	asking  atomic.Bool // askIfRemoved is running
 }
 
 // NewMonitor returns a monitor. relayFails reports whether commands cannot be sent to the node at an address.
 // notJoined returns the reason why this node is not a member of its cluster, or nil.
-func NewMonitor(set *shards.Set, pool *peers.Pool, relayFails func(address string) bool, notJoined func() error, log *slog.Logger) *Monitor {
-	return &Monitor{shards: set, peers: pool, relayFails: relayFails, notJoined: notJoined, log: log}
+func NewMonitor(set *shards.Set, dir *directory.Directory, pool *peers.Pool, relayFails func(address string) bool, notJoined func() error, log *slog.Logger) *Monitor {
+	return &Monitor{shards: set, directory: dir, peers: pool, relayFails: relayFails, notJoined: notJoined, log: log}
 }
 
 // Wait waits for the calls that Check has started.
@@ -45,12 +48,13 @@ func (m *Monitor) Wait() { m.wg.Wait() }
 
 // Troubled reports whether a replica has a problem, so that this node may lack new messages.
 func (m *Monitor) Troubled() bool {
-	return slices.ContainsFunc(m.shards.All(), func(shard *replica.Shard) bool { return shard.Problem() != nil })
+	return slices.ContainsFunc(m.problems(), func(p problem) bool { return !p.limited && !errors.Is(p.err, errNoRelay) })
 }
 
 var (
-	errRemoved = errors.New("this node was removed from the cluster: stop it, or start it with an empty data directory to add it again")
-	errNoRelay = errors.New("this node cannot connect to the shard's leader")
+	errRemoved  = errors.New("this node was removed from the cluster: stop it, or start it with an empty data directory to add it again")
+	errNoLeader = errors.New("this node has no replica of the shard, and reaches no leader of it")
+	errNoRelay  = errors.New("this node cannot connect to the shard's leader")
 )
 
 // Ready returns the reason why this node cannot serve edges, or nil if it can.
@@ -61,9 +65,9 @@ func (m *Monitor) Ready() error {
 	if m.shards.State().GetCluster() == "" {
 		return cmp.Or(m.notJoined(), errors.New("this node is not a member of a cluster yet"))
 	}
-	for _, shard := range m.shards.All() {
-		if err := m.problem(shard); err != nil {
-			return fmt.Errorf("shard %d: %w", shard.ID(), err)
+	for _, p := range m.problems() {
+		if !p.limited {
+			return fmt.Errorf("shard %d: %w", p.shard, p.err)
 		}
 	}
 	return nil
@@ -90,33 +94,14 @@ func (m *Monitor) SendAway() error {
 	return nil
 }
 
-// problem returns the reason why this node cannot serve a shard well, or nil if it can.
-func (m *Monitor) problem(shard *replica.Shard) error {
-	if err := shard.Problem(); err != nil {
-		return err
-	}
-	_, address, _ := shard.Leader()
-	if m.relayFails(address) {
-		return errNoRelay
-	}
-	return nil
-}
-
-// Problems lists the shards that this node cannot serve well.
-func (m *Monitor) Problems() *rpc.Health {
-	h := &rpc.Health{}
-	for _, shard := range m.shards.All() {
-		if err := m.problem(shard); err != nil {
-			h.Problems = append(h.Problems, &rpc.ShardProblem{Shard: shard.ID(), Problem: err.Error()})
-		}
-	}
-	return h
-}
-
 // Check finds out whether this node was removed from the cluster. It does not block; its calls end with ctx.
 func (m *Monitor) Check(ctx context.Context) {
 	var leaderless []uint32
-	for _, shard := range m.shards.All() {
+	all := m.shards.All()
+	if m.shards.State().GetLayout() != nil {
+		all = all[:1] // the groups of room shards drop nodes that remain members of the cluster
+	}
+	for _, shard := range all {
 		if _, _, led := shard.Leader(); !led {
 			leaderless = append(leaderless, shard.ID())
 		}
@@ -137,7 +122,10 @@ func (m *Monitor) Check(ctx context.Context) {
 func (m *Monitor) askIfRemoved(ctx context.Context, leaderless []uint32) {
 	self, state := m.shards.Self().GetId(), m.shards.State()
 	// A node that is still joining has no members in its replica.
-	joined := slices.DeleteFunc(leaderless, func(id uint32) bool { return len(m.shards.Get(id).Peers()) == 0 })
+	joined := slices.DeleteFunc(leaderless, func(id uint32) bool {
+		shard := m.shards.Get(id)
+		return shard == nil || len(shard.Peers()) == 0
+	})
 	answers, _ := m.peers.Statuses(ctx)
 	for _, other := range answers {
 		dropped := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {

@@ -64,7 +64,7 @@ func newLanes(r *Router, forward bool, limit int) *lanes {
 // propose submits a proposal, or relays it to the leader's node. It blocks while the lanes' budget is used up. An
 // error ends the stream.
 func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error {
-	shard := l.router.cfg.Shards.RoomShard(p.GetShard())
+	shard := l.router.cfg.Shards.Open(p.GetShard())
 	key := laneKey{edge, p.GetShard()}
 	n, cost, err := checkProposal(edge, p, shard)
 	switch {
@@ -84,10 +84,10 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		return err
 	}
 
-	leader := shard.IsLeader()
+	leader := shard != nil && shard.IsLeader()
 	var via *relay
 	if !leader && l.forward {
-		via = l.router.relayTo(shard)
+		via = l.router.relayTo(key.shard)
 	}
 	l.mu.Lock()
 	ln := l.laneLocked(key)
@@ -145,13 +145,14 @@ func removeDeadlines(commands []byte) {
 	}
 }
 
-// checkProposal returns the number of commands in a proposal, and their cost in bytes.
+// checkProposal returns the number of commands in a proposal, and their cost in bytes. If shard is nil, the leader
+// checks their level.
 func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost int, err error) {
 	switch {
 	case edge == 0 || p.GetGeneration() == 0 || p.GetFirst() == 0 || len(p.GetCommands()) == 0:
 		return 0, 0, status.Error(codes.InvalidArgument, "a proposal needs an edge, a generation, a first ordinal and commands")
-	case shard == nil:
-		return 0, 0, status.Errorf(codes.InvalidArgument, "no room shard %d on this node", p.GetShard())
+	case p.GetShard() == 0:
+		return 0, 0, status.Error(codes.InvalidArgument, "shard 0 is control, and has no rooms")
 	}
 	rest := p.GetCommands()
 	for ; len(rest) > 0; n++ {
@@ -162,7 +163,7 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 		if rest = after; !room.Known(command) {
 			return 0, 0, status.Error(codes.InvalidArgument, "this version does not support a command: upgrade the core nodes before the edges")
 		}
-		if !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop
+		if shard != nil && !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop
 			return 0, 0, errLevel
 		}
 	}

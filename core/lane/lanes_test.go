@@ -17,8 +17,9 @@ import (
 // levelOne is a node whose shards stay at level 1.
 type levelOne struct{}
 
-func (levelOne) All() []*replica.Shard           { return nil }
-func (levelOne) RoomShard(uint32) *replica.Shard { return &replica.Shard{} }
+func (levelOne) Open(uint32) *replica.Shard                  { return &replica.Shard{} }
+func (levelOne) Leader(uint32) (id, address string, ok bool) { return "", "", false }
+func (levelOne) Leads(string) bool                           { return false }
 
 func testRouter(t *testing.T) *Router {
 	return NewRouter(t.Context(), Config{Shards: levelOne{}}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())

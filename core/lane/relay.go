@@ -2,13 +2,11 @@ package lane
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -38,8 +36,8 @@ type relayed struct {
 }
 
 // relayTo returns the relay to a shard's leader. It is nil if there is no leader, or if this node is the leader.
-func (r *Router) relayTo(shard *replica.Shard) *relay {
-	id, address, ok := shard.Leader()
+func (r *Router) relayTo(shard uint32) *relay {
+	id, address, ok := r.cfg.Shards.Leader(shard)
 	if !ok || id == r.cfg.Node || address == "" {
 		return nil
 	}
@@ -116,7 +114,7 @@ func (l *relay) run(ctx context.Context) {
 			return
 		case <-l.wake:
 		case <-retry:
-			if !l.needed() {
+			if !l.router.cfg.Shards.Leads(l.address) {
 				l.failing.Store(false)
 				continue
 			}
@@ -136,14 +134,6 @@ func (l *relay) run(ctx context.Context) {
 		signal(l.freed)
 		l.router.eachEdge(func(e *Edge) { e.lanes.resetVia(func(via *relay) bool { return via == l }, 0) })
 	}
-}
-
-// needed reports whether the other node leads a shard.
-func (l *relay) needed() bool {
-	return slices.ContainsFunc(l.router.cfg.Shards.All(), func(shard *replica.Shard) bool {
-		_, address, _ := shard.Leader()
-		return address == l.address
-	})
 }
 
 // stream runs one stream until it breaks.

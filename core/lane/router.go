@@ -21,11 +21,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Shards are the replicas of this node.
+// Shards say where the shards are.
 type Shards interface {
-	All() []*replica.Shard
-	// RoomShard returns nil if no shard with rooms has this number.
-	RoomShard(id uint32) *replica.Shard
+	// Open returns this node's replica of a room shard, or nil if it has none that is of use.
+	Open(shard uint32) *replica.Shard
+	Leader(shard uint32) (id, address string, ok bool)
+	// Leads reports whether the node at an address leads a shard.
+	Leads(address string) bool
 }
 
 // Config is what a Router needs.
@@ -128,12 +130,12 @@ func (r *Router) RelayFails(address string) bool {
 
 // ResetStale resets the lanes whose proposals were sent to a node that is no longer the shard's leader. It does not
 // wait for the relay to break, because the connections to a node that was cut off stay open for a while.
-func (r *Router) ResetStale(shard *replica.Shard) {
-	_, address, ok := shard.Leader()
+func (r *Router) ResetStale(shard uint32) {
+	_, address, ok := r.cfg.Shards.Leader(shard)
 	if !ok {
 		return // the next leader may be the same node
 	}
 	r.eachEdge(func(e *Edge) {
-		e.lanes.resetVia(func(via *relay) bool { return via != nil && via.address != address }, shard.ID())
+		e.lanes.resetVia(func(via *relay) bool { return via != nil && via.address != address }, shard)
 	})
 }

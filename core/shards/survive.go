@@ -35,27 +35,6 @@ func (s *Set) Survives(shard *replica.Shard) string {
 	return rpc.Survives(regions)
 }
 
-// PlacementSurvives returns the largest loss that all shards of the default placement survive.
-func (s *Set) PlacementSurvives(state *rpc.ControlState) string {
-	survive := ""
-	for _, p := range state.GetPlacements() {
-		if p.GetName() != rpc.DefaultPlacement {
-			continue
-		}
-		for _, id := range p.GetShards() {
-			shard := s.RoomShard(id)
-			if shard == nil {
-				continue
-			}
-			survive = s.Survives(shard)
-			if survive == rpc.SurviveZone {
-				return survive
-			}
-		}
-	}
-	return survive
-}
-
 // Objectives returns the recovery point and the recovery time after the loss of a region.
 func Objectives(survive string) (point, recovery time.Duration) {
 	if survive == rpc.SurviveRegion {

@@ -37,9 +37,10 @@ const controlShard = 0
 
 // A problem is a shard that a node has reported it cannot serve.
 type problem struct {
-	shard uint32
-	text  string
-	since time.Time
+	shard   uint32
+	text    string
+	since   time.Time
+	limited bool // the node is still of use for other shards
 }
 
 // A verdict is the edge's opinion of its core node.
@@ -58,7 +59,7 @@ func (l *link) hearsHealth(h *rpc.Health, now time.Time) {
 		if i := slices.IndexFunc(before, func(old problem) bool { return old.shard == p.GetShard() }); i >= 0 {
 			since = before[i].since
 		}
-		next = append(next, problem{p.GetShard(), p.GetProblem(), since})
+		next = append(next, problem{p.GetShard(), p.GetProblem(), since, p.GetLimited()})
 	}
 	l.problems.Store(&next)
 }
@@ -77,7 +78,7 @@ func (c *Client) judge(l *link, now time.Time) verdict {
 	for _, p := range reported {
 		if now.Sub(p.since) >= problemLimit {
 			v.leave = fmt.Errorf("core node %s cannot serve shard %d: %s", l.welcome.GetNode(), p.shard, p.text)
-			if p.shard != controlShard {
+			if p.shard != controlShard && !p.limited {
 				v.useless = v.leave
 			}
 		}
@@ -89,7 +90,8 @@ func (c *Client) judge(l *link, now time.Time) verdict {
 			continue
 		}
 		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), answerLimit)
-		if v.useless == nil {
+		i := slices.IndexFunc(reported, func(p problem) bool { return p.shard == shard })
+		if v.useless == nil && (i < 0 || !reported[i].limited) {
 			v.useless = err
 		}
 		if now.Sub(l.welcomed) < answerLimit { // the lane has waited on an earlier link
@@ -98,7 +100,7 @@ func (c *Client) judge(l *link, now time.Time) verdict {
 		if v.leave == nil {
 			v.leave = err
 		}
-		if !slices.ContainsFunc(reported, func(p problem) bool { return p.shard == shard }) {
+		if i < 0 {
 			v.problems++
 		}
 	}

@@ -1,0 +1,172 @@
+package directory
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// reportEvery is the longest time between two reports of a node.
+	reportEvery = 500 * time.Millisecond
+	// silentAfter is when a node counts as lost. It is shorter than edges wait for an answer before they suspect their
+	// own node.
+	silentAfter = 2 * time.Second
+)
+
+// A node is another node, and what it has last reported.
+type node struct {
+	*rpc.Node
+	stop context.CancelFunc
+
+	reports   map[uint32]*rpc.ReplicaReport // nil: it cannot be reached
+	heard     time.Time
+	roundTrip time.Duration
+	lost      <-chan struct{} // closed when the stream of the reports ends
+	tried     bool            // it has reported or failed to
+}
+
+// Run follows the other nodes until ctx ends.
+func (d *Directory) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	var seen *rpc.ControlState
+	standing := d.shards.StandingChanges()
+	for {
+		state, changed := d.shards.Watch()
+		if state.GetLayout() != nil {
+			for _, n := range d.keep(state) {
+				ctx, stop := context.WithCancel(ctx)
+				n.stop = stop
+				watching.Go(func() { d.watch(ctx, n) })
+			}
+		}
+		if seen == nil || state.GetLayout().GetRevision() != seen.GetLayout().GetRevision() || rpc.NewestCut(state) != rpc.NewestCut(seen) {
+			d.changed.Wake()
+		}
+		seen = state
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-standing:
+			standing = d.shards.StandingChanges()
+			d.changed.Wake()
+		}
+	}
+}
+
+// keep makes the list of nodes that of the state, and returns the new ones.
+func (d *Directory) keep(state *rpc.ControlState) (added []*node) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, n := range d.nodes {
+		if shards.NodeOf(state, id).GetAddress() != n.GetAddress() {
+			n.stop()
+			delete(d.nodes, id)
+		}
+	}
+	for _, record := range state.GetNodes() {
+		if id := record.GetId(); !record.GetRemoved() && id != d.shards.Self().GetId() && d.nodes[id] == nil {
+			d.nodes[id] = &node{Node: record}
+			added = append(added, d.nodes[id])
+		}
+	}
+	d.settleLocked()
+	return added
+}
+
+func (d *Directory) settleLocked() {
+	for _, n := range d.nodes {
+		if !n.tried {
+			return
+		}
+	}
+	d.settled.Store(true)
+}
+
+func (d *Directory) watch(ctx context.Context, n *node) {
+	for {
+		d.listen(ctx, n)
+		d.hear(n, nil, nil)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(call.RetryPause):
+		}
+	}
+}
+
+// listen takes a node's reports until its stream breaks or falls silent. The callers of that node report the reason.
+func (d *Directory) listen(ctx context.Context, n *node) {
+	conn, err := d.peers.Conn(n.GetAddress())
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silent := time.AfterFunc(silentAfter, cancel)
+	defer silent.Stop()
+	peer := rpc.NewPeerClient(conn)
+	stream, err := peer.WatchReplicas(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return
+	}
+	for opened := time.Now(); ; opened = (time.Time{}) {
+		m, err := stream.Recv()
+		if err != nil {
+			return
+		}
+		silent.Reset(silentAfter)
+		if !opened.IsZero() {
+			d.mu.Lock()
+			n.roundTrip = time.Since(opened)
+			d.mu.Unlock()
+		}
+		reports := make(map[uint32]*rpc.ReplicaReport, len(m.GetReplicas()))
+		for _, r := range m.GetReplicas() {
+			reports[r.GetShard()] = r
+		}
+		d.hear(n, reports, ctx.Done())
+	}
+}
+
+func (d *Directory) hear(n *node, reports map[uint32]*rpc.ReplicaReport, lost <-chan struct{}) {
+	d.mu.Lock()
+	same := n.tried && maps.EqualFunc(n.reports, reports, func(a, b *rpc.ReplicaReport) bool {
+		return a.GetServes() == b.GetServes() && a.GetTroubled() == b.GetTroubled() && a.GetLeadsTerm() == b.GetLeadsTerm()
+	})
+	n.reports, n.heard, n.lost, n.tried = reports, time.Now(), lost, true
+	if !same {
+		d.settleLocked()
+	}
+	d.mu.Unlock()
+	if !same {
+		d.changed.Wake()
+	}
+}
+
+// Report sends the reports about this node's replicas to another node, until the stream or ctx ends.
+func (d *Directory) Report(ctx context.Context, stream rpc.Peer_WatchReplicasServer) error {
+	beat := time.NewTicker(reportEvery)
+	defer beat.Stop()
+	for {
+		reports, changed := d.shards.Reports()
+		if err := stream.Send(&rpc.ReplicaReports{Replicas: reports}); err != nil {
+			return err
+		}
+		select {
+		case <-changed:
+		case <-beat.C:
+		case <-stream.Context().Done():
+			return nil
+		case <-ctx.Done():
+			return call.ErrClosing
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package health
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A problem is the reason why this node cannot serve a shard well.
+type problem struct {
+	shard uint32
+	err   error
+	// limited is true if the node stays ready, because its edges need it for other shards.
+	limited bool
+}
+
+// problems lists the shards that this node cannot serve well, control first.
+//
+// Without a layout, every problem makes the node unready. With one, shards fail independently: a region that is cut off
+// goes on with the shards whose voters it has, and the other regions with the rest. So a node that is on a working side
+// stays ready, whatever it cannot reach.
+func (m *Monitor) problems() (list []problem) {
+	state := m.shards.State()
+	var controlWorks, regionWorks bool
+	for _, id := range append([]uint32{shards.ControlID}, rpc.RoomShards(state)...) {
+		switch err := m.problem(id); {
+		case err != nil:
+			list = append(list, problem{shard: id, err: err})
+		case id == shards.ControlID:
+			controlWorks = true
+		default:
+			regionWorks = regionWorks || votesIn(state, id, m.shards.Self().GetRegion())
+		}
+	}
+	for i := range list {
+		p := &list[i]
+		switch {
+		case state.GetLayout() == nil, !m.directory.Settled(), !controlWorks && !regionWorks:
+		case m.directory.Local(p.shard) == nil:
+			p.limited = true
+		case errors.Is(p.err, replica.ErrNoLeader) && !m.directory.LedElsewhere(p.shard):
+			p.limited = true
+		case errors.Is(p.err, replica.ErrNoLeader), errors.Is(p.err, replica.ErrBehind), errors.Is(p.err, errNoRelay):
+			// After an outage, all nodes of a region catch up at once. After a restart, a rollout must wait for that.
+			p.limited = regionWorks && m.wasFit.Load() && !votesIn(state, p.shard, m.shards.Self().GetRegion())
+		}
+	}
+	if state.GetCluster() != "" && !slices.ContainsFunc(list, func(p problem) bool { return !p.limited }) {
+		m.wasFit.Store(true)
+	}
+	return list
+}
+
+func (m *Monitor) problem(shard uint32) error {
+	_, address, led := m.directory.Leader(shard)
+	switch own := m.directory.Local(shard); {
+	case own != nil:
+		if err := own.Problem(); err != nil {
+			return err
+		}
+	case !led:
+		return errNoLeader
+	}
+	if m.relayFails(address) {
+		return errNoRelay
+	}
+	return nil
+}
+
+// votesIn reports whether the layout has all voters of a shard in one region.
+func votesIn(state *rpc.ControlState, shard uint32, region string) bool {
+	voters := rpc.ReplicasOf(state, shard).GetVoters()
+	return len(voters) > 0 && !slices.ContainsFunc(voters, func(id string) bool { return shards.NodeOf(state, id).GetRegion() != region })
+}
+
+// Problems lists the shards that this node cannot serve well.
+func (m *Monitor) Problems() *rpc.Health {
+	h := &rpc.Health{}
+	for _, p := range m.problems() {
+		h.Problems = append(h.Problems, &rpc.ShardProblem{Shard: p.shard, Problem: p.err.Error(), Limited: p.limited})
+	}
+	return h
+}
+
+// Objection returns the problem because of which an edge that accepts at most so many should use another node, or nil.
+// An edge of another region must not come here at the cost of its own region's rooms, or of control's majority.
+func (m *Monitor) Objection(h *rpc.Health, most uint32, region string) *rpc.ShardProblem {
+	state := m.shards.State()
+	foreign := state.GetLayout() != nil && region != m.shards.Self().GetRegion()
+	for _, p := range h.GetProblems() {
+		if uint32(len(h.GetProblems())) > most || foreign && (p.GetShard() == shards.ControlID || votesIn(state, p.GetShard(), region)) {
+			return p
+		}
+	}
+	return nil
+}
