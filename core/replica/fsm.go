@@ -51,6 +51,9 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 	start := time.Now()
 	s.view.Lock()
 	done, err := s.applyLocked(logs, out)
+	if rooms, ok := s.machine.(interface{ Len() int }); ok {
+		s.metrics.rooms.Set(float64(rooms.Len()))
+	}
 	s.view.Unlock()
 	if err != nil {
 		// Nothing of this batch was stored, so every entry of it has failed. The machine may be ahead of the store

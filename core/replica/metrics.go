@@ -15,7 +15,7 @@ type metrics struct {
 	snapshotBytes                               *prometheus.CounterVec // by direction
 	conns                                       *prometheus.CounterVec // refused, by reason
 	diskFree, diskTotal                         prometheus.Gauge
-	lag, problem                                *prometheus.GaugeVec
+	lag, problem, rooms                         *prometheus.GaugeVec
 	overruns                                    *prometheus.CounterVec
 }
 
@@ -24,7 +24,7 @@ type shardMetrics struct {
 	commit, apply, fsync                        prometheus.Observer
 	leader, known, unreachable, pending         prometheus.Gauge
 	refused, snapshotBytes                      *prometheus.CounterVec
-	lag                                         prometheus.Gauge
+	lag, rooms                                  prometheus.Gauge
 	problem                                     *prometheus.GaugeVec // by reason
 	overruns                                    prometheus.Counter
 }
@@ -62,6 +62,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		snapshotBytes: count("snapshot_bytes_total", "Bytes of snapshots sent to and received from other nodes.", "direction"),
 		conns:         count("refused_connections_total", "Raft connections that were refused, by reason.", "reason"),
 		lag:           gauge("lag_seconds", "For how long this replica has lacked an entry that its leader has applied.", "shard"),
+		rooms:         gauge("rooms", "Rooms of the shard; 0 for control.", "shard"),
 		problem:       gauge("problem", "1 while this replica has a problem, by reason.", "shard", "reason"),
 		overruns:      count("log_overruns_total", "Truncations of the log that removed entries which a follower needed.", "shard"),
 		diskFree:      prometheus.NewGauge(prometheus.GaugeOpts(opts("disk_free_bytes", "Free bytes in the data directory's file system."))),
@@ -81,7 +82,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	}
 	for _, c := range []prometheus.Collector{
 		m.entries, m.sections, m.bytes, m.skipped, m.notified, m.commit, m.apply, m.fsync, m.leader, m.known, m.unreachable, m.pending,
-		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal, m.lag, m.problem, m.overruns,
+		m.refused, m.snapshotBytes, m.conns, m.diskFree, m.diskTotal, m.lag, m.problem, m.rooms, m.overruns,
 	} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
@@ -98,14 +99,14 @@ func (m *metrics) shard(id uint32) *shardMetrics {
 		commit: m.commit.WithLabelValues(l), apply: m.apply.WithLabelValues(l), fsync: m.fsync.WithLabelValues(l),
 		leader: m.leader.WithLabelValues(l), known: m.known.WithLabelValues(l),
 		unreachable: m.unreachable.WithLabelValues(l), pending: m.pending.WithLabelValues(l),
-		refused: m.refused, snapshotBytes: m.snapshotBytes,
+		refused: m.refused, snapshotBytes: m.snapshotBytes, rooms: m.rooms.WithLabelValues(l),
 		lag: m.lag.WithLabelValues(l), problem: m.problem.MustCurryWith(prometheus.Labels{"shard": l}), overruns: m.overruns.WithLabelValues(l),
 	}
 }
 
 // forget removes the gauges of a replica that was deleted, so that no alert sees their last values.
 func (m *metrics) forget(id uint32) {
-	for _, vec := range []*prometheus.GaugeVec{m.leader, m.known, m.unreachable, m.pending, m.lag, m.problem} {
+	for _, vec := range []*prometheus.GaugeVec{m.leader, m.known, m.unreachable, m.pending, m.lag, m.problem, m.rooms} {
 		vec.DeletePartialMatch(prometheus.Labels{"shard": strconv.FormatUint(uint64(id), 10)})
 	}
 }

@@ -122,6 +122,30 @@ groups:
           summary: The replicas of a shard hold different data
           description: 'Shard {{ $labels.shard }} on {{ $labels.instance }}. If a majority contradicts this replica, it serves no edges; without a majority, all go on serving. Do not delete its directory: it may be the one that is right.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/replica-differs.md
+      - alert: BarrageShardNearlyFull
+        expr: max by (shard) (barrage_replica_rooms) > 800000
+        for: 10m
+        labels: {severity: warning, cause: rooms}
+        annotations:
+          summary: It is time to split a shard, because it will soon refuse new rooms
+          description: 'Shard {{ $labels.shard }} has {{ $value | humanize }} rooms; the limit is 1,048,576.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/shard-nearly-full.md
+      - alert: BarrageShardNearlyFull
+        expr: max by (shard) (rate(barrage_replica_apply_seconds_sum{shard!="0"}[30m])) > 0.7
+        for: 10m
+        labels: {severity: warning, cause: busy}
+        annotations:
+          summary: It is time to split a shard, because it can take few more messages
+          description: 'A replica of shard {{ $labels.shard }} applies its log {{ $value | humanizePercentage }} of the time.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/shard-nearly-full.md
+      - alert: BarragePlacementBlocked
+        expr: max by (placement) (barrage_core_placement_blocked) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Rooms are not where their placement wants them, and the next step needs an operator
+          description: 'barrage placement show {{ $labels.placement }} has the reason.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/placement-blocked.md
       - alert: BarrageDiskSlow
         expr: max by (region, instance) (avg_over_time(barrage_replica_problem{reason="slow_disk"}[5m]) > 0.5)
         for: 3m

@@ -27,6 +27,9 @@ tests:
       - {series: 'barrage_replica_leader_known{region="eu", shard="1", pod="core-0"}', values: '1x60'}
       - {series: 'barrage_replica_leader_known{region="eu", shard="1", pod="core-1"}', values: '0x60'} # the other node knows the leader
       - {series: 'barrage_replica_unreachable_peers{region="eu", shard="1"}', values: '0x20 1x8 0x31'} # a node is updated
+      - {series: 'barrage_replica_rooms{region="eu", shard="1"}', values: '790000x60'}
+      - {series: 'barrage_replica_apply_seconds_sum{region="eu", shard="1"}', values: '0+39x60'} # 65 %
+      - {series: 'barrage_core_placement_blocked{region="eu", placement="default"}', values: '0x20 1x8 0x31'} # a node is replaced
       - {series: 'barrage_replica_disk_free_bytes{instance="core-0"}', values: '10737418240x60'}
       - {series: 'barrage_replica_disk_total_bytes{instance="core-0"}', values: '107374182400x60'} # 10 %, but still many bytes
       - {series: 'barrage_core_clock_ahead_seconds{instance="core-0"}', values: '-0.9x20 30x8 0x31'} # a machine was migrated
@@ -358,6 +361,21 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 5m
         exp_samples: [{labels: '{alertname="BarrageTwoClusters"}', value: 1}]
+
+  - name: shards are nearly full, and a placement is blocked
+    interval: 1m
+    input_series:
+      - {series: 'barrage_replica_rooms{instance="core-0", shard="1"}', values: '900000x60'}
+      - {series: 'barrage_replica_rooms{instance="core-1", shard="1"}', values: '900000x60'}
+      - {series: 'barrage_replica_apply_seconds_sum{instance="core-0", shard="2"}', values: '0+48x60'}
+      - {series: 'barrage_core_placement_blocked{instance="core-0", placement="eu"}', values: '1x60'}
+    promql_expr_test:
+      - expr: count by (alertname, cause, shard, placement) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="BarrageShardNearlyFull", cause="rooms", shard="1"}', value: 1}
+          - {labels: '{alertname="BarrageShardNearlyFull", cause="busy", shard="2"}', value: 1}
+          - {labels: '{alertname="BarragePlacementBlocked", placement="eu"}', value: 1}
 
   - name: a replica differs from the others
     interval: 1m
