@@ -63,6 +63,8 @@ type Control struct {
 	init    *rpc.Init // nil until the cluster is initialised
 	nodes   []*rpc.Node
 	table   *rpc.Policies
+	routes  *rpc.Routes // replaced, never changed; nil, as layout, until the first of the shards is to move
+	layout  *rpc.Layout // replaced, never changed
 	edges   []*edge
 	regions []*rpc.Region // by name; only those with a record, see putRegion
 	drill   *rpc.Drill    // the newest one; nil: there was none
@@ -205,6 +207,12 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.pauseRebalancing(cmd.Actor, op.PauseRebalancing)
 	case *rpc.ControlCommand_ChangePlacement:
 		return c.changePlacement(cmd.Actor, op.ChangePlacement)
+	case *rpc.ControlCommand_SplitShard:
+		return c.requestSplit(cmd.Actor, op.SplitShard)
+	case *rpc.ControlCommand_PauseLayout:
+		return c.pauseLayout(cmd.Actor, op.PauseLayout.GetPaused())
+	case *rpc.ControlCommand_LayoutStep:
+		return c.layoutStep(op.LayoutStep)
 	case *rpc.ControlCommand_PutDrill:
 		return c.putDrill(cmd.Actor, op.PutDrill.GetDrill())
 	case *rpc.ControlCommand_PutWebhook:
@@ -276,6 +284,7 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 	if err := rpc.CheckPoliciesAt(c.Level(), in.Policies, c.init.Placements); err != nil {
 		return protocol.Errorf(protocol.BadArgument, "%v", err)
 	}
+	c.policiesChange(c.table.Policies, in.Policies)
 	c.table = &rpc.Policies{Version: c.table.Version + 1, Policies: in.Policies}
 	c.putMessage([]byte{keyPolicies}, c.table)
 	patterns := make([]string, 0, len(in.Policies))
@@ -295,7 +304,7 @@ func (c *Control) build() {
 		Cluster: c.init.GetCluster(), Version: c.version, Placements: c.init.GetPlacements(),
 		Nodes: slices.Clone(c.nodes), Policies: c.table, Filters: slices.Clone(c.filters),
 		Regions: slices.Clone(c.regions), Drill: c.drill, Level: c.Level(), Sanctions: c.sanctions,
-		RenewedFrom: c.init.GetRenewedFrom(),
+		RenewedFrom: c.init.GetRenewedFrom(), Routes: c.routes, Layout: c.layout,
 	}
 	if c.hooks.Version > 0 {
 		c.state.Webhooks = c.hooks

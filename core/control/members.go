@@ -44,6 +44,7 @@ func (c *Control) putNode(actor string, n *rpc.Node) *protocol.Error {
 		c.nodes = slices.Insert(c.nodes, i, n)
 	}
 	c.putMessage(append([]byte{keyNode}, n.Id...), n)
+	c.nodeChanged(n)
 	role := "learner"
 	if n.Voter {
 		role = "voter"
@@ -64,6 +65,7 @@ func (c *Control) removeNode(actor, id string) *protocol.Error {
 	n.Removed, n.Voter = true, false
 	c.nodes[i] = n
 	c.putMessage(append([]byte{keyNode}, n.Id...), n)
+	c.nodeChanged(n)
 	c.record(actor, "remove_node", id)
 	return nil
 }

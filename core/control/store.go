@@ -16,6 +16,8 @@ import (
 //	m              clock and version
 //	i              rpc.Init, with the placements as they are now
 //	p              rpc.Policies
+//	o              rpc.Routes
+//	y              rpc.Layout
 //	n id           rpc.Node
 //	e incarnation  end of the lease (uvarint), rpc.Edge
 //	a index        rpc.AuditRecord; big endian, so that the records are in order
@@ -52,6 +54,8 @@ const (
 	keyAnnouncement = 'v'
 	keyBackups      = 'k'
 	keyErasure      = 'x'
+	keyRoutes       = 'o'
+	keyLayout       = 'y'
 )
 
 func edgeKey(incarnation uint64) []byte {
@@ -198,6 +202,12 @@ func (c *Control) load(key, content []byte) bool {
 		return proto.Unmarshal(content, c.init) == nil
 	case keyPolicies:
 		return proto.Unmarshal(content, c.table) == nil
+	case keyRoutes:
+		c.routes = &rpc.Routes{}
+		return proto.Unmarshal(content, c.routes) == nil
+	case keyLayout:
+		c.layout = &rpc.Layout{}
+		return proto.Unmarshal(content, c.layout) == nil
 	case keyNode:
 		n := &rpc.Node{}
 		c.nodes = append(c.nodes, n)

@@ -552,6 +552,7 @@ type PlannedCut struct {
 	Cut           *Cut                   `protobuf:"bytes,1,opt,name=cut,proto3" json:"cut,omitempty"`
 	Placement     string                 `protobuf:"bytes,2,opt,name=placement,proto3" json:"placement,omitempty"`  // of the shard that gets the names
 	Cancelled     bool                   `protobuf:"varint,3,opt,name=cancelled,proto3" json:"cancelled,omitempty"` // it is no longer wanted. The shard may still have carried it out
+	Prepared      bool                   `protobuf:"varint,4,opt,name=prepared,proto3" json:"prepared,omitempty"`   // every replica was ready for the split, so the shard may have carried it out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -603,6 +604,13 @@ func (x *PlannedCut) GetPlacement() string {
 func (x *PlannedCut) GetCancelled() bool {
 	if x != nil {
 		return x.Cancelled
+	}
+	return false
+}
+
+func (x *PlannedCut) GetPrepared() bool {
+	if x != nil {
+		return x.Prepared
 	}
 	return false
 }
@@ -724,6 +732,7 @@ func (x *PlacementProgress) GetBlocked() bool {
 type SplitShard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Shard         uint32                 `protobuf:"varint,1,opt,name=shard,proto3" json:"shard,omitempty"`
+	Cancel        bool                   `protobuf:"varint,2,opt,name=cancel,proto3" json:"cancel,omitempty"` // take the request back
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -763,6 +772,13 @@ func (x *SplitShard) GetShard() uint32 {
 		return x.Shard
 	}
 	return 0
+}
+
+func (x *SplitShard) GetCancel() bool {
+	if x != nil {
+		return x.Cancel
+	}
+	return false
 }
 
 // PauseLayout pauses or resumes the cuts and moves.
@@ -818,6 +834,7 @@ type LayoutStep struct {
 	//
 	//	*LayoutStep_Plan
 	//	*LayoutStep_MustSplit
+	//	*LayoutStep_Prepared
 	//	*LayoutStep_Decided
 	//	*LayoutStep_Reassign
 	//	*LayoutStep_Want
@@ -887,6 +904,15 @@ func (x *LayoutStep) GetMustSplit() bool {
 	if x != nil {
 		if x, ok := x.Step.(*LayoutStep_MustSplit); ok {
 			return x.MustSplit
+		}
+	}
+	return false
+}
+
+func (x *LayoutStep) GetPrepared() bool {
+	if x != nil {
+		if x, ok := x.Step.(*LayoutStep_Prepared); ok {
+			return x.Prepared
 		}
 	}
 	return false
@@ -967,6 +993,10 @@ type LayoutStep_MustSplit struct {
 	MustSplit bool `protobuf:"varint,3,opt,name=must_split,json=mustSplit,proto3,oneof"` // the shard holds something for the names of the planned cut
 }
 
+type LayoutStep_Prepared struct {
+	Prepared bool `protobuf:"varint,11,opt,name=prepared,proto3,oneof"` // as in PlannedCut
+}
+
 type LayoutStep_Decided struct {
 	Decided *CutShard `protobuf:"bytes,4,opt,name=decided,proto3,oneof"` // what the shard has decided about the planned cut
 }
@@ -998,6 +1028,8 @@ type LayoutStep_Confined struct {
 func (*LayoutStep_Plan) isLayoutStep_Step() {}
 
 func (*LayoutStep_MustSplit) isLayoutStep_Step() {}
+
+func (*LayoutStep_Prepared) isLayoutStep_Step() {}
 
 func (*LayoutStep_Decided) isLayoutStep_Step() {}
 
@@ -1270,12 +1302,13 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	"\blearners\x18\x04 \x03(\tR\blearners\x12\x18\n" +
 	"\aleaving\x18\x05 \x03(\tR\aleaving\x12\x1a\n" +
 	"\bdeleting\x18\x06 \x03(\tR\bdeleting\x12\x18\n" +
-	"\asettled\x18\a \x01(\bR\asettled\"o\n" +
+	"\asettled\x18\a \x01(\bR\asettled\"\x8b\x01\n" +
 	"\n" +
 	"PlannedCut\x12%\n" +
 	"\x03cut\x18\x01 \x01(\v2\x13.barrage.rpc.v1.CutR\x03cut\x12\x1c\n" +
 	"\tplacement\x18\x02 \x01(\tR\tplacement\x12\x1c\n" +
-	"\tcancelled\x18\x03 \x01(\bR\tcancelled\"a\n" +
+	"\tcancelled\x18\x03 \x01(\bR\tcancelled\x12\x1a\n" +
+	"\bprepared\x18\x04 \x01(\bR\bprepared\"a\n" +
 	"\bProgress\x12\x12\n" +
 	"\x04wish\x18\x01 \x01(\x04R\x04wish\x12A\n" +
 	"\n" +
@@ -1284,18 +1317,20 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	"\x11PlacementProgress\x12\x1c\n" +
 	"\tplacement\x18\x01 \x01(\tR\tplacement\x12\x14\n" +
 	"\x05steps\x18\x02 \x03(\tR\x05steps\x12\x18\n" +
-	"\ablocked\x18\x03 \x01(\bR\ablocked\"\"\n" +
+	"\ablocked\x18\x03 \x01(\bR\ablocked\":\n" +
 	"\n" +
 	"SplitShard\x12\x14\n" +
-	"\x05shard\x18\x01 \x01(\rR\x05shard\"%\n" +
+	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x16\n" +
+	"\x06cancel\x18\x02 \x01(\bR\x06cancel\"%\n" +
 	"\vPauseLayout\x12\x16\n" +
-	"\x06paused\x18\x01 \x01(\bR\x06paused\"\xc8\x03\n" +
+	"\x06paused\x18\x01 \x01(\bR\x06paused\"\xe6\x03\n" +
 	"\n" +
 	"LayoutStep\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x120\n" +
 	"\x04plan\x18\x02 \x01(\v2\x1a.barrage.rpc.v1.PlannedCutH\x00R\x04plan\x12\x1f\n" +
 	"\n" +
-	"must_split\x18\x03 \x01(\bH\x00R\tmustSplit\x124\n" +
+	"must_split\x18\x03 \x01(\bH\x00R\tmustSplit\x12\x1c\n" +
+	"\bprepared\x18\v \x01(\bH\x00R\bprepared\x124\n" +
 	"\adecided\x18\x04 \x01(\v2\x18.barrage.rpc.v1.CutShardH\x00R\adecided\x126\n" +
 	"\breassign\x18\x05 \x01(\v2\x18.barrage.rpc.v1.ReassignH\x00R\breassign\x12.\n" +
 	"\x04want\x18\x06 \x01(\v2\x18.barrage.rpc.v1.ReplicasH\x00R\x04want\x12\x1a\n" +
@@ -1382,6 +1417,7 @@ func file_protocol_rpc_layout_proto_init() {
 	file_protocol_rpc_layout_proto_msgTypes[12].OneofWrappers = []any{
 		(*LayoutStep_Plan)(nil),
 		(*LayoutStep_MustSplit)(nil),
+		(*LayoutStep_Prepared)(nil),
 		(*LayoutStep_Decided)(nil),
 		(*LayoutStep_Reassign)(nil),
 		(*LayoutStep_Want)(nil),

@@ -213,7 +213,9 @@ func checkPolicy(p *Policy, placements []*Placement) error {
 	case !utf8.ValidString(p.Pattern):
 		return fmt.Errorf("pattern must be valid UTF-8")
 	case p.Placement != "" && !slices.ContainsFunc(placements, func(q *Placement) bool { return q.Name == p.Placement }):
-		return fmt.Errorf("placement %.80q does not exist", p.Placement)
+		return fmt.Errorf("placement %.80q does not exist; barrage placement add creates it", p.Placement)
+	case protocol.IsFeed(p.Pattern) && cmp.Or(p.Placement, DefaultPlacement) != DefaultPlacement:
+		return errors.New("a moderation feed is stored where its room is: name the placement in the room's policy")
 	}
 	for _, r := range policyRules {
 		if r.level > 0 {

@@ -68,6 +68,21 @@ func WantedPlacement(policies []*Policy, room string) string {
 	return DefaultPlacement
 }
 
+// PlacementRules returns rules that move exactly the names for which WantedPlacement returns a placement.
+func PlacementRules(policies []*Policy, placement string) (rules []*CutRule) {
+	for _, p := range policies {
+		if !protocol.IsFeed(p.GetPattern()) {
+			rules = append(rules, &CutRule{Pattern: p.GetPattern(), Moves: cmp.Or(p.GetPlacement(), DefaultPlacement) == placement})
+		}
+	}
+	rules = append(rules, &CutRule{Pattern: "*", Moves: placement == DefaultPlacement})
+	// Rules at the end that decide as the last one does make no difference.
+	for n := len(rules); n > 1 && rules[n-2].Moves == rules[n-1].Moves; n-- {
+		rules = append(rules[:n-2], rules[n-1])
+	}
+	return rules
+}
+
 var feedPrefix = protocol.FeedRoom("")
 
 func subject(room string) string { return strings.TrimPrefix(room, feedPrefix) }

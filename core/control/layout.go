@@ -1,0 +1,128 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// changeLayout stores a changed copy of the layout, because State shares it. The first call creates the layout and the
+// routes, as they have been implied so far.
+func (c *Control) changeLayout(change func(*rpc.Layout)) {
+	l := proto.CloneOf(c.layout)
+	if l == nil {
+		l = &rpc.Layout{}
+		state := &rpc.ControlState{Placements: c.init.Placements, Routes: c.routes}
+		for _, shard := range rpc.RoomShards(state) {
+			r := &rpc.Replicas{Shard: shard, Revision: 1}
+			for _, n := range c.nodes {
+				if n.Voter {
+					r.Voters = append(r.Voters, n.Id)
+				} else if !n.Removed {
+					r.Learners = append(r.Learners, n.Id)
+				}
+			}
+			l.Replicas, l.LastShard = append(l.Replicas, r), shard
+		}
+		l.LastCut = rpc.NewestCut(state)
+		c.storeRoutes(&rpc.Routes{First: rpc.FirstShards(state), Cuts: c.routes.GetCuts()})
+	}
+	l.Revision++
+	change(l)
+	c.layout, c.changed = l, true
+	c.putMessage([]byte{keyLayout}, l)
+}
+
+func (c *Control) storeRoutes(routes *rpc.Routes) {
+	c.routes = routes
+	c.putMessage([]byte{keyRoutes}, routes)
+}
+
+// changeWish is changeLayout for a change that may give control's leader new work.
+func (c *Control) changeWish(change func(*rpc.Layout)) {
+	c.changeLayout(func(l *rpc.Layout) {
+		l.Wish++
+		change(l)
+	})
+}
+
+// cancelCut marks the planned cut, if there is one and it is concerned. If it is still needed, it is planned again.
+func cancelCut(l *rpc.Layout, concerned bool) {
+	if l.Planned != nil && concerned {
+		l.Planned.Cancelled = true
+	}
+}
+
+// nodeChanged follows a node's new record. A removed node cannot confirm anything, so it leaves all lists at once.
+func (c *Control) nodeChanged(n *rpc.Node) {
+	if c.layout == nil {
+		return
+	}
+	c.changeWish(func(l *rpc.Layout) {
+		for _, r := range l.Replicas {
+			if !n.Removed {
+				return
+			}
+			if r.Holds(n.Id) {
+				r.Revision, r.Settled = l.Revision, false
+			}
+			for _, list := range []*[]string{&r.Voters, &r.Learners, &r.Leaving, &r.Deleting} {
+				*list = except(*list, n.Id)
+			}
+		}
+	})
+}
+
+func except[T comparable](list []T, x T) []T {
+	return slices.DeleteFunc(list, func(y T) bool { return x == y })
+}
+
+func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error {
+	if err := PlacementsAllowed(c.Level()); err != nil {
+		return err
+	}
+	c.build()
+	shard := in.GetShard()
+	switch asked := slices.Contains(c.layout.GetSplits(), shard); {
+	case rpc.PlacementOf(c.state, shard) == nil:
+		return protocol.Errorf(protocol.NotFound, "there is no room shard %d; barrage placement list shows them", shard)
+	case in.GetCancel() && !asked:
+		return protocol.Errorf(protocol.NotFound, "no split of shard %d is waiting; one that is done cannot be taken back", shard)
+	case in.GetCancel():
+		c.changeWish(func(l *rpc.Layout) {
+			l.Splits = except(l.Splits, shard)
+			cancelCut(l, l.GetPlanned().GetCut().GetFrom() == shard)
+		})
+		c.record(actor, "cancel_split", fmt.Sprint("shard ", shard))
+		return nil
+	case asked:
+		return protocol.Errorf(protocol.Forbidden, "shard %d is already being split: wait until that is done", shard)
+	case len(rpc.RoomShards(c.state))+len(c.layout.GetSplits()) >= maxShards:
+		return errTooManyShards
+	}
+	c.changeWish(func(l *rpc.Layout) { l.Splits = append(l.Splits, shard) })
+	c.record(actor, "request_split", fmt.Sprint("shard ", shard))
+	return nil
+}
+
+var errTooManyShards = protocol.Errorf(protocol.Overloaded, "the cluster has %d shards, which is the limit", maxShards)
+
+func (c *Control) pauseLayout(actor string, paused bool) *protocol.Error {
+	if err := PlacementsAllowed(c.Level()); err != nil || paused == c.layout.GetPaused() {
+		return err
+	}
+	c.changeWish(func(l *rpc.Layout) {
+		l.Paused = paused
+		cancelCut(l, paused)
+	})
+	action := "resume_placements"
+	if paused {
+		action = "pause_placements"
+	}
+	c.record(actor, action, "")
+	return nil
+}

@@ -1,0 +1,196 @@
+package control
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// maxRouteBytes bounds the routes, which every edge gets in one message with the rest of the state.
+	maxRouteBytes = 512 << 10
+	// maxShardNumber is the highest number that the replicas' store has room for.
+	maxShardNumber = math.MaxUint16 - 2
+)
+
+var errBadStep = protocol.Errorf(protocol.BadCommand, "the step does not fit the layout")
+
+// layoutStep records a step of control's leader. What the step should be is decided there (core/growth), so that a
+// later release may decide differently.
+func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
+	if c.layout == nil || in.GetRevision() != c.layout.Revision {
+		return protocol.Errorf(protocol.EpochChanged, "the layout has revision %d, not %d", c.layout.GetRevision(), in.GetRevision())
+	}
+	c.build()
+	planned := c.layout.Planned
+	switch step := in.Step.(type) {
+	case *rpc.LayoutStep_Plan:
+		return c.planCut(step.Plan)
+	case *rpc.LayoutStep_MustSplit:
+		if planned == nil || planned.Cut.Split {
+			return errBadStep
+		}
+		if err := c.checkNewShard(); err != nil {
+			return err
+		}
+		c.changeLayout(reserveShard)
+	case *rpc.LayoutStep_Prepared:
+		if planned == nil {
+			return errBadStep
+		}
+		c.changeLayout(func(l *rpc.Layout) { l.Planned.Prepared = true })
+	case *rpc.LayoutStep_Decided:
+		return c.cutDecided(step.Decided)
+	case *rpc.LayoutStep_Reassign:
+		return c.reassign(step.Reassign)
+	case *rpc.LayoutStep_Want:
+		return c.wantReplicas(step.Want)
+	case *rpc.LayoutStep_Settled:
+		return c.changeReplicas(step.Settled, func(r *rpc.Replicas) {
+			r.Settled, r.Leaving, r.Deleting = true, nil, sorted(r.Deleting, r.Leaving)
+		})
+	case *rpc.LayoutStep_Deleted:
+		return c.changeReplicas(step.Deleted.GetShard(), func(r *rpc.Replicas) { r.Deleting = except(r.Deleting, step.Deleted.GetNode()) })
+	case *rpc.LayoutStep_Progress:
+		c.changeLayout(func(l *rpc.Layout) { l.Progress = step.Progress })
+	case *rpc.LayoutStep_Confined:
+		p := rpc.FindPlacement(c.state, step.Confined)
+		if len(p.GetRegions()) == 0 {
+			return errBadStep
+		}
+		c.changeLayout(func(*rpc.Layout) {})
+		c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = c.day.Of(c.time) })
+		c.record("control", "placement_confined", fmt.Sprintf("%s is stored only in %s", p.Name, strings.Join(p.Regions, ", ")))
+	default:
+		return errBadStep
+	}
+	return nil
+}
+
+func sorted[T cmp.Ordered](lists ...[]T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
+
+func (c *Control) editPlacement(name string, change func(*rpc.Placement)) {
+	c.editPlacements(func(init *rpc.Init) { change(rpc.FindPlacement(&rpc.ControlState{Placements: init.Placements}, name)) })
+}
+
+func (c *Control) planCut(plan *rpc.PlannedCut) *protocol.Error {
+	cut := plan.GetCut()
+	switch {
+	case c.layout.Planned != nil, rpc.PlacementOf(c.state, cut.GetFrom()) == nil, rpc.FindPlacement(c.state, plan.GetPlacement()) == nil,
+		!cut.Split && (cut.To == cut.From || rpc.PlacementOf(c.state, cut.To).GetName() != plan.Placement):
+		return errBadStep
+	case proto.Size(c.routes)+proto.Size(cut) > maxRouteBytes:
+		return protocol.Errorf(protocol.Overloaded, "the routes have reached their limit of %d KiB", maxRouteBytes>>10)
+	}
+	if err := c.checkNewShard(); err != nil && cut.Split {
+		return err
+	}
+	c.changeLayout(func(l *rpc.Layout) {
+		l.LastCut++
+		l.Planned, cut.Id = plan, l.LastCut
+		if cut.Split {
+			reserveShard(l)
+		}
+	})
+	return nil
+}
+
+func (c *Control) checkNewShard() *protocol.Error {
+	if len(c.layout.Replicas) >= maxShards || c.layout.LastShard >= maxShardNumber {
+		return errTooManyShards
+	}
+	return nil
+}
+
+// reserveShard makes the planned cut a split.
+func reserveShard(l *rpc.Layout) {
+	l.LastShard++
+	l.Planned.Cut.Split, l.Planned.Cut.To = true, l.LastShard
+}
+
+// cutDecided publishes the route of a cut that its shard has carried out. That may be the handover that was tried
+// first, and a cut that was cancelled too late.
+func (c *Control) cutDecided(d *rpc.CutShard) *protocol.Error {
+	planned, cut := c.layout.Planned, d.GetCut()
+	if planned == nil || cut.GetId() != planned.Cut.Id || cut.From != planned.Cut.From || !d.Cancel && cut.Split && cut.To != planned.Cut.To {
+		return errBadStep
+	}
+	c.changeLayout(func(l *rpc.Layout) {
+		l.Planned = nil
+		if d.Cancel || !cut.Split {
+			return
+		}
+		r := &rpc.Replicas{Shard: cut.To, Revision: l.Revision}
+		for _, m := range d.Members {
+			if i, ok := c.findNode(m.Id); !ok || c.nodes[i].Removed {
+				continue
+			}
+			if m.Voter {
+				r.Voters = sorted(r.Voters, []string{m.Id})
+			} else {
+				r.Learners = sorted(r.Learners, []string{m.Id})
+			}
+		}
+		l.Replicas = append(l.Replicas, r) // it has the highest number
+		if cut.Share != 0 {
+			l.Splits = except(l.Splits, cut.From)
+		}
+	})
+	if d.Cancel {
+		return nil
+	}
+	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), cut)})
+	if !cut.Split {
+		c.record("control", "hand_over", fmt.Sprintf("names of shard %d go to shard %d of %s", cut.From, cut.To, planned.Placement))
+		return nil
+	}
+	c.editPlacement(planned.Placement, func(p *rpc.Placement) { p.Shards = append(p.Shards, cut.To) })
+	c.record("control", "split", fmt.Sprintf("rooms of shard %d go to the new shard %d of %s", cut.From, cut.To, planned.Placement))
+	return nil
+}
+
+func (c *Control) reassign(in *rpc.Reassign) *protocol.Error {
+	from := rpc.PlacementOf(c.state, in.GetShard())
+	if from == nil || rpc.FindPlacement(c.state, in.GetPlacement()) == nil || c.layout.Planned != nil {
+		return errBadStep
+	}
+	c.changeLayout(func(*rpc.Layout) {})
+	c.editPlacement(from.Name, func(p *rpc.Placement) { p.Shards = except(p.Shards, in.Shard) })
+	c.editPlacement(in.Placement, func(p *rpc.Placement) { p.Shards = sorted(p.Shards, []uint32{in.Shard}) })
+	c.record("control", "reassign_shard", fmt.Sprintf("shard %d goes from %s to %s", in.Shard, from.Name, in.Placement))
+	return nil
+}
+
+// wantReplicas refuses a node that may be deleting its replica at this moment.
+func (c *Control) wantReplicas(in *rpc.Replicas) *protocol.Error {
+	if len(in.GetVoters()) == 0 || slices.ContainsFunc(rpc.ReplicasOf(c.state, in.Shard).GetDeleting(), in.Wants) {
+		return errBadStep
+	}
+	err := c.changeReplicas(in.Shard, func(r *rpc.Replicas) {
+		r.Leaving = slices.DeleteFunc(sorted(r.Voters, r.Learners, r.Leaving), in.Wants)
+		r.Voters, r.Learners = sorted(in.Voters), sorted(in.Learners)
+		r.Revision, r.Settled = c.layout.Revision+1, false
+	})
+	if err == nil {
+		c.record("control", "move_shard", fmt.Sprintf("shard %d: voters %s, learners %s",
+			in.Shard, strings.Join(in.Voters, " "), cmp.Or(strings.Join(in.Learners, " "), "none")))
+	}
+	return err
+}
+
+func (c *Control) changeReplicas(shard uint32, change func(*rpc.Replicas)) *protocol.Error {
+	if rpc.ReplicasOf(c.state, shard) == nil {
+		return errBadStep
+	}
+	c.changeLayout(func(l *rpc.Layout) { change(rpc.ReplicasOf(&rpc.ControlState{Layout: l}, shard)) })
+	return nil
+}
