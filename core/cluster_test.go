@@ -110,7 +110,14 @@ func (c *cluster) config(i int) core.Config {
 // add starts another node and waits until it is ready.
 func (c *cluster) add() *node {
 	c.t.Helper()
+	return c.addIn("")
+}
+
+// addIn is add for a region; "": one of its own.
+func (c *cluster) addIn(region string) *node {
+	c.t.Helper()
 	n := &node{cfg: c.config(len(c.nodes) + 1), understands: c.understands}
+	n.cfg.Region = cmp.Or(region, n.cfg.Region)
 	c.nodes = append(c.nodes, n)
 	c.start(n)
 	c.ready(n)
@@ -234,7 +241,9 @@ func (c *cluster) leads(shard uint32) *node {
 	c.t.Helper()
 	var i int
 	eventually(c.t, "shard has a leader", func() bool {
-		i = slices.IndexFunc(c.nodes, func(n *node) bool { return n.Core != nil && n.Shard(shard).Verify(c.t.Context()) == nil })
+		i = slices.IndexFunc(c.nodes, func(n *node) bool {
+			return n.Core != nil && n.Shard(shard) != nil && n.Shard(shard).Verify(c.t.Context()) == nil
+		})
 		return i >= 0
 	})
 	return c.nodes[i]

@@ -25,8 +25,8 @@ type Config struct {
 
 	Learner bool `yaml:"learner" help:"replicate without a vote"`
 
-	Shards  uint32 `yaml:"shards" help:"of a new cluster: number of room shards; it cannot be changed later"`
-	Survive string `yaml:"survive" help:"of a new cluster: goal for the default placement, region or zone"`
+	Shards  uint32 `yaml:"shards" help:"of a new cluster: number of room shards. barrage placement set adds more later"`
+	Survive string `yaml:"survive" help:"of a new cluster: goal for the default placement, region or zone. barrage placement set changes it later"`
 	Home    string `yaml:"home" help:"of a new cluster: region where the leaders should be; empty: any region. barrage placement set changes it later"`
 
 	TLS       string        `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key of role core"`

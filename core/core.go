@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/api"
 	"github.com/barrage-im/barrage/core/backup"
@@ -213,7 +212,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	c.wg.Go(func() {
 		power.Follow(life, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
 	})
-	c.log.Info("core node serves", "node", self.GetId(), "region", self.GetRegion(), "address", c.address, "shards", len(c.member.Shards))
+	c.log.Info("core node serves", "node", self.GetId(), "region", self.GetRegion(), "address", c.address, "shards", len(c.node.Shards())-1)
 	return c, nil
 }
 
@@ -338,7 +337,12 @@ func (c *Core) controlTime() int64 {
 
 // ShardTime returns the time of a shard in Unix milliseconds, and whether this node is sure of it: see
 // replica.Shard.Time.
-func (c *Core) ShardTime(shard uint32) (ms int64, sure bool) { return c.node.Shard(shard).Time() }
+func (c *Core) ShardTime(shard uint32) (ms int64, sure bool) {
+	if s := c.node.Shard(shard); s != nil {
+		return s.Time()
+	}
+	return 0, false
+}
 
 // Ready returns the reason why this node cannot serve edges yet, or nil if it can.
 func (c *Core) Ready() error { return c.server.Ready() }

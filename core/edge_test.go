@@ -65,7 +65,8 @@ func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {
 // again starts the next generation with a lease and all unanswered commands.
 func (e *testEdge) again() {
 	e.generation++
-	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000}}})
+	cut := max(rpc.NewestCut(e.welcome.GetState()), rpc.NewestCut(e.state))
+	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000, Cut: cut}}})
 	e.unanswered = append([][]byte{lease}, e.unanswered...)
 	e.next = uint64(len(e.unanswered)) + 1
 	e.propose(1, e.unanswered)

@@ -4,7 +4,11 @@ import (
 	"context"
 	"net"
 
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // WithLevel returns o for a node whose version supports no level above the given one.
@@ -31,4 +35,9 @@ func (c *Core) Cluster() string { return c.member.Cluster }
 // DialRaft opens a connection as this node's replicas do.
 func (c *Core) DialRaft(ctx context.Context, address string) (net.Conn, error) {
 	return c.server.Replicas(replica.Config{}).Dial(ctx, address)
+}
+
+// ViewControl calls f with the state of this node's replica of control, which State has a moment later.
+func (c *Core) ViewControl(f func(*rpc.ControlState)) {
+	c.node.Shard(shards.ControlID).View(func(m machine.Machine, _ machine.Reader) { f(m.(*control.Control).State()) })
 }

@@ -131,8 +131,8 @@ func founder(cfg Config) *datadir.Member {
 // joiner returns the membership of a new node of an existing cluster.
 func joiner(cfg Config, state *rpc.ControlState) *datadir.Member {
 	m := &datadir.Member{Node: members.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
-	for _, p := range state.GetPlacements() {
-		m.Shards = append(m.Shards, p.GetShards()...)
+	if m.Placed = state.GetLayout() != nil; !m.Placed {
+		m.Shards = rpc.RoomShards(state)
 	}
 	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() {

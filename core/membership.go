@@ -61,8 +61,8 @@ func warnOfUnusedKeys(cfg Config, state *rpc.ControlState, log *slog.Logger) {
 			}
 		}
 		const remove = "remove the key"
-		check("shards", cfg.Shards, Default().Shards, uint32(len(p.GetShards())), remove)
-		check("survive", cfg.Survive, Default().Survive, p.GetSurvive(), remove)
+		check("shards", cfg.Shards, Default().Shards, uint32(len(rpc.FirstShards(state))), fmt.Sprint(remove, ", or run barrage placement set default --shards ", cfg.Shards))
+		check("survive", cfg.Survive, Default().Survive, p.GetSurvive(), remove+", or run barrage placement set default --survive "+cfg.Survive)
 		check("home", cfg.Home, Default().Home, p.GetHome(), remove+", or run barrage placement set default --home "+cfg.Home)
 	}
 }

@@ -173,7 +173,10 @@ func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) 
 	if err := rpc.PoliciesAllowed(o.s.shards.Control().Level(), req.GetPolicies()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
-	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: proto.CloneOf(req)}})
+	if err := o.s.checkPatterns(req.GetPolicies()); err != nil {
+		return call.Refusal(protocol.BadArgument, err.Error()), nil
+	}
+	return o.s.changeWish(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: proto.CloneOf(req)}})
 }
 
 // SetWebhook adds or replaces a webhook.
@@ -216,14 +219,6 @@ func (o operatorService) Audit(_ context.Context, req *rpc.AuditRequest) (*rpc.A
 	}
 	shards.ViewRooms(shard, func(rooms *room.Shard) { out.Records = rooms.Audit(req.GetAfter(), limit) })
 	return out, nil
-}
-
-// SetPlacement changes a placement. It checks the level first, because older replicas would stop at the command.
-func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacement) (*rpc.ControlResult, error) {
-	if err := control.PlacementsAllowed(o.s.shards.Control().Level()); err != nil {
-		return call.Refusal(err.Code, err.Message), nil
-	}
-	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: proto.CloneOf(req)}})
 }
 
 // SetRegion changes the state of a region.

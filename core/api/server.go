@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/core/duty"
 	"github.com/barrage-im/barrage/core/events"
 	"github.com/barrage-im/barrage/core/feed"
+	"github.com/barrage-im/barrage/core/growth"
 	"github.com/barrage-im/barrage/core/health"
 	"github.com/barrage-im/barrage/core/lane"
 	"github.com/barrage-im/barrage/core/members"
@@ -90,6 +91,9 @@ type Server struct {
 	networks  *networks.Store
 	activity  *activityService
 
+	coordinator *growth.Coordinator
+	keeper      *growth.Keeper
+
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
 	historyReads, fetches, pushes, backups call.Slots
@@ -138,6 +142,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
 	s.activity = &activityService{s: s}
+	s.coordinator = growth.NewCoordinator(s.shards, s.peers, s.control, peerService{s: s}, log, reg)
 
 	rpc.RegisterCoreServer(s.port, coreService{s: s})
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
@@ -152,6 +157,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.shards.Open(node)
+	s.startGrowth()
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })

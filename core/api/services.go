@@ -86,8 +86,8 @@ func (p peerService) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc
 	if !shard.IsLeader() {
 		return &rpc.ControlResult{Code: uint32(protocol.NotLeader)}, nil
 	}
-	if cmd.GetRaiseLevel() != nil || !control.Known(cmd) {
-		return call.Refusal(protocol.BadCommand, "control's leader accepts no command that it does not know, and raises the level itself"), nil
+	if cmd.GetRaiseLevel() != nil || cmd.GetLayoutStep() != nil || !control.Known(cmd) {
+		return call.Refusal(protocol.BadCommand, "control's leader accepts no command that it does not know, and raises the level and changes the layout itself"), nil
 	}
 	res, err := p.s.control.ProposeHere(ctx, cmd)
 	if err != nil {

@@ -23,13 +23,14 @@ var ErrDamaged = errors.New("damaged")
 type Member struct {
 	Node      string   `json:"node"`      // never used by another data directory
 	Cluster   string   `json:"cluster"`   // random id of the cluster
-	Shards    []uint32 `json:"shards"`    // the room shards, without control
+	Shards    []uint32 `json:"shards"`    // the room shards that the node began with
 	Bootstrap bool     `json:"bootstrap"` // whether this node still has to create the cluster
 
 	// As in port.Cluster. Releases before level 3 neither write nor read them.
 	RenewedFrom []string `json:"renewed_from,omitempty"`
 	Level       uint32   `json:"level,omitempty"`
 	Members     []string `json:"members,omitempty"`
+	Placed      bool     `json:"placed,omitempty"` // the node began without room shards, because the cluster had a layout
 }
 
 // ReadMember reads the identity of a directory. The error wraps os.ErrNotExist if there is none.
@@ -43,13 +44,13 @@ func ReadMember(dir string) (*Member, error) {
 		return nil, err
 	}
 	m := &Member{}
-	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 {
+	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 && !m.Placed {
 		return nil, fmt.Errorf("%s is %w", path, ErrDamaged)
 	}
 	return m, nil
 }
 
-// All returns the shards that the node opens, control first.
+// All returns the shards that the node began with, control first.
 func (m *Member) All() []uint32 { return append([]uint32{shards.ControlID}, m.Shards...) }
 
 // Write stores the identity in a directory, which it creates if necessary.

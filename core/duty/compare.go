@@ -70,7 +70,7 @@ func (c *Comparer) Check(ctx context.Context) {
 func (c *Comparer) awaitVerdict(ctx context.Context, shard *replica.Shard, own replica.Checksum) {
 	for pause := call.RetryPause; ; pause = min(2*pause, maxComparePause) {
 		others, _ := c.peers.Statuses(ctx)
-		verdict, known, final := judge(c.shards.Self(), c.shards.State().GetNodes(), others, shard.ID(), own)
+		verdict, known, final := judge(c.shards.Self(), rpc.Holders(c.shards.State(), shard.ID()), others, shard.ID(), own)
 		if known && ctx.Err() == nil {
 			if err := shard.SetVerdict(verdict, own.Index); err != nil {
 				c.log.Error("could not store the result of comparing the replicas", "shard", shard.ID(), "error", err)

@@ -77,7 +77,7 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 		return err
 	}
 	for _, shard := range m.shards.All() {
-		if !slices.Contains(shard.Peers(), peerOf(node)) {
+		if _, missing := m.missing(shard, node); missing {
 			return fmt.Errorf("shard %d has no leader that could add the node, or this node has not received the change yet; try again", shard.ID())
 		}
 	}
@@ -115,10 +115,6 @@ func (m *Manager) reach(ctx context.Context, node *rpc.Node) error {
 	return nil
 }
 
-func peerOf(node *rpc.Node) replica.Peer {
-	return replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}
-}
-
 // predecessors returns the earlier IDs of the same node, whose data is lost.
 func (m *Manager) predecessors(node *rpc.Node) (ids []string) {
 	for _, n := range m.shards.State().GetNodes() {
@@ -146,18 +142,17 @@ func (m *Manager) addHere(ctx context.Context, node *rpc.Node) error {
 func (m *Manager) addTo(ctx context.Context, shard *replica.Shard, node *rpc.Node, old []string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	peers := shard.Peers()
-	for _, p := range peers {
+	for _, p := range shard.Peers() {
 		if slices.Contains(old, p.ID) {
 			if err := shard.RemovePeer(ctx, p.ID); err != nil {
 				return err
 			}
 		}
 	}
-	if slices.Contains(peers, peerOf(node)) {
-		return nil
+	if p, missing := m.missing(shard, node); missing {
+		return shard.AddPeer(ctx, p)
 	}
-	return shard.AddPeer(ctx, peerOf(node))
+	return nil
 }
 
 // onEveryNode calls there for every other node except one, and then here for this node.

@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 	}
 	defer m.changing.Unlock()
 	nodes, _ := m.cfg.Statuses(ctx)
-	if err := safeToDrop(nodes, id, m.drill()); err != nil {
+	if err := cmp.Or(refilled(m.shards.State(), nodes, id), safeToDrop(nodes, id, m.drill())); err != nil {
 		return call.Refusal(protocol.Forbidden, err.Error()), nil
 	}
 	by := call.Actor(ctx)
@@ -118,12 +119,28 @@ func (m *Manager) dropHere(ctx context.Context, id string) error {
 
 // isGone reports whether the node is in none of the shards, as far as this node knows.
 func (m *Manager) isGone(id string) bool {
-	for _, shard := range m.shards.All() {
+	for _, shard := range m.shards.Served() {
 		if slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == id }) {
 			return false
 		}
 	}
 	return true
+}
+
+// refilled returns an error if a node that answers has a shard that is still being copied to replace another voter. A
+// script that removes several nodes would otherwise leave one copy of it.
+func refilled(state *rpc.ControlState, answered []*rpc.NodeStatus, id string) error {
+	if !slices.ContainsFunc(answered, func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }) {
+		return nil
+	}
+	for _, shard := range rpc.NewestShards(answered) {
+		r, p := rpc.ReplicasOf(state, shard.GetShard()), rpc.PlacementOf(state, shard.GetShard())
+		if voters := shard.GetVoters(); r != nil && slices.Contains(voters, id) && len(voters) < int(p.GetVoters()) {
+			return fmt.Errorf("shard %d has only %d of its %d voters: wait until barrage placement show %s says that it has all, or add a node for it",
+				shard.GetShard(), len(voters), p.GetVoters(), p.GetName())
+		}
+	}
+	return nil
 }
 
 // safeToDrop returns an error if a node cannot be removed safely. A majority of the remaining voters of each shard
@@ -137,6 +154,9 @@ func safeToDrop(answered []*rpc.NodeStatus, id string, drill *rpc.Drill) error {
 		_, cut := rpc.DrillFarEnd(drill, node.GetRegion())
 		alive[node.GetId()] = !cut && !rpc.DrillHits(drill, node.GetRegion(), rpc.PartCore, node.GetId())
 		for _, sh := range n.GetShards() { // use the member list of the node that has applied most
+			if len(sh.GetVoters()) == 0 {
+				continue // the replica is still empty
+			}
 			if _, ok := voters[sh.GetShard()]; !ok || sh.GetAppliedIndex() > newest[sh.GetShard()] {
 				voters[sh.GetShard()], newest[sh.GetShard()] = sh.GetVoters(), sh.GetAppliedIndex()
 			}

@@ -1,5 +1,6 @@
 // Package members changes which nodes belong to the cluster. A node searches for its cluster and joins it; control's
-// leader adds it to every shard; an operator removes it or moves its leadership.
+// leader adds it to every shard, or only to control if a layout chooses the shards' nodes;
+// an operator removes it or moves its leadership.
 package members
 
 import (
@@ -64,7 +65,7 @@ func New(cfg Config, set *shards.Set, pool *peers.Pool, control *peers.Control, 
 	return &Manager{cfg: cfg, shards: set, peers: pool, control: control, log: log}
 }
 
-// Member reports whether this node is in the control state and in every shard with its current record.
+// Member reports whether this node is in the control state and in its shards with its current record.
 func (m *Manager) Member() bool {
 	self := m.shards.Self()
 	have := proto.CloneOf(shards.NodeOf(m.shards.State(), self.GetId()))
@@ -74,12 +75,24 @@ func (m *Manager) Member() bool {
 	if !proto.Equal(have, self) {
 		return false
 	}
-	for _, shard := range m.shards.All() {
-		if !slices.Contains(shard.Peers(), peerOf(self)) {
-			return false
+	return !slices.ContainsFunc(m.shards.All(), func(shard *replica.Shard) bool {
+		_, missing := m.missing(shard, self)
+		return missing
+	})
+}
+
+// missing returns the entry for a node that a shard's members lack. If a layout chooses the shard's nodes, joining only
+// corrects the address.
+func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer, missing bool) {
+	want, peers := replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}, shard.Peers()
+	if state := m.shards.State(); state.GetLayout() != nil && shard.ID() != shards.ControlID {
+		i := slices.IndexFunc(peers, func(p replica.Peer) bool { return p.ID == want.ID })
+		if i < 0 || !rpc.ReplicasOf(state, shard.ID()).Wants(want.ID) {
+			return want, false
 		}
+		want.Voter = peers[i].Voter
 	}
-	return true
+	return want, !slices.Contains(peers, want)
 }
 
 // NotJoined returns the reason why this node is not a member with its current record, or nil if it is.

@@ -130,3 +130,26 @@ func (s *Shard) transferTarget(ctx context.Context, id string) (Peer, error) {
 	}
 	return s.awaitCaughtUp(ctx, func(p Peer, f follower) bool { return named(p) && !f.unfit })
 }
+
+// Barrier waits until all earlier entries are committed. Leader only.
+func (s *Shard) Barrier(ctx context.Context) error { return s.change(ctx, s.raft.Barrier(rpcTimeout)) }
+
+// Answers reports whether a member has answered this leader's latest heartbeat. This node always has.
+func (s *Shard) Answers(id string) bool {
+	f := s.followers.get(s.raft.CurrentTerm(), id)
+	return id == s.node.cfg.Node || !f.silent && !f.confirmed.IsZero()
+}
+
+// AwaitCaughtUp waits a moment for a member to answer with all committed entries, or returns ErrNotCaughtUp. Leader only.
+func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
+	if id != s.node.cfg.Node {
+		_, err = s.awaitCaughtUp(ctx, func(p Peer, _ follower) bool { return p.ID == id })
+	}
+	return err
+}
+
+// Preferred returns the one of some voters that should lead. Among equals, it differs from shard to shard.
+func (s *Shard) Preferred(voters []Peer) Peer {
+	first := int(s.id) % len(voters)
+	return slices.MaxFunc(slices.Concat(voters[first:], voters[:first]), func(a, b Peer) int { return cmp.Compare(s.priority(a.ID), s.priority(b.ID)) })
+}

@@ -8,7 +8,7 @@ import (
 
 // The priority of a node as the leader of a shard: first by its region, then by its version.
 const (
-	priorityNone = 0 // the region is being drained or is lost, or the node is unknown
+	priorityNone = 0 // the region is being drained or is lost, the node is unknown, or the shard is to leave it
 	priorityAny  = 2 // the region is active
 	priorityHome = 4 // the region is active, and is the home of the shard's placement
 	// priorityCounts is added for a version that counts a shard's time itself. The first release uses the time of
@@ -27,22 +27,15 @@ func leaderPriority(state *rpc.ControlState, shard uint32, node string) int {
 	if n == nil || !rpc.InActiveRegion(state, n.GetRegion()) {
 		return priorityNone
 	}
+	if r := rpc.ReplicasOf(state, shard); r != nil && !slices.Contains(r.GetVoters(), node) {
+		return priorityNone
+	}
 	priority := priorityAny
-	if n.GetRegion() == homeOf(state, shard) {
+	if n.GetRegion() == rpc.PlacementOf(state, shard).GetHome() {
 		priority = priorityHome
 	}
 	if n.GetLevel() > 1 { // the first release reports no level
 		priority += priorityCounts
 	}
 	return priority
-}
-
-// homeOf returns the region where a shard's leader should be; empty: any region.
-func homeOf(state *rpc.ControlState, shard uint32) string {
-	for _, p := range state.GetPlacements() {
-		if slices.Contains(p.GetShards(), shard) {
-			return p.GetHome()
-		}
-	}
-	return ""
 }

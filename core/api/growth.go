@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/growth"
+	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// startGrowth begins the work on the layout, with the opened replicas.
+func (s *Server) startGrowth() {
+	s.keeper = growth.NewKeeper(s.node, s.shards, s.catchUpWithControl, s.log)
+	s.wg.Go(func() { s.keeper.Run(s.ctx) })
+	s.wg.Go(func() { s.coordinator.Run(s.ctx) })
+}
+
+func (s *Server) catchUpWithControl(ctx context.Context) error {
+	return s.catchUp(ctx, []*replica.Shard{s.shards.Control()})
+}
+
+// newestState returns the control state with all changes that were made before the call, unless control has no leader.
+func (s *Server) newestState(ctx context.Context) (state *rpc.ControlState) {
+	_ = s.catchUpWithControl(ctx) // without a leader, a change is refused anyway
+	s.shards.ViewControl(func(c *control.Control) { state = c.State() })
+	return state
+}
+
+// SetPlacement adds, changes or removes a placement.
+func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacement) (*rpc.ControlResult, error) {
+	state := o.s.newestState(ctx)
+	p, refused := control.ChangedPlacement(state, req)
+	if refused != nil {
+		return call.Refusal(refused.Code, refused.Message), nil
+	}
+	if p != nil && !proto.Equal(p, rpc.FindPlacement(state, p.GetName())) {
+		if err := layout.Check(state, p); err != nil {
+			return call.Refusal(protocol.BadArgument, err.Error()), nil
+		}
+	}
+	if req.GetDryRun() {
+		return &rpc.ControlResult{}, nil
+	}
+	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: proto.CloneOf(req)}})
+}
+
+// RequestSplit notes that a shard is to be split in two, or takes that back.
+func (o operatorService) RequestSplit(ctx context.Context, req *rpc.SplitShard) (*rpc.ControlResult, error) {
+	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: proto.CloneOf(req)}})
+}
+
+// SetLayoutPaused pauses or resumes the cuts and moves.
+func (o operatorService) SetLayoutPaused(ctx context.Context, req *rpc.PauseLayout) (*rpc.ControlResult, error) {
+	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: proto.CloneOf(req)}})
+}
+
+// changeLayout is change for the commands at which older replicas would stop.
+func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	if err := control.PlacementsAllowed(s.shards.Control().Level()); err != nil {
+		return call.Refusal(err.Code, err.Message), nil
+	}
+	return s.changeWish(ctx, cmd)
+}
+
+// changeWish is change for a command whose progress the caller will read from this node next.
+func (s *Server) changeWish(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	res, err := s.change(ctx, cmd)
+	if err == nil && res.GetCode() == 0 && (cmd.GetPutPolicies() == nil || s.shards.State().GetLayout() != nil) {
+		_ = s.catchUpWithControl(ctx) // the change is made in any case
+	}
+	return res, err
+}
+
+// checkPatterns refuses policies for which no cuts could be planned.
+func (s *Server) checkPatterns(policies []*rpc.Policy) error {
+	state := rpc.ShallowState(s.shards.State())
+	if state.GetLayout() == nil || len(policies) > rpc.MaxPolicies {
+		return nil
+	}
+	if err := rpc.CheckPolicies(policies, state.GetPlacements()); err != nil {
+		return nil //nolint:nilerr // control refuses them, by its newer state
+	}
+	state.Policies = &rpc.Policies{Policies: policies}
+	_, err := layout.Changes(state)
+	return err
+}
+
+// MoveReplicas changes the members of a shard that this node leads.
+func (p peerService) MoveReplicas(ctx context.Context, req *rpc.Replicas) (*rpc.StepResult, error) {
+	return p.s.keeper.MoveReplicas(ctx, req)
+}
+
+// CleanUp says whether this node has deleted the replicas that have moved away.
+func (p peerService) CleanUp(ctx context.Context, req *rpc.CleanUpRequest) (*rpc.StepResult, error) {
+	return p.s.keeper.CleanUp(ctx, req)
+}

@@ -1,0 +1,154 @@
+package core_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// startRegions starts one node for each of regions, and waits until placements can be changed.
+func startRegions(t testing.TB, regions ...string) *cluster {
+	t.Helper()
+	c := startCluster(t, 0)
+	for _, region := range regions {
+		c.addIn(region)
+	}
+	c.awaitLevel(rpc.Level)
+	return c
+}
+
+// newest returns the state of control's leader, once it has all earlier changes.
+func (c *cluster) newest() *rpc.ControlState {
+	c.t.Helper()
+	var state *rpc.ControlState
+	c.leads(shards.ControlID).ViewControl(func(s *rpc.ControlState) { state = s })
+	return state
+}
+
+// must fails the test if an operator's change was not made.
+func (c *cluster) must(res *rpc.ControlResult, err error) {
+	c.t.Helper()
+	if err != nil || res.GetCode() != 0 {
+		c.t.Fatalf("%v, %v", res, err)
+	}
+}
+
+func (c *cluster) asOperator() rpc.OperatorClient { return c.operator(c.leads(shards.ControlID)) }
+
+// place adds or changes a placement. With patterns, it adds the policies that choose it, before the others.
+func (c *cluster) place(change *rpc.ChangePlacement, patterns ...string) {
+	c.t.Helper()
+	change.Create = true
+	c.must(c.asOperator().SetPlacement(c.t.Context(), change))
+	if len(patterns) == 0 {
+		return
+	}
+	table := c.newest().GetPolicies()
+	var policies []*rpc.Policy
+	for _, pattern := range patterns {
+		policies = append(policies, &rpc.Policy{Pattern: pattern, Placement: change.GetName()})
+	}
+	c.must(c.asOperator().SetPolicies(c.t.Context(), &rpc.PutPolicies{Expect: table.GetVersion(), Policies: append(policies, table.GetPolicies()...)}))
+}
+
+func (c *cluster) split(shard uint32) {
+	c.t.Helper()
+	c.must(c.asOperator().RequestSplit(c.t.Context(), &rpc.SplitShard{Shard: shard}))
+}
+
+// steps returns what remains to be done for all placements.
+func steps(state *rpc.ControlState) (all []string) {
+	for _, p := range state.GetPlacements() {
+		all = append(all, rpc.Work(state, p.GetName()).GetSteps()...)
+	}
+	return all
+}
+
+// settle waits until all placements are as they were set, and all running nodes know it.
+func (c *cluster) settle() (state *rpc.ControlState) {
+	c.t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		state = c.newest()
+		behind := slices.ContainsFunc(c.nodes, func(n *node) bool {
+			if n.Core == nil || shards.NodeOf(state, n.Node()) == nil {
+				return false
+			}
+			own, _ := n.State()
+			return own.GetVersion() < state.GetVersion()
+		})
+		if left := steps(state); len(left) == 0 && !behind {
+			return state
+		} else if time.Now().After(end) {
+			c.t.Fatalf("the placements have not settled: %s", strings.Join(left, "; "))
+		}
+	}
+}
+
+// say publishes texts through a node, and waits until they are acknowledged. No cut may be under way.
+func (c *cluster) say(n *node, room string, texts ...string) (results []*rpc.Result) {
+	c.t.Helper()
+	state, _ := n.State()
+	shard, _ := rpc.ShardOf(state, room)
+	e := c.attach(n, rand.Uint64()|1, shard)
+	defer func() { _ = e.stream.CloseSend() }()
+	for _, text := range texts {
+		e.publish(room, "ann", text, text)
+	}
+	results = e.published()
+	for _, r := range results {
+		if r.GetCode() != 0 {
+			c.t.Fatalf("publish to %s: %v", room, r)
+		}
+	}
+	return results
+}
+
+// holders returns the running nodes that have a replica of a shard.
+func (c *cluster) holders(shard uint32) (ids []string) {
+	for _, n := range c.nodes {
+		if n.Core != nil && n.Shard(shard) != nil {
+			ids = append(ids, n.Node())
+		}
+	}
+	return ids
+}
+
+func TestReplicasMoveToTheNodesOfTheirPlacement(t *testing.T) {
+	t.Parallel()
+	c := startRegions(t, "eu", "eu", "eu")
+	room := roomOf(t, c.newest(), 1, "lobby")
+	first := c.say(c.nodes[0], room, "one")[0]
+	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone)})
+	for range 3 {
+		c.addIn("eu")
+	}
+	state := c.settle()
+	eventually(t, "the new nodes have their share", func() bool {
+		state = c.settle()
+		return len(c.holders(1)) == 3 && len(slices.Compact(slices.Sorted(slices.Values(append(c.holders(1), c.holders(2)...))))) == 6
+	})
+	for _, shard := range []uint32{1, 2} {
+		if want, st := rpc.ReplicasOf(state, shard).GetVoters(), c.leads(shard).Shard(shard).Status(); !slices.Equal(c.holders(shard), want) || len(st.GetVoters()) != 3 || len(st.GetNonvoters()) > 0 {
+			t.Errorf("shard %d is on %v with the members %v; want %v", shard, c.holders(shard), st, want)
+		}
+	}
+
+	// All nodes again: those that had deleted a replica get it back.
+	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Voters: new(uint32(0))})
+	c.settle()
+	c.restart(c.nodes...)
+	if len(c.holders(1)) != 6 || len(c.holders(2)) != 6 {
+		t.Errorf("the shards are on %v and %v", c.holders(1), c.holders(2))
+	}
+	for i, n := range c.nodes {
+		if r := c.say(n, room, fmt.Sprint("from ", i))[0]; r.GetEpoch() != first.GetEpoch() || r.GetSeq() != uint64(i+2) {
+			t.Errorf("a publish through %s: %v", n.Node(), r)
+		}
+	}
+}
