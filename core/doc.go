@@ -44,6 +44,7 @@
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
 //	duty      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
+//	directory where the leader and the nearest replica of each shard are
 //	health    whether this node can serve edges
 //	tracing   the spans of traced messages
 //	networks  what edges have learned for their adaptive heartbeats

@@ -20,7 +20,7 @@ import (
 
 // allowed lists the roles that may call each method. A method that is not listed is refused. Core nodes may make an
 // operator's changes because the node that the operator called forwards them to the leaders. Federation may do only
-// what its own API offers.
+// what its own API offers. A core node may also pass on each of replicaReads.
 var allowed = map[string][]pki.Role{
 	rpc.Core_Attach_FullMethodName:      {pki.Edge},
 	rpc.Core_Feed_FullMethodName:        {pki.Edge},
@@ -119,7 +119,7 @@ func (s *Server) authorise(ctx context.Context, method string) error {
 		s.metrics.denied.WithLabelValues("identity").Inc()
 		return status.Error(codes.Unauthenticated, "no identity")
 	}
-	if !slices.Contains(allowed[method], id.Role) {
+	if !slices.Contains(allowed[method], id.Role) && (replicaReads[method] == nil || !call.Forwarded(ctx)) {
 		s.metrics.denied.WithLabelValues("role").Inc()
 		s.log.Warn("call denied", "method", method, "identity", id.String())
 		return status.Errorf(codes.PermissionDenied, "%s may not call %s", id, method)
@@ -161,7 +161,13 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	res, err := handle(ctx, req)
+	var res any
+	var err error
+	if replicaReads[info.FullMethod] != nil {
+		res, err = s.route(ctx, info.FullMethod, req, handle)
+	} else {
+		res, err = handle(ctx, req)
+	}
 	if code := refusedWith(res); err == nil && code != protocol.OK {
 		s.metrics.declined.WithLabelValues(code.String()).Inc()
 	}
@@ -187,7 +193,7 @@ func refusedWith(res any) protocol.Code {
 	if moderated, ok := res.(*rpc.ModerateResponse); ok {
 		res = moderated.GetResult()
 	}
-	if answer, ok := res.(interface{ GetCode() uint32 }); ok {
+	if answer, ok := res.(coded); ok {
 		return protocol.Code(answer.GetCode())
 	}
 	return protocol.OK

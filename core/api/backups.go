@@ -3,9 +3,9 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"time"
 
@@ -15,9 +15,7 @@ import (
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -27,7 +25,7 @@ type backupService struct {
 	s *Server
 }
 
-// Take sends a backup from this node's replicas, once they have everything that their leaders have acknowledged.
+// Take sends a backup from the nearest replicas, once they have everything that their leaders have acknowledged.
 func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServer) error {
 	s := b.s
 	select {
@@ -45,17 +43,37 @@ func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServe
 	if req.GetSettingsOnly() {
 		h.Content = backup.Settings
 	}
-	if err := s.upToDate(ctx); err != nil {
-		return status.Error(codes.FailedPrecondition, err.Error())
+	parts, err := s.freezeAll(ctx, req)
+	if err != nil {
+		return status.Error(codes.FailedPrecondition, status.Convert(err).Message())
 	}
 	s.log.Info("sending a backup", "to", call.Actor(ctx), "content", h.Content)
+	return s.sendBackup(ctx, cancel, stream, h, parts, backupStall)
+}
 
+// CopyShard sends one shard for the backup that another node takes.
+func (p peerService) CopyShard(q *rpc.ShardQuery, stream rpc.Peer_CopyShardServer) error {
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	own := backupPart{close: func() {}}
+	err := p.s.fenced(q.GetShard(), q.GetCut(), func(shard *replica.Shard) error { return p.s.freeze(ctx, shard, q.GetBackup(), &own) })
+	if err != nil {
+		own.close()
+		return err
+	}
+	// A backup file begins with control, which is empty here. The caller reads other shards first, however long that takes.
+	return p.s.sendBackup(ctx, cancel, stream, backup.Header{Content: backup.All, Shards: []backup.Shard{{ID: shards.ControlID}}}, []backupPart{own}, math.MaxInt64)
+}
+
+// sendBackup writes a backup file to a stream, and closes the parts. cancel ends ctx, and the reads of the parts.
+func (s *Server) sendBackup(ctx context.Context, cancel context.CancelFunc, stream rpc.Backups_TakeServer, h backup.Header, parts []backupPart, stall time.Duration) error {
 	// The state is read in another goroutine, which can release it while Send hangs.
 	chunks := make(chan []byte)
 	var failed error
 	go func() {
 		defer close(chunks)
-		failed = s.writeBackup(ctx, h, &chunkWriter{chunks: chunks, stop: ctx.Done()})
+		defer closeParts(parts)
+		failed = writeBackup(h, parts, &chunkWriter{chunks: chunks, stop: ctx.Done(), stall: stall})
 	}()
 	err := sendChunks(stream, chunks)
 	cancel()
@@ -65,19 +83,6 @@ func (b backupService) Take(req *rpc.BackupRequest, stream rpc.Backups_TakeServe
 		s.log.Warn("a backup was not completed", "error", err)
 	}
 	return err
-}
-
-// upToDate waits until a backup of this node's replicas would be complete and right.
-func (s *Server) upToDate(ctx context.Context) error {
-	if s.shards.State().GetCluster() == "" {
-		return errors.New("this node is not a member of a cluster yet; ask another one")
-	}
-	for _, shard := range s.shards.All() {
-		if err := shard.Problem(); errors.Is(err, replica.ErrDiffers) {
-			return fmt.Errorf("shard %d: %w", shard.ID(), err)
-		}
-	}
-	return s.catchUp(ctx, s.shards.All())
 }
 
 func sendChunks(stream rpc.Backups_TakeServer, chunks <-chan []byte) error {
@@ -101,6 +106,7 @@ func sendChunks(stream rpc.Backups_TakeServer, chunks <-chan []byte) error {
 type chunkWriter struct {
 	chunks chan<- []byte
 	stop   <-chan struct{}
+	stall  time.Duration // how long the receiver may take nothing
 	// When the receiver takes a chunk, it has sent the one before. So two buffers are enough.
 	sending, free []byte
 }
@@ -112,36 +118,24 @@ func (w *chunkWriter) Write(p []byte) (int, error) {
 		case w.chunks <- w.sending:
 		case <-w.stop:
 			return 0, context.Canceled
-		case <-time.After(backupStall):
-			return 0, fmt.Errorf("the backup's target has accepted nothing for %s", backupStall)
+		case <-time.After(w.stall):
+			return 0, fmt.Errorf("the backup's target has accepted nothing for %s", w.stall)
 		}
 	}
 	return len(p), nil
 }
 
-func (s *Server) writeBackup(ctx context.Context, h backup.Header, to io.Writer) error {
-	all := s.shards.All()
-	states := make([]*replica.Frozen, len(all))
-	h.Shards = make([]backup.Shard, len(all))
-	for i, shard := range slices.Backward(all) { // control last, so that it knows what the others refer to
-		states[i] = shard.Freeze(ctx)
-		defer func() { _ = states[i].Close() }()
-		h.Shards[i], h.Level = backup.Shard{ID: shard.ID(), Index: states[i].Index, Term: states[i].Term}, max(h.Level, shard.Level())
+func writeBackup(h backup.Header, parts []backupPart, to io.Writer) error {
+	for _, part := range parts {
+		h.Shards, h.Level = append(h.Shards, part.Shard), max(h.Level, part.level)
 	}
 	w, err := backup.NewWriter(to, h)
 	if err != nil {
 		return err
 	}
-	for i, state := range states {
-		id := all[i].ID()
-		add := func(key, value []byte) error { return w.Add(id, key, value) }
-		if h.Content == backup.Settings && id != shards.ControlID {
-			err = room.EachSetting(state, add)
-		} else if err = state.Verify(); err == nil {
-			err = machine.All(state, add)
-		}
-		if err != nil {
-			return fmt.Errorf("shard %d: %w", id, err)
+	for _, part := range parts {
+		if err := part.each(func(key, value []byte) error { return w.Add(part.ID, key, value) }); err != nil {
+			return fmt.Errorf("shard %d: %w", part.ID, err)
 		}
 	}
 	return w.End()

@@ -4,21 +4,22 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// eraseFor is how long one call of EraseUser searches rooms. It leaves enough of call.Timeout for the last purge.
-const eraseFor = call.Timeout / 4
+// eraseFor is how long one call of EraseUser searches rooms, and how long it then purges. That leaves enough of
+// call.Timeout for the last purge.
+const eraseFor = call.Timeout / 8
 
 // EraseUser purges what a user has written in all rooms that match a pattern, and in their moderation feeds. It
 // searches the rooms' histories, so that rooms where the user never wrote get no message about it. With the last page, it
@@ -31,45 +32,27 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 	if len(pattern) > rpc.MaxPattern {
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: fmt.Sprintf("the pattern of rooms has %d bytes; the limit is %d", len(pattern), rpc.MaxPattern)}, nil
 	}
+	// With a layout, each page may be read from other replicas.
+	fresh := req.GetCursor() == "" || s.shards.State().GetLayout() != nil
+	rooms, err := s.listRooms(ctx, &rpc.ShardQuery{Fresh: fresh, Query: &rpc.ShardQuery_Names{
+		Names: &rpc.ListRoomsRequest{Pattern: pattern, Cursor: req.GetCursor(), Limit: maxRoomPage},
+	}})
+	out := &rpc.EraseUserResponse{Cursor: req.GetCursor()}
+	if err != nil {
+		out.Code, out.Message = uint32(protocol.Unavailable), status.Convert(err).Message()
+		return out, nil
+	}
 	if req.GetCursor() == "" {
-		if err := s.catchUp(ctx, s.shards.All()[1:]); err != nil {
-			return &rpc.EraseUserResponse{Code: uint32(protocol.Unavailable), Message: err.Error()}, nil
-		}
 		if res := s.recordErasure(ctx, &rpc.Erasure{User: req.GetUser(), Rooms: pattern}); res.Err() != nil {
 			return &rpc.EraseUserResponse{Code: res.GetCode(), Message: "record the erasure for later restores: " + res.GetMessage()}, nil
 		}
 	}
-	out := &rpc.EraseUserResponse{Cursor: req.GetCursor()}
-	names := s.roomsAfter(req.GetCursor(), func(name string) bool {
-		about, isModFeed := protocol.FeedOf(name)
-		return protocol.MatchPattern(pattern, name) || isModFeed && protocol.MatchPattern(pattern, about)
-	})
-	lastPage := len(names) < maxRoomPage
-	for began := time.Now(); len(names) > 0 && (out.Searched == 0 || time.Since(began) < eraseFor); names = names[1:] {
-		targets := names[:1:1]
-		if modFeed := protocol.FeedRoom(names[0]); !protocol.IsFeed(names[0]) {
-			// The name of a long room's moderation feed does not contain the room's name, so the pattern misses it.
-			if _, ok := protocol.FeedOf(modFeed); !ok {
-				targets = append(targets, modFeed)
-			}
-		}
-		for _, name := range targets {
-			purged, refusal, err := o.eraseIn(ctx, name, req)
-			if err != nil {
-				return nil, err
-			}
-			if refusal != nil {
-				out.Code, out.Message = uint32(refusal.Code), fmt.Sprintf("room %s: %s", name, refusal.Message)
-				return out, nil
-			}
-			if purged {
-				out.Rooms = append(out.Rooms, name)
-			}
-		}
-		out.Searched++
-		out.Cursor = names[0]
+	page := rooms[:min(len(rooms), maxRoomPage)]
+	if refusal := o.erasePage(ctx, req, page, out); refusal != nil {
+		out.Code, out.Message = refusal.GetCode(), refusal.GetMessage()
+		return out, nil
 	}
-	if lastPage && len(names) == 0 {
+	if len(page) < maxRoomPage && int(out.Searched) == len(page) {
 		// After the purges, so that the webhooks read their waiting messages again too.
 		note, refusal := s.eraseName(ctx, &rpc.EraseName{User: req.GetUser(), Rooms: pattern})
 		if refusal != nil {
@@ -89,51 +72,102 @@ func (s *Server) recordErasure(ctx context.Context, e *rpc.Erasure) *rpc.Control
 	return s.control.Change(ctx, &rpc.ControlCommand{Actor: call.Actor(ctx), Op: &rpc.ControlCommand_Erasure{Erasure: e}})
 }
 
-// eraseIn purges what the user has written in one room, if there is anything.
-func (o operatorService) eraseIn(ctx context.Context, name string, req *rpc.EraseUserRequest) (purged bool, refusal *protocol.Error, err error) {
-	shard, info, code := o.s.info(name)
-	if code != protocol.OK {
-		return false, nil, nil // the room has been dropped meanwhile
+// withModFeed returns the rooms to search for a name. The name of a long room's moderation feed does not contain the
+// room's name, so a pattern misses it.
+func withModFeed(name string) []string {
+	if modFeed := protocol.FeedRoom(name); !protocol.IsFeed(name) {
+		if _, ok := protocol.FeedOf(modFeed); !ok {
+			return []string{name, modFeed}
+		}
 	}
-	if err := o.s.historyReads.Acquire(ctx); err != nil {
-		return false, nil, err
-	}
-	reader, closer := shard.Reader()
-	wrote, refusal := room.Wrote(reader, info, req.GetUser())
-	err = closer.Close()
-	o.s.historyReads.Release()
-	if err != nil {
-		return false, nil, status.Error(codes.Internal, err.Error())
-	}
-	if refusal != nil || !wrote {
-		return false, refusal, nil
-	}
-	res, err := o.ModerateRoom(ctx, &rpc.Moderate{Room: name, Action: protocol.Purge, User: req.GetUser(), Reason: req.GetReason()})
-	if err != nil {
-		return false, nil, err
-	}
-	switch code := protocol.Code(res.GetResult().GetCode()); code {
-	case protocol.OK: // it is a duplicate if the leader has a purge that this replica does not have yet
-		return !res.GetResult().GetDuplicate(), nil, nil
-	case protocol.NotFound:
-		return false, nil, nil
-	default:
-		return false, &protocol.Error{Code: code, Message: res.GetMessage()}, nil
-	}
+	return []string{name}
 }
 
-// roomsAfter returns the names after a cursor that match accepts, sorted, at most maxRoomPage of them.
-func (s *Server) roomsAfter(cursor string, match func(string) bool) (names []string) {
-	for _, shard := range s.shards.All() {
-		if shard.ID() == shards.ControlID {
-			continue
-		}
-		shards.ViewRooms(shard, func(rooms *room.Shard) {
-			for _, info := range rooms.List(cursor, maxRoomPage, match) {
-				names = append(names, info.Room)
-			}
-		})
+// erasePage purges what the user has written in as many of the rooms as there is time for, and notes them in out.
+func (o operatorService) erasePage(ctx context.Context, req *rpc.EraseUserRequest, page []*rpc.RoomDetail, out *rpc.EraseUserResponse) *rpc.Refusal {
+	var names []string
+	for _, r := range page {
+		names = append(names, withModFeed(r.GetRoom())...)
 	}
-	slices.Sort(names)
-	return names[:min(len(names), maxRoomPage)]
+	wrote, refusals, err := o.s.findAuthor(ctx, req.GetUser(), names)
+	if err != nil {
+		return &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: status.Convert(err).Message()}
+	}
+	for began := time.Now(); len(page) > 0 && (out.Searched == 0 || time.Since(began) < eraseFor); page = page[1:] {
+		for _, name := range withModFeed(page[0].GetRoom()) {
+			found, searched := wrote[name]
+			refusal := refusals[name]
+			if found {
+				refusal = o.purge(ctx, name, req, out)
+			}
+			if refusal != nil {
+				return &rpc.Refusal{Code: refusal.GetCode(), Message: fmt.Sprintf("room %s: %s", name, refusal.GetMessage())}
+			}
+			if !searched {
+				return nil
+			}
+		}
+		out.Searched++
+		out.Cursor = page[0].GetRoom()
+	}
+	return nil
+}
+
+func (o operatorService) purge(ctx context.Context, name string, req *rpc.EraseUserRequest, out *rpc.EraseUserResponse) *rpc.Refusal {
+	res, err := o.ModerateRoom(ctx, &rpc.Moderate{Room: name, Action: protocol.Purge, User: req.GetUser(), Reason: req.GetReason()})
+	switch code := protocol.Code(res.GetResult().GetCode()); {
+	case err != nil:
+		return &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: err.Error()}
+	case code != protocol.OK && code != protocol.NotFound:
+		return &rpc.Refusal{Code: uint32(code), Message: res.GetMessage()}
+	case code == protocol.OK && !res.GetResult().GetDuplicate(): // a duplicate: the replica did not have the last purge yet
+		out.Rooms = append(out.Rooms, name)
+	}
+	return nil
+}
+
+// findAuthor has the shards search rooms for a user's messages. A room is in neither map if there was no time for it.
+func (s *Server) findAuthor(ctx context.Context, user string, rooms []string) (wrote map[string]bool, refusals map[string]*rpc.Refusal, _ error) {
+	wrote, refusals = map[string]bool{}, map[string]*rpc.Refusal{}
+	err := s.reroute(ctx, func(state *rpc.ControlState) error {
+		asks := byShard(state, rooms, func(names []string) *rpc.ShardQuery {
+			return &rpc.ShardQuery{Fresh: state.GetLayout() != nil, Query: &rpc.ShardQuery_Wrote{Wrote: &rpc.AuthorSearch{User: user, Rooms: names}}}
+		})
+		if err := s.askShards(ctx, state, asks); err != nil {
+			return err
+		}
+		for _, a := range asks {
+			for i, found := range a.answer.GetWrote() {
+				wrote[a.rooms[i]] = found
+			}
+			if refusal := a.answer.GetRefusal(); refusal != nil {
+				refusals[a.rooms[len(a.answer.GetWrote())]] = refusal
+			}
+		}
+		return nil
+	})
+	return wrote, refusals, err
+}
+
+// searchAuthor searches the rooms of one replica for eraseFor, and at least the first one and its moderation feed.
+func (s *Server) searchAuthor(ctx context.Context, shard *replica.Shard, search *rpc.AuthorSearch) (*rpc.ShardAnswer, error) {
+	out, began := &rpc.ShardAnswer{}, time.Now()
+	for i, name := range search.GetRooms() {
+		if i >= 2 && time.Since(began) > eraseFor {
+			break
+		}
+		var wrote bool
+		var refusal *protocol.Error
+		if info, code := infoIn(shard, name); code == protocol.OK { // otherwise the room has been dropped meanwhile
+			if err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) { wrote, refusal = room.Wrote(r, info, search.GetUser()) }); err != nil {
+				return nil, err
+			}
+		}
+		if refusal != nil {
+			out.Refusal = &rpc.Refusal{Code: uint32(refusal.Code), Message: refusal.Message}
+			break
+		}
+		out.Wrote = append(out.Wrote, wrote)
+	}
+	return out, nil
 }

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"sync"
-	"time"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -28,52 +26,46 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 	hooked := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0 // a later webhook gets no earlier events
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout/2)
 	defer cancel()
-	all := s.shards.All()
-	refusals := make([]*protocol.Error, len(all))
-	var asking sync.WaitGroup
-	for i, shard := range all {
-		switch {
-		case shard.ID() == shards.ControlID, !hooked && !shard.Allows(rpc.LevelEraseName):
-		case !shard.Allows(rpc.LevelEraseName):
-			note = "events for webhooks may still have the user's name: " + tooEarly("erasing it", rpc.LevelEraseName, shard.Level())
-		default:
-			asking.Go(func() { refusals[i] = s.eraseNameIn(ctx, shard, erase) })
+	for {
+		changed, state := s.directory.Changes(), s.shards.State()
+		erase.Cut = rpc.NewestCut(state)
+		all := rpc.RoomShards(state)
+		refusals := make([]*protocol.Error, len(all))
+		var asking sync.WaitGroup
+		for i, id := range all {
+			switch level, known := s.directory.Level(id); {
+			case !known || level >= rpc.LevelEraseName:
+				asking.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: erase}) })
+			case hooked:
+				note = "events for webhooks may still have the user's name: " + tooEarly("erasing it", rpc.LevelEraseName, level)
+			}
+		}
+		asking.Wait()
+		// After a cut, a shard that was not asked may have some of the events.
+		if refusal := cmp.Or(refusals...); refusal == nil || refusal.Code != protocol.Fenced {
+			return note, refusal
+		}
+		if !pause(ctx, changed) {
+			return note, protocol.Errorf(protocol.Unavailable, "rooms are being moved between shards, so the user's name may not be erased everywhere; try again")
 		}
 	}
-	asking.Wait()
-	return note, cmp.Or(refusals...)
 }
 
 // eraseNameIn retries until the shard's leader has decided, because applying the command twice is harmless.
-func (s *Server) eraseNameIn(ctx context.Context, shard *replica.Shard, erase *rpc.EraseName) *protocol.Error {
+func (s *Server) eraseNameIn(ctx context.Context, req *rpc.EraseNameRequest) *protocol.Error {
 	for {
-		res, err := s.eraseNameOnce(ctx, shard, &rpc.EraseNameRequest{Shard: shard.ID(), Erase: erase})
-		code := protocol.Code(res.GetCode())
+		res, code, err := askLeaderOnce(s, req.GetShard(),
+			func() (*rpc.Result, error) { return peerService{s: s}.EraseName(ctx, req) },
+			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.EraseName(ctx, req) })
+		code = cmp.Or(code, protocol.Code(res.GetCode()))
 		if err == nil && code == protocol.OK {
 			return nil
 		}
 		if err == nil && code != protocol.NotLeader && code != protocol.NoLeader && code != protocol.Unavailable {
-			return protocol.Errorf(code, "shard %d cannot erase the name in the events for webhooks now; try again later", shard.ID())
+			return protocol.Errorf(code, "shard %d cannot erase the name in the events for webhooks now; try again later", req.GetShard())
 		}
-		select {
-		case <-time.After(call.RetryPause):
-		case <-ctx.Done():
-			return protocol.Errorf(protocol.Unavailable, "shard %d has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; try again", shard.ID())
+		if !pause(ctx, nil) {
+			return protocol.Errorf(protocol.Unavailable, "shard %d has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; try again", req.GetShard())
 		}
 	}
-}
-
-func (s *Server) eraseNameOnce(ctx context.Context, shard *replica.Shard, req *rpc.EraseNameRequest) (*rpc.Result, error) {
-	if shard.IsLeader() {
-		return peerService{s: s}.EraseName(ctx, req)
-	}
-	_, address, ok := shard.Leader()
-	if !ok {
-		return &rpc.Result{Code: uint32(protocol.NoLeader)}, nil
-	}
-	conn, err := s.peers.Conn(address)
-	if err != nil {
-		return nil, err
-	}
-	return rpc.NewPeerClient(conn).EraseName(ctx, req)
 }

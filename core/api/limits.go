@@ -24,6 +24,8 @@ const (
 	defaultPage = 100
 	// maxRoomPage bounds the rooms of one list page.
 	maxRoomPage = 500
+	// maxLookedAt bounds the rooms that an edge may ask for at once.
+	maxLookedAt = 500
 	// maxPushes bounds the concurrent filter pushes through this node. Each keeps up to control.MaxBundle in memory.
 	maxPushes = 2
 	// maxBackups bounds the backups that this node sends at once: one of each content, and one by hand.

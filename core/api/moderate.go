@@ -1,9 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -19,11 +19,7 @@ import (
 
 // ModerateRoom handles the command only if this node leads the room's shard. It does not forward it.
 func (p peerService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Result, error) {
-	shard := p.s.shards.OfRoom(m.GetRoom())
-	if shard == nil {
-		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
-	}
-	res, err := p.s.moderateHere(ctx, shard, m)
+	res, err := p.s.moderateHere(ctx, m)
 	if err != nil {
 		return nil, status.Error(codes.Aborted, err.Error())
 	}
@@ -65,36 +61,36 @@ func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRes
 }
 
 func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
-	shard := s.shards.OfRoom(m.GetRoom())
-	if shard == nil {
-		return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node")
-	}
-	if rpc.NeedsLeader(m.GetAction()) && !shard.Allows(rpc.LevelSettings) {
-		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(m.GetAction(), rpc.LevelSettings, shard.Level()))
-	}
-	if rpc.Purges(m) && !shard.Allows(rpc.LevelPurge) {
-		return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a purge", rpc.LevelPurge, shard.Level()))
-	}
-	if m.DeadlineMs != 0 { // a deadline by the time of day; convert it to the shard's time
-		now, _ := shard.Time()
-		m.DeadlineMs += now - s.cfg.Clock.Day().UnixMilli()
-	}
+	deadline := m.GetDeadlineMs() // by the time of day
 	for {
-		moved := shard.LeaderChanges()
-		res, err := s.moderateOnce(ctx, shard, m)
-		code := protocol.Code(res.GetCode())
-		switch {
-		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader:
+		changed, state := s.directory.Changes(), s.shards.State()
+		id, ok := rpc.ShardOf(state, m.GetRoom())
+		if !ok {
+			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "this node does not know the cluster's placements yet; try another node")
+		}
+		if own := s.shards.Serving(id); own != nil {
+			changed = own.LeaderChanges()
+		}
+		switch level, known := s.directory.Level(id); {
+		case known && rpc.NeedsLeader(m.GetAction()) && level < rpc.LevelSettings:
+			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(m.GetAction(), rpc.LevelSettings, level))
+		case known && rpc.Purges(m) && level < rpc.LevelPurge:
+			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a purge", rpc.LevelPurge, level))
+		}
+		if now, _ := s.directory.Time(id); deadline != 0 && now != 0 {
+			m.DeadlineMs = deadline + now - s.cfg.Clock.Day().UnixMilli()
+		}
+		m.Cut = rpc.NewestCut(state)
+		res, code, err := askLeaderOnce(s, id,
+			func() (*rpc.Result, error) { return s.moderateHere(ctx, m) },
+			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.ModerateRoom(ctx, m) })
+		switch code = cmp.Or(code, protocol.Code(res.GetCode())); {
+		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader && code != protocol.Fenced:
 			return moderated(res, explainRefusal(res, m))
 		case err != nil && status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
 		}
-		select {
-		case <-moved:
-		case <-time.After(call.RetryPause):
-		case <-ctx.Done():
-		}
-		if ctx.Err() != nil {
+		if !pause(ctx, changed) {
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
 		}
 	}
@@ -109,25 +105,23 @@ func moderated(res *rpc.Result, message string) *rpc.ModerateResponse {
 	return &rpc.ModerateResponse{Result: res, Message: message}
 }
 
-func (s *Server) moderateOnce(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
-	if shard.IsLeader() {
-		return s.moderateHere(ctx, shard, m)
-	}
-	id, address, ok := shard.Leader()
-	if !ok || id == s.cfg.Self.GetId() {
-		return &rpc.Result{Code: uint32(protocol.NoLeader)}, nil
-	}
-	conn, err := s.peers.Conn(address)
-	if err != nil {
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	return rpc.NewPeerClient(conn).ModerateRoom(ctx, m)
-}
-
 // moderateHere submits a moderation on this node and waits until it is applied. After an error, the outcome is
 // unknown.
-func (s *Server) moderateHere(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (*rpc.Result, error) {
+func (s *Server) moderateHere(ctx context.Context, m *rpc.Moderate) (*rpc.Result, error) {
+	state := s.shards.State()
+	id, ok := rpc.ShardOf(state, m.GetRoom())
+	if !ok {
+		return &rpc.Result{Code: uint32(protocol.Unavailable)}, nil
+	}
+	shard := s.shards.RoomShard(id)
+	if shard == nil {
+		return &rpc.Result{Code: uint32(protocol.NotLeader)}, nil
+	}
+	m.Cut = min(m.GetCut(), rpc.NewestCut(state)) // both nodes have used their routes
 	if code, err := s.copyMessage(ctx, shard, m); err != nil || code != protocol.OK {
+		if shards.LastCut(shard) > m.GetCut() || rpc.NewestCut(s.shards.State()) != rpc.NewestCut(state) {
+			return &rpc.Result{Code: uint32(protocol.Fenced)}, nil
+		}
 		return &rpc.Result{Code: uint32(code)}, err
 	}
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})

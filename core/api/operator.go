@@ -108,31 +108,6 @@ func (s *Server) askAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachab
 	return nodes, unreachable
 }
 
-// ListRooms lists the rooms of all shards by name, from this node's replicas.
-func (o operatorService) ListRooms(_ context.Context, req *rpc.ListRoomsRequest) (*rpc.ListRoomsResponse, error) {
-	limit := cmp.Or(int(min(req.GetLimit(), maxRoomPage)), defaultPage)
-	pattern := cmp.Or(req.GetPattern(), "*")
-	out := &rpc.ListRoomsResponse{}
-	for _, shard := range o.s.shards.All() {
-		if shard.ID() == shards.ControlID {
-			continue
-		}
-		var infos []room.Info
-		shards.ViewRooms(shard, func(rooms *room.Shard) {
-			infos = rooms.List(req.GetCursor(), limit+1, func(name string) bool { return protocol.MatchPattern(pattern, name) })
-		})
-		for i := range infos {
-			out.Rooms = append(out.Rooms, o.s.detail(shard, &infos[i]))
-		}
-	}
-	slices.SortFunc(out.Rooms, func(a, b *rpc.RoomDetail) int { return cmp.Compare(a.GetRoom(), b.GetRoom()) })
-	if len(out.Rooms) > limit {
-		out.Rooms = out.Rooms[:limit]
-		out.Cursor = out.Rooms[limit-1].GetRoom()
-	}
-	return out, nil
-}
-
 func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	survive := s.shards.Survives(shard)
 	point, recovery := shards.Objectives(survive)

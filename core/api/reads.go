@@ -3,10 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
@@ -25,17 +21,29 @@ func (s *Server) info(name string) (shard *replica.Shard, info room.Info, code p
 	if shard == nil {
 		return nil, info, protocol.Unavailable
 	}
+	info, code = infoIn(shard, name)
+	return shard, info, code
+}
+
+func infoIn(shard *replica.Shard, name string) (info room.Info, code protocol.Code) {
 	ok := false
 	shards.ViewRooms(shard, func(rooms *room.Shard) { info, ok = rooms.Info(name) })
 	if !ok {
-		return shard, info, protocol.NotFound
+		return info, protocol.NotFound
 	}
-	return shard, info, protocol.OK
+	return info, protocol.OK
 }
 
 // ReadHistory reads a page from this node's own replica.
 func (c coreService) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	return c.s.history(ctx, req)
+}
+
+// historyAnywhere reads a page from the nearest replica.
+func (s *Server) historyAnywhere(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
+	res, err := s.route(ctx, rpc.Core_ReadHistory_FullMethodName, req, func(ctx context.Context, _ any) (any, error) { return s.history(ctx, req) })
+	page, _ := res.(*rpc.HistoryPage)
+	return page, err
 }
 
 func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
@@ -117,33 +125,27 @@ func (s *Server) head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadRespo
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
 		return &rpc.HeadResponse{Code: uint32(protocol.BadRoom)}, nil
 	}
-	shard := s.shards.OfRoom(req.GetRoom())
-	if shard == nil {
-		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil
+	res, code, err := atLeader(ctx, s, req.GetRoom(),
+		func() (*rpc.HeadResponse, error) { return s.headHere(ctx, req) },
+		func(peer rpc.PeerClient) (*rpc.HeadResponse, error) { return peer.Head(ctx, req) })
+	if code != protocol.OK {
+		return &rpc.HeadResponse{Code: uint32(code)}, nil
 	}
-	if shard.IsLeader() {
-		return s.headHere(ctx, shard, req)
-	}
-	id, address, ok := shard.Leader()
-	if !ok || id == s.cfg.Self.GetId() {
-		return &rpc.HeadResponse{Code: uint32(protocol.NoLeader)}, nil
-	}
-	conn, err := s.peers.Conn(address)
-	if err != nil {
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	return rpc.NewPeerClient(conn).Head(ctx, req)
+	return res, err
 }
 
-func (s *Server) headHere(ctx context.Context, shard *replica.Shard, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
-	switch err := shard.Verify(ctx); {
-	case errors.Is(err, replica.ErrNotLeader):
-		return &rpc.HeadResponse{Code: uint32(protocol.NotLeader)}, nil
-	case err != nil:
-		return nil, status.Error(codes.Unavailable, err.Error())
+func (s *Server) headHere(ctx context.Context, req *rpc.HeadRequest) (res *rpc.HeadResponse, _ error) {
+	code, err := s.asLeader(ctx, req.GetRoom(), func(shard *replica.Shard) error {
+		_, info, code := s.info(req.GetRoom())
+		res = &rpc.HeadResponse{
+			Code: uint32(code), Epoch: info.Epoch, Head: info.Head, First: info.First, Index: shard.LastIndex(), Shard: shard.ID(), Cut: shards.LastCut(shard),
+		}
+		return nil
+	})
+	if code != protocol.OK {
+		return &rpc.HeadResponse{Code: uint32(code)}, nil
 	}
-	_, info, code := s.info(req.GetRoom())
-	return &rpc.HeadResponse{Code: uint32(code), Epoch: info.Epoch, Head: info.Head, First: info.First, Index: shard.LastIndex()}, nil
+	return res, err
 }
 
 // Head answers only if this node leads the room's shard. It does not forward the request.
@@ -151,9 +153,5 @@ func (p peerService) Head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadR
 	if id := req.GetShard(); id != 0 || req.GetRoom() == "" {
 		return appliedHere(ctx, p.s.shards.Get(id))
 	}
-	shard := p.s.shards.OfRoom(req.GetRoom())
-	if shard == nil {
-		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil
-	}
-	return p.s.headHere(ctx, shard, req)
+	return p.s.headHere(ctx, req)
 }

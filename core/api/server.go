@@ -138,6 +138,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
 	s.health = health.NewMonitor(s.shards, s.directory, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
 	s.feeds = feed.NewServer(s.ctx, feed.Config{
+		Directory: s.directory, Conn: s.peers.Conn, History: s.historyAnywhere,
 		Head: s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
@@ -218,6 +219,7 @@ func (s *Server) followDirectory(ctx context.Context) {
 		for _, shard := range rpc.RoomShards(s.shards.State()) {
 			s.lanes.ResetStale(shard)
 		}
+		s.feeds.Reroute()
 		select {
 		case <-changed:
 		case <-ctx.Done():

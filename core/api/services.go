@@ -40,6 +40,11 @@ func (c coreService) Feed(stream rpc.Core_FeedServer) error {
 	return c.s.feeds.Serve(stream)
 }
 
+// Feed serves the mirror of another node.
+func (p peerService) Feed(stream rpc.Peer_FeedServer) error {
+	return p.s.feeds.ServeMirror(stream)
+}
+
 // Relay serves the relay of another node.
 func (p peerService) Relay(stream rpc.Peer_RelayServer) error {
 	return p.s.lanes.ServeRelay(stream)

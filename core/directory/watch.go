@@ -37,6 +37,7 @@ func (d *Directory) Run(ctx context.Context) {
 	defer watching.Wait()
 	var seen *rpc.ControlState
 	standing := d.shards.StandingChanges()
+	d.changed.Wake() // for the changes before the line above
 	for {
 		state, changed := d.shards.Watch()
 		if state.GetLayout() != nil {
@@ -46,7 +47,7 @@ func (d *Directory) Run(ctx context.Context) {
 				watching.Go(func() { d.watch(ctx, n) })
 			}
 		}
-		if seen == nil || state.GetLayout().GetRevision() != seen.GetLayout().GetRevision() || rpc.NewestCut(state) != rpc.NewestCut(seen) {
+		if state.GetCluster() != seen.GetCluster() || state.GetLayout().GetRevision() != seen.GetLayout().GetRevision() || rpc.NewestCut(state) != rpc.NewestCut(seen) {
 			d.changed.Wake()
 		}
 		seen = state
@@ -117,13 +118,13 @@ func (d *Directory) listen(ctx context.Context, n *node) {
 	if err != nil {
 		return
 	}
-	for opened := time.Now(); ; opened = (time.Time{}) {
+	for opened, first := time.Now(), true; ; first = false {
 		m, err := stream.Recv()
 		if err != nil {
 			return
 		}
 		silent.Reset(silentAfter)
-		if !opened.IsZero() {
+		if first {
 			d.mu.Lock()
 			n.roundTrip = time.Since(opened)
 			d.mu.Unlock()

@@ -4,12 +4,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -18,17 +18,18 @@ import (
 // A cursor is one subscription: it holds the position of one edge in one room.
 type cursor struct {
 	// Set when made, never changed.
-	feed  *feed
-	tails *tailCache
-	shard *replica.Shard
-	room  string
+	feed *feed
+	room string
+	source
 
 	// Owned by the feed's sender.
 	ask         rpc.Subscribe // the edge's request
+	routes      *routes       // the newest ones that lead to source
 	answered    bool          // whether Subscribed was sent for epoch
 	early       bool          // subscribed before the room existed: send all messages
 	origin      origin        // whether the epoch in ask belongs to this cluster
 	originAsked time.Time     // when origin was first needed
+	toldAbsent  bool          // a mirror was told that the room does not exist
 	updated     time.Time     // when the last update was sent
 	heldUntil   time.Time     // do not send an update before this time
 	corrupt     int           // consecutive reads that found damaged records
@@ -44,6 +45,8 @@ type cursor struct {
 	next   uint64 // the seq to be sent next
 	update update
 
+	leaderSays atomic.Int32 // an origin, for the room of a mirror
+
 	// Guarded by feed.mu.
 	dirty bool
 	gone  bool // unsubscribed, or replaced by a newer subscription
@@ -52,8 +55,9 @@ type cursor struct {
 // A feed is one edge's subscriptions. Serve owns it: one goroutine reads subscriptions, the handler sends. A
 // slow edge blocks only its own sender, and its cursors wait.
 type feed struct {
-	s    *Server
-	wake chan struct{} // capacity 1: dirty is not empty
+	s       *Server
+	wake    chan struct{} // capacity 1: dirty is not empty
+	mirrors bool          // the subscriber is another node's mirror
 
 	// From the hello; set before the sender starts.
 	packs             bool
@@ -90,7 +94,7 @@ func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct
 		}
 		switch r := m.GetFrame().(type) {
 		case *rpc.FeedRequest_Hello:
-			if hello || r.Hello.GetIncarnation() == 0 {
+			if hello || r.Hello.GetIncarnation() == 0 && !f.mirrors {
 				return status.Error(codes.InvalidArgument, "send exactly one hello, with the edge's incarnation")
 			}
 			hello, f.packs, f.incarnation = true, r.Hello.GetPacks(), r.Hello.GetIncarnation()
@@ -117,27 +121,51 @@ func (f *feed) subscribe(ask *rpc.Subscribe) error {
 	if _, err := protocol.CanonicalRoom(name); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	shard := f.s.shards.OfRoom(name)
-	if shard == nil {
+	if _, ok := rpc.ShardOf(f.s.shards.State(), name); !ok {
 		return status.Error(codes.Unavailable, "this node does not know the cluster's placements yet; try another node")
 	}
-	c := &cursor{feed: f, shard: shard, tails: f.s.tails.Of(shard.ID()), room: name}
-	c.ask.Epoch, c.ask.After, c.ask.Recent = ask.GetEpoch(), ask.GetAfter(), min(ask.GetRecent(), protocol.MaxRecent)
-	c.ask.Resume, c.ask.Sanctions = ask.GetResume(), ask.GetSanctions()
-	f.unsubscribe(name)
-	f.mu.Lock()
-	full := len(f.cursors) >= maxSubscriptions
-	if !full {
-		f.cursors[name] = c
+	limit := maxSubscriptions
+	if f.mirrors {
+		limit = maxMirrored
 	}
+	f.mu.Lock()
+	full := len(f.cursors) >= limit && f.cursors[name] == nil
 	f.mu.Unlock()
 	if full {
-		return status.Errorf(codes.ResourceExhausted, "a feed can have at most %d rooms", maxSubscriptions)
+		return status.Errorf(codes.ResourceExhausted, "a feed can have at most %d rooms", limit)
 	}
-	c.tails.watch(c)
-	f.s.metrics.subscriptions.Inc()
-	f.mark(c)
+	f.put(f.newCursor(name, ask, f.s.routes.Load()), nil)
 	return nil
+}
+
+// newCursor returns a cursor that its source already knows. It must be passed to put.
+func (f *feed) newCursor(name string, ask *rpc.Subscribe, r *routes) *cursor {
+	c := &cursor{feed: f, room: name, source: f.sourceOf(r, name, ask.GetCut()), routes: r}
+	c.ask.Epoch, c.ask.After, c.ask.Recent = ask.GetEpoch(), ask.GetAfter(), min(ask.GetRecent(), protocol.MaxRecent)
+	c.ask.Resume, c.ask.Sanctions, c.ask.Cut = ask.GetResume(), ask.GetSanctions(), ask.GetCut()
+	c.tails.watch(c)
+	if c.mirror != nil {
+		c.mirror.acquire(name)
+	}
+	f.s.metrics.subscriptions.Inc()
+	return c
+}
+
+// put makes c the cursor of its room. If replaces is not nil, it does so only while that is the room's cursor.
+func (f *feed) put(c, replaces *cursor) {
+	f.mu.Lock()
+	drop := f.cursors[c.room]
+	if replaces != nil && replaces != drop {
+		drop = c
+	} else {
+		f.cursors[c.room] = c
+	}
+	if drop != nil {
+		drop.gone = true
+	}
+	f.mu.Unlock()
+	f.release(drop)
+	f.mark(c)
 }
 
 func (f *feed) unsubscribe(name string) {
@@ -148,19 +176,31 @@ func (f *feed) unsubscribe(name string) {
 		c.gone = true
 	}
 	f.mu.Unlock()
-	if c != nil {
-		c.tails.unwatch(c)
-		f.s.metrics.subscriptions.Dec()
+	f.release(c)
+}
+
+// release takes a cursor from its source. c may be nil.
+func (f *feed) release(c *cursor) {
+	if c == nil {
+		return
 	}
+	c.tails.unwatch(c)
+	if c.mirror != nil {
+		c.mirror.release(c.room)
+	}
+	f.s.metrics.subscriptions.Dec()
+}
+
+func (f *feed) all() []*cursor {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Values(f.cursors))
 }
 
 // close removes the remaining subscriptions after the reader has ended.
 func (f *feed) close() {
-	f.mu.Lock()
-	names := slices.Collect(maps.Keys(f.cursors))
-	f.mu.Unlock()
-	for _, name := range names {
-		f.unsubscribe(name)
+	for _, c := range f.all() {
+		f.unsubscribe(c.room)
 	}
 }
 

@@ -2,10 +2,12 @@ package feed
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -24,29 +26,67 @@ type storeRead struct {
 	err     error
 }
 
-// readNext starts the read for the next cursor that is behind its tail, unless a read is under way.
+// readNext starts reads for the next cursors that are behind their tails: one from the store, and some from other nodes.
 func (w *feedWriter) readNext(ctx context.Context) {
 	for !w.reading && len(w.behind) > 0 {
-		c := w.behind.pop()
-		if w.feed.isGone(c) {
-			continue
+		if c := w.behind.pop(); !w.feed.isGone(c) {
+			w.reading = true
+			epoch, next := c.epoch, c.next
+			w.s.wg.Go(func() { w.read <- w.s.readStore(ctx, c, epoch, next) })
 		}
-		w.reading = true
-		epoch, next := c.epoch, c.next
-		w.s.wg.Go(func() {
-			r := storeRead{cursor: c}
-			if info, exists, _ := roomInfo(c); exists && info.Epoch == epoch {
-				r.page, r.refusal, r.err = shards.ReadHistory(ctx, w.s.reads, c.shard, info, next, protocol.MaxHistory, feedRound, false)
-			}
-			w.read <- r
-		})
+	}
+	for w.remoteReads < maxRemoteReads && len(w.remote) > 0 {
+		if c := w.remote.pop(); !w.feed.isGone(c) {
+			w.remoteReads++
+			epoch, next := c.epoch, c.next
+			w.s.wg.Go(func() { w.read <- w.s.readRemote(ctx, c, epoch, next) })
+		}
 	}
 }
 
-// sendHistory sends a page from the store, and lets its cursor continue.
+func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
+	r, cut := storeRead{cursor: c}, shards.LastCut(c.shard)
+	if info, _ := c.look(c.room, cut, false); info.exists && info.Epoch == epoch {
+		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, false)
+	}
+	if shards.Closed(c.shard) || shards.LastCut(c.shard) != cut { // messages that have moved would look trimmed
+		return storeRead{cursor: c}
+	}
+	return r
+}
+
+// readRemote returns an empty page if no replica has the messages at the moment.
+func (s *Server) readRemote(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
+	r := storeRead{cursor: c}
+	if _, ok := s.cfg.Directory.Nearest(c.mirror.shard, ""); !ok {
+		return r // at once, because the rooms of other shards wait for this turn
+	}
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	page, err := s.cfg.History(ctx, &rpc.HistoryRequest{Room: c.room, Epoch: epoch, From: next, Limit: protocol.MaxHistory, MaxBytes: feedRound})
+	switch code := protocol.Code(page.GetCode()); {
+	case err != nil:
+	case code == protocol.OK:
+		r.page = room.Page{Start: page.GetStart(), Count: page.GetCount(), Records: page.GetRecords(), CRC: page.GetCrc()}
+	case code == protocol.Trimmed:
+		r.refusal = &protocol.Error{Code: code, First: page.GetFirst()}
+		c.mirror.trimmed(c.room, epoch, page.GetFirst())
+	case code == protocol.Corrupt:
+		r.refusal = &protocol.Error{Code: code}
+	}
+	return r
+}
+
+// sendHistory sends a page from a store, and lets its cursor continue.
 func (w *feedWriter) sendHistory(r storeRead) error {
 	c := r.cursor
-	w.reading, c.behind = false, false
+	c.behind = false
+	if c.mirror == nil {
+		w.reading = false
+	} else if w.remoteReads--; r.page.Count == 0 && r.refusal == nil {
+		c.heldUntil, w.later = time.Now().Add(updateEvery), append(w.later, c)
+		return nil
+	}
 	w.feed.mark(c)
 	switch {
 	case r.err != nil:

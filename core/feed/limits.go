@@ -5,6 +5,10 @@ import "time"
 const (
 	// maxSubscriptions bounds the rooms of one edge's feed.
 	maxSubscriptions = 100_000
+	// maxMirrored bounds the rooms of one shard that another node mirrors, for all of its edges.
+	maxMirrored = 20 * maxSubscriptions
+	// maxRemoteReads bounds one feed's concurrent reads from other nodes. Each takes a round trip, perhaps between regions.
+	maxRemoteReads = 32
 	// maxTailBytes and maxTailBlocks bound a room's tail. Cursors that are further behind read from the store.
 	maxTailBytes  = 256 << 10
 	maxTailBlocks = 512

@@ -11,6 +11,7 @@ type metrics struct {
 	fedFromStore  prometheus.Counter
 	feeds         prometheus.Gauge
 	subscriptions prometheus.Gauge
+	mirrored      prometheus.Gauge
 }
 
 func newMetrics(reg prometheus.Registerer) *metrics {
@@ -35,6 +36,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		subscriptions: with.NewGauge(prometheus.GaugeOpts{
 			Name: "barrage_core_subscriptions",
 			Help: "Rooms that the feeds of this node subscribe to.",
+		}),
+		mirrored: with.NewGauge(prometheus.GaugeOpts{
+			Name: "barrage_core_mirrored_rooms",
+			Help: "Rooms that this node follows on other nodes, because it has no replica of their shards.",
 		}),
 	}
 	// An alert on an increase misses the first event of a series that does not start at 0.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -16,10 +17,12 @@ type origin int
 const (
 	originUnknown origin = iota
 	thisCluster          // this replica will reach it
-	otherCluster         // the edge has it from another cluster, which no longer exists
+	otherCluster         // the edge has it from another cluster, or from an earlier room of this name in another shard
+	originAsking         // only in cursor.leaderSays
 )
 
-// maxLag is the largest number of entries that a replica can be behind: about one month of them.
+// maxLag is the largest number of entries that a replica can be behind: about one month of them. It says nothing
+// once shards can be split, because the log of a new shard begins far above that of its parent.
 const maxLag = 1 << 32
 
 // frontiers hold the last log index of each shard, as its leader reported it. An epoch that an edge already had
@@ -43,11 +46,14 @@ func (s *Server) originOf(c *cursor) origin {
 	if c.originAsked.IsZero() {
 		c.originAsked = now
 	}
+	if c.mirror != nil {
+		return s.originByRoom(c)
+	}
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
 	known := s.frontiers.by[c.shard.ID()]
 	switch {
-	case epoch > c.shard.AppliedIndex()+maxLag:
+	case !c.shard.Allows(rpc.LevelPlacements) && epoch > c.shard.AppliedIndex()+maxLag:
 		return otherCluster
 	case epoch <= known.index:
 		return thisCluster
@@ -68,6 +74,9 @@ func (s *Server) askFrontier(shard *replica.Shard, room string, now time.Time) {
 	if err != nil || head.GetIndex() == 0 {
 		return // there is no leader, or its version is older
 	}
+	if head.GetShard() != 0 && head.GetShard() != shard.ID() || head.GetCut() > shards.LastCut(shard) {
+		return // the epoch may be of the shard that a cut has given the room to
+	}
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
 	known := s.frontiers.by[shard.ID()]
@@ -75,4 +84,34 @@ func (s *Server) askFrontier(shard *replica.Shard, room string, now time.Time) {
 		known.index, known.since = max(known.index, head.GetIndex()), now
 		s.frontiers.by[shard.ID()] = known
 	}
+}
+
+// originByRoom is originOf for a mirror, which has no log to compare with. It asks the leader for the room's epoch.
+func (s *Server) originByRoom(c *cursor) origin {
+	if said := origin(c.leaderSays.Load()); said == originAsking {
+		return originUnknown
+	} else if said != originUnknown {
+		return said
+	}
+	select {
+	case s.heads <- struct{}{}:
+	default:
+		return originUnknown
+	}
+	c.leaderSays.Store(int32(originAsking))
+	epoch := c.ask.GetEpoch()
+	s.wg.Go(func() {
+		defer s.heads.Release()
+		ctx, cancel := context.WithTimeout(s.ctx, call.StatusTimeout)
+		defer cancel()
+		head, err := s.cfg.Head(ctx, &rpc.HeadRequest{Room: c.room})
+		said := otherCluster
+		if err != nil || head.GetIndex() == 0 {
+			said = originUnknown
+		} else if head.GetEpoch() == epoch {
+			said = thisCluster
+		}
+		c.leaderSays.Store(int32(said))
+	})
+	return originUnknown
 }

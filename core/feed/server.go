@@ -1,19 +1,25 @@
-// Package feed sends the messages of rooms to edges, from this node's own replicas.
+// Package feed sends the messages of rooms to edges, from this node's replicas or from mirrors of other nodes'.
 //
 // A feed is one edge's stream, with a cursor for each room. A cursor near the head reads from the room's tail in
 // memory; one that is further behind reads from the store. Nothing is queued for a slow edge: its cursors fall behind.
+//
+// For a shard that this node does not serve, a mirror subscribes to each room once, at the nearest replica, and fills
+// the tails as a replica would. When a room's source changes, its cursors continue there from their positions.
 package feed
 
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/directory"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -22,6 +28,11 @@ import (
 
 // Config is what a Server needs from the rest of the node.
 type Config struct {
+	Directory *directory.Directory
+	// Conn returns the connection to another node.
+	Conn func(address string) (*grpc.ClientConn, error)
+	// History reads from the nearest replica.
+	History func(context.Context, *rpc.HistoryRequest) (*rpc.HistoryPage, error)
 	// Head asks the leader of a room's shard.
 	Head func(context.Context, *rpc.HeadRequest) (*rpc.HeadResponse, error)
 	// SendAway returns an error if this node must not serve edges at all.
@@ -43,6 +54,10 @@ type Server struct {
 
 	wg        sync.WaitGroup
 	frontiers frontiers
+	routes    atomic.Pointer[routes]
+	waiting   tailCache // of the cursors without a source; it stays empty
+	mirrors   shards.Each[mirror]
+	heads     call.Slots
 	tails     shards.Each[tailCache] // of this node's replicas
 
 	mu    sync.Mutex // guards the field below
@@ -53,8 +68,9 @@ type Server struct {
 func NewServer(ctx context.Context, cfg Config, set *shards.Set, reg prometheus.Registerer) *Server {
 	s := &Server{
 		ctx: ctx, cfg: cfg, shards: set, reads: make(call.Slots, maxStoreReads), metrics: newMetrics(reg),
-		frontiers: frontiers{by: map[uint32]frontier{}}, feeds: map[*feed]*watchedFeed{},
+		heads: make(call.Slots, maxRemoteReads), frontiers: frontiers{by: map[uint32]frontier{}}, feeds: map[*feed]*watchedFeed{},
 	}
+	s.routes.Store(&routes{})
 	return s
 }
 
@@ -75,10 +91,15 @@ func (s *Server) CheckVoters(shard *replica.Shard) {
 }
 
 // Serve serves one edge's subscriptions until the stream ends.
-func (s *Server) Serve(stream rpc.Core_FeedServer) error {
+func (s *Server) Serve(stream rpc.Core_FeedServer) error { return s.serve(stream, false) }
+
+// ServeMirror serves the mirror of another node until the stream ends.
+func (s *Server) ServeMirror(stream rpc.Peer_FeedServer) error { return s.serve(stream, true) }
+
+func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	f := &feed{s: s, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
+	f := &feed{s: s, mirrors: mirrors, wake: make(chan struct{}, 1), cursors: map[string]*cursor{}}
 	greeted := make(chan struct{})
 	broken := make(chan error, 2) // for the reader and for Sweep
 	s.wg.Go(func() {              // ends at the latest when the handler has returned
@@ -106,7 +127,7 @@ func (s *Server) Serve(stream rpc.Core_FeedServer) error {
 	}
 	s.metrics.feeds.Inc()
 	defer s.metrics.feeds.Dec()
-	w := &feedWriter{s: s, feed: f, stream: feedPacker{send: stream.Send, packs: f.packs}, read: make(chan storeRead, 1)}
+	w := &feedWriter{s: s, feed: f, stream: feedPacker{send: stream.Send, packs: f.packs}, read: make(chan storeRead, 1+maxRemoteReads)}
 	return w.send(ctx, broken)
 }
 
@@ -127,7 +148,7 @@ func (s *Server) Sweep(now time.Time) {
 		err := away
 		switch {
 		case err != nil:
-		case !troubled || s.cfg.Attached(f.incarnation):
+		case !troubled || f.mirrors || s.cfg.Attached(f.incarnation):
 			w.stray = time.Time{}
 		case w.stray.IsZero():
 			w.stray = now

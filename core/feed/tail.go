@@ -108,12 +108,25 @@ func (tc *tailCache) restored() {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	for _, t := range tc.rooms {
-		tc.beginLocked(t, 0)
-		for c := range t.subs {
-			c.update = update{pending: true, all: true}
-		}
-		t.wakeLocked()
+		tc.restartLocked(t)
 	}
+}
+
+// restoredRoom is restored for one room of a mirror.
+func (tc *tailCache) restoredRoom(name string) {
+	tc.mu.Lock()
+	defer tc.mu.Unlock()
+	if t := tc.rooms[name]; t != nil {
+		tc.restartLocked(t)
+	}
+}
+
+func (tc *tailCache) restartLocked(t *tail) {
+	tc.beginLocked(t, 0)
+	for c := range t.subs {
+		c.update.pending, c.update.all, c.update.surviveOnly = true, true, false
+	}
+	t.wakeLocked()
 }
 
 // beginLocked empties a tail and sets its epoch; 0: unknown.

@@ -10,7 +10,7 @@ import (
 )
 
 func watchRoom(h *tailCache, name string) *cursor {
-	c := &cursor{feed: &feed{wake: make(chan struct{}, 1)}, tails: h, room: name}
+	c := &cursor{feed: &feed{wake: make(chan struct{}, 1)}, source: source{tails: h}, room: name}
 	h.watch(c)
 	return c
 }

@@ -7,9 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
-	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -22,18 +20,20 @@ type feedWriter struct {
 	stream feedPacker
 	blocks []room.Block
 
-	later   line // cursors that wait for heldUntil, in the order in which they were delayed; no delay is longer than updateEvery
-	bulk    line // cursors that wait for their answer, or for their next page of sanctions
-	behind  line // cursors that wait for a read from the store
-	reading bool
-	read    chan storeRead // capacity 1: the read has ended
+	later       line // cursors that wait for heldUntil, in the order in which they were delayed; no delay is longer than updateEvery
+	bulk        line // cursors that wait for their answer, or for their next page of sanctions
+	behind      line // cursors that wait for a read from the store
+	reading     bool
+	remote      line // the same for reads from other nodes
+	remoteReads int
+	read        chan storeRead // the reads that have ended; it has space for all
 }
 
 // serve sends the next part of one cursor's data. again: there is more to send. hold: an update has to wait until
 // heldUntil.
 func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
-	if c.behind {
-		return false, false, nil
+	if moved, err := w.follow(c); moved || c.behind {
+		return false, false, err
 	}
 	blocks, r := c.tails.read(c, w.blocks[:0])
 	w.blocks = blocks
@@ -50,7 +50,11 @@ func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
 	if !c.answered {
 		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
 	}
-	info, exists, index := roomInfo(c)
+	info, err := c.look(c.room, rpc.NewestCut(c.routes.state), !c.answered)
+	if err != nil || !info.known {
+		return false, false, err
+	}
+	exists, index := info.exists, info.index
 	if !c.answered && c.ask.Epoch > index && c.origin == originUnknown {
 		if c.origin = w.s.originOf(c); c.origin == originUnknown {
 			c.heldUntil = time.Now().Add(updateEvery)
@@ -66,15 +70,19 @@ func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
 		c.tails.place(c, 0, 0, 0)
 		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
 	case !c.answered && exists && (info.Epoch >= c.ask.Epoch || other):
-		return true, false, w.answer(c, info)
+		return true, false, w.answer(c, &info)
 	case !c.answered && c.ask.Epoch != 0 && (index >= c.ask.Epoch || other):
 		// This replica has applied the entry that created the edge's room, and the room no longer exists. Or the
 		// epoch is of another cluster, so this replica will never reach it.
 		old := c.ask.Epoch
 		c.early, c.ask.Epoch, c.ask.After = true, 0, 0
-		return false, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
+		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
 	case !c.answered:
 		c.early = c.early || !exists && c.ask.Epoch == 0
+		if c.early && c.feed.mirrors && !c.toldAbsent {
+			c.toldAbsent = true
+			return false, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room}}})
+		}
 		return false, false, nil // the tail cache marks the cursor when the room is created
 	}
 	c.tails.place(c, c.epoch, c.next, info.Head)
@@ -84,34 +92,16 @@ func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
 	case c.next < info.First:
 		return true, false, w.skipTrimmed(c, info.First)
 	}
-	c.behind, w.behind = true, append(w.behind, c)
+	if c.behind = true; c.mirror != nil {
+		w.remote = append(w.remote, c)
+	} else {
+		w.behind = append(w.behind, c)
+	}
 	return false, false, nil
 }
 
-// roomInfo reads the room's info from this replica.
-func roomInfo(c *cursor) (info room.Info, exists bool, index uint64) {
-	shards.ViewRooms(c.shard, func(rooms *room.Shard) { info, exists = rooms.Info(c.room) })
-	return info, exists, c.shard.AppliedIndex()
-}
-
-// readStored reads what a room has only in the store; nil: there is none.
-func readStored(c *cursor, info *room.Info) (settings *rpc.RoomSettings, review *wire.ReviewState, err error) {
-	if !info.Configured && !info.Reviewed {
-		return nil, nil, nil
-	}
-	c.shard.View(func(_ machine.Machine, r machine.Reader) {
-		if settings, err = room.ReadSettings(r, c.room); err == nil && info.Reviewed {
-			review, err = room.ReadReviewState(r, c.room)
-		}
-	})
-	if err != nil {
-		return nil, nil, status.Errorf(codes.DataLoss, "read the settings of room %s: %v", c.room, err)
-	}
-	return settings, review, nil
-}
-
 // answer sends Subscribed, and a gap if the edge has missed messages that are no longer available.
-func (w *feedWriter) answer(c *cursor, info room.Info) error {
+func (w *feedWriter) answer(c *cursor, info *roomView) error {
 	ask := &c.ask
 	start := ask.GetAfter()
 	switch {
@@ -128,14 +118,10 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	}
 	c.answered, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
 	c.tails.place(c, info.Epoch, start+1, info.Head)
-	c.survive = w.s.shards.Survives(c.shard)
+	c.survive = w.s.survives(c)
 	m := &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
-		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions,
-	}
-	var err error
-	if m.Settings, m.Review, err = readStored(c, &info); err != nil {
-		return err
+		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions, Settings: info.settings, Review: info.review,
 	}
 	if c.feed.moderationChanges {
 		m.ModerationChanges = c.moderation.start(info.Moderation, ask.GetSanctions())
@@ -143,7 +129,7 @@ func (w *feedWriter) answer(c *cursor, info room.Info) error {
 	} else if info.Moderation != nil {
 		m.Moderation = info.Moderation.Whole()
 	}
-	err = w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: m}})
+	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: m}})
 	if err != nil || ask.GetEpoch() == 0 {
 		return err
 	}
@@ -219,7 +205,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 	if !ok {
 		return false, nil
 	}
-	survive := w.s.shards.Survives(c.shard)
+	survive := w.s.survives(c)
 	if u.surviveOnly {
 		if survive == c.survive {
 			return false, nil
@@ -227,16 +213,13 @@ func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
 		u.epoch, u.members, u.countsOnly = c.epoch, c.members, c.countsOnly
 	}
 	if u.all {
-		info, exists, _ := roomInfo(c)
-		if !exists || info.Epoch != c.epoch {
-			return false, nil // the room was dropped meanwhile; the tail cache has marked the cursor
+		info, err := c.look(c.room, rpc.NewestCut(c.routes.state), true)
+		if err != nil || !info.exists || info.Epoch != c.epoch {
+			return false, err // the room was dropped or moved meanwhile, and the cursor is marked for that
 		}
 		u.epoch, u.members, u.countsOnly, u.policy, u.reactions = info.Epoch, info.Members, info.CountsOnly, info.Policy, info.Reactions
 		u.moderation = cmp.Or(info.Moderation, &rpc.ModerationState{})
-		if u.settings, u.review, err = readStored(c, &info); err != nil {
-			return false, err
-		}
-		u.settings, u.review = cmp.Or(u.settings, &rpc.RoomSettings{}), cmp.Or(u.review, &wire.ReviewState{})
+		u.settings, u.review = cmp.Or(info.settings, &rpc.RoomSettings{}), cmp.Or(info.review, &wire.ReviewState{})
 	}
 	c.updated, c.survive = now, survive
 	m := &rpc.RoomUpdate{

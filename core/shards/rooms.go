@@ -69,3 +69,20 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 		return nil, status.FromContextError(ctx.Err()).Err()
 	}
 }
+
+// LastCut returns the id of the last cut that a replica has carried out. If that is above the newest cut of the routes
+// that led to it, what was read from it before may be of the wrong shard.
+func LastCut(shard *replica.Shard) (id uint64) {
+	ViewRooms(shard, func(rooms *room.Shard) { id = rooms.LastCut() })
+	return id
+}
+
+// Closed reports whether a replica has been deleted, so that what was read from it may be incomplete.
+func Closed(shard *replica.Shard) bool {
+	select {
+	case <-shard.Done():
+		return true
+	default:
+		return false
+	}
+}

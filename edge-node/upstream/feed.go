@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 
@@ -98,14 +99,14 @@ func (f *feeds) restart() {
 }
 
 // send sends the subscriptions on a feed stream.
-func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse]) error {
+func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse], state *atomic.Pointer[rpc.ControlState]) error {
 	var ask []string
 	for {
 		f.mu.Lock()
 		ask, f.ask = f.ask, shrink.Buffer(ask)
 		f.mu.Unlock()
 		for _, room := range ask {
-			if err := stream.Send(f.request(room)); err != nil {
+			if err := stream.Send(f.request(room, state.Load())); err != nil {
 				return fmt.Errorf("send subscription to core: %w", err)
 			}
 		}
@@ -120,14 +121,16 @@ func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.Fe
 	}
 }
 
-func (f *feeds) request(room string) *rpc.FeedRequest {
+func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 	f.mu.Lock()
 	feed := f.subs[room]
 	f.mu.Unlock()
 	if feed == nil {
 		return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: room}}}
 	}
-	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: feed.Subscription()}}
+	ask := feed.Subscription()
+	_, ask.Cut, _ = rpc.RouteOf(state, room)
+	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: ask}}
 }
 
 // receive passes the events of a feed stream to the feeds.

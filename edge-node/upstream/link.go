@@ -251,7 +251,7 @@ func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err erro
 		defer func() { parted <- struct{}{} }()
 		return c.receiveLanes(l)
 	})
-	g.Go(func() error { return errors.Join(c.feeds.send(linkCtx, l.feed), l.feed.CloseSend()) })
+	g.Go(func() error { return errors.Join(c.feeds.send(linkCtx, l.feed, &c.state), l.feed.CloseSend()) })
 	g.Go(func() error {
 		defer func() { parted <- struct{}{} }()
 		return c.feeds.receive(l.feed)

@@ -12,17 +12,8 @@ import (
 // the cluster was created with, selects one of those. Then each cut in turn may take the name to another shard.
 // ok is false if state is of no cluster yet.
 func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
-	first := FirstShards(state)
-	if len(first) == 0 {
-		return 0, false
-	}
-	shard = first[hashName(room)%uint64(len(first))]
-	for _, cut := range state.GetRoutes().GetCuts() {
-		if cut.GetFrom() == shard && cut.Moves(room) {
-			shard = cut.GetTo()
-		}
-	}
-	return shard, true
+	shard, _, ok = RouteOf(state, room)
+	return shard, ok
 }
 
 // FirstShards returns the room shards that the cluster was created with.
@@ -99,4 +90,19 @@ func mix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
+}
+
+// RouteOf is ShardOf, and also returns the id of the last cut that has moved the room, or 0.
+func RouteOf(state *ControlState, room string) (shard uint32, cut uint64, ok bool) {
+	first := FirstShards(state)
+	if len(first) == 0 {
+		return 0, 0, false
+	}
+	shard = first[hashName(room)%uint64(len(first))]
+	for _, c := range state.GetRoutes().GetCuts() {
+		if c.GetFrom() == shard && c.Moves(room) {
+			shard, cut = c.GetTo(), c.GetId()
+		}
+	}
+	return shard, cut, true
 }

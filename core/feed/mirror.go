@@ -1,0 +1,224 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/directory"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A mirror follows the rooms of one shard on another node, while this node's edges subscribe to them. It has one stream
+// to the nearest replica, with one subscription for each room.
+type mirror struct {
+	// Set by mirrorOf, never changed.
+	once  sync.Once
+	s     *Server
+	shard uint32
+	wake  chan struct{} // capacity 1: ask is not empty
+
+	tails tailCache
+
+	mu      sync.Mutex // guards the fields below, and the rooms. It is never held together with another lock
+	rooms   map[string]*mirrored
+	peak    shrink.Peak         // of rooms
+	ask     map[string]struct{} // rooms whose subscription, or its end, has to be sent
+	running bool                // whether run has been started and will look at rooms again
+	survive string
+}
+
+func (s *Server) mirrorOf(shard uint32) *mirror {
+	m := s.mirrors.Of(shard)
+	m.once.Do(func() { m.s, m.shard, m.wake, m.rooms = s, shard, make(chan struct{}, 1), map[string]*mirrored{} })
+	return m
+}
+
+// acquire mirrors a room until release has been called as often.
+func (m *mirror) acquire(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.rooms[name] == nil {
+		m.rooms[name] = &mirrored{}
+		m.askLocked(name)
+		m.s.metrics.mirrored.Inc()
+	}
+	m.rooms[name].cursors++
+	if !m.running {
+		m.running = true
+		m.s.wg.Go(func() { m.run(m.s.ctx) })
+	}
+}
+
+func (m *mirror) release(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.rooms[name].cursors--; m.rooms[name].cursors == 0 {
+		shrink.Delete(&m.rooms, &m.peak, name)
+		m.askLocked(name)
+		m.s.metrics.mirrored.Dec()
+	}
+}
+
+func (m *mirror) askLocked(name string) {
+	if m.ask != nil { // nil without a stream; a new one asks for all rooms
+		m.ask[name] = struct{}{}
+	}
+	signal(m.wake)
+}
+
+// run keeps a stream to the best replica, until no room is mirrored.
+func (m *mirror) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		changed := m.s.cfg.Directory.Changes()
+		if from, ok := m.s.cfg.Directory.Nearest(m.shard, ""); ok {
+			m.stream(ctx, from)
+		}
+		m.mu.Lock()
+		idle := len(m.rooms) == 0
+		m.ask, m.running = nil, !idle
+		m.mu.Unlock()
+		if idle {
+			return
+		}
+		select {
+		case <-changed:
+		case <-time.After(call.RetryPause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// stream mirrors the rooms from one node, until that fails, another node is better, or no room is left.
+func (m *mirror) stream(ctx context.Context, from directory.Remote) {
+	conn, err := m.s.cfg.Conn(from.Address)
+	if err != nil {
+		return
+	}
+	var receiving sync.WaitGroup
+	defer receiving.Wait()
+	ctx, cancel := from.Bind(ctx)
+	defer cancel()
+	stream, err := rpc.NewPeerClient(conn).Feed(ctx)
+	if err != nil || stream.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Packs: true, ModerationChanges: true}}}) != nil {
+		return
+	}
+	receiving.Go(func() {
+		defer cancel()
+		for m.receive(stream) {
+		}
+	})
+	for {
+		changed := m.s.cfg.Directory.Changes()
+		if best, _ := m.s.cfg.Directory.Nearest(m.shard, from.ID); best.ID != from.ID {
+			return
+		}
+		requests, needed := m.requests()
+		if !needed {
+			return
+		}
+		for _, r := range requests {
+			if stream.Send(r) != nil {
+				return
+			}
+		}
+		select {
+		case <-m.wake:
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// requests returns what the stream has to be sent. needed is false if no room is mirrored.
+func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
+	state := m.s.shards.State()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	names := maps.Keys(m.ask)
+	if m.ask == nil {
+		names = maps.Keys(m.rooms)
+	}
+	for name := range names {
+		r := m.rooms[name]
+		if r == nil {
+			requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: name}}})
+			continue
+		}
+		ask := &rpc.Subscribe{Room: name, Epoch: r.Epoch, After: r.Head, Sanctions: r.Moderation.Digest()}
+		_, ask.Cut, _ = rpc.RouteOf(state, name)
+		requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: ask}})
+	}
+	m.ask = map[string]struct{}{}
+	return requests, len(m.rooms) > 0
+}
+
+// receive handles the next message of a stream. It returns false if the stream must end.
+func (m *mirror) receive(stream rpc.Peer_FeedClient) bool {
+	res, err := stream.Recv()
+	if err != nil {
+		return false
+	}
+	frames := res.GetPack()
+	if len(frames) == 0 {
+		frames = append(frames, res)
+	}
+	for _, frame := range frames {
+		if b := frame.GetBlock(); b != nil && protocol.CRC(b.GetRecords()) != b.GetCrc() {
+			return false
+		}
+		m.take(frame)
+	}
+	return true
+}
+
+// take changes a room first and its tail afterwards, as a replica does.
+func (m *mirror) take(frame *rpc.FeedResponse) {
+	name := cmp.Or(frame.GetBlock().GetRoom(), frame.GetUpdate().GetRoom(), frame.GetSubscribed().GetRoom(), frame.GetGap().GetRoom(), frame.GetGone().GetRoom())
+	var effects room.Effects
+	restart := false
+	m.mu.Lock()
+	m.survive = cmp.Or(frame.GetSubscribed().GetSurvive(), frame.GetUpdate().GetSurvive(), m.survive)
+	if r := m.rooms[name]; r != nil {
+		var fits bool
+		if restart, fits = r.take(frame, &effects); !fits {
+			m.askLocked(name)
+		}
+	}
+	m.mu.Unlock()
+	m.tails.applied(&effects)
+	if restart {
+		m.tails.restoredRoom(name)
+	}
+}
+
+func (m *mirror) look(name string) roomView {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r := m.rooms[name]; r != nil {
+		return r.roomView
+	}
+	return roomView{}
+}
+
+// trimmed notes where a room's history begins. The stream does not say when that changes.
+func (m *mirror) trimmed(name string, epoch, first uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r := m.rooms[name]; r != nil && r.Epoch == epoch {
+		r.First = max(r.First, min(first, r.Head+1))
+	}
+}
+
+func (m *mirror) survives() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.survive
+}

@@ -1,0 +1,94 @@
+package feed
+
+import (
+	"cmp"
+
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// mirrored is what a mirror has received of one room. Head is the last message that has arrived or was skipped.
+type mirrored struct {
+	roomView
+	cursors int
+	pages   []*rpc.ModerationChanges // of an unfinished series
+}
+
+// take applies a frame, and adds what the room's tail needs to effects. restart: the cursors must look at the room again.
+// If fits is false, the room must be subscribed to again.
+func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart, fits bool) {
+	switch f := frame.GetFrame().(type) {
+	case *rpc.FeedResponse_Subscribed:
+		return true, r.subscribed(f.Subscribed)
+	case *rpc.FeedResponse_Block:
+		b := room.Block{
+			Room: f.Block.GetRoom(), Epoch: f.Block.GetEpoch(), First: f.Block.GetFirst(), Count: f.Block.GetCount(),
+			Records: f.Block.GetRecords(), CRC: f.Block.GetCrc(), Traces: f.Block.GetTraces(),
+		}
+		if r.exists && b.Epoch == r.Epoch && end(&b) > r.Head+1 {
+			r.Head, effects.Blocks = end(&b)-1, append(effects.Blocks, b)
+		}
+	case *rpc.FeedResponse_Gap:
+		if last := f.Gap.GetLast(); r.exists && f.Gap.GetEpoch() == r.Epoch && last > r.Head {
+			r.First, r.Head = last+1, last
+			return true, true
+		}
+	case *rpc.FeedResponse_Update:
+		if r.exists && f.Update.GetEpoch() == r.Epoch {
+			known := r.known
+			fits = r.update(f.Update, effects)
+			return r.known != known, fits
+		}
+	case *rpc.FeedResponse_Gone:
+		if epoch := f.Gone.GetEpoch(); epoch == r.Epoch || epoch == 0 {
+			r.roomView, r.pages = roomView{known: true}, nil
+			return true, true
+		}
+	}
+	return false, true
+}
+
+func (r *mirrored) subscribed(s *rpc.Subscribed) (fits bool) {
+	if s.GetEpoch() != r.Epoch {
+		r.Head, r.known = 0, false
+	}
+	r.exists, r.Epoch, r.index, r.First, r.Head = true, s.GetEpoch(), s.GetEpoch(), s.GetFirst(), max(r.Head, s.GetStart())
+	r.Members, r.CountsOnly, r.Policy, r.Reactions = s.GetMembers(), s.GetCountsOnly(), s.GetPolicy(), s.GetReactions()
+	r.settings, r.review, r.pages = s.GetSettings(), s.GetReview(), nil
+	if s.GetModerationChanges() == nil {
+		r.Moderation, r.known = nil, true
+		return true
+	}
+	_, fits = r.moderate(s.GetModerationChanges())
+	return fits
+}
+
+func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (fits bool) {
+	u := room.Update{
+		Room: m.GetRoom(), Epoch: r.Epoch, Members: m.GetMembers(), CountsOnly: m.GetCountsOnly(), Joined: m.GetJoined(), Left: m.GetLeft(),
+		Policy: m.GetPolicy(), Reactions: m.GetReactions(), Settings: m.GetSettings(), Review: m.GetReview(),
+	}
+	r.Members, r.CountsOnly, r.Policy = u.Members, u.CountsOnly, cmp.Or(u.Policy, r.Policy)
+	r.settings, r.review = cmp.Or(u.Settings, r.settings), cmp.Or(u.Review, r.review)
+	if u.Reactions != nil {
+		r.Reactions = u.Reactions
+	}
+	if fits = true; m.GetModerationChanges() != nil {
+		u.Moderation, fits = r.moderate(m.GetModerationChanges())
+	}
+	effects.Updates = append(effects.Updates, u)
+	return fits
+}
+
+// moderate adds a page of changes. With the last page of a series, it returns the new moderation.
+func (r *mirrored) moderate(page *rpc.ModerationChanges) (_ *rpc.ModerationState, fits bool) {
+	if r.pages = append(r.pages, page); page.GetMore() {
+		return nil, true
+	}
+	now, fits := r.Moderation.Apply(r.pages)
+	if r.pages = nil; !fits {
+		return nil, false
+	}
+	r.Moderation, r.known = now, true
+	return now, true
+}

@@ -1,0 +1,143 @@
+package feed
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A source is where a cursor reads a room: this node's replica, or a mirror of another node's. With neither, the cursor
+// waits for Reroute.
+type source struct {
+	shard  *replica.Shard
+	mirror *mirror
+	tails  *tailCache
+}
+
+// routes are all that the sources of rooms depend on. They are never changed.
+type routes struct {
+	state *rpc.ControlState
+	// By shard: the replicas for edges, and for the mirrors of other nodes.
+	local, serving map[uint32]*replica.Shard
+}
+
+// Reroute has every cursor check whether its room is still read from the right source. Call it after each change of the
+// directory, from one goroutine.
+func (s *Server) Reroute() {
+	now := &routes{state: s.shards.State(), local: map[uint32]*replica.Shard{}, serving: map[uint32]*replica.Shard{}}
+	for _, id := range rpc.RoomShards(now.state) {
+		now.local[id], now.serving[id] = s.cfg.Directory.Local(id), s.shards.Serving(id)
+	}
+	if was := s.routes.Load(); rpc.NewestCut(now.state) == rpc.NewestCut(was.state) && maps.Equal(now.local, was.local) && maps.Equal(now.serving, was.serving) {
+		return
+	}
+	s.routes.Store(now)
+	s.mu.Lock()
+	feeds := slices.Collect(maps.Keys(s.feeds))
+	s.mu.Unlock()
+	for _, f := range feeds {
+		for _, c := range f.all() {
+			f.mark(c)
+		}
+	}
+}
+
+// sourceOf returns where a feed is to read a room. needs is a cut that the subscriber knows.
+func (f *feed) sourceOf(r *routes, name string, needs uint64) source {
+	switch id, ok := rpc.ShardOf(r.state, name); {
+	case !ok || rpc.NewestCut(r.state) < needs:
+	case f.mirrors: // without a replica here, the other node soon asks elsewhere
+		if r.serving[id] != nil {
+			return source{shard: r.serving[id], tails: f.s.tails.Of(id)}
+		}
+	case r.local[id] != nil:
+		return source{shard: r.local[id], tails: f.s.tails.Of(id)}
+	default:
+		m := f.s.mirrorOf(id)
+		return source{mirror: m, tails: &m.tails}
+	}
+	return source{tails: &f.s.waiting}
+}
+
+// follow replaces a cursor whose room has another source by a new one at the same position. The edge only gets another
+// Subscribed.
+func (w *feedWriter) follow(c *cursor) (moved bool, err error) {
+	r := w.s.routes.Load()
+	if r == c.routes {
+		return false, nil
+	}
+	if w.feed.sourceOf(r, c.room, c.ask.GetCut()) == c.source {
+		c.routes = r
+		return false, nil
+	}
+	ask := proto.CloneOf(&c.ask)
+	if c.answered {
+		if !c.moderation.more {
+			c.updated = time.Time{}
+			_, err = w.sendUpdate(c) // Subscribed does not say who has come and gone
+		}
+		ask = &rpc.Subscribe{Epoch: c.epoch, After: c.next - 1, Sanctions: c.moderation.sent.Digest(), Cut: ask.GetCut()}
+	}
+	next := w.feed.newCursor(c.room, ask, r)
+	next.early = c.early && !c.answered
+	w.feed.put(next, c)
+	return true, err
+}
+
+// A roomView is a room as its source has it now.
+type roomView struct {
+	room.Info
+	known    bool // if false, the rest says nothing, and the cursor will be marked when that changes
+	exists   bool
+	index    uint64 // every room with an epoch up to this has been created
+	settings *rpc.RoomSettings
+	review   *wire.ReviewState
+}
+
+// look reads a cursor's room. With stored, that includes what a replica has only in the store. cut is the newest one
+// of the routes.
+func (s source) look(name string, cut uint64, stored bool) (v roomView, err error) {
+	switch {
+	case s.mirror != nil:
+		return s.mirror.look(name), nil
+	case s.shard == nil:
+		return v, nil
+	}
+	v.index = s.shard.AppliedIndex()
+	s.shard.View(func(m machine.Machine, r machine.Reader) {
+		rooms := m.(*room.Shard)
+		v.Info, v.exists = rooms.Info(name)
+		v.known = v.exists || rooms.LastCut() <= cut // otherwise the room may be in another shard
+		if stored && (v.Configured || v.Reviewed) {
+			if v.settings, err = room.ReadSettings(r, name); err == nil && v.Reviewed {
+				v.review, err = room.ReadReviewState(r, name)
+			}
+		}
+	})
+	switch {
+	case shards.Closed(s.shard):
+		return roomView{}, nil
+	case err != nil:
+		return v, status.Errorf(codes.DataLoss, "read the settings of room %s: %v", name, err)
+	}
+	return v, nil
+}
+
+// survives returns the loss that a cursor's room survives.
+func (s *Server) survives(c *cursor) string {
+	if c.mirror != nil {
+		return c.mirror.survives()
+	}
+	return s.shards.Survives(c.shard)
+}
