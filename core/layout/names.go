@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// maxSearch bounds the search for sample names, in states. Patterns with one star at the end need one state for each of
-// their bytes at most; each pattern with stars at both ends doubles the number.
-const maxSearch = 200_000
+// maxSearch bounds the search for sample names, in positions of patterns that it looks at: about half a second. A
+// thousand patterns with one star at the end need far fewer, but each pattern with stars at both ends doubles the number.
+const maxSearch = 10_000_000
 
 // ErrTooComplex is returned for patterns that can be combined in too many ways.
-var ErrTooComplex = errors.New("the patterns that choose placements can be combined in too many ways: use fewer that begin with *, or put those after the last policy that names a placement")
+var ErrTooComplex = errors.New("the patterns that choose placements can be combined in too many ways: use fewer that begin with *")
 
 // samples returns one name for each combination of patterns that some name matches. Whatever is decided by these
 // patterns alone is the same for all names of a combination, so the samples stand for all names.
@@ -36,6 +36,7 @@ func samples(patterns []string) ([]string, error) {
 		}
 	}
 	var names []string
+	var searched int
 	visited, combinations := map[string]bool{}, map[string]bool{}
 	for queue := []state{first}; len(queue) > 0; queue = queue[1:] {
 		s, next := queue[0], []byte{other}
@@ -45,6 +46,9 @@ func samples(patterns []string) ([]string, error) {
 			}
 		}
 		for _, b := range next {
+			if searched += len(s.at); searched > maxSearch {
+				return nil, ErrTooComplex
+			}
 			var to []int32
 			for _, at := range s.at {
 				switch text[at] {
@@ -58,9 +62,6 @@ func samples(patterns []string) ([]string, error) {
 			to = slices.Compact(to)
 			if !visit(visited, to) {
 				continue
-			}
-			if len(visited) > maxSearch {
-				return nil, ErrTooComplex
 			}
 			name := s.name + string([]byte{b})
 			queue = append(queue, state{name, to})
