@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"net/http"
+	"slices"
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/view"
@@ -112,6 +113,13 @@ func (a *API) splitShard(ctx context.Context, in *splitIn) (*placementList, erro
 		done, pending := view.Splits(s, in.Shard)
 		return pending || done > before
 	})
+}
+
+func (a *API) cancelSplit(ctx context.Context, in *splitIn) (*placementList, error) {
+	if err := failure(a.core.RequestSplit(ctx, &rpc.SplitShard{Shard: in.Shard, Cancel: true})); err != nil {
+		return nil, err
+	}
+	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return !slices.Contains(s.GetLayout().GetSplits(), in.Shard) })
 }
 
 type pauseMovesIn struct {

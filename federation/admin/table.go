@@ -39,6 +39,7 @@ func (a *API) table() []route {
 		strictOp(access.Operator, "PATCH /v1/placements/{placement}", "Change the fields that the body has; regions needs the role admin. Leaders and replicas follow afterwards: see steps.", a.changePlacement),
 		strictOp(access.Admin, "DELETE /v1/placements/{placement}", "Remove a placement that no policy chooses.", a.removePlacement),
 		strictOp(access.Operator, "POST /v1/shards/{shard}/split", "Begin to move half of a shard's rooms to a new shard. Shards are never merged.", a.splitShard),
+		strictOp(access.Operator, "DELETE /v1/shards/{shard}/split", "Take back a split that is not done yet.", a.cancelSplit),
 		strictOp(access.Operator, "PUT /v1/moves", "Pause or resume the splits of shards and the moves of replicas, in all placements.", a.pauseMoves),
 		op(access.Viewer, "GET /v1/replicas", "The disk and the problems of each core node, and how far its replicas are.", a.listReplicas),
 		strictOp(access.Operator, "POST /v1/replicas/compare", "Have all replicas calculate a checksum of their state, and compare them.", a.compare),

@@ -57,7 +57,7 @@ func Command() *cli.Command {
 			{
 				Name: "split", Args: "SHARD", Summary: "Move half of a shard's rooms to a new shard",
 				About:    "Shards are never merged again.\n" + aboutWaiting,
-				Examples: "barrage placement split 1", Action: operator.Do(patient, split),
+				Examples: "barrage placement split 1", Action: operator.Do(splitOptions{waitOptions: patient}, split),
 			},
 			{
 				Name: "pause", Summary: "Stop splitting shards and moving replicas, in all placements",
@@ -209,7 +209,13 @@ func remove(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	return c.Printf(map[string]string{"removed": c.Args[0]}, "the placement %s is removed", operator.Printable(c.Args[0]))
 }
 
-func split(ctx context.Context, c operator.Call, o *waitOptions) error {
+type splitOptions struct {
+	waitOptions `yaml:",inline"`
+
+	Cancel bool `yaml:"cancel" help:"take back a split that is not done yet"`
+}
+
+func split(ctx context.Context, c operator.Call, o *splitOptions) error {
 	n, err := strconv.ParseUint(c.Args[0], 10, 32)
 	if err != nil {
 		return ops.Usagef("%.20q is not the number of a shard; barrage placement show PLACEMENT lists them", c.Args[0])
@@ -220,11 +226,15 @@ func split(ctx context.Context, c operator.Call, o *waitOptions) error {
 	}
 	shard := uint32(n)
 	before, _ := view.Splits(st.GetState(), shard)
-	res, err := c.Core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard})
+	res, err := c.Core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard, Cancel: o.Cancel})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return err
 	}
-	return follow(ctx, c, change{placement: rpc.PlacementOf(st.GetState(), shard).GetName(), shard: shard, arrived: func(s *rpc.ControlState) bool {
+	if o.Cancel {
+		return c.Printf(map[string]uint32{"cancelled": shard}, "the split of shard %d is cancelled, unless the shard has just carried it out", shard)
+	}
+	cancel := fmt.Sprintf("barrage placement split %d --cancel", shard)
+	return follow(ctx, c, change{placement: rpc.PlacementOf(st.GetState(), shard).GetName(), shard: shard, undo: cancel, arrived: func(s *rpc.ControlState) bool {
 		done, pending := view.Splits(s, shard)
 		return done > before || pending
 	}}, o.NoWait)

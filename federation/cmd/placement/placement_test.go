@@ -123,6 +123,7 @@ func TestCommands(t *testing.T) {
 		"no flags":   {args: "set eu", core: &core{}, fails: true, says: []string{"say what to change"}},
 		"bad voters": {args: "set eu --voters 0", core: &core{}, fails: true, says: []string{"use 3, 5, 7 or all"}},
 		"split":      {args: "split 1", core: steps(nil), says: []string{"shard 1 is about to be split", "state in place"}},
+		"cancel":     {args: "split 1 --cancel", core: &core{}, says: []string{"is cancelled"}},
 		"bad shard":  {args: "split eu", core: &core{}, fails: true, says: []string{"not the number of a shard"}},
 	} {
 		t.Run(name, func(t *testing.T) {
