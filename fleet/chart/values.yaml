@@ -38,6 +38,7 @@ core:
   replicas: 3 # 1, 3, 5 or 7. If you lower it, helm upgrade says what to do first
   # shards and storageClass cannot be changed later. If you raise storage, helm upgrade says what to do first.
   shards: 1
+  placements: {} # more shards, each on some of the nodes, such as {default: {voters: 3, shards: 7}}
   storage: 20Gi
   storageClass: "" # empty: the cluster's default
   resources:

@@ -1,16 +1,17 @@
 {{/*
 The template of a part's pods: what all parts share, the part's own "barrage.PART.pod", and the user's
 values. The part's template is a pod's spec, with one "container" instead of "containers", and with
-"spread", the topology keys over which its pods are spread. Optional: args, for the container.
+"spread", the topology keys over which its pods are spread. Optional: args, for the container, and
+values, for a part that has none of its own.
 */}}
 {{- define "barrage.pod" -}}
 {{- $v := .root.Values }}
-{{- $values := get $v .part }}
+{{- $values := .values | default (get $v .part) }}
 {{- $name := print (include "barrage.name" .root) "-" .part }}
 {{- $own := include (print "barrage." .part ".pod") .root | fromYaml }}
 {{- with $own.Error }}{{ fail . }}{{ end }}
 {{- with .args }}{{ $_ := set $own.container "args" . }}{{ end }}
-{{- $server := not (has .part (list "keys" "backup")) }}
+{{- $server := not (has .part (list "keys" "backup" "placements")) }}
 
 {{- $annotations := dict }}
 {{- if $server }}

@@ -62,7 +62,7 @@ a cluster, as in helm template and Argo CD, lookup finds nothing, so nothing is 
   {{- $size := .spec.resources.requests.storage }}
   {{- $has := include "barrage.bytes" $size | int64 }}
   {{- if ne $shards (toString $core.shards) }}
-    {{- fail (printf "a cluster keeps its first number of shards; set core.shards to %s, or install a new, empty release" $shards) }}
+    {{- fail (printf "a cluster keeps its first number of shards; set core.shards to %s, and add shards with core.placements" $shards) }}
   {{- else if and (or $set $core.storageClass) (ne $class ($core.storageClass | default "")) }}
     {{- fail (printf "volumes keep their class; set core.storageClass to %q, or %s. If the volumes were never bound, uninstall, and delete their claims" $class $move) }}
   {{- else if lt $wanted $has }}

@@ -22,7 +22,7 @@ host can be a Service, all TCP ports of its namespace are allowed too.
 {{- if .Values.networkPolicy.enabled }}
 {{- $v := .Values }}
 {{- $e := $v.edge }}
-{{- $parts := dict "core" true "edge" true "federation" $v.federation.replicas "predictor" $v.predictor.enabled "keys" $v.keys.create "backup" (include "barrage.backup.on" .) }}
+{{- $parts := dict "core" true "edge" true "federation" $v.federation.replicas "predictor" $v.predictor.enabled "keys" $v.keys.create "backup" (include "barrage.backup.on" .) "placements" $v.core.placements }}
 {{- $pods := dict }}
 {{- range keys $parts }}
   {{- $_ := set $pods . (printf "{podSelector: {matchLabels: %s}}" (include "barrage.selector" (dict "root" $ "part" .))) }}
@@ -32,8 +32,8 @@ host can be a Service, all TCP ports of its namespace are allowed too.
 {{- range $part, $runs := $parts }}
 {{- if $runs }}
 {{- $this := dict "root" $ "part" $part }}
-{{- $values := get $v $part }}
-{{- $server := not (has $part (list "keys" "backup")) }}
+{{- $values := get $v $part | default dict }}
+{{- $server := not (has $part (list "keys" "backup" "placements")) }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -53,7 +53,7 @@ spec:
 
     {{- if eq $part "core" }}
     - ports: [{protocol: TCP, port: 7000}]
-      from: [{{ $pods.core }}, {{ $pods.edge }}, {{ $pods.federation }}, {{ $pods.backup }}, {{ printf $labelled "operators" }}]
+      from: [{{ $pods.core }}, {{ $pods.edge }}, {{ $pods.federation }}, {{ $pods.backup }}, {{ if $parts.placements }}{{ $pods.placements }}, {{ end }}{{ printf $labelled "operators" }}]
     {{- else if eq $part "edge" }}
     - ports:
         {{- range ternary (list 8080 8081) (list 8443 8444) (empty $e.tlsSecret) }}
