@@ -3,9 +3,9 @@
 //
 // A change has two halves. First, waves bring new versions and settings to the core nodes
 // and clusters that exist. They never change a majority, so one commit can undo them. Then the
-// fleet is reshaped: disks grow, nodes and clusters join, and others leave. Each of these steps
-// follows from the repository and from what runs, so any process can continue, also towards
-// another description.
+// fleet is reshaped: disks grow, nodes and clusters join, placements change, and other nodes leave.
+// Each of these steps follows from the repository and from what runs, so any process can
+// continue, also towards another description.
 package change
 
 import (
@@ -88,7 +88,7 @@ func New(in Input) (c *Change, err error) {
 }
 
 func (c *Change) reshapes() bool {
-	return len(c.have) > 0 && !c.have.SameShape(c.want) || c.backupGrowsFrom() > 0
+	return len(c.have) > 0 && !c.have.SameShape(c.want) || c.backupGrowsFrom() > 0 || c.movesHome()
 }
 
 // backupGrowsFrom returns the size of the backups' volume if it has to grow, or else 0. It grows

@@ -108,7 +108,6 @@ var refused = []refusal{
 	{"namespace", "#more", "namespace: chat", ""},
 	{"core.shards", "home: eu", "home: eu, shards: 2", ""},
 	{"core.survive", "home: eu", "home: eu, survive: zone", ""},
-	{"core.home", "home: eu", "", ""},
 	{"core.storage", "home: eu", "home: eu, storage: 10GiB", ""},
 	{"core.storage_class", "home: eu", "home: eu, storage_class: fast", ""},
 	{"regions.clusters.storage_class", "voters: 3", "voters: 3, storage_class: fast", "keeps its class"},
@@ -223,18 +222,6 @@ func TestCoreKnowsBetterThanTheRepository(t *testing.T) {
 	contains(t, p.Notes, "by-hand is in no cluster of the fleet")
 	l.Core.State.Placements = []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1, 2}}}
 	contains(t, must(c.Plan(l)).Refused, `core.shards: "2" cannot become "1"`)
-}
-
-func TestARolloutAcceptsAHomeThatCoreAlreadyHas(t *testing.T) {
-	c := must(New(input("home: eu", "home: us")))
-	l := healthy(c)
-	placement := &rpc.Placement{Name: rpc.DefaultPlacement, Shards: []uint32{1}, Survive: "region", Home: "eu"}
-	l.Core.State.Placements = []*rpc.Placement{placement}
-	contains(t, must(c.Plan(l)).Refused, "barrage placement set")
-	placement.Home = "us"
-	if refused := must(c.Plan(l)).Refused; len(refused) > 0 {
-		t.Errorf("refused: %v", refused)
-	}
 }
 
 func TestMembersLeaveOnlyWhenItIsSafe(t *testing.T) {

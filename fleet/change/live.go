@@ -54,6 +54,9 @@ func (l Live) noCore() string {
 		return cmp.Or(l.NoCore, "the node that answered belongs to no cluster")
 	}
 	for _, s := range shards {
+		if s.GetState() != "leader" && s.GetShard() != 0 && l.Core.GetState().GetLayout() != nil && rpc.PlacementOf(l.Core.GetState(), s.GetShard()) == nil {
+			continue // a split has made it, and control does not have it yet
+		}
 		if s.GetState() != "leader" {
 			return fmt.Sprintf("shard %d has no leader that answers", s.GetShard())
 		}
@@ -78,9 +81,21 @@ func (l Live) isMember(node string) bool {
 	return slices.ContainsFunc(l.members(), func(id string) bool { return nameOf(id) == node })
 }
 
+// commonShards returns the shards that every node has: control, and all others unless there is a layout.
+func (l Live) commonShards() []*rpc.ShardStatus {
+	return slices.DeleteFunc(rpc.NewestShards(l.Core.GetNodes()), func(s *rpc.ShardStatus) bool {
+		return s.GetShard() != 0 && l.Core.GetState().GetLayout() != nil
+	})
+}
+
+// removed reports whether control has noted that a member leaves.
+func (l Live) removed(id string) bool {
+	return slices.ContainsFunc(l.Core.GetState().GetNodes(), func(n *rpc.Node) bool { return n.GetId() == id && n.GetRemoved() })
+}
+
 func (l Live) inAllShards(node string) bool {
-	return !slices.ContainsFunc(rpc.NewestShards(l.Core.GetNodes()), func(s *rpc.ShardStatus) bool {
-		return !slices.ContainsFunc(slices.Concat(s.GetVoters(), s.GetNonvoters()), func(id string) bool { return nameOf(id) == node })
+	return !slices.ContainsFunc(l.commonShards(), func(s *rpc.ShardStatus) bool {
+		return !slices.ContainsFunc(slices.Concat(s.GetVoters(), s.GetNonvoters()), func(id string) bool { return nameOf(id) == node && !l.removed(id) })
 	})
 }
 
@@ -100,7 +115,7 @@ func (l Live) status(node string) *rpc.NodeStatus {
 	return nil
 }
 
-// unready says why a node is not a working member of every shard.
+// unready says why a node is not a working member of the shards that every node has.
 func (l Live) unready(n spec.Node) string {
 	s := l.status(n.Name)
 	switch {
@@ -111,7 +126,7 @@ func (l Live) unready(n spec.Node) string {
 	case s.GetProblem() != "":
 		return n.Name + " is not ready: " + s.GetProblem()
 	}
-	for _, shard := range rpc.NewestShards(l.Core.GetNodes()) {
+	for _, shard := range l.commonShards() {
 		if n.Votes && !slices.Contains(shard.GetVoters(), s.GetNode().GetId()) {
 			return fmt.Sprintf("%s does not vote in shard %d yet", n.Name, shard.GetShard())
 		}
@@ -123,7 +138,7 @@ func (l Live) unready(n spec.Node) string {
 func (l Live) placement() map[string]string {
 	for _, p := range l.Core.GetState().GetPlacements() {
 		if p.GetName() == rpc.DefaultPlacement {
-			return map[string]string{"core.shards": fmt.Sprint(len(p.GetShards())), "core.survive": p.GetSurvive(), "core.home": p.GetHome()}
+			return map[string]string{"core.shards": fmt.Sprint(len(rpc.FirstShards(l.Core.GetState()))), "core.survive": p.GetSurvive()}
 		}
 	}
 	return nil

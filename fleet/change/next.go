@@ -27,6 +27,7 @@ const (
 	Mark             // the claim of the node Name with Member
 	Drop             // Member
 	SetRegion
+	SetPlacement
 	Done
 )
 
@@ -37,6 +38,7 @@ type Action struct {
 	Cluster, Name, Member string
 	Size                  int64
 	Region                *rpc.PutRegion
+	Placement             *rpc.ChangePlacement
 	Files                 func() (render.Files, error) // whole folders
 }
 
@@ -50,16 +52,16 @@ func waitf(format string, args ...any) *Action {
 // Next returns what to do after the waves. Each phase is reached only if the earlier ones have
 // nothing left to do.
 func (c *Change) Next(l Live) *Action {
-	phases := []func(Live) *Action{c.visible, c.disks, c.adopted, c.shrink, c.settled}
+	phases := []func(Live) *Action{c.visible, c.disks, c.adopted, c.place, c.placed, c.shrink, c.settled}
 	if c.needsCore() {
-		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.drain, c.drop, c.shrink, c.settled, c.forget}
+		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.place, c.drain, c.drop, c.placed, c.shrink, c.settled, c.forget}
 	}
 	for _, phase := range phases {
 		if a := phase(l); a != nil {
 			return a
 		}
 	}
-	return &Action{Kind: Done, Text: "nodes, regions and disks are as described"}
+	return &Action{Kind: Done, Text: "nodes, regions and disks are as described" + map[bool]string{true: ", and so are the placements"}[len(c.in.Want.Placements) > 0]}
 }
 
 func (c *Change) visible(l Live) *Action {
@@ -190,6 +192,10 @@ func (c *Change) drop(l Live) *Action {
 		return nil
 	}
 	id, n := ids[0], c.have.node(nameOf(ids[0]))
+	// Its shards need their majority again before the next node goes. One that is down may be what they wait for.
+	if wait := c.placed(l); wait != nil && l.status(nameOf(id)) != nil && !l.removed(id) {
+		return wait
+	}
 	if s := l.Clusters[n.Cluster].Storage; s != nil {
 		if claim, exists := s.Claims[n.Name]; exists && claim.Leaving != id {
 			return &Action{Kind: Mark, Cluster: n.Cluster, Name: n.Name, Member: id, Text: "mark the volume of " + id}

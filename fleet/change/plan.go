@@ -23,9 +23,10 @@ type Plan struct {
 	Refused Refusals `json:"refused"`
 
 	// What the steps include.
-	Waves    bool `json:"-"`
-	Reshapes bool `json:"-"`
-	Members  bool `json:"-"`
+	Waves      bool `json:"-"`
+	Reshapes   bool `json:"-"`
+	Members    bool `json:"-"`
+	Placements bool `json:"-"`
 }
 
 // A Step is one line of a plan.
@@ -41,8 +42,9 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 	surplus, foreign := c.surplus(l)
 	if len(c.have) > 0 {
 		p.Members = c.needsCore() || len(surplus) > 0 && l.noCore() == ""
-		p.Reshapes = p.Members || c.NeedsStorage()
-		// A change of members waits for core anyway, and the files cannot tell whether a home region returns.
+		p.Reshapes = p.Members || c.NeedsStorage() || len(c.wishes(l)) > 0
+		p.Placements = c.movesHome() || len(c.wishes(l)) > 0
+		// A change of members waits for core anyway.
 		if actual := l.placement(); actual != nil || !p.Members || c.in.Began == nil {
 			p.Refused.placement(c.have, c.want, c.in.Want, actual)
 		}
@@ -53,6 +55,7 @@ func (c *Change) Plan(l Live) (*Plan, error) {
 			p.Refused.fixed("name", cmp.Or(c.have[sorted(c.have)[0]].fixed["name"], was.Name), c.in.Want.Name)
 		}
 	}
+	c.checkPlacements(p, l)
 	for _, id := range foreign {
 		p.Notes = append(p.Notes, fmt.Sprintf("the member %s is in no cluster of the fleet, and stays; if it is gone: barrage core remove %[1]s", id))
 	}
@@ -115,6 +118,7 @@ func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 			}
 		}
 		if len(changed) > 0 {
+			notice = append(notice, c.checkWave(p, l, step.Restarts)...)
 			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changed, ", "), w.Soak)
 			step.Clients = strings.Join(slices.Compact(slices.Sorted(slices.Values(notice))), "; ")
 			p.Steps, p.Waves = append(p.Steps, step), true
@@ -167,6 +171,9 @@ func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	}
 	for _, r := range c.returning(l) {
 		stepf("they come back within ten minutes", "return region %s to service", r.GetName())
+	}
+	for _, w := range c.wishes(l) {
+		stepf("publishes wait for a moment when a leader changes or a shard is split", "%s", w.text)
 	}
 	for _, region := range c.leavingRegions() {
 		stepf("those of "+region+" move to other regions and resume", "drain region %s", region)

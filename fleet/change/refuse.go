@@ -66,6 +66,9 @@ func ForRender(have Layout, f *spec.Fleet, made render.Files) (Refusals, error) 
 	if added := want.without(have); len(added) > 0 {
 		all.addf("regions", remedy, "%s must join with empty volumes, and while no other node restarts", names(added))
 	}
+	if have.home() != want.home() && (want.home() != "" || f.Region(have.home()) != nil) {
+		all.addf("core.home", remedy, "core must be told its new home")
+	}
 	if len(growing(have, want)) > 0 {
 		all.addf("core.storage", remedy, "the volumes must be enlarged first, and their StatefulSets replaced")
 	}
@@ -123,11 +126,9 @@ func (all *Refusals) placement(have, want Layout, f *spec.Fleet, actual map[stri
 		if was == nil {
 			was = cmp.Or(have[name], have[sorted(have)[0]]).fixed
 		}
-		for _, key := range []string{"core.shards", "core.survive", "core.home"} {
-			is := want[name].fixed[key]
-			if homeLeaves := key == "core.home" && is == "" && f.Region(was[key]) == nil; !homeLeaves {
-				all.fixed(key, was[key], is)
-			}
+		all.fixed("core.shards", was["core.shards"], want[name].fixed["core.shards"])
+		if !slices.ContainsFunc(f.Placements, func(p spec.Placement) bool { return p.Name == spec.DefaultPlacement }) {
+			all.fixed("core.survive", was["core.survive"], want[name].fixed["core.survive"])
 		}
 	}
 }

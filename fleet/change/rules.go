@@ -29,8 +29,7 @@ var rules = func() map[string]rule {
 
 	add(rule{"every certificate has the name", "keep it, or " + newFleet}, "", "name")
 	add(rule{"volumes cannot move to another namespace", "keep it, or " + newFleet}, "", "namespace")
-	add(rule{"core keeps the value with which it was created", "keep that value, or start a new, empty fleet"}, "core", "shards survive")
-	add(rule{"a rollout does not move the leaders", "keep that value, or first run barrage placement set default --home REGION"}, "core", "home")
+	add(rule{"core keeps the value with which it was created", "keep that value, and list default under placements, where shards adds more and another core.survive takes effect"}, "core", "shards survive")
 	add(rule{"a volume keeps its class", replaceCluster}, "core "+cluster, "storage_class")
 	add(rule{"Flux would never see a rollout there", "change only this key, run barrage fleet render, and push that commit to the new place and then to the old one"}, "git", "url branch")
 	add(rule{"that would delete or take over the cluster's Flux", "keep it, or remove the cluster, delete its folder and its Flux objects, and add it again" + lendVoters}, "flux "+cluster+".flux", "existing namespace")
@@ -38,6 +37,7 @@ var rules = func() map[string]rule {
 	add(rule{"the other nodes would lose it before they learn the new address", "point the old name to the new place in DNS, or replace the node"}, cluster, "core domain")
 
 	add(rule{effect: "nodes join before others leave, and leave core before their pods stop"}, cluster, "voters learners")
+	add(rule{effect: "leaders and replicas move while the pods run"}, "", "core.home placements")
 	add(rule{effect: "the volumes grow while the pods run"}, "core backup", "storage")
 	add(rule{effect: "only counts when no node has data"}, "core", "bootstrap")
 

@@ -25,9 +25,9 @@ secrets:
 
 core:
   survive: region                             # needs voters in three regions
-  home: eu                                    # preferred region of the leaders; cannot be changed later
+  home: eu                                    # preferred region of the leaders
   bootstrap: core-eu-1-0                      # creates the cluster, once
-  # shards: 1                                 # cannot be changed later
+  # shards: 1                                 # at the start; placements adds more later
   # storage_class: fast                       # needed if a cluster has no default; a cluster can set it too
   # memory: 2GiB
 

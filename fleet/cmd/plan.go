@@ -97,7 +97,7 @@ func (o planFlags) survey(ctx context.Context, repo *rollout.Repo, f *spec.Fleet
 		return nil, err
 	}
 	if s.reshape != nil {
-		in.MembersChanged = s.reshape.Title != titleDisks
+		in.MembersChanged = s.reshape.Title != titleDisks && s.reshape.Title != titlePlacements
 		if in.Began, err = repo.Files(ctx, s.reshape.Base); err != nil {
 			return nil, err
 		}

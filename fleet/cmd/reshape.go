@@ -22,9 +22,10 @@ import (
 
 // Titles of a reshaping in the repository. The process that continues one reads them.
 const (
-	titleDisks    = "disks"
-	titleMembers  = "members"
-	titleRollback = "rollback"
+	titleDisks      = "disks"
+	titlePlacements = "placements"
+	titleMembers    = "members"
+	titleRollback   = "rollback"
 )
 
 // reshape takes the next step towards the described disks, nodes and regions.
@@ -42,7 +43,7 @@ func (r *runner) reshape(ctx context.Context) (waits string, err error) {
 		return r.note("paused: " + s.paused + " (barrage fleet resume)"), nil
 	case s.waves != nil, r.begun && !ours:
 		return "", errors.New("another process has taken over or ended this rollout; see barrage fleet history")
-	case !ours || s.reshape.Title == titleDisks && r.plan.Members:
+	case !ours || (s.reshape.Title == titleDisks || s.reshape.Title == titlePlacements) && r.plan.Members:
 		return r.begin(ctx)
 	case !r.begun:
 		r.begun, r.progress = true, time.Now()
@@ -82,11 +83,17 @@ func (r *runner) begin(ctx context.Context) (waits string, err error) {
 		Subject: "fleet: begin to change nodes, regions or disks", Body: r.undoes + "\n\n" + strings.Join(r.plan.Lines(), "\n"),
 		Folders: []string{rollout.Description}, Files: render.Files{rollout.Description: r.text},
 	}
+	if r.plan.Placements && !r.plan.Members {
+		c.Subject = "fleet: begin to change placements"
+	}
 	return c.Subject, r.commit(ctx, c, false)
 }
 
 func (r *runner) commit(ctx context.Context, c rollout.Change, last bool) error {
 	c.Title, c.Version = titleDisks, r.version()
+	if r.plan.Placements {
+		c.Title = titlePlacements
+	}
 	if r.plan.Members {
 		c.Title = titleMembers
 	}
@@ -122,13 +129,16 @@ func (r *runner) act(ctx context.Context, a *change.Action) (err error) {
 		return v.Release(ctx, a.Name)
 	case change.Mark:
 		return v.Mark(ctx, a.Name, a.Member)
-	case change.Drop, change.SetRegion:
+	case change.Drop, change.SetRegion, change.SetPlacement:
 		var res *rpc.ControlResult
 		err := r.survey.withCore(ctx, func(ctx context.Context, core rpc.OperatorClient) (err error) {
-			if a.Kind == change.Drop {
-				res, err = core.DropNode(ctx, &rpc.RemoveNode{Id: a.Member})
-			} else {
+			switch {
+			case a.Region != nil:
 				res, err = core.SetRegion(ctx, a.Region)
+			case a.Placement != nil:
+				res, err = core.SetPlacement(ctx, a.Placement)
+			default:
+				res, err = core.DropNode(ctx, &rpc.RemoveNode{Id: a.Member})
 			}
 			return err
 		})

@@ -55,14 +55,20 @@ func (k *running) until(what string, done func() bool) {
 	}
 }
 
-// members returns the voters and learners of the rooms' shard, and the regions' records.
-func (k *running) members() (string, []*rpc.Region) {
+// status returns nil if core does not answer.
+func (k *running) status() *rpc.ClusterStatusResponse {
 	f, err := spec.Parse("both", []byte(shaped("", "voters: 1", "learners: 1")))
 	k.check(err)
 	conn, err := reach.Fleet(f, k.kubeconfig).Dial(k.operator, k.t.Output())
 	k.check(err)
 	defer conn.Close()
 	st, _ := rpc.NewOperatorClient(conn).ClusterStatus(k.t.Context(), &rpc.StatusRequest{})
+	return st
+}
+
+// members returns the voters and learners of the rooms' shard, and the regions' records.
+func (k *running) members() (string, []*rpc.Region) {
+	st := k.status()
 	shards := rpc.NewestShards(st.GetNodes())
 	if len(shards) < 2 || shards[1].GetState() != "leader" {
 		return "", nil
@@ -172,6 +178,13 @@ func TestARunningFleetIsReshaped(t *testing.T) {
 		members, _ := k.members()
 		return strings.HasPrefix(members, "[core-eu-1-0.2 core-us-1-0.2 core-us-1-1.")
 	})
+
+	t.Log("the home moves, and a placement is added")
+	k.roll(shaped("home: us, "+larger, "voters: 1", "voters: 2")+"placements: [{name: near, survive: zone}]\n", "")
+	state := k.status().GetState()
+	if home := rpc.FindPlacement(state, rpc.DefaultPlacement).GetHome(); home != "us" || rpc.FindPlacement(state, "near").GetVoters() != 3 {
+		t.Errorf("core has %v", state.GetPlacements())
+	}
 }
 
 func TestARefusedChangeWritesNothing(t *testing.T) {

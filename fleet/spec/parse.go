@@ -153,6 +153,7 @@ func (c *checker) fleet() {
 		c.bad("secrets.issuer", "set the name of the ClusterIssuer of the fleet's own authority")
 	}
 	c.regions()
+	c.placements()
 	c.waves()
 	c.backup()
 	if len(c.errs) == 0 { // these need valid clusters

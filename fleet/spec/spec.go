@@ -29,8 +29,9 @@ type Fleet struct {
 	Options    Options    `yaml:"options"`
 	Custom     `yaml:",inline"`
 
-	Regions []Region `yaml:"regions" help:"where the fleet runs"`
-	Waves   []Wave   `yaml:"waves" help:"order in which regions get a new version"`
+	Regions    []Region    `yaml:"regions" help:"where the fleet runs"`
+	Placements []Placement `yaml:"placements" help:"where rooms are stored; a rollout applies them, and policies choose among them"`
+	Waves      []Wave      `yaml:"waves" help:"order in which regions get a new version"`
 
 	// Warnings name settings that are valid, but probably do not work.
 	Warnings []error
@@ -97,9 +98,9 @@ type Secrets struct {
 
 // Core has the settings of all core nodes.
 type Core struct {
-	Shards       int          `yaml:"shards" help:"number of shards for rooms; it can never be changed"`
+	Shards       int          `yaml:"shards" help:"number of shards for rooms in a new fleet; placements adds more later"`
 	Survive      string       `yaml:"survive" help:"failure that the fleet must survive: region or zone"`
-	Home         string       `yaml:"home" help:"preferred region of the leaders; to change it, first use barrage placement set; empty: none"`
+	Home         string       `yaml:"home" help:"preferred region of the leaders; empty: none"`
 	Bootstrap    string       `yaml:"bootstrap" help:"node that creates the cluster, such as core-eu-1-0; empty: the cluster exists"`
 	Storage      config.Bytes `yaml:"storage" help:"of each node; a rollout can enlarge it"`
 	StorageClass string       `yaml:"storage_class" help:"empty: the cluster's default"`

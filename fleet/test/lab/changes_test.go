@@ -120,6 +120,24 @@ regions:
 	f.sh("barrage core compare")
 }
 
+// addsPlacement adds a placement by a rollout. It gets a shard when a policy chooses it.
+func (f *fleet) addsPlacement() {
+	f.follow(asOperator)
+	f.reshapes("a placement added", nil, "placements: [{name: near-ap, home: ap}]")
+	f.sh(`barrage room policy show >../policies-before.yaml
+sed -e 's/^policies: \[\]$/policies:/' -e "/^policies:/a\  - {pattern: 'ap-*', placement: near-ap}" ../policies-before.yaml >../policies-placed.yaml
+barrage room policy set ../policies-placed.yaml`)
+	f.within(2*time.Minute, "a shard of near-ap that is led in ap", func() bool {
+		out, _ := f.try("barrage placement show near-ap -o json")
+		var p struct {
+			AtHome int `json:"at_home"`
+			Steps  []string
+		}
+		return json.Unmarshal([]byte(out), &p) == nil && p.AtHome == 1 && len(p.Steps) == 0
+	})
+	f.promises("region")
+}
+
 // promises checks which loss an edge that has not restarted says that a new message survives.
 func (f *fleet) promises(loss string) {
 	f.t.Helper()

@@ -55,6 +55,7 @@ func testFleet(t *testing.T, state string, given supply) {
 	section("region removed", (*fleet).dropsRegion)
 	section("new image", func(f *fleet) { f.underLoad("an image through all waves, by webhook", f.pushes) })
 	section("region added", (*fleet).addsRegion)
+	section("placement added", (*fleet).addsPlacement)
 	section("faults", (*fleet).suffers)
 	section("all volumes lost", (*fleet).recovers)
 	section("removal", (*fleet).removes)

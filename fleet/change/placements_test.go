@@ -1,0 +1,96 @@
+package change
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const confined = "placements: [{name: eu, home: eu, survive: zone, regions: [eu]}]"
+
+// withPlacements is healthy with a core that can change placements.
+func withPlacements(c *Change, more ...*rpc.Placement) Live {
+	l := healthy(c)
+	l.Core.State.Level = rpc.LevelPlacements
+	l.Core.State.Placements = append(more, &rpc.Placement{Name: rpc.DefaultPlacement, Shards: []uint32{1}, Survive: "region", Home: "eu"})
+	return l
+}
+
+func inEU() *rpc.Placement {
+	return &rpc.Placement{Name: "eu", Home: "eu", Survive: "zone", Regions: []string{"eu"}, Voters: 3, Shards: []uint32{2}}
+}
+
+func TestARolloutAddsAPlacementAndWaitsForIt(t *testing.T) {
+	t.Parallel()
+	c := must(New(input("#more", confined)))
+	l := withPlacements(c)
+	p := must(c.Plan(l))
+	if len(p.Refused) > 0 || p.Waves || !p.Reshapes {
+		t.Errorf("%+v", p)
+	}
+	contains(t, p.Steps, "add the placement eu: home eu, survive zone, regions eu, voters 3")
+	contains(t, c.Next(l).Placement.GetRegions().GetNames(), "[eu]")
+	contains(t, must(c.Plan(Live{NoCore: "no certificate"})).Refused, "--tls")
+	l.Core.State.Level = 2
+	contains(t, must(c.Plan(l)).Refused, "the cluster uses level 2")
+
+	l = withPlacements(c, inEU())
+	if c.Next(l).Kind != Done || must(c.Plan(l)).Reshapes {
+		t.Errorf("it is there, but next is: %s", c.Next(l).Text)
+	}
+	l.Core.State.Layout = &rpc.Layout{Wish: 1}
+	contains(t, c.Next(l).Text, "waiting: placement eu: planning")
+}
+
+func TestPlacementsNeedTheirNodes(t *testing.T) {
+	t.Parallel()
+	c := must(New(input("#more", "placements: [{name: wide}]")))
+	contains(t, must(c.Plan(withPlacements(c))).Refused, "placement wide needs 3 core nodes")
+	c = must(New(input("voters: 3", "voters: 1")))
+	contains(t, must(c.Plan(withPlacements(c, inEU()))).Refused, "placement eu needs 3 core nodes")
+	c = must(New(input("home: eu", "home: us")))
+	contains(t, must(c.Plan(withPlacements(c))).Refused, "region us has no core node that votes")
+}
+
+func TestARolloutMovesTheHome(t *testing.T) {
+	t.Parallel()
+	c := must(New(input("home: eu", "")))
+	l := withPlacements(c)
+	p := must(c.Plan(l))
+	if len(p.Refused) > 0 || p.Waves {
+		t.Errorf("%+v", p)
+	}
+	contains(t, p.Steps, "change the placement default: home none")
+	if a := c.Next(l); a.Kind != SetPlacement || a.Placement.Home == nil || a.Placement.Voters != nil {
+		t.Errorf("%+v", a)
+	}
+}
+
+func TestNodesLeaveOneByOneWhenShardsHaveMoved(t *testing.T) {
+	t.Parallel()
+	c := must(New(input("voters: 3", "voters: 1")))
+	l := withPlacements(c)
+	l.Core.State.Layout = &rpc.Layout{Wish: 1, Replicas: []*rpc.Replicas{{Shard: 1, Voters: []string{"core-eu-1-1"}}}}
+	l.Core.Nodes[1].Shards = append(l.Core.Nodes[1].Shards, &rpc.ShardStatus{Shard: 1, State: "leader", Voters: []string{"core-eu-1-1"}})
+	contains(t, c.Next(l).Text, "waiting: placement default")
+	l.Core.State.Layout.Wish = 0
+	contains(t, c.Next(l).Text, "remove the member core-eu-1-1") // although core-eu-1-0 does not vote in shard 1
+}
+
+func TestMistakesInPlacements(t *testing.T) {
+	t.Parallel()
+	for list, want := range map[string]string{
+		"{name: a}, {name: a}":               "already a placement",
+		"{name: default, home: eu}":          "core.home",
+		"{name: a, home: mars}":              `no region "mars"`,
+		"{name: a, regions: [mars]}":         `no region "mars"`,
+		"{name: a, home: eu, regions: [us]}": "must be one of them",
+		"{name: a, voters: 4}":               "use 3, 5 or 7",
+		"{name: a, shards: -1}":              "use 0 to 256",
+	} {
+		_, err := spec.Parse("fleet.yaml", []byte(strings.Replace(start, "#more", "placements: ["+list+"]", 1)))
+		contains(t, err, want)
+	}
+}
