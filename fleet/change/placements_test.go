@@ -88,7 +88,7 @@ func TestMistakesInPlacements(t *testing.T) {
 		"{name: a, regions: [mars]}":         `no region "mars"`,
 		"{name: a, home: eu, regions: [us]}": "must be one of them",
 		"{name: a, voters: 4}":               "use 3, 5 or 7",
-		"{name: a, shards: -1}":              "use 0 to 256",
+		"{name: a, shards: 300}":             "use 0 to 256",
 	} {
 		_, err := spec.Parse("fleet.yaml", []byte(strings.Replace(start, "#more", "placements: ["+list+"]", 1)))
 		contains(t, err, want)

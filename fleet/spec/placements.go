@@ -66,10 +66,10 @@ func (c *checker) placements() {
 		if !slices.Contains([]int{3, 5, 7}, p.Voters) {
 			c.bad(key+".voters", "%d: use 3, 5 or 7", p.Voters)
 		}
-		if p.Learners < 0 || p.Learners > maxPlacementLearners {
+		if p.Learners > maxPlacementLearners {
 			c.bad(key+".learners", "%d: use 0 to %d", p.Learners, maxPlacementLearners)
 		}
-		if p.Shards < 0 || p.Shards > maxPlacementShards {
+		if p.Shards > maxPlacementShards {
 			c.bad(key+".shards", "%d: use 0 to %d", p.Shards, maxPlacementShards)
 		}
 	}
