@@ -35,7 +35,7 @@
 // cursor: a slow edge falls behind and reads from the store, and is told of a gap if the history has been trimmed.
 //
 //	lane      commands from edges to the leaders, and their results
-//	feed      messages from this node's replicas to edges
+//	feed      messages from the nearest replicas to edges
 //	events    events from the leaders to the processes that deliver webhooks
 //
 // # The rest of a node
@@ -44,7 +44,6 @@
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
 //	duty      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
-//	directory where the leader and the nearest replica of each shard are
 //	health    whether this node can serve edges
 //	tracing   the spans of traced messages
 //	networks  what edges have learned for their adaptive heartbeats
@@ -52,10 +51,11 @@
 //	cmd       the command "barrage core"
 //
 // These parts, and lane, feed and events, do not know the server. Where one needs another, api.New passes it a
-// function. Each has its own state, limits and metrics. They share three packages:
+// function. Each has its own state, limits and metrics. They share four packages:
 //
 //	shards    this node's replicas, and the newest control state
 //	peers     calls to other nodes, and proposals to control's leader
+//	directory where the leader and the nearest replica of each shard are
 //	call      the caller's identity, and the timeouts of calls
 //
 // # Backups

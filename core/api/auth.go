@@ -152,7 +152,7 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 		}
 		return nil, err
 	}
-	if err := s.mayAnswer(info.FullMethod); err != nil {
+	if err := s.mayAnswer(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 	timeout := call.Timeout
@@ -176,9 +176,9 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 
 // mayAnswer refuses calls that this node would answer wrongly: those of edges if it serves none, and those of operators
 // if it has no state yet, because its rooms and policies would look lost.
-func (s *Server) mayAnswer(method string) error {
+func (s *Server) mayAnswer(ctx context.Context, method string) error {
 	switch service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); {
-	case service == rpc.Core_ServiceDesc.ServiceName:
+	case service == rpc.Core_ServiceDesc.ServiceName && !call.Forwarded(ctx):
 		return s.health.SendAway()
 	case service != rpc.Operator_ServiceDesc.ServiceName, method == rpc.Operator_ClusterStatus_FullMethodName, method == rpc.Operator_GetNode_FullMethodName:
 		return nil

@@ -115,7 +115,7 @@ func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 	case <-s.ctx.Done():
 		return call.ErrClosing
 	}
-	if err := s.cfg.SendAway(); err != nil {
+	if err := s.cfg.SendAway(); err != nil && !mirrors {
 		return err
 	}
 	s.watch(f, broken)
@@ -147,8 +147,10 @@ func (s *Server) Sweep(now time.Time) {
 	for f, w := range s.feeds {
 		err := away
 		switch {
+		case f.mirrors: // the other node judges each replica by its report
+			continue
 		case err != nil:
-		case !troubled || f.mirrors || s.cfg.Attached(f.incarnation):
+		case !troubled || s.cfg.Attached(f.incarnation):
 			w.stray = time.Time{}
 		case w.stray.IsZero():
 			w.stray = now

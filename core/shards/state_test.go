@@ -8,15 +8,15 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Edges receive the whole control state, except for the edges' filter reports and sessions, and the webhooks. The test
-// fails if a new field is missing here.
+// Edges receive the whole control state, except for the edges' filter reports and sessions, the webhooks and the layout.
+// The test fails if a new field is missing here.
 func TestEdgesGetTheWholeState(t *testing.T) {
 	full := &rpc.ControlState{
 		Cluster: "c", Version: 1, Placements: []*rpc.Placement{{Name: "default"}}, Nodes: []*rpc.Node{{Id: "n"}}, Policies: &rpc.Policies{Version: 2},
 		Edges:   []*rpc.Edge{{Incarnation: 3, Name: "e", Region: "eu", Endpoints: []string{"ws://e"}, TtlMs: 4, Draining: true, Sessions: 5}},
 		Filters: []*rpc.FilterSet{{Name: "f"}}, Regions: []*rpc.Region{{Name: "eu"}}, Drill: &rpc.Drill{Name: "eu"}, Level: 2, RenewedFrom: []string{"old"},
 		Webhooks:  &rpc.Webhooks{Version: 1},
-		Sanctions: &rpc.PatternSanctions{Version: 3},
+		Sanctions: &rpc.PatternSanctions{Version: 3}, Routes: &rpc.Routes{First: []uint32{1}}, Layout: &rpc.Layout{Revision: 1},
 	}
 	for fields, i := full.ProtoReflect().Descriptor().Fields(), 0; i < fields.Len(); i++ {
 		if !full.ProtoReflect().Has(fields.Get(i)) {
@@ -25,7 +25,7 @@ func TestEdgesGetTheWholeState(t *testing.T) {
 	}
 	reported := proto.CloneOf(full)
 	reported.Edges[0].Filters = []*rpc.FilterReport{{Name: "f"}}
-	full.Webhooks, full.Edges[0].Sessions = nil, 0
+	full.Webhooks, full.Layout, full.Edges[0].Sessions = nil, nil, 0
 	s := newState()
 	s.put(reported)
 	if got, _ := s.ForEdges(); got.State.GetLevel() > 1 {

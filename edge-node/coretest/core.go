@@ -218,11 +218,16 @@ func (c *Core) Member(cluster, id string, all ...string) {
 }
 
 // Problems sets the shards that this core says it cannot serve.
-func (c *Core) Problems(shards ...uint32) {
+func (c *Core) Problems(shards ...uint32) { c.report(false, shards) }
+
+// LimitedProblems is Problems for a node that is still of use for other shards.
+func (c *Core) LimitedProblems(shards ...uint32) { c.report(true, shards) }
+
+func (c *Core) report(limited bool, shards []uint32) {
 	c.change(func() {
 		c.health = &rpc.Health{}
 		for _, shard := range shards {
-			c.health.Problems = append(c.health.Problems, &rpc.ShardProblem{Shard: shard, Problem: "no leader"})
+			c.health.Problems = append(c.health.Problems, &rpc.ShardProblem{Shard: shard, Limited: limited, Problem: "no leader"})
 		}
 		for _, a := range c.attach {
 			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Health{Health: c.health}})

@@ -107,6 +107,24 @@ func TestAnEdgeLeavesANodeThatReportsProblems(t *testing.T) {
 	})
 }
 
+func TestAnEdgeIsServedWhileAnotherRegionIsCutOff(t *testing.T) {
+	inCluster(t, "ab", nil, func(f *fakeCluster) {
+		for _, core := range f.core {
+			core.LimitedProblems(1)
+			core.Headless(true)
+		}
+		f.publish()
+		for range 10 {
+			if f.isAt(time.Second, "a"); f.Service().Problem != nil {
+				t.Fatal(f.Service().Problem)
+			}
+		}
+		f.core["b"].Headless(false)
+		f.core["b"].Problems()
+		f.isAt(3*time.Second, "b")
+	})
+}
+
 func TestTheFirstAttachPrefersAHealthyNode(t *testing.T) {
 	inCluster(t, "ab", func(f *fakeCluster) { f.core["a"].Problems(1) }, func(f *fakeCluster) { f.isAt(0, "b") })
 	inCluster(t, "ab", func(f *fakeCluster) {
