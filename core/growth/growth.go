@@ -104,6 +104,7 @@ func (c *Coordinator) lead(ctx context.Context) {
 	defer jobs.Wait()
 	jobs.Go(func() { c.repeat(ctx, "cut", c.cut) })
 	jobs.Go(func() { c.repeat(ctx, "confine", c.confine) })
+	jobs.Go(func() { c.repeat(ctx, "control", c.spreadControl) })
 	moving, chooser := map[uint32]bool{}, chooser{Coordinator: c}
 	c.repeat(ctx, "choose", func(ctx context.Context, state *rpc.ControlState) *note {
 		for _, shard := range rpc.RoomShards(state) {

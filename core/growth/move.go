@@ -2,11 +2,14 @@ package growth
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -122,4 +125,35 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 		}
 	}
 	return n
+}
+
+// spreadControl gives each node its role in control.
+func (c *Coordinator) spreadControl(ctx context.Context, state *rpc.ControlState) *note {
+	if state.GetLayout().GetPaused() || c.controlIsSpread(state) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	shard := c.shards.Control()
+	res, err := move(ctx, shard, state, layout.Control(state, votersOf(shard)))
+	if err == nil && res.GetWaiting() != "" {
+		err = errors.New(res.GetWaiting())
+	}
+	return failed(err)
+}
+
+// controlIsSpread ignores the nodes that are joining or being removed.
+func (c *Coordinator) controlIsSpread(state *rpc.ControlState) bool {
+	shard := c.shards.Control()
+	want := layout.Control(state, votersOf(shard))
+	return !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.Voter != slices.Contains(want.GetVoters(), p.ID) })
+}
+
+func votersOf(shard *replica.Shard) (ids []string) {
+	for _, p := range shard.Peers() {
+		if p.Voter {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
 }

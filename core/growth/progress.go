@@ -63,6 +63,9 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 	if err = cmp.Or(err, layout.Check(state, p)); err != nil {
 		add(note{blocked: true}, "%v", err)
 	}
+	if p.GetName() == rpc.DefaultPlacement && !c.controlIsSpread(state) {
+		add(c.noteOf("control"), "spreading the voters of control over the regions")
+	}
 	planned := state.GetLayout().GetPlanned()
 	if cut := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
 		add(c.noteOf("cut"), "cancelling the cut of shard %d", cut.GetFrom())

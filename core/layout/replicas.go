@@ -147,3 +147,25 @@ func (c *Chooser) ranked(p *rpc.Placement, now *rpc.Replicas) []*rpc.Node {
 	slices.SortStableFunc(nodes, func(a, b *rpc.Node) int { return slices.Compare(rank(a), rank(b)) })
 	return nodes
 }
+
+// Control returns the roles of all nodes in control, given its voters now. Each node has its own role, unless the nodes
+// that a zone placement needs would give one region half of the votes, while the default placement is to survive its loss.
+func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
+	c, now := NewChooser(state, nil), &rpc.Replicas{Voters: voters}
+	all := c.choose(&rpc.Placement{}, now)
+	var regions []string
+	for _, n := range state.GetNodes() {
+		if n.GetVoter() {
+			regions = append(regions, n.GetRegion())
+		}
+	}
+	if rpc.Survives(regions) == rpc.SurviveRegion || rpc.FindPlacement(state, rpc.DefaultPlacement).GetSurvive() != rpc.SurviveRegion {
+		return all
+	}
+	for _, n := range []uint32{5, 3} {
+		if some := c.choose(&rpc.Placement{Survive: rpc.SurviveRegion, Voters: n, Learners: uint32(len(state.GetNodes()))}, now); len(some.Voters) == int(n) {
+			return some
+		}
+	}
+	return all
+}

@@ -81,15 +81,16 @@ func (m *Manager) Member() bool {
 	})
 }
 
-// missing returns the entry for a node that a shard's members lack. If a layout chooses the shard's nodes, joining only
-// corrects the address.
+// missing returns the entry for a node that a shard's members lack. With a layout, joining only adds a node to control,
+// and corrects its address.
 func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer, missing bool) {
 	want, peers := replica.Peer{ID: node.GetId(), Address: node.GetAddress(), Voter: node.GetVoter()}, shard.Peers()
-	if state := m.shards.State(); state.GetLayout() != nil && shard.ID() != shards.ControlID {
-		i := slices.IndexFunc(peers, func(p replica.Peer) bool { return p.ID == want.ID })
-		if i < 0 || !rpc.ReplicasOf(state, shard.ID()).Wants(want.ID) {
-			return want, false
-		}
+	state, i := m.shards.State(), slices.IndexFunc(peers, func(p replica.Peer) bool { return p.ID == want.ID })
+	switch {
+	case state.GetLayout() == nil:
+	case shard.ID() != shards.ControlID && (i < 0 || !rpc.ReplicasOf(state, shard.ID()).Wants(want.ID)):
+		return want, false
+	case i >= 0:
 		want.Voter = peers[i].Voter
 	}
 	return want, !slices.Contains(peers, want)
