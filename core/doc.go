@@ -3,8 +3,8 @@
 //
 // # Shards
 //
-// Rooms are spread over shards. A shard is one Raft log and the state machine that the log drives, and every node has a
-// replica of every shard. Shard 0, control, holds the cluster's own state: nodes, edges, placements, policies, filter
+// Rooms are spread over shards. A shard is one Raft log and the state machine that the log drives, and a node has replicas
+// of all shards, or of those that the layout gives it. Shard 0, control, is on every node, and holds the cluster's own state: nodes, edges, placements, policies, filter
 // rules and webhooks. All other shards hold rooms.
 //
 // The state machines are pure: they have no clock, no I/O and no goroutines. The leader writes the time into each
@@ -43,6 +43,8 @@
 //	api       the gRPC services and who may call them; api.New connects all parts, so start reading there
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
+//	growth    splitting shards and moving replicas; layout decides what the placements need
+//	directory the leaders and replicas of the shards that this node does not have
 //	duty      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
 //	health    whether this node can serve edges
 //	tracing   the spans of traced messages
