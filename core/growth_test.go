@@ -1,8 +1,13 @@
 package core_test
 
 import (
+	"bytes"
+	crand "crypto/rand"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -149,6 +154,117 @@ func TestReplicasMoveToTheNodesOfTheirPlacement(t *testing.T) {
 	for i, n := range c.nodes {
 		if r := c.say(n, room, fmt.Sprint("from ", i))[0]; r.GetEpoch() != first.GetEpoch() || r.GetSeq() != uint64(i+2) {
 			t.Errorf("a publish through %s: %v", n.Node(), r)
+		}
+	}
+}
+
+func inJapan(voters uint32) *rpc.ChangePlacement {
+	return &rpc.ChangePlacement{Name: "tokyo", Home: new("jp"), Survive: new(rpc.SurviveZone), Regions: &rpc.RegionList{Names: []string{"jp"}}, Voters: &voters}
+}
+
+// hasText returns the files of a node that contain a text.
+func hasText(t *testing.T, n *node, text string) (files []string) {
+	t.Helper()
+	err := filepath.WalkDir(n.cfg.Data, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			if b, _ := os.ReadFile(path); bytes.Contains(b, []byte(text)) { // the store may have removed it meanwhile
+				files = append(files, path)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// The leader of control is killed while the rooms are on their way.
+func TestConfinedRoomsLeaveNothingInOtherRegions(t *testing.T) {
+	t.Parallel()
+	c := startRegions(t, "eu", "us", "jp", "jp", "jp")
+	// Random, so that no compression finds a shorter way to write it.
+	marked, kept := crand.Text(), crand.Text()
+	rooms := []string{roomOf(t, c.newest(), 1, "jp-a"), roomOf(t, c.newest(), 2, "jp-b"), "mod:jp-a"}
+	var before []*rpc.Result
+	for _, room := range rooms {
+		before = append(before, c.say(c.nodes[0], room, marked)...)
+	}
+	c.say(c.nodes[0], "lobby", kept)
+	eventually(t, "the text is on a disk in eu", func() bool { return len(hasText(t, c.nodes[0], marked)) > 0 })
+
+	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Voters: new(uint32(3))})
+	c.place(inJapan(3), "jp-*")
+	eventually(t, "a cut is planned", func() bool { return c.newest().GetLayout().GetLastCut() > 0 })
+	c.restart(c.leads(shards.ControlID))
+	state := c.settle()
+	if rpc.FindPlacement(state, "tokyo").GetConfinedMs() == 0 {
+		t.Error("the placement is not said to be confined")
+	}
+	for _, n := range c.nodes[:2] {
+		if files := hasText(t, n, marked); len(files) > 0 || len(hasText(t, n, kept)) == 0 {
+			t.Errorf("%s has the confined text in %v, and the other one in %v", n.Node(), files, hasText(t, n, kept))
+		}
+	}
+	for i, room := range rooms {
+		again := c.say(c.nodes[i], room, marked, "next")
+		if !again[0].GetDuplicate() || again[1].GetSeq() != 2 || again[1].GetEpoch() != before[i].GetEpoch() {
+			t.Errorf("%s began with %v, and goes on with %v", room, before[i], again)
+		}
+	}
+
+	// Three of the five nodes are in jp. The cluster can still be changed without them.
+	for _, n := range c.nodes[2:] {
+		n.kill(t)
+	}
+	c.must(c.asOperator().SetRegion(t.Context(), &rpc.PutRegion{Region: &rpc.Region{Name: "jp", State: "lost"}}))
+	c.say(c.nodes[0], "lobby", "still here")
+}
+
+func TestChangesWaitOrAreRefusedWithTheirReason(t *testing.T) {
+	t.Parallel()
+	c := startRegions(t, "eu", "eu", "eu", "eu")
+	op := c.operator(c.nodes[0])
+	refused := func(why string) func(*rpc.ControlResult, error) {
+		return func(res *rpc.ControlResult, err error) {
+			t.Helper()
+			if err != nil || res.GetCode() == 0 || !strings.Contains(res.GetMessage(), why) {
+				t.Errorf("got %v, %v; want a refusal with %q", res, err, why)
+			}
+		}
+	}
+	waits := func(why string) {
+		t.Helper()
+		eventually(t, "a step says: "+why, func() bool { return strings.Contains(strings.Join(steps(c.newest()), "\n"), why) })
+	}
+	refused("the cluster has 4 in eu")(op.SetPlacement(t.Context(), &rpc.ChangePlacement{Name: "far", Create: true}))
+	refused("needs 5 core nodes")(op.SetPlacement(t.Context(), &rpc.ChangePlacement{Name: "big", Create: true, Survive: new(rpc.SurviveZone), Voters: new(uint32(5))}))
+	if state := c.newest(); state.GetLayout() != nil {
+		t.Errorf("refused changes have left %v", state.GetLayout())
+	}
+
+	var rooms []string
+	for i := range 6 {
+		rooms = append(rooms, roomOf(t, c.newest(), 1, fmt.Sprint("room", i, "-")))
+		c.say(c.nodes[0], rooms[i], "one")
+	}
+	c.nodes[3].kill(t)
+	c.split(1)
+	waits("splitting shard 1: n4 does not answer")
+	refused("already being split")(op.RequestSplit(t.Context(), &rpc.SplitShard{Shard: 1}))
+	c.must(op.SetLayoutPaused(t.Context(), &rpc.PauseLayout{Paused: true}))
+	waits("paused")
+	eventually(t, "the cut is cancelled", func() bool { return c.newest().GetLayout().GetPlanned() == nil })
+	c.say(c.nodes[1], rooms[0], "one")
+	c.must(op.SetLayoutPaused(t.Context(), &rpc.PauseLayout{}))
+	waits("n4 does not answer")
+	c.must(op.DropNode(t.Context(), &rpc.RemoveNode{Id: "n4"}))
+	if all := rpc.RoomShards(c.settle()); len(all) != 3 {
+		t.Errorf("the shards are %v", all)
+	}
+	for _, room := range rooms {
+		if r := c.say(c.nodes[2], room, "two")[0]; r.GetSeq() != 2 {
+			t.Errorf("%s goes on with %v", room, r)
 		}
 	}
 }

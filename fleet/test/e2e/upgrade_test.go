@@ -51,10 +51,42 @@ func TestUpgradeOfOlderData(t *testing.T) {
 			u.hold(t)
 			u.check(t, "after the upgrade")
 			u.release(t, l)
+			u.grow(t)
 			u.check(t, "at the new level")
 			endTalk(t, talk)
 			l.finish(t)
 		})
+	}
+}
+
+// Every room stays in the shard in which a release has stored it, before and after the cluster gets routes.
+func TestFullUpgradeKeepsTheRoutes(t *testing.T) {
+	for _, r := range releases {
+		for _, shards := range []int{1, 8} {
+			t.Run(fmt.Sprint(r, " with ", shards), func(t *testing.T) {
+				const rooms = 200
+				c := startCluster(t, clusterOptions{program: r.program(t), shards: shards})
+				c.fillInChunks(t, rooms, 1)
+				for _, p := range slices.Backward(c.all()) {
+					p.stop(settle)
+					p.bin, p.env = barrage(t, ""), append(p.env, "BARRAGE_LEVEL_AFTER=0s")
+				}
+				launch(t, c.cores...)
+				launch(t, c.edges...)
+				c.fillInChunks(t, rooms, 1)
+				o := c.command(t, 0)
+				o.atLevel(t, rpc.LevelPlacements)
+				o.run(t, "placement", "split", "1")
+				c.fillInChunks(t, rooms, 1)
+				c.askUntil(t, "each room exists once, with three messages", func(ctx context.Context, op rpc.OperatorClient) error {
+					list, err := op.ListRooms(ctx, &rpc.ListRoomsRequest{Limit: 2 * rooms})
+					if err == nil && (len(list.GetRooms()) != rooms || slices.ContainsFunc(list.GetRooms(), func(d *rpc.RoomDetail) bool { return d.GetHead() != 3 })) {
+						err = fmt.Errorf("%d rooms: %.500s", len(list.GetRooms()), list)
+					}
+					return err
+				})
+			})
+		}
 	}
 }
 
@@ -256,6 +288,24 @@ func (u *upgrade) sameAudit(t *testing.T, o operator, what string) {
 func (u *upgrade) hold(t *testing.T) {
 	t.Helper()
 	says(t, u.as(u.new, 1).run(t, "core", "level", "hold", "we", "try", "it"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
+	if u.from.level < rpc.LevelPlacements {
+		u.as(u.new, 1).fail(t, []string{"barrage core level"}, "placement", "split", "1")
+	}
+}
+
+// grow moves the archive, which the release has stored, to a shard of its own.
+func (u *upgrade) grow(t *testing.T) {
+	t.Helper()
+	o := u.as(u.new, 0)
+	o.run(t, "placement", "add", "old", "--survive", "zone")
+	var policies *rpc.Policies
+	u.askUntil(t, "read the policies", func(ctx context.Context, op rpc.OperatorClient) (err error) {
+		policies, err = op.GetPolicies(ctx, &rpc.StatusRequest{})
+		return err
+	})
+	u.setPolicies(t, append([]*rpc.Policy{{Pattern: archived, Placement: "old"}}, policies.GetPolicies()...)...)
+	u.awaitLayout(t, settle)
+	u.archive.told["room policy"] = u.tell(t, o)["room policy"]
 }
 
 // release lets the level rise. If the working tree has a higher level than the release, the
@@ -336,6 +386,7 @@ func (u *upgrade) roll(t *testing.T, rollbacks int) {
 		replace(u.new, u.all()...)
 	}
 	u.release(t, l)
+	u.grow(t)
 	u.check(t, "at the end")
 	endTalk(t, talk)
 	l.finish(t)

@@ -1,0 +1,214 @@
+package e2e
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// These tests print what placements and splits cost. They fail if a publish does, not because of a figure.
+
+var growthRooms = flag.Int("growth-rooms", 900_000, "rooms for TestFullGrowthNineNodes")
+
+func TestFullGrowthNearHome(t *testing.T) {
+	c := startCluster(t, clusterOptions{regions: []string{"eu", "eu", "eu"}, noEdges: true})
+	c.addEdge(t, 0, barrage(t, ""), "--region", "eu")
+	launch(t, c.edges...)
+	report := func(what, endpoint, room string) {
+		printLatencies(t, what, c.timePublishes(t, endpoint, 20*time.Millisecond, []string{room}, func() { time.Sleep(15 * time.Second) })[room])
+	}
+	report("a cluster of one region", c.endpoints[0], "lobby")
+
+	for range 3 {
+		c.joinCore(t, "jp")
+	}
+	near := *c
+	near.addresses = c.addresses[3:]
+	near.addEdge(t, 1, barrage(t, ""), "--region", "jp")
+	launch(t, near.edges[1])
+	eu, jp, o := near.endpoints[0], near.endpoints[2], c.command(t, 0)
+	o.run(t, "placement", "set", "default", "--survive", "zone", "--home", "eu")
+	o.run(t, "placement", "add", "tokyo", "--survive", "zone", "--home", "jp")
+	c.setPolicies(t, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo", UserRate: 1000}, &rpc.Policy{Pattern: "*", UserRate: 1000})
+	c.awaitLayout(t, time.Minute)
+	for _, drill := range []*rpc.Drill{{Part: rpc.PartSlow, DelayMs: 150, ForMs: 40_000}, {Part: rpc.PartPartition, ForMs: 40_000}} {
+		drill.Name, drill.Other = "jp", "eu"
+		c.askUntil(t, "start a drill", func(ctx context.Context, op rpc.OperatorClient) error {
+			res, err := op.StartDrill(ctx, &rpc.PutDrill{Drill: drill})
+			return cmp.Or(err, res.Err())
+		})
+		time.Sleep(4 * time.Second)
+		report(drill.Part+": a room of jp, from jp", jp, "jp-1")
+		if drill.Part == rpc.PartSlow {
+			report("slow: a room of jp, from eu", eu, "jp-1")
+		} else {
+			report("partition: a room of eu, from eu", eu, "lobby")
+		}
+	}
+}
+
+func TestFullGrowthNineNodes(t *testing.T) {
+	for _, nodes := range []int{3, 9} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			c := startCluster(t, clusterOptions{})
+			for len(c.cores) < nodes {
+				c.joinCore(t, "local")
+			}
+			if nodes > coreCount {
+				c.command(t, 0).run(t, "placement", "set", "default", "--survive", "zone", "--shards", "3", "--no-wait")
+				c.awaitLayout(t, time.Minute)
+			}
+			var empty []nodeUsage
+			for _, p := range c.cores {
+				empty = append(empty, c.usageOf(t, p))
+			}
+			c.fillInChunks(t, *growthRooms, 1)
+			for i, p := range c.cores {
+				f := c.usageOf(t, p)
+				t.Logf("%s: %.0f MB on disk, %.0f MB of RssAnon (%.0f when empty), %.1f s applying, %.1f s of CPU time",
+					p.name, f.disk/1e6, f.memory/1e6, empty[i].memory/1e6, f.applying-empty[i].applying, (f.cpu - empty[i].cpu).Seconds())
+			}
+		})
+	}
+}
+
+func TestFullGrowthSplit(t *testing.T) {
+	c := startCluster(t, clusterOptions{})
+	o := c.command(t, 0)
+	o.atLevel(t, rpc.LevelPlacements)
+	o.run(t, "placement", "add", "other", "--survive", "zone")
+	c.setPolicies(t, &rpc.Policy{Pattern: "other", Placement: "other", UserRate: 1000}, &rpc.Policy{Pattern: "*", UserRate: 1000, UserBurst: 10_000})
+	c.awaitLayout(t, time.Minute)
+	c.fillInChunks(t, 100_000, 10)
+	rooms := []string{"other", "room-1", "room-2", "room-3", "room-4", "room-5", "room-6", "room-7", "room-8", "room-9"}
+	report := func(when string, f func()) {
+		took := c.timePublishes(t, c.endpoints[1], 2*time.Millisecond, rooms, f)
+		var split []time.Duration
+		for _, room := range rooms[1:] {
+			split = append(split, took[room]...)
+		}
+		printLatencies(t, when+", the shard", split)
+		printLatencies(t, when+", another shard", took["other"])
+	}
+	report("before", func() { time.Sleep(15 * time.Second) })
+	report("during the split", func() {
+		began := time.Now()
+		o.run(t, "placement", "split", "1", "--no-wait")
+		c.awaitLayout(t, 5*time.Minute)
+		t.Logf("the split took %s", time.Since(began))
+		time.Sleep(3 * time.Second)
+	})
+}
+
+func TestFullGrowthIdleShards(t *testing.T) {
+	const added, measured = 32, 30 * time.Second
+	c := startCluster(t, clusterOptions{})
+	idle := func() (percent []float64) {
+		c.fillInChunks(t, 400, 1) // the edge has a lane to every shard
+		time.Sleep(5 * time.Second)
+		var before []time.Duration
+		for _, p := range c.cores {
+			before = append(before, c.usageOf(t, p).cpu)
+		}
+		time.Sleep(measured)
+		for i, p := range c.cores {
+			percent = append(percent, 100*float64(c.usageOf(t, p).cpu-before[i])/float64(measured))
+		}
+		return percent
+	}
+	one := idle()
+	c.command(t, 0).run(t, "placement", "set", "default", "--shards", fmt.Sprint(1+added), "--no-wait")
+	c.awaitLayout(t, 3*time.Minute)
+	for i, many := range idle() {
+		t.Logf("%s: %.2f %% of a CPU with one shard, and %.2f %% more for each of %d others", c.cores[i].name, one[i], (many-one[i])/added, added)
+	}
+}
+
+// timePublishes publishes to rooms in turn while f runs, each over a connection of its own. It returns how long that took.
+func (c *cluster) timePublishes(t *testing.T, endpoint string, interval time.Duration, rooms []string, f func()) map[string][]time.Duration {
+	t.Helper()
+	var conns []*client.Client
+	for _, room := range rooms {
+		conn, err := c.dialAs(t.Context(), "in-"+room, endpoint)
+		succeed(t, err)
+		defer conn.Close()
+		conns = append(conns, conn)
+	}
+	var mu sync.Mutex // guards took
+	var publishing sync.WaitGroup
+	took, sent := map[string][]time.Duration{}, 0
+	every(interval, func() {
+		room, conn := rooms[sent%len(rooms)], conns[sent%len(rooms)]
+		sent++
+		publishing.Go(func() {
+			began := time.Now()
+			if _, err := conn.Publish(t.Context(), room, client.Message{Text: "hello"}); err != nil {
+				t.Error(err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			took[room] = append(took[room], time.Since(began))
+		})
+	}, f)
+	publishing.Wait()
+	return took
+}
+
+func printLatencies(t *testing.T, what string, list []time.Duration) {
+	t.Helper()
+	slices.Sort(list)
+	t.Logf("%s: %d publishes, median %s, 99th percentile %s, slowest %s", what, len(list), list[len(list)/2], list[len(list)*99/100], list[len(list)-1])
+}
+
+// A nodeUsage is what a core node has used so far, in bytes and seconds.
+type nodeUsage struct {
+	disk, memory, applying float64
+	cpu                    time.Duration
+}
+
+var (
+	anonymousKB  = regexp.MustCompile(`RssAnon:\s+(\d+)`)
+	applySeconds = regexp.MustCompile(`barrage_replica_apply_seconds_sum\S* (\S+)`)
+)
+
+func (c *cluster) usageOf(t *testing.T, p *process) (f nodeUsage) {
+	t.Helper()
+	sum := func(pattern *regexp.Regexp, text string) (total float64) {
+		for _, m := range pattern.FindAllStringSubmatch(text, -1) {
+			n, err := strconv.ParseFloat(m[1], 64)
+			succeed(t, err)
+			total += n
+		}
+		return total
+	}
+	used, err := proc.Read([]int{p.pid()})
+	succeed(t, err)
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid()))
+	succeed(t, err)
+	metrics, err := fetch(t.Context(), "http://"+p.ops+"/metrics")
+	succeed(t, err)
+	f.cpu, f.memory, f.applying = used.CPU, 1024*sum(anonymousKB, string(status)), sum(applySeconds, metrics)
+	_ = filepath.WalkDir(filepath.Join(c.dir, p.name), func(_ string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			if info, err := d.Info(); err == nil {
+				f.disk += float64(info.Size())
+			}
+		}
+		return nil // the store may have removed a file meanwhile
+	})
+	return f
+}
