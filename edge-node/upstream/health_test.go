@@ -109,8 +109,9 @@ func TestAnEdgeLeavesANodeThatReportsProblems(t *testing.T) {
 
 func TestAnEdgeIsServedWhileAnotherRegionIsCutOff(t *testing.T) {
 	inCluster(t, "ab", nil, func(f *fakeCluster) {
+		shard, _ := rpc.ShardOf(f.state.Load(), "lobby")
 		for _, core := range f.core {
-			core.LimitedProblems(1)
+			core.LimitedProblems(shard)
 			core.Headless(true)
 		}
 		f.publish()
