@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/shards"
@@ -24,4 +26,17 @@ func (p peerService) DecideCut(ctx context.Context, req *rpc.CutShard) (*rpc.Res
 		cmd.FirstIndex, cmd.Members = shard.PlanChild()
 	}
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: cmd}})
+}
+
+// PrepareSplit starts or continues this node's early copy.
+func (p peerService) PrepareSplit(_ context.Context, cut *rpc.Cut) (*rpc.StepResult, error) {
+	shard := p.s.shards.RoomShard(cut.GetFrom())
+	if shard == nil {
+		return &rpc.StepResult{Waiting: "opening the shard"}, nil
+	}
+	res, err := shard.PrepareSplit(cut)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return res, nil
 }

@@ -2,7 +2,11 @@
 // (core/room and core/control). It is pure and imports neither side.
 package machine
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
 
 // Machine is a deterministic state machine. One goroutine calls Apply and Load. All other readers use the replica's
 // View, which never overlaps with Apply.
@@ -51,6 +55,21 @@ type Deferring interface {
 type Verifying interface {
 	// Verify checks the rest of r, which does not change meanwhile. It uses no state, so it may overlap with everything.
 	Verify(r Reader) error
+}
+
+// Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastCut, and
+// Decision is then a split, the replica passes all pairs through Divide, calls FinishSplit, and loads both results.
+type Splitting interface {
+	// LastCut returns the id of the last cut that was carried out, or 0.
+	LastCut() uint64
+	// Decision returns the command that has decided the newest cut, or nil.
+	Decision() *rpc.CutShard
+	// Divide returns the values that the two shards store under a key; nil: none. It uses no state, so it may overlap
+	// with everything, and may be called before the entry.
+	Divide(cut *rpc.Cut, key, value []byte) (parent, child []byte, err error)
+	// FinishSplit writes what depends on more than one pair. divided has the parent's pairs from Divide. The machine
+	// still has the whole state.
+	FinishSplit(divided Reader, parent, child Batch) error
 }
 
 // Batch collects the writes of one Apply, in order. Arguments are copied.

@@ -96,7 +96,7 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 	db := n.store.db
 	err = n.watched(func() error {
 		return errors.Join(
-			db.DeleteRange(prefix(id, 0), prefix(id+1, 0), pebble.NoSync),
+			n.discardShard(id),
 			db.DeleteRange(metaKey(id, 0), metaKey(id+1, 0), pebble.NoSync),
 			db.Flush())
 	})

@@ -37,6 +37,13 @@ func newDiskGuard(n *Node) *diskGuard {
 
 func (d *diskGuard) refusing() bool { return d.refuse.Load() }
 
+// lacks returns how many bytes must be freed before size bytes can be written without reaching the first limit.
+func (d *diskGuard) lacks(size uint64) uint64 {
+	l := d.node.cfg.Disk
+	need := size + min(uint64(l.RefuseFraction*float64(d.total.Load())), l.RefuseBytes)
+	return need - min(need, d.free.Load())
+}
+
 func (d *diskGuard) layBallast() error {
 	f, err := os.OpenFile(filepath.Join(d.node.cfg.Dir, ballastFile), os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {

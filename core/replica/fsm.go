@@ -51,6 +51,8 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 	start := time.Now()
 	s.view.Lock()
 	done, err := s.applyLocked(logs, out)
+	splits := s.splits
+	s.splits = nil
 	if rooms, ok := s.machine.(interface{ Len() int }); ok {
 		s.metrics.rooms.Set(float64(rooms.Len()))
 	}
@@ -72,6 +74,9 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 		for _, a := range done {
 			report(s.id, a.index, a.effects)
 		}
+	}
+	for _, child := range splits {
+		s.afterSplit(child)
 	}
 	return out
 }
@@ -103,9 +108,13 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 				return nil, err
 			}
 		default:
+			lastCut := s.lastCut()
 			effects, err := s.apply(l.Index, l.Data)
 			if err != nil {
 				return nil, fmt.Errorf("shard %d cannot apply entry %d: %w; if the entry is of a newer version, upgrade this node; otherwise move its data directory away and start it again, so that it joins under a new id", s.id, l.Index, err)
+			}
+			if err := s.splitIfCut(lastCut, &pos); err != nil {
+				return nil, err
 			}
 			out[i] = effects
 			done = append(done, applied{l.Index, effects})
@@ -168,7 +177,11 @@ func (ownSnapshot) Release() {}
 // is removed at the next start.
 func (f fsm) Restore(src io.ReadCloser) error {
 	defer src.Close()
-	err := f.restore(src)
+	err := f.setRestoring(true)
+	if err == nil {
+		err = f.restore(src)
+	}
+	err = errors.Join(err, f.setRestoring(false))
 	if err != nil {
 		f.snaps.abandon()
 		f.log.Error("could not install a snapshot", "shard", f.id, "error", err)

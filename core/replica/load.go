@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -22,8 +23,14 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 		return nil, err
 	}
 	s := &Shard{
-		id: id, node: n, log: n.log, codec: n.cfg.Codec(id), machine: n.cfg.Machine(id),
+		id: id, node: n, log: n.log, codec: n.cfg.Codec(id),
 		metrics: n.metrics.shard(id), notify: make(chan bool, 16), halted: make(chan struct{}),
+	}
+	born := n.takeNewborn(id)
+	if born != nil {
+		s.machine = born.machine
+	} else {
+		s.machine = n.cfg.Machine(id)
 	}
 	s.ctx, s.cancel = context.WithCancel(n.ctx)
 	s.clock.clock = n.cfg.Clock
@@ -33,6 +40,9 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	}
 	s.abstention.ends = map[string]logEnd{}
 	if err := errors.Join(s.abstention.open(filepath.Join(dir, abstainFile)), s.differs.open(filepath.Join(dir, differsFile))); err != nil {
+		return nil, err
+	}
+	if err := s.forgotten.open(filepath.Join(dir, forgottenFile)); err != nil {
 		return nil, err
 	}
 	progress, doubt, err := openProgress(filepath.Join(dir, progressFile))
@@ -56,7 +66,8 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			return nil, err
 		}
 	}
-	w, err := openLog(walDir, n.cfg.SegmentBytes, n.cfg.SegmentAge, tail, hcLog{log: n.log, name: "log"})
+	sealing := new(atomic.Bool)
+	w, err := openLog(walDir, n.cfg.SegmentBytes, n.cfg.SegmentAge, sealing, tail, hcLog{log: n.log, name: "log"})
 	if err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, err)
 	}
@@ -65,7 +76,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			err = errors.Join(err, w.Close())
 		}
 	}()
-	s.logs = &guardedLog{WAL: w, shard: id, dir: walDir, of: s, hook: n.cfg.hooks.store, fatal: n.fatal, metrics: s.metrics}
+	s.logs = &guardedLog{WAL: w, shard: id, dir: walDir, sealing: sealing, of: s, hook: n.cfg.hooks.store, fatal: n.fatal, metrics: s.metrics}
 	if s.snaps, err = openSnapshots(filepath.Join(dir, "snapshots"), s); err != nil {
 		return nil, err
 	}
@@ -85,7 +96,10 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			return nil, fmt.Errorf("bootstrap shard %d: %w", id, storeError(err))
 		}
 	}
-	if err := s.loadState(); err != nil {
+	if err := s.markBirth(); err != nil {
+		return nil, fmt.Errorf("shard %d: %w", id, storeError(err))
+	}
+	if err := s.loadState(born); err != nil {
 		return nil, storeError(err)
 	}
 	return s, nil
@@ -146,7 +160,7 @@ func (s *Shard) replay(upTo uint64) error {
 // loadState checks the log, the snapshot mark and the state against each other, and loads the state. After a crash,
 // one of them may be behind the others, within the bounds that follow from the order of writes. Beyond these bounds,
 // data was lost or damaged.
-func (s *Shard) loadState() error {
+func (s *Shard) loadState(born *newborn) error {
 	store := s.node.store
 	pos, err := store.position(s.id)
 	if err != nil {
@@ -182,7 +196,9 @@ func (s *Shard) loadState() error {
 	if err := store.purge(s.id, pos.generation); err != nil {
 		return err
 	}
-	if err := s.machine.Load(reader{store.db, prefix(s.id, pos.generation)}); err != nil {
+	if born != nil {
+		s.inheritClock(born.parent)
+	} else if err := s.machine.Load(reader{store.db, prefix(s.id, pos.generation)}); err != nil {
 		return fmt.Errorf("load state of shard %d: %w", s.id, err)
 	}
 	s.setPosition(pos)

@@ -56,6 +56,7 @@ type guardedLog struct {
 	*wal.WAL
 	shard   uint32
 	dir     string
+	sealing *atomic.Bool // set: the next entry is the last one of its file
 	of      *Shard
 	hook    func() error
 	fatal   func(error)
@@ -78,7 +79,7 @@ var (
 )
 
 // openLog opens a log. Every failure that does not come from the system means that its files are damaged.
-func openLog(dir string, segment int, age time.Duration, tail tailCheck, log hcLog) (w *wal.WAL, err error) {
+func openLog(dir string, segment int, age time.Duration, sealing *atomic.Bool, tail tailCheck, log hcLog) (w *wal.WAL, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if r := recover(); r != nil { // bbolt, which has the list of files, panics at a damaged page
@@ -88,7 +89,7 @@ func openLog(dir string, segment int, age time.Duration, tail tailCheck, log hcL
 			err = fmt.Errorf("open log %s: %w: %w", dir, err, ErrCorrupt)
 		}
 	}()
-	return wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log), wal.WithSegmentFiler(newLogFiles(dir, age, tail)))
+	return wal.Open(dir, wal.WithSegmentSize(segment), wal.WithLogger(log), wal.WithSegmentFiler(newLogFiles(dir, age, sealing, tail)))
 }
 
 // write runs one write. The node's watch sees how long it takes.

@@ -43,6 +43,10 @@ type Node struct {
 	settling chan struct{}  // capacity 1: held while a shard's leadership is transferred to the preferred node
 	inFlight atomic.Int32   // entries of all shards that were proposed and have no outcome yet
 
+	children  children
+	leftovers flagFile
+	scrubbing chore
+
 	mu     sync.Mutex // guards the fields below
 	closed bool
 	why    error // the first fatal error
@@ -61,13 +65,19 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 			err = errors.Join(err, n.Close())
 		}
 	}()
-	ids, err := n.stored()
-	if err != nil {
+	if err := n.discardOrphans(); err != nil {
 		return nil, err
 	}
-	for _, id := range ids {
-		if _, err := n.OpenShard(id); err != nil {
+	for open := -1; open < len(n.Shards()); { // a replica may meet a split while it replays its log
+		open = len(n.Shards())
+		ids, err := n.stored()
+		if err != nil {
 			return nil, err
+		}
+		for _, id := range ids {
+			if _, err := n.OpenShard(id); err != nil {
+				return nil, err
+			}
 		}
 	}
 	n.run(n.watch)
@@ -101,6 +111,9 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		return nil, err
 	}
 	if err := n.checkOwner(); err != nil {
+		return nil, err
+	}
+	if err := n.leftovers.open(filepath.Join(cfg.Dir, leftoversFile)); err != nil {
 		return nil, err
 	}
 	n.disk = newDiskGuard(n)

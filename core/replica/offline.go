@@ -140,7 +140,7 @@ func (d *Draft) Put(key, value []byte) error {
 
 // IsData reports whether a name in a data directory belongs to the replicas' data.
 func IsData(name string) bool {
-	return name == "state" || strings.HasPrefix(name, "shard-") || name == clusterFile || name == nodeFile || name == clockFile
+	return name == "state" || strings.HasPrefix(name, "shard-") || name == clusterFile || name == nodeFile || name == clockFile || name == leftoversFile
 }
 
 // Lock keeps nodes out of a data directory. The error is ErrLocked, wrapped, if one is using it.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"time"
 )
@@ -23,24 +24,31 @@ func (n *Node) scrubDaily(ctx context.Context) {
 	}
 }
 
-// scrub merges all of the store into its lowest level. It takes the range of one file of that level at a time, so that
-// it needs little free space and can stop soon.
+// scrub merges all of the store into its lowest level.
 func (n *Node) scrub(ctx context.Context) error {
 	for _, s := range n.Shards() {
 		if err := s.storeApplied(); err != nil {
 			return err
 		}
 	}
+	return n.compact(ctx, keyRange{[]byte{0}, metaKey(maxShard, 0)})
+}
+
+// compact merges a range into the lowest level. It takes the range of one file of that level at a time, so that it needs
+// little free space and can stop soon.
+func (n *Node) compact(ctx context.Context, r keyRange) error {
 	levels, err := n.store.db.SSTables()
 	if err != nil {
 		return err
 	}
 	var ends [][]byte
 	for _, file := range levels[len(levels)-1] {
-		ends = append(ends, file.Smallest.UserKey)
+		if key := file.Smallest.UserKey; bytes.Compare(r.lo, key) < 0 && bytes.Compare(key, r.hi) < 0 {
+			ends = append(ends, key)
+		}
 	}
-	from := []byte{0}
-	for _, to := range append(ends, metaKey(maxShard, 0)) {
+	from := r.lo
+	for _, to := range append(ends, r.hi) {
 		if n.disk.refusing() {
 			return ErrDiskFull
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft-wal/fs"
@@ -21,13 +22,14 @@ import (
 // told from a torn end.
 type logFiles struct {
 	*segment.Filer
-	dir  string
-	age  time.Duration
-	tail tailCheck
+	dir     string
+	age     time.Duration
+	sealing *atomic.Bool
+	tail    tailCheck
 }
 
-func newLogFiles(dir string, age time.Duration, tail tailCheck) logFiles {
-	return logFiles{segment.NewFiler(dir, fs.New()), dir, age, tail}
+func newLogFiles(dir string, age time.Duration, sealing *atomic.Bool, tail tailCheck) logFiles {
+	return logFiles{segment.NewFiler(dir, fs.New()), dir, age, sealing, tail}
 }
 
 func (s logFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
@@ -35,7 +37,7 @@ func (s logFiles) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return agingSegment{w, time.Now().Add(s.age)}, nil
+	return agingSegment{w, time.Now().Add(s.age), s.sealing}, nil
 }
 
 // RecoverTail opens the last file. raft-wal seals a file with its last entry, and begins the next one a moment later.
@@ -56,7 +58,7 @@ func (s logFiles) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, erro
 			return nil, err
 		}
 	}
-	return agingSegment{w, time.Now().Add(s.age - max(time.Since(info.CreateTime), 0))}, nil
+	return agingSegment{w, time.Now().Add(s.age - max(time.Since(info.CreateTime), 0)), s.sealing}, nil
 }
 
 // unseal replaces a file by one with the same entries that accepts more.
@@ -110,15 +112,16 @@ func (g growingFiles) Create(dir, name string, _ uint64) (types.WritableFile, er
 	return g.VFS.Create(dir, name, 0)
 }
 
-// An agingSegment is sealed with the first entry after its time.
+// An agingSegment is sealed with the first entry after its time, or after sealing was set.
 type agingSegment struct {
 	types.SegmentWriter
-	until time.Time
+	until   time.Time
+	sealing *atomic.Bool
 }
 
 func (a agingSegment) Append(entries []types.LogEntry) error {
 	err := a.SegmentWriter.Append(entries)
-	if err == nil && time.Now().After(a.until) {
+	if err == nil && (a.sealing.Swap(false) || time.Now().After(a.until)) {
 		_, err = a.ForceSeal()
 	}
 	return err

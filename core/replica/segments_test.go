@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 // withLog opens a log with files of 4 KiB for the time of f.
 func withLog(t *testing.T, dir string, f func(*wal.WAL) error) {
 	t.Helper()
-	w, err := openLog(dir, 4096, time.Hour, tailCheck{cutting: func(string) error { return nil }}, hcLog{log: slog.New(slog.DiscardHandler)})
+	w, err := openLog(dir, 4096, time.Hour, new(atomic.Bool), tailCheck{cutting: func(string) error { return nil }}, hcLog{log: slog.New(slog.DiscardHandler)})
 	if err == nil {
 		err = errors.Join(f(w), w.Close())
 	}

@@ -22,22 +22,23 @@ import (
 // A Shard is this node's replica of one Raft group.
 type Shard struct {
 	// Set by openShard, never changed.
-	id      uint32
-	node    *Node
-	log     *slog.Logger
-	codec   Codec
-	machine machine.Machine
-	metrics *shardMetrics
-	raft    *raft.Raft
-	start   uint64 // the last index in the log when raft started
-	logs    *guardedLog
-	snaps   *snapshots
-	layer   *streamLayer
-	trans   *raft.NetworkTransport
-	notify  chan bool          // whether this node leads, from Raft
-	halted  chan struct{}      // closed when Raft is asked to stop
-	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
-	beating sync.RWMutex       // read-locked while Raft handles a heartbeat
+	id       uint32
+	node     *Node
+	log      *slog.Logger
+	codec    Codec
+	machine  machine.Machine
+	metrics  *shardMetrics
+	raft     *raft.Raft
+	start    uint64 // the last index in the log when raft started
+	logs     *guardedLog
+	snaps    *snapshots
+	layer    *streamLayer
+	trans    *raft.NetworkTransport
+	screened chan raft.RPC      // requests for Raft: see screen.go
+	notify   chan bool          // whether this node leads, from Raft
+	halted   chan struct{}      // closed when Raft is asked to stop
+	halt     func() raft.Future // stops Raft; its future is done when Raft has stopped
+	beating  sync.RWMutex       // read-locked while Raft handles a heartbeat
 
 	life
 	proposer   *proposer
@@ -55,6 +56,10 @@ type Shard struct {
 	position position
 	broken   error // the reason why no more entries are applied
 	unstored unstored
+	splits   []uint32 // the children that the current batch of entries has made
+
+	forgotten  flagFile
+	forgetting chore
 
 	clock    shardClock
 	applied  atomic.Uint64 // position.index, for readers without the lock
@@ -76,6 +81,7 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	if err := s.replay(s.progress.get().Applied); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
+	s.splits = nil // Open finds them in the store
 	s.proposer, s.beats = newProposer(s), newBeats(n.opened, n.cfg.Heartbeat, s.halted)
 	s.notifier.busy = map[raft.ServerID]bool{}
 	if err := s.startRaft(); err != nil {
@@ -105,7 +111,7 @@ func (s *Shard) setPosition(p position) {
 func (s *Shard) startRaft() (err error) {
 	n := s.node
 	logger := hcLog{log: n.log, args: []any{"shard", s.id}, dedup: &logDedup{at: map[string]time.Time{}}}
-	s.layer = newStreamLayer(n, s.id)
+	s.layer, s.screened = newStreamLayer(n, s.id), make(chan raft.RPC)
 	s.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s.layer, MaxPool: idleConns, MaxRPCsInFlight: farInFlight, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
 	})
@@ -144,7 +150,7 @@ func (s *Shard) startRaft() (err error) {
 	trans := shardTransport{
 		transport: transport{NetworkTransport: s.trans, node: n, far: s.proposer.far, logs: s.logs, beats: s.beats, followers: &s.followers},
 		shard:     s,
-		screened:  make(chan raft.RPC),
+		screened:  s.screened,
 	}
 	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 //	shard (2) generation (4) key…      the machine's key space
 //	0xffff shard (2) 's'               position: see below
 //	0xffff shard (2) 'f'               the index up to which the log may be truncated (8)
+//	0xffff shard (2) 'b'               the rpc.CutShard that has made the shard
 //
 // A snapshot from a peer is loaded into the next generation. The position names the valid generation, so one write
 // switches to the new one.
@@ -37,6 +38,7 @@ const (
 	positionLen    = 1 + 4 + 8 + 8 + 8
 	keyPosition    = 's'
 	keyFloor       = 'f'
+	keyBirth       = 'b'
 	maxBatchBytes  = 1 << 20 // size of a write batch while a snapshot is loaded
 	// memTableBytes is how much is gathered in memory before it is written to disk. Data that a room deletes before
 	// that is never written.

@@ -19,6 +19,10 @@ type unstored struct {
 	writes  batch
 	entries bool  // whether an entry was applied since the last commit
 	err     error // why the store stays behind the machine
+
+	// These two need only mu.
+	copy      *splitCopy // nil: no split is prepared
+	restoring bool       // whether a snapshot is being installed
 }
 
 // apply applies an entry to the machine, and keeps its writes. view is held to write.
@@ -82,6 +86,12 @@ func (s *Shard) storeLocked() error {
 		m.WriteDeferred(w)
 	}
 	w.keep(w.b.Set(metaKey(s.id, keyPosition), s.position.append(nil), nil))
+	if w.err == nil && u.copy != nil {
+		if err := u.copy.repeat(w.b); err != nil { // first, because a commit may take the content of a large batch
+			s.log.Warn("could not keep the copy for a split up to date", "shard", s.id, "error", err)
+			w.err = s.dropCopy()
+		}
+	}
 	if w.err == nil {
 		w.err = w.b.Commit(pebble.NoSync)
 	}

@@ -38,6 +38,17 @@ func move(key, value []byte, by uint64) (k, v []byte, err error) {
 			return nil, nil, fmt.Errorf("stored numbers of events %q: %w", key, ErrCorrupt)
 		}
 		content = append(content, f.b...)
+	case keyOrigins:
+		all, err := decodeOrigins(content)
+		if err != nil {
+			return nil, nil, err
+		}
+		for i := range all {
+			for q := range all[i].next {
+				all[i].next[q] += by
+			}
+		}
+		content = all.encode()
 	case keyReacted:
 		f := fields{b: content}
 		content = binary.AppendUvarint(uvarint(f.uvarint()), f.uvarint()+by)

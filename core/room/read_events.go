@@ -3,6 +3,7 @@ package room
 import (
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -45,6 +46,12 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if e.shifts, err = readShifts(r); err != nil {
 		return nil, after, err
 	}
+	var unread error
+	if e.origins, unread = readOrigins(r); errors.Is(unread, ErrCorrupt) {
+		return nil, after, protocol.Errorf(protocol.Corrupt, "the origins of events cannot be read from this replica")
+	} else if unread != nil {
+		return nil, after, protocol.Errorf(protocol.Unavailable, "read events: %v", unread)
+	}
 	if from := first[queue]; after+1 < from {
 		e.add(&rpc.RoomEvent{
 			Id:   fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, e.shifts.original(e.queue, after+1), e.shifts.original(e.queue, from-1)),
@@ -75,11 +82,12 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 
 // eventReader expands references to events.
 type eventReader struct {
-	store  machine.Reader
-	shard  uint32
-	queue  int
-	hook   *hook
-	shifts shifts
+	store   machine.Reader
+	shard   uint32
+	queue   int
+	hook    *hook
+	shifts  shifts
+	origins origins
 
 	done    uint64           // number of the last reference that was read completely
 	index   int              // of the next event in its reference
@@ -217,7 +225,7 @@ func (e *eventReader) find(x *rpc.RoomEvent) {
 // id returns the id of the next event of a reference.
 func (e *eventReader) id() string {
 	e.index++
-	return fmt.Sprintf("%d-%d-%d-%d", e.shard, e.queue, e.shifts.original(e.queue, e.done+1), e.index-1)
+	return fmt.Sprintf("%d-%d-%d-%d", e.origins.shardOf(e.shard, e.queue, e.done+1), e.queue, e.shifts.original(e.queue, e.done+1), e.index-1)
 }
 
 // messages finds the events of a block.

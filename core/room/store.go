@@ -128,8 +128,10 @@ func roomPath(epoch uint64, name string) []byte {
 }
 
 // put stores a value. It allocates, so it is only for values that are rarely written.
-func (s *Shard) put(key, content []byte) {
-	s.batch.Set(key, machine.EndValue(key, append(machine.BeginValue(nil), content...)))
+func (s *Shard) put(key, content []byte) { put(s.batch, key, content) }
+
+func put(b machine.Batch, key, content []byte) {
+	b.Set(key, machine.EndValue(key, append(machine.BeginValue(nil), content...)))
 }
 
 func uvarint(v uint64) []byte { return binary.AppendUvarint(nil, v) }

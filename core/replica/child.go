@@ -1,0 +1,172 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// probeEvery is how often a new shard's first candidate asks whether the other voters have opened it.
+const probeEvery = 15 * time.Millisecond
+
+// children are the shards that splits on this node are writing, or have written and that are not open yet.
+type children struct {
+	mu   sync.Mutex          // guards the field below, and the keys of shards that this node does not have
+	byID map[uint32]*newborn // nil: it is still being written
+}
+
+// A newborn is what a split passes on to the replica of its child.
+type newborn struct {
+	machine machine.Machine // loaded
+	parent  *Shard
+}
+
+// expectChild reserves the keys of a new shard. It returns false if this node has the shard, or has had it.
+func (n *Node) expectChild(id uint32) (bool, error) {
+	n.children.mu.Lock()
+	defer n.children.mu.Unlock()
+	_, stored, err := get(n.store.db, metaKey(id, keyPosition))
+	if _, missing := os.Stat(shardDir(n.cfg.Dir, id)); err != nil || stored || missing == nil || wasDeleted(n.cfg.Dir, id) {
+		return false, err
+	}
+	if n.children.byID == nil {
+		n.children.byID = map[uint32]*newborn{}
+	}
+	n.children.byID[id] = nil
+	return true, nil
+}
+
+// abandonChild deletes what was written for a shard that was not born.
+func (n *Node) abandonChild(id uint32) error {
+	n.children.mu.Lock()
+	defer n.children.mu.Unlock()
+	delete(n.children.byID, id)
+	return n.discard(keyRange{prefix(id, 0), prefix(id+1, 0)})
+}
+
+func (n *Node) bearChild(id uint32, child *newborn) {
+	n.children.mu.Lock()
+	defer n.children.mu.Unlock()
+	n.children.byID[id] = child
+}
+
+// takeNewborn returns what a split in this process has left for a shard, once; otherwise nil.
+func (n *Node) takeNewborn(id uint32) *newborn {
+	n.children.mu.Lock()
+	defer n.children.mu.Unlock()
+	child := n.children.byID[id]
+	if child != nil {
+		delete(n.children.byID, id)
+	}
+	return child
+}
+
+// inheritClock gives a new shard the time of its parent.
+func (s *Shard) inheritClock(parent *Shard) {
+	if ms, sure := parent.Time(); sure {
+		s.clock.learn(ms)
+	} else {
+		s.clock.observe(ms)
+	}
+}
+
+// markBirth gives a shard that a split has made its first members, as if it had installed a snapshot.
+func (s *Shard) markBirth() error {
+	stored, born, err := get(s.node.store.db, metaKey(s.id, keyBirth))
+	if err != nil || !born {
+		return err
+	}
+	cmd := &rpc.CutShard{}
+	if proto.Unmarshal(stored, cmd) != nil {
+		return fmt.Errorf("first members: %w", ErrCorrupt)
+	}
+	if at, err := s.node.store.position(s.id); err != nil || at.index != cmd.GetFirstIndex() {
+		return err
+	}
+	var peers []Peer
+	for _, m := range cmd.GetMembers() {
+		peers = append(peers, Peer{ID: m.GetId(), Address: m.GetAddress(), Voter: m.GetVoter()})
+	}
+	return s.bootstrap(peers)
+}
+
+// afterSplit is called by the apply goroutine, without view.
+func (s *Shard) afterSplit(id uint32) {
+	n, leads := s.node, s.IsLeader()
+	n.run(func(context.Context) {
+		if wasDeleted(n.cfg.Dir, id) {
+			return
+		}
+		child, err := n.OpenShard(id)
+		switch {
+		case errors.Is(err, ErrClosed), errors.Is(err, ErrStopped): // the next start opens it
+		case err != nil:
+			n.fatal(fmt.Errorf("open shard %d after its split: %w", id, err))
+		case leads:
+			child.run(child.campaign)
+		}
+	})
+	if report := n.cfg.Restored; report != nil {
+		report(s.id)
+	}
+}
+
+// campaign starts a new shard's first election as soon as a majority has opened the shard. Raft would first wait for a
+// leader that does not exist, and an election that is too early costs as much time.
+func (s *Shard) campaign(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	defer cancel()
+	term, peers := s.raft.CurrentTerm(), s.Peers()
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.node.cfg.Node), Addr: []byte(s.node.cfg.Address)}
+	ask := &raft.RequestPreVoteRequest{RPCHeader: header, Term: term + 1, LastLogIndex: s.LastIndex(), LastLogTerm: 1}
+	voters, granted := 0, make(chan struct{}, len(peers))
+	for _, p := range peers {
+		if !p.Voter {
+			continue
+		}
+		voters++
+		s.run(func(context.Context) {
+			if p.ID == s.node.cfg.Node || s.awaitPreVote(ctx, p, ask) {
+				granted <- struct{}{}
+			}
+		})
+	}
+	for range voters/2 + 1 {
+		select {
+		case <-granted:
+		case <-ctx.Done():
+			return
+		}
+	}
+	if s.raft.CurrentTerm() > max(term, 1) {
+		return // another voter was faster
+	}
+	select {
+	case s.screened <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-ctx.Done():
+	}
+}
+
+// awaitPreVote waits until a voter answers, and reports whether it would give its vote.
+func (s *Shard) awaitPreVote(ctx context.Context, p Peer, ask *raft.RequestPreVoteRequest) bool {
+	for {
+		var answer raft.RequestPreVoteResponse
+		if s.trans.RequestPreVote(p.server().ID, p.server().Address, ask, &answer) == nil {
+			return answer.Granted
+		}
+		select {
+		case <-time.After(probeEvery):
+		case <-ctx.Done():
+			return false
+		}
+	}
+}

@@ -1,0 +1,309 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/hashicorp/raft"
+)
+
+// Data that has left a node is still in its files: in the log until that is truncated, and in the store until it merges
+// its tables. Forget and Scrub do both at once, for placements that confine their rooms.
+
+const (
+	// forgottenFile has the id of the last cut whose names are in no file any more.
+	forgottenFile = "forgotten"
+	// leftoversFile exists while the store's tables may have pairs of shards that this node does not have.
+	leftoversFile = "LEFTOVERS"
+
+	// choreWait is how long a call waits for its chore, and chorePoll how often a chore checks what it waits for.
+	choreWait = time.Second
+	chorePoll = 50 * time.Millisecond
+)
+
+// Forget returns nil when no log file and no table of the store has what the shard had stored for the names that its
+// cuts took away. Until then it works in the background, and returns an error that says what it is doing.
+func (s *Shard) Forget(ctx context.Context) error {
+	for {
+		s.view.RLock()
+		cut, index := s.lastCut(), s.position.index
+		s.view.RUnlock()
+		id := strconv.FormatUint(cut, 10)
+		if done := s.forgotten.why.Load(); cut == 0 || done != nil && *done == id {
+			return nil
+		}
+		err := s.forgetting.await(ctx, s.run, func(ctx context.Context) error {
+			if err := s.forgetLog(ctx, index); err != nil {
+				return err
+			}
+			if err := s.forgetState(ctx); err != nil {
+				return err
+			}
+			return s.forgotten.set(id)
+		})
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// forgetLog deletes the log's files that have entries up to an index.
+func (s *Shard) forgetLog(ctx context.Context, index uint64) error {
+	s.logs.sealing.Store(true) // only whole files are deleted
+	return s.forgetting.poll(ctx, "truncating the log", func() (bool, error) {
+		end, err := s.logs.LastIndex()
+		files, errList := listLog(s.logs.dir, time.Now())
+		if err = errors.Join(err, errList); err != nil || len(files) == 0 || files[len(files)-1].first > index {
+			return true, err
+		}
+		if end == 0 { // an empty log has one file; the others are about to be deleted
+			return len(files) == 1, nil
+		}
+		for _, f := range files {
+			if f.first > index {
+				end = min(end, f.first-1)
+			}
+		}
+		if s.raft.AppliedIndex() < end || s.followerNeeds(end) {
+			return false, nil
+		}
+		if s.snaps.index() < end {
+			if err := s.Snapshot(ctx); err != nil || s.snaps.index() < end {
+				return false, err
+			}
+		}
+		return false, s.logs.deleteUpTo(end)
+	})
+}
+
+// followerNeeds reports whether this node leads, and a follower that answers still lacks an entry.
+func (s *Shard) followerNeeds(index uint64) bool {
+	return s.IsLeader() && slices.ContainsFunc(s.Peers(), func(p Peer) bool {
+		return p.ID != s.node.cfg.Node && s.layer.answers(p.Address) && s.followers.get(s.raft.CurrentTerm(), p.ID).has < index
+	})
+}
+
+// deleteUpTo removes the start of the log, whatever the retention. The snapshot mark must have reached index.
+func (g *guardedLog) deleteUpTo(index uint64) error {
+	var l raft.Log
+	if err := g.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	g.preceding.Store(&logEnd{l.Term, l.Index})
+	return g.write("truncate log", &g.writing, func() error { return g.WAL.DeleteRange(0, index) })
+}
+
+func (s *Shard) forgetState(ctx context.Context) error {
+	if err := s.storeApplied(); err != nil {
+		return err
+	}
+	s.view.RLock()
+	old := keyRange{prefix(s.id, 0), prefix(s.id, s.position.generation)}
+	s.view.RUnlock()
+	return s.node.wipe(ctx, &s.forgetting, func() ([]keyRange, error) {
+		// A handover leaves deleted records in the current generation.
+		return []keyRange{{old.lo, prefix(s.id+1, 0)}}, s.node.store.deleteRange(old)
+	})
+}
+
+// Scrub is Forget for the replicas that this node has deleted, and for the copies of splits that did not happen.
+func (n *Node) Scrub(ctx context.Context) error {
+	for n.leftovers.isSet() {
+		err := n.scrubbing.await(ctx, n.run, func(ctx context.Context) error {
+			before := n.leftovers.why.Load()
+			err := n.wipe(ctx, &n.scrubbing, func() (unused []keyRange, err error) {
+				err = n.eachUnused(func(r keyRange) error {
+					unused = append(unused, r)
+					return n.store.deleteRange(r)
+				})
+				return unused, err
+			})
+			n.children.mu.Lock()
+			defer n.children.mu.Unlock()
+			if err == nil && n.leftovers.why.Load() == before {
+				_, err = n.leftovers.clear()
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// A keyRange has the store's keys from lo up to, and without, hi.
+type keyRange struct{ lo, hi []byte }
+
+func (s *store) deleteRange(r keyRange) error {
+	if slices.Equal(r.lo, r.hi) {
+		return nil
+	}
+	return s.db.DeleteRange(r.lo, r.hi, pebble.NoSync)
+}
+
+// discard deletes the pairs of shards that this node does not have, and leaves the rest to Scrub. children.mu is held.
+func (n *Node) discard(r keyRange) error {
+	if err := n.leftovers.set("the store's files may have deleted shards"); err != nil {
+		return err
+	}
+	return n.store.deleteRange(r)
+}
+
+// discardShard is discard for a replica that is being deleted.
+func (n *Node) discardShard(id uint32) error {
+	n.children.mu.Lock()
+	defer n.children.mu.Unlock()
+	return n.discard(keyRange{prefix(id, 0), prefix(id+1, 0)})
+}
+
+// discardOrphans deletes the children of splits that a crash has interrupted.
+func (n *Node) discardOrphans() error {
+	return n.eachUnused(func(r keyRange) error {
+		if empty, err := n.store.empty(r.lo, r.hi); err != nil || empty {
+			return storeError(err)
+		}
+		return n.discard(r)
+	})
+}
+
+// eachUnused visits the ranges between the shards that this node has or expects. None is added meanwhile.
+func (n *Node) eachUnused(visit func(keyRange) error) error {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	used, err := n.stored()
+	if err != nil {
+		return err
+	}
+	n.children.mu.Lock()
+	defer n.children.mu.Unlock()
+	for id := range n.children.byID { // a child leaves this map only while changing is held, or with its pairs
+		used = append(used, id)
+	}
+	slices.Sort(used)
+	from := uint32(0)
+	for _, id := range append(used, maxShard) {
+		if from < id && err == nil {
+			err = visit(keyRange{prefix(from, 0), prefix(id, 0)})
+		}
+		from = id + 1
+	}
+	return err
+}
+
+// wipe removes from the disk what has been deleted in some ranges. ranges returns them. It should delete them once more:
+// the store rewrites a table of its lowest level only if something newer overlaps it.
+func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]keyRange, error)) error {
+	db := n.store.db
+	b := db.NewBatch()
+	if err := errors.Join(b.Delete(metaKey(maxShard, 0), nil), b.Commit(pebble.NoSync)); err != nil { // no such key exists
+		return err
+	}
+	now := b.SeqNum()
+	err := c.poll(ctx, "waiting for a backup or another long read to end", func() (bool, error) {
+		open := db.Metrics().Snapshots
+		return open.Count == 0 || open.EarliestSeqNum > now, nil
+	})
+	if err != nil {
+		return err
+	}
+	c.say("rewriting the store's files")
+	all, err := ranges()
+	for _, r := range all {
+		if err == nil {
+			err = n.compact(ctx, r)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	// The replaced tables are deleted in the background, and only when nobody reads them.
+	replaced, err := filepath.Glob(filepath.Join(n.cfg.Dir, "state", "*.sst"))
+	if err != nil {
+		return err
+	}
+	return c.poll(ctx, "deleting the store's old files", func() (bool, error) {
+		levels, err := db.SSTables()
+		live := map[string]bool{}
+		for _, table := range slices.Concat(levels...) {
+			live[fmt.Sprintf("%s.sst", table.BackingSSTNum)] = true
+		}
+		replaced = slices.DeleteFunc(replaced, func(path string) bool {
+			_, gone := os.Stat(path)
+			return live[filepath.Base(path)] || gone != nil
+		})
+		return len(replaced) == 0, err
+	})
+}
+
+// A chore is work that takes longer than its callers wait. One runs at a time.
+type chore struct {
+	mu      sync.Mutex    // guards the fields below
+	running chan struct{} // closed at its end; nil: none runs
+	doing   string        // for people
+	err     error         // of the last one, until a caller has got it
+}
+
+// await starts work unless the chore is running, and waits a moment for its end.
+func (c *chore) await(ctx context.Context, run func(func(context.Context)) bool, work func(context.Context) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running == nil && c.err == nil {
+		done := make(chan struct{})
+		started := run(func(ctx context.Context) {
+			err := work(ctx)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.running, c.err = nil, err
+			close(done)
+		})
+		if !started {
+			return ErrClosed
+		}
+		c.running, c.doing = done, "removing old data from the disk"
+	}
+	if done := c.running; done != nil {
+		c.mu.Unlock()
+		select {
+		case <-done:
+		case <-ctx.Done():
+		case <-time.After(choreWait):
+		}
+		if c.mu.Lock(); c.running != nil {
+			return errors.New(c.doing)
+		}
+	}
+	err := c.err
+	c.err = nil
+	return err
+}
+
+func (c *chore) say(doing string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.doing = doing
+}
+
+// poll repeats a step until it is done or fails.
+func (c *chore) poll(ctx context.Context, doing string, step func() (done bool, err error)) error {
+	for c.say(doing); ; {
+		if done, err := step(); done || err != nil {
+			return err
+		}
+		select {
+		case <-time.After(chorePoll):
+		case <-ctx.Done():
+			return ErrClosed
+		}
+	}
+}

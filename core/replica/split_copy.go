@@ -1,0 +1,252 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// copyChunk is how many bytes a split copies in one step. The shard cannot store entries meanwhile.
+	copyChunk = 128 << 10
+	// copyLasts is how long an early copy is kept after the last call of PrepareSplit.
+	copyLasts = time.Minute
+	// childGeneration is the first generation of a shard that a split makes. A replica that is opened empty has
+	// generation 0, so it never takes half of a copy for its state.
+	childGeneration = 1
+)
+
+// A splitCopy divides a shard's stored state into its next generation and the first one of the child. It goes through
+// the keys in order, and repeats every later write to the keys that it has passed. So the result does not depend on when
+// it began. unstored.mu guards it.
+type splitCopy struct {
+	shard         *Shard
+	machine       machine.Splitting
+	cut           *rpc.Cut
+	from          reader
+	parent, child batch // they share one pebble.Batch
+	bears         bool  // whether the child is written: this node has never had it
+
+	next     []byte // the keys before it are copied
+	complete bool   // all keys are copied
+	flushed  bool   // and the copy is on the disk, so that the split has little to wait for
+	asked    time.Time
+}
+
+// PrepareSplit copies the state in the background, so that the entry with the cut has little left to do. It returns at
+// once, and must be repeated until that entry is applied. An empty result means that the copy is ready.
+func (s *Shard) PrepareSplit(cut *rpc.Cut) (*rpc.StepResult, error) {
+	s.view.RLock()
+	defer s.view.RUnlock()
+	m, ok := s.machine.(machine.Splitting)
+	switch {
+	case !ok || cut.GetFrom() != s.id || cut.GetTo() == s.id || cut.GetTo() == 0 || cut.GetTo() >= maxShard:
+		return nil, fmt.Errorf("shard %d cannot be split from shard %d", cut.GetTo(), s.id)
+	case m.Decision().GetCut().GetId() >= cut.GetId():
+		return &rpc.StepResult{}, nil
+	}
+	if err := s.storeLocked(); err != nil {
+		return nil, err
+	}
+	u := &s.unstored
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.restoring || s.position.index == 0 {
+		return &rpc.StepResult{Waiting: "receiving the shard"}, nil
+	}
+	under := prefix(s.id, s.position.generation)
+	size, err := s.node.store.db.EstimateDiskUsage(under, machine.PrefixEnd(under))
+	if err != nil {
+		return nil, err
+	}
+	if !u.copy.isOf(cut) {
+		if err := s.dropCopy(); err != nil {
+			return nil, err
+		}
+		// The copy is compressed only when the store merges it.
+		if lacks := s.node.disk.lacks(2 * size); lacks > 0 {
+			why := fmt.Sprintf("the disk needs %d MiB more free space for a second copy of shard %d; free some space, or enlarge the disk", lacks>>20+1, s.id)
+			return &rpc.StepResult{Waiting: why, Blocked: true}, nil
+		}
+		if err := s.beginCopy(m, cut); err != nil {
+			return nil, err
+		}
+		if c := u.copy; !s.run(func(ctx context.Context) { s.copyEarly(ctx, c) }) {
+			return nil, errors.Join(ErrClosed, s.dropCopy())
+		}
+	}
+	if u.copy.asked = time.Now(); u.copy.flushed {
+		return &rpc.StepResult{}, nil
+	}
+	copied, err := s.node.store.db.EstimateDiskUsage(under, u.copy.from.key(u.copy.next))
+	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", min(copied*100/(size+1), 90)/10*10)}, err
+}
+
+// isOf reports whether there is a copy, and it is for a cut.
+func (c *splitCopy) isOf(cut *rpc.Cut) bool {
+	if c == nil {
+		return false
+	}
+	same := proto.CloneOf(cut)
+	same.Split = c.cut.GetSplit()
+	return proto.Equal(c.cut, same)
+}
+
+// beginCopy sets unstored.copy. view and unstored.mu are held.
+func (s *Shard) beginCopy(m machine.Splitting, cut *rpc.Cut) error {
+	bears, err := s.node.expectChild(cut.GetTo())
+	if err != nil {
+		return err
+	}
+	db, generation := s.node.store.db, s.position.generation
+	b := db.NewBatch()
+	s.unstored.copy = &splitCopy{
+		shard: s, machine: m, cut: cut, bears: bears, from: reader{db, prefix(s.id, generation)},
+		parent: batch{b: b, prefix: prefix(s.id, generation+1)},
+		child:  batch{b: b, prefix: prefix(cut.GetTo(), childGeneration)},
+	}
+	return s.node.store.purge(s.id, generation) // a failed restore may have left pairs
+}
+
+// dropCopy deletes the copy, if there is one. unstored.mu is held.
+func (s *Shard) dropCopy() error {
+	c := s.unstored.copy
+	if c == nil {
+		return nil
+	}
+	s.unstored.copy = nil
+	err := s.node.store.db.DeleteRange(c.parent.prefix, machine.PrefixEnd(c.parent.prefix), pebble.NoSync)
+	if c.bears {
+		err = errors.Join(err, s.node.abandonChild(c.cut.GetTo()))
+	}
+	return err
+}
+
+// setRestoring drops the copy while a snapshot is installed, because both use the next generation.
+func (s *Shard) setRestoring(on bool) error {
+	s.unstored.mu.Lock()
+	defer s.unstored.mu.Unlock()
+	s.unstored.restoring = on
+	return s.dropCopy()
+}
+
+// copyEarly is the goroutine that makes a copy, and drops it if no split has taken it in time.
+func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
+	pause, err := time.Duration(0), error(nil)
+	for wanted := true; wanted && err == nil; {
+		select {
+		case <-ctx.Done():
+			wanted = false
+		case <-time.After(pause):
+			pause, wanted, err = s.continueCopy(c)
+		}
+	}
+	s.unstored.mu.Lock()
+	defer s.unstored.mu.Unlock()
+	if s.unstored.copy == c {
+		err = errors.Join(err, s.dropCopy())
+	}
+	if err != nil {
+		s.log.Warn("could not copy the shard before its split", "shard", s.id, "error", err)
+	}
+}
+
+// continueCopy does one step of copyEarly, and returns when the next one is due.
+func (s *Shard) continueCopy(c *splitCopy) (pause time.Duration, wanted bool, err error) {
+	u := &s.unstored
+	s.view.RLock()
+	decided := c.machine.Decision().GetCut().GetId() >= c.cut.GetId()
+	s.view.RUnlock()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch began := time.Now(); {
+	case u.copy != c || decided || began.Sub(c.asked) > copyLasts:
+		return 0, false, nil
+	case s.node.disk.refusing():
+		return 0, false, ErrDiskFull
+	case !c.complete:
+		s.node.cfg.announceWork()
+		err = c.step()
+		return min(scanPause*time.Since(began), maxScanPause), true, err
+	case !c.flushed:
+		u.mu.Unlock()
+		err = s.node.watched(s.node.store.db.Flush)
+		u.mu.Lock()
+		c.flushed = true
+	}
+	return s.node.cfg.Heartbeat, true, err
+}
+
+// step copies the next chunk.
+func (c *splitCopy) step() error {
+	from := c.next
+	c.complete = true
+	err := c.from.Scan(from, nil, false, func(key, value []byte) bool {
+		if c.parent.b.Len() >= copyChunk {
+			c.next, c.complete = bytes.Clone(key), false
+		} else {
+			c.set(key, value)
+		}
+		return c.complete
+	})
+	if err = errors.Join(err, c.commit()); err != nil {
+		return storeError(err)
+	}
+	return c.shard.node.cfg.hooks.at("split: chunk")
+}
+
+func (c *splitCopy) set(key, value []byte) {
+	parent, child, err := c.machine.Divide(c.cut, key, value)
+	if c.parent.keep(err); parent != nil {
+		c.parent.Set(key, parent)
+	}
+	if child != nil && c.bears {
+		c.child.Set(key, child)
+	}
+}
+
+// repeat applies a batch of the shard's writes to the keys that were copied.
+func (c *splitCopy) repeat(writes *pebble.Batch) error {
+	sides := []*batch{&c.parent}
+	if c.bears {
+		sides = append(sides, &c.child)
+	}
+	for r := writes.Reader(); ; {
+		kind, key, value, more, err := r.Next()
+		if !more {
+			return errors.Join(err, c.commit())
+		}
+		key, ours := bytes.CutPrefix(key, c.from.prefix)
+		if !ours || !c.complete && bytes.Compare(key, c.next) >= 0 {
+			continue
+		}
+		if kind == pebble.InternalKeyKindSet {
+			c.set(key, value)
+			continue
+		}
+		for _, side := range sides {
+			if kind == pebble.InternalKeyKindRangeDelete {
+				side.DeleteRange(key, value[prefixLen:])
+			} else {
+				side.Delete(key)
+			}
+		}
+	}
+}
+
+// commit writes the batch. After an error, the copy is useless, and every further commit fails.
+func (c *splitCopy) commit() error {
+	if c.parent.keep(c.child.err); c.parent.err == nil {
+		c.parent.keep(c.parent.b.Commit(pebble.NoSync))
+	}
+	c.parent.b.Reset()
+	return c.parent.err
+}
