@@ -175,9 +175,7 @@ func (c *Change) placed(l Live) (wait *Action) {
 		if work.GetBlocked() {
 			return wait
 		}
-		if wait.Kind = WaitForUser; state.GetLayout().GetPaused() {
-			wait.Text += " (paused: barrage placement resume)"
-		}
+		wait.Kind = WaitForUser
 	}
 	return wait
 }

@@ -51,10 +51,10 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			switch {
 			case left == "" || noWait:
 				return printPlacement(c, p)
+			case p.Paused && left != p.Waiting:
+				return ch.unfinished("not complete", left, "All placements are paused until you run barrage placement resume")
 			case p.Blocked:
 				return ch.unfinished("blocked", left, "It continues by itself when the cause is gone")
-			case p.Paused && left != p.Waiting:
-				return ch.unfinished("paused", left, "Continue with barrage placement resume")
 			}
 		}
 		if left != shown && !c.JSON && (arrived || time.Since(began) > time.Second) {

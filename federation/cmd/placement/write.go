@@ -89,10 +89,10 @@ func stored(p *view.Placement) string {
 
 func state(p *view.Placement) string {
 	switch left := remains(p); {
+	case p.Paused:
+		return cmp.Or(left, "in place; changes are paused") // the steps say that they are paused
 	case p.Blocked:
 		return "blocked: " + left
-	case p.Paused:
-		return "paused: " + cmp.Or(left, "in place")
 	default:
 		return cmp.Or(left, "in place")
 	}

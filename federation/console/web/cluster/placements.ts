@@ -99,9 +99,9 @@ function confirm(label: string, title: string, effect: string, method: string, t
 
 function state(p: Placement) {
   const left = p.steps ?? (p.waiting ? [p.waiting] : []);
-  const busy = p.paused ? tag("paused", "warn") : tag("changing", "accent");
+  const busy = p.paused ? tag("waiting", "warn") : tag("changing", "accent");
   return [
-    p.blocked ? tag("blocked", "bad") : left.length ? busy : tag("in place", "good"),
+    p.blocked && !p.paused ? tag("blocked", "bad") : left.length ? busy : tag("in place", "good"),
     left.map((step) => el("small", {}, capital(step))),
   ];
 }
