@@ -333,6 +333,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			t.Errorf("without a home: %d %v", code, answer)
 		}
 	})
+	t.Run("placements are added, paused and removed", func(t *testing.T) { placements(t, o) })
 	t.Run("a leader is moved", func(t *testing.T) {
 		if code, answer := o.ask(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-mars"}`); code == http.StatusOK {
 			t.Errorf("to a node that does not exist: %v", answer)
