@@ -126,12 +126,16 @@ func startCluster(t *testing.T, o clusterOptions) *cluster {
 	for _, part := range parts {
 		launch(t, part...)
 	}
-	// Keep every message, because the checker reads the whole log at the end.
-	c.setPolicies(t, &rpc.Policy{
+	c.setPolicies(t, keepEverything())
+	return c
+}
+
+// keepEverything is a policy that keeps every message, because the checker reads the whole log at the end.
+func keepEverything() *rpc.Policy {
+	return &rpc.Policy{
 		Pattern: "*", RetainMessages: 1_000_000, RetainBytes: 1 << 30, RetainAgeMs: 24 * 3600 * 1000,
 		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
-	})
-	return c
+	}
 }
 
 // addEdge prepares the process of edge i, with further flags.

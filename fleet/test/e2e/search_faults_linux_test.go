@@ -83,6 +83,7 @@ type faultRound struct {
 	faults []fault
 	lasts  time.Duration // 0 for a story, which takes the time that it needs
 	leader bool          // the victim is the node that leads most shards, or else one of the others
+	change string        // one of searchChanges, or none
 }
 
 func (r faultRound) String() string {
@@ -92,6 +93,9 @@ func (r faultRound) String() string {
 	var names []string
 	for _, f := range r.faults {
 		names = append(names, f.name)
+	}
+	if r.change != "" {
+		names = append(names, r.change)
 	}
 	return fmt.Sprintf("%s for %v (leader: %t)", strings.Join(names, " + "), r.lasts, r.leader)
 }
@@ -148,6 +152,10 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 		}
 		r := faultRound{lasts: longRound, leader: true}
 		for name := range strings.SplitSeq(word, "+") {
+			if slices.Contains(searchChanges, name) && r.change == "" {
+				r.change = name
+				continue
+			}
 			i := slices.IndexFunc(searchFaults, func(f fault) bool { return f.name == name })
 			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == searchFaults[i].class }) {
 				t.Fatalf("%s: want a story, one fault, or faults of different classes; docs/internals/fault-search.md lists them", word)

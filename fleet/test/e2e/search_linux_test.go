@@ -129,16 +129,20 @@ type search struct {
 	spoiled *process
 	outages [][2]time.Time    // when no majority was sound
 	state   *rpc.ControlState // from the beginning; it says which shard has a room
+
+	changes   *rand.Rand // chooses the rooms of searchChanges
+	placement string     // the newest one that was added
 }
 
 const searchShards = 4
 
 func runSeed(t *testing.T) {
 	n := seed(t)
-	s := &search{source: rand.New(rand.NewPCG(n, 2)), net: newNetwork(t), stalls: watchStalls(t)}
+	s := &search{source: rand.New(rand.NewPCG(n, 2)), net: newNetwork(t), stalls: watchStalls(t), changes: rand.New(rand.NewPCG(n, 4))}
 	rounds := namedSchedule(t, os.Getenv("BARRAGE_FAULTS"))
 	if len(rounds) == 0 {
 		rounds = scheduleOf(s.source)
+		addChanges(rounds, n)
 	}
 	t.Logf("schedule: %v", rounds)
 
@@ -187,6 +191,7 @@ func runSeed(t *testing.T) {
 	for _, r := range rounds {
 		s.play(t, r)
 	}
+	s.until(t, "BROKEN growth", func() error { return s.grown(t.Context()) })
 	to := time.Now()
 	rest()
 	stopSteady()
@@ -214,6 +219,9 @@ func (s *search) play(t *testing.T, r faultRound) {
 	targets := map[faultClass]*process{
 		onBystander: s.otherCore(victim), onCore: victim, onCoreNetwork: victim, onCluster: victim,
 		onEdge: s.edges[s.source.IntN(edgeCount)],
+	}
+	if r.change != "" {
+		s.change(t, r.change)
 	}
 	var heals, stops []func()
 	var watches []*faultWatch

@@ -1,0 +1,41 @@
+package e2e
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// searchChanges are what an operator asks for just before the faults of a round begin, so that they hit its steps.
+var searchChanges = []string{"placement", "split", "move"}
+
+// addChanges gives a change to each round of every third seed, except to stories. It has a source of its own, so the
+// seed's faults stay the same.
+func addChanges(rounds []faultRound, seed uint64) {
+	source := rand.New(rand.NewPCG(seed, 3))
+	for i := range rounds {
+		if seed%3 == 0 && rounds[i].lasts > 0 {
+			rounds[i].change = searchChanges[source.IntN(len(searchChanges))]
+		}
+	}
+}
+
+// change asks for one of searchChanges, and does not wait for it.
+func (s *search) change(t *testing.T, name string) {
+	t.Helper()
+	room := s.load.rooms[s.changes.IntN(len(s.load.rooms))]
+	t.Logf("%s of %s", name, room)
+	if name == "split" {
+		s.splitShardOf(t, room)
+		return
+	}
+	if name == "placement" || s.placement == "" {
+		s.placement += "p"
+		s.setPlacement(t, &rpc.ChangePlacement{Name: s.placement, Create: true, Survive: new("zone")})
+	}
+	if name == "move" { // all rooms, and back with the next change
+		room = "room-*"
+	}
+	s.place(t, room, s.placement)
+}
