@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
 type renewOptions struct {
-	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node, which is only read"`
+	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node, which is only read; or several, with commas"`
 	To   string `yaml:"to" value:"DIR" help:"data directory to create for the first node of the new cluster"`
 }
 
@@ -25,12 +26,20 @@ func (o *renewOptions) Validate() error {
 	return nil
 }
 
-// renew is "barrage core renew": a restore from one directory, without a question.
+// renew is "barrage core renew": a restore from directories, without a question.
 func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
-	if _, err := datadir.ReadMember(o.Data); err != nil {
-		return err
+	restore := &restoreOptions{From: []string{o.Data}, Data: o.To, Yes: true}
+	if _, err := os.Stat(o.Data); err != nil { // the name of one directory may have a comma
+		restore.From = strings.Split(o.Data, ",")
 	}
-	r, err := (&restoreOptions{From: []string{o.Data}, Data: o.To, Yes: true}).run(ctx, c)
+	for _, dir := range restore.From {
+		m, err := datadir.ReadMember(dir)
+		if err != nil {
+			return err
+		}
+		restore.Node = cmp.Or(restore.Node, shards.BaseName(m.Node))
+	}
+	r, err := restore.run(ctx, c)
 	if err != nil {
 		return err
 	}

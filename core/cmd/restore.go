@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -34,9 +35,10 @@ type restoreOptions struct {
 
 	SourceOptions `yaml:",inline"`
 
-	Erase  string `yaml:"erase" value:"FILE" help:"users to erase, one in each line, optionally followed by a pattern of rooms"`
-	DryRun bool   `yaml:"dry_run" help:"only check the sources, and say what would be missing"`
-	Yes    bool   `yaml:"yes" help:"do not ask"`
+	Erase   string   `yaml:"erase" value:"FILE" help:"users to erase, one in each line, optionally followed by a pattern of rooms"`
+	Abandon []string `yaml:"abandon" value:"SHARD,SHARD" help:"shards that no source has; they begin empty"`
+	DryRun  bool     `yaml:"dry_run" help:"only check the sources, and say what would be missing"`
+	Yes     bool     `yaml:"yes" help:"do not ask"`
 }
 
 func (o *restoreOptions) Validate() error {
@@ -139,6 +141,14 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 	if b.Erasures, err = readErasures(o.Erase); err != nil {
 		return ops.Usagef("--erase: %v", err)
 	}
+	var abandon []uint32
+	for _, text := range o.Abandon {
+		id, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return ops.Usagef("--abandon %.40q: use the numbers of shards, with commas", text)
+		}
+		abandon = append(abandon, uint32(id))
+	}
 	for _, name := range o.From {
 		c.Progressf("checking %s", location.Public(name))
 		if err := all.Add(ctx, name); err != nil {
@@ -146,7 +156,7 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 		}
 	}
 	b.Erasures = append(b.Erasures, all.Erasures()...)
-	if b.Plan, err = restore.NewPlan(all.List, b.Now); err != nil {
+	if b.Plan, err = restore.NewPlan(ctx, all.List, abandon, b.Now); err != nil {
 		return err
 	}
 	if b.Node, err = b.Plan.Node(o.Node, o.Advertise); err != nil {

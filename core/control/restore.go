@@ -58,6 +58,8 @@ type Renewal struct {
 	Detail      string // for the audit log
 	// Tables are the room shards' copies. Control may be older than they are, and they would then ignore its next changes.
 	Tables []*rpc.ControlState
+	// Unpublished is the planned cut, if its shard has carried it out.
+	Unpublished *rpc.CutShard
 }
 
 // Renew changes a store that has a copy of the old state.
@@ -82,8 +84,37 @@ func Renew(store machine.Store, r Renewal) error {
 		keepNewer(c, keyWebhooks, &c.hooks, t.GetWebhooks())
 	}
 	c.day.Update(c.time, r.DayMS) // only for this record: the clock is not stored
+	if err := c.renewLayout(r); err != nil {
+		return err
+	}
 	c.record("restore", "restore", r.Detail)
 	return store.Commit()
+}
+
+// renewLayout gives all shards to the only node. Control's leader spreads them again when others join.
+func (c *Control) renewLayout(r Renewal) error {
+	if c.layout == nil {
+		return nil
+	}
+	if d := r.Unpublished; d != nil {
+		c.changeLayout(func(l *rpc.Layout) { l.Planned.Cut, l.LastShard = d.Cut, max(l.LastShard, d.Cut.To) })
+		c.build()
+		if err := c.cutDecided(d); err != nil {
+			return err
+		}
+	}
+	c.changeWish(func(l *rpc.Layout) {
+		l.Planned = nil
+		for i, old := range l.Replicas {
+			l.Replicas[i] = &rpc.Replicas{Shard: old.Shard, Revision: l.Revision, Voters: []string{r.Node}, Settled: true}
+		}
+	})
+	c.editPlacements(func(init *rpc.Init) {
+		for _, p := range init.Placements {
+			p.ConfinedMs = 0
+		}
+	})
+	return nil
 }
 
 type versioned interface {

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +21,10 @@ type Plan struct {
 	Missing  []string `json:"missing"` // what the new cluster will lack
 	Warnings []string `json:"warnings,omitempty"`
 
-	clusters []string // the line of descent, the oldest first
+	clusters    []string      // the line of descent, the oldest first
+	ids         []uint32      // of the room shards
+	cuts        []*rpc.Cut    // of the new cluster's routes
+	unpublished *rpc.CutShard // the last of them, if control does not know that it was carried out
 }
 
 // A Choice names the sources of one shard.
@@ -35,21 +39,19 @@ type Choice struct {
 	history, settings *Part
 }
 
-// NewPlan chooses the newest history and the newest settings of each shard.
-func NewPlan(sources []*Source, now time.Time) (*Plan, error) {
+// NewPlan chooses the newest history and the newest settings of each shard. The shards in abandon, which no source may
+// have, begin empty.
+func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.Time) (*Plan, error) {
 	newest := slices.MaxFunc(sources, func(a, b *Source) int { return cmp.Compare(len(a.RenewedFrom), len(b.RenewedFrom)) })
 	p := &Plan{clusters: append(slices.Clone(newest.RenewedFrom), newest.Cluster)}
-	if slices.ContainsFunc(sources, func(s *Source) bool {
-		return !slices.Contains(p.clusters, s.Cluster) || len(s.Shards) != len(newest.Shards)
-	}) {
+	if slices.ContainsFunc(sources, func(s *Source) bool { return !slices.Contains(p.clusters, s.Cluster) }) {
 		return nil, unrelated(sources)
 	}
-	for i := range newest.Shards {
-		if err := p.choose(sources, i); err != nil {
-			return nil, err
-		}
+	if err := p.chooseAll(ctx, sources, abandon); err != nil {
+		return nil, err
 	}
 	p.describe(now)
+	p.describeLayout()
 	for _, s := range sources {
 		if s.Cluster != newest.Cluster {
 			p.Warnings = append(p.Warnings, s.Name+" is from before an earlier restore. Sources are not merged: its settings are not used, even those that the earlier restore has lost")
@@ -76,12 +78,53 @@ func (s *Source) Total() Counts {
 	return total
 }
 
-// choose adds the choice for the i-th shard.
-func (p *Plan) choose(sources []*Source, i int) error {
-	c := Choice{ID: sources[0].Shards[i].ID}
-	var problems []string
+// chooseAll chooses control, and then the shards of its routes.
+func (p *Plan) chooseAll(ctx context.Context, sources []*Source, abandon []uint32) error {
+	c, problems := p.choose(sources, shards.ControlID)
+	if c.settings == nil {
+		return fmt.Errorf("%s; add a backup, or the directory of another node", strings.Join(problems, "; "))
+	}
+	p.add(c, problems)
+	p.findRoutes(sources)
+	var lacking, numbers []string
+	for _, id := range abandon {
+		if !slices.Contains(p.ids, id) {
+			return fmt.Errorf("--abandon: the cluster has no room shard %d", id)
+		}
+	}
+	for _, id := range p.ids {
+		c, problems := p.choose(sources, id)
+		switch abandoned := slices.Contains(abandon, id); {
+		case abandoned && c.settings != nil:
+			return fmt.Errorf("--abandon: shard %d is in %s; abandon only shards that no source has", id, c.settings.source.Name)
+		case abandoned:
+			c.settings = p.emptyPart(id)
+			p.Missing = append(p.Missing, fmt.Sprintf("all rooms, settings and sanctions of shard %d (%s)", id, p.whereIs(id)))
+		case c.settings == nil:
+			lacking = append(append(lacking, problems...), fmt.Sprintf("shard %d is missing (%s)", id, p.whereIs(id)))
+			numbers = append(numbers, fmt.Sprint(id))
+			continue
+		}
+		if err := cmp.Or(c.history.recount(ctx), c.settings.recount(ctx)); err != nil {
+			return fmt.Errorf("shard %d: %w", id, err)
+		}
+		p.add(c, problems)
+	}
+	if len(lacking) > 0 {
+		return fmt.Errorf("%s; add a backup, or the directory of another node. If there is none, barrage core restore --abandon %s begins with empty shards",
+			strings.Join(lacking, "; "), strings.Join(numbers, ","))
+	}
+	return nil
+}
+
+// choose finds the best parts of a shard, and says why others cannot be used.
+func (p *Plan) choose(sources []*Source, id uint32) (c Choice, problems []string) {
+	c.ID = id
 	for _, s := range sources {
-		part := s.Shards[i]
+		part := p.partOf(s, id)
+		if part == nil {
+			continue
+		}
 		if part.Problem != "" {
 			problems = append(problems, fmt.Sprintf("shard %d of %s cannot be used: %s", c.ID, s.Name, part.Problem))
 			continue
@@ -93,9 +136,11 @@ func (p *Plan) choose(sources []*Source, i int) error {
 			c.history = part
 		}
 	}
-	if c.settings == nil {
-		return fmt.Errorf("%s; add a backup, or the directory of another node", strings.Join(problems, "; "))
-	}
+	return c, problems
+}
+
+// add completes a choice, and adds it to the plan.
+func (p *Plan) add(c Choice, problems []string) {
 	p.Warnings = append(p.Warnings, problems...)
 	c.Settings, c.SettingsTime, c.Counts = c.settings.source.Name, c.settings.Time, c.settings.Counts
 	if h := c.history; h != nil {
@@ -105,17 +150,16 @@ func (p *Plan) choose(sources []*Source, i int) error {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s differed from the other replicas: prefer another source", c.ID, part.source.Name))
 	}
 	p.Shards = append(p.Shards, c)
-	return nil
 }
 
 // better reports whether a has more than b, which may be nil. Within a cluster, that is the rule of Raft's elections, so
-// clocks decide only between equal parts.
+// clocks decide only between equal parts. The last cut comes first, because a part may be from the log of the shard's parent.
 func (p *Plan) better(a, b *Part) bool {
 	if b == nil || a.Differs != b.Differs {
 		return b == nil || b.Differs
 	}
 	life := func(x *Part) int { return slices.Index(p.clusters, x.source.Cluster) }
-	return cmp.Or(cmp.Compare(life(a), life(b)), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
+	return cmp.Or(cmp.Compare(life(a), life(b)), cmp.Compare(a.LastCut, b.LastCut), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
 }
 
 // describe says what will be missing.

@@ -3,6 +3,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/core/backup"
@@ -36,7 +38,6 @@ type Source struct {
 	Shards      []*Part        `json:"shards"` // control first
 
 	address string // of the node, for a directory
-	each    func(shard uint32, visit visitor) error
 }
 
 type visitor = func(key, value []byte) error
@@ -44,11 +45,15 @@ type visitor = func(key, value []byte) error
 // A Part is what a source has of one shard.
 type Part struct {
 	backup.Shard
-	Time    time.Time `json:"time"`              // of the backup, or of a directory's last entry
-	Problem string    `json:"problem,omitempty"` // why this part of a directory cannot be used
-	Differs bool      `json:"differs,omitempty"` // a majority of the replicas had another state
+	Time    time.Time `json:"time"`               // of the backup, or of a directory's last entry
+	Problem string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
+	Differs bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
+	LastCut uint64    `json:"last_cut,omitempty"` // that the shard had carried out
 	Counts
 
+	read              func(visitor) error
+	uncounted         bool          // see divided
+	decided           *rpc.CutShard // the shard's newest decision
 	source            *Source
 	state             *rpc.ControlState // of control
 	erasures          []*rpc.Erasure    // of control
@@ -119,32 +124,53 @@ func (all *Sources) Close() (err error) {
 }
 
 func (all *Sources) addBackup(ctx context.Context, file location.File) error {
-	// One pass checks, and one restores. Both are opened now, because a scheduled backup may replace the file meanwhile.
-	var passes [2]*backup.Reader
-	for i := range passes {
+	open := func() (*backup.Reader, error) {
 		content, closer, err := file.Open(all.Identities)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		all.open = append(all.open, closer)
-		if passes[i], err = backup.NewReader(content); err != nil {
-			return err
+		return backup.NewReader(content)
+	}
+	// One pass checks, and one restores. Both are opened now, because a scheduled backup may replace the file meanwhile.
+	first, err := open()
+	if err != nil {
+		return err
+	}
+	r, err := open()
+	if err != nil {
+		return err
+	}
+	s, err := Check(ctx, first)
+	if err != nil {
+		return err
+	}
+	next := uint32(0) // the lowest shard that r can still read
+	for _, p := range s.Shards {
+		id := p.ID
+		p.read = func(visit visitor) (err error) {
+			if id < next { // a shard that was split later is read for each side
+				if r, err = open(); err != nil {
+					return err
+				}
+				if !r.Header.Time.Equal(first.Header.Time) {
+					return errors.New("the backup was replaced while it was read; restore from a copy")
+				}
+			}
+			next = id + 1
+			return r.Each(id, visit)
 		}
 	}
-	s, err := Check(ctx, passes[0])
-	if err == nil {
-		s.Name, s.each = file.Name, passes[1].Each
-		all.List = append(all.List, s)
-	}
-	return err
+	s.Name, all.List = file.Name, append(all.List, s)
+	return nil
 }
 
 // Check reads a backup to its end, checks every record, and describes it.
 func Check(ctx context.Context, r *backup.Reader) (*Source, error) {
 	h := r.Header
-	s := &Source{Content: h.Content, Cluster: h.Cluster, RenewedFrom: h.RenewedFrom, Node: h.Node, Version: h.Version, Level: h.Level, each: r.Each}
+	s := &Source{Content: h.Content, Cluster: h.Cluster, RenewedFrom: h.RenewedFrom, Node: h.Node, Version: h.Version, Level: h.Level}
 	for _, shard := range h.Shards {
-		p := &Part{Shard: shard, source: s}
+		p := &Part{Shard: shard, source: s, read: func(visit visitor) error { return r.Each(shard.ID, visit) }}
 		if err := p.count(func(visit visitor) error { return p.each(ctx, visit) }); err != nil {
 			return nil, err
 		}
@@ -167,17 +193,28 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	all.open = append(all.open, offline)
-	states := map[uint32]machine.Reader{}
 	s := &Source{Name: dir, Directory: true, Content: backup.All, Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node}
-	s.each = func(shard uint32, visit visitor) error { return machine.All(states[shard], visit) }
-	for _, id := range m.All() {
+	for next := uint32(shards.ControlID); ; {
+		stored, err := offline.Shards() // again, because a replay may meet a split
+		if err != nil {
+			return fmt.Errorf("%s: %w", dir, err)
+		}
+		i, _ := slices.BinarySearch(stored, next)
+		if i == len(stored) {
+			break
+		}
+		id := stored[i]
+		next = id + 1
 		p := &Part{Shard: backup.Shard{ID: id}, source: s}
 		state, err := offline.Replay(id)
 		if err == nil {
-			states[id], s.address, p.Index, p.Term, p.Differs = state, state.Address, state.Index, state.Term, state.Differs
+			p.read = func(visit visitor) error { return machine.All(state, visit) }
+			s.address, p.Index, p.Term, p.Differs = cmp.Or(s.address, state.Address), state.Index, state.Term, state.Differs
 			err = p.count(func(visit visitor) error { return p.each(ctx, visit) })
 		}
 		switch {
+		case errors.Is(err, replica.ErrNoMember) && id != shards.ControlID && s.Shards[0].state.GetLayout() != nil:
+			continue // the replica was about to be filled, or deleted
 		case errors.Is(err, replica.ErrCorrupt), errors.Is(err, machine.ErrCorrupt), errors.Is(err, replica.ErrNoMember), errors.Is(err, errNoCluster):
 			p.Problem = err.Error()
 		case err != nil:
@@ -195,7 +232,7 @@ func replicaConfig(m *datadir.Member, dir string) replica.Config {
 }
 
 func (p *Part) each(ctx context.Context, visit visitor) error {
-	return p.source.each(p.ID, func(key, value []byte) error {
+	return p.read(func(key, value []byte) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -212,6 +249,7 @@ func (p *Part) count(each func(visitor) error) error {
 		err := each(c.Add)
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
 		p.Time, p.history, p.settings = time.UnixMilli(c.DayMS).UTC(), c.History, c.Settings
+		p.LastCut, p.decided = c.LastCut, c.Decided
 		return err
 	}
 	c := control.NewCensus()

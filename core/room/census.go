@@ -5,11 +5,12 @@ import (
 	"encoding/binary"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // The kinds of keys that a backup of the settings has, in order. Beside the settings these are the clock with the
 // level, and the retractions and purges, which a restore repeats on older history, with the shift of their epochs.
-var settingsBackup = []byte{keyPin, keyDigest, keyAudit, keyClock, keyPolicies, keyEpochShift, keySanction, keyTombstone, keySettings, keySlow, keyPurge, keyPatterns}
+var settingsBackup = []byte{keyCut, keyPin, keyDigest, keyAudit, keyClock, keyPolicies, keyEpochShift, keySanction, keyTombstone, keySettings, keySlow, keyPurge, keyPatterns}
 
 // isSetting reports whether a kind of key holds what people have decided. Such a key needs no room.
 func isSetting(kind byte) bool {
@@ -30,6 +31,8 @@ func EachSetting(r machine.Reader, visit func(key, value []byte) error) error {
 type Census struct {
 	Rooms, Messages, Sanctions, Audit uint64
 	DayMS                             int64 // time of day of the last entry
+	LastCut                           uint64
+	Decided                           *rpc.CutShard // see Shard.Decision
 
 	// Sums of hashes, which do not depend on epochs. They can be compared within one process.
 	History, Settings uint64
@@ -48,6 +51,10 @@ func (c *Census) Add(key, value []byte) error {
 	case keyClock:
 		if clock := new(Shard); len(key) == 1 && clock.loadClock(nil, content) {
 			c.DayMS = clock.day.Of(clock.time)
+		}
+	case keyCut:
+		if s := new(Shard); s.loadCut(nil, content) {
+			c.LastCut, c.Decided = s.LastCut(), s.Decision()
 		}
 	case keyRoom:
 		r, err := openRoom(key, value)

@@ -26,6 +26,8 @@ type Restore struct {
 	OldIndex uint64 // of the history; 0: there is none
 	// NewerSettings says that the settings come from AddSetting, and not with the history.
 	NewerSettings bool
+	// LastCut is the newest cut of the routes that has made the shard or taken names from it; nil: none.
+	LastCut *rpc.Cut
 
 	// Tables are the shard's copies of control's tables. Finish sets them.
 	Tables *rpc.ControlState
@@ -41,7 +43,7 @@ type Restore struct {
 
 // AddHistory takes a pair of a whole state. All rooms get new epochs, because clients may have read further.
 func (x *Restore) AddHistory(key, value []byte) error {
-	if x.NewerSettings && isSetting(key[0]) {
+	if x.NewerSettings && isSetting(key[0]) || key[0] == keyCut {
 		return nil
 	}
 	if key[0] == keyEpochShift {
@@ -107,6 +109,9 @@ func (x *Restore) noteRetraction(key, value []byte) error {
 // again, and what was retracted or erased later is retracted here too. An erasure without a time covers all messages.
 func (x *Restore) Finish(erasures []*rpc.Erasure) error {
 	x.shard = New(x.ID)
+	if err := x.storeCut(); err != nil {
+		return err
+	}
 	if err := x.shard.Verify(x.Store); err != nil {
 		return err
 	}
@@ -119,6 +124,20 @@ func (x *Restore) Finish(erasures []*rpc.Erasure) error {
 		}
 	}
 	return x.erase(erasures)
+}
+
+// storeCut replaces the old decision, which may be about a cut whose id the new cluster will use again.
+func (x *Restore) storeCut() error {
+	if x.LastCut == nil {
+		return nil
+	}
+	decided, err := proto.Marshal(&rpc.CutShard{Cut: x.LastCut})
+	if err != nil {
+		return err
+	}
+	x.shard.batch = x.Store
+	x.shard.put([]byte{keyCut}, append(uvarint(x.LastCut.GetId()), decided...))
+	return x.Store.Commit()
 }
 
 func (x *Restore) readTables() error {
