@@ -6,16 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -60,7 +57,9 @@ func TestLongGrowthUnderKills(t *testing.T) {
 	done("a split whose leader is killed")
 	p.hook.receiver.start(t)
 
-	c.addCores(t, "ap", 3)
+	for range 3 {
+		c.joinCore(t, "ap")
+	}
 	c.setPlacement(t, &rpc.ChangePlacement{Name: "tokyo", Create: true, Home: new("ap"), Survive: new("zone"), Regions: &rpc.RegionList{Names: []string{"ap"}}})
 	c.place(t, "room-1*", "tokyo")
 	killLeader(p.rooms[1])
@@ -120,19 +119,6 @@ func (p *backEndProof) sendHearts(t *testing.T) (count func()) {
 			}
 			return err
 		})
-	}
-}
-
-// addCores lets n further core nodes join.
-func (c *cluster) addCores(t *testing.T, region string, n int) {
-	t.Helper()
-	for range n {
-		name, address, ops := fmt.Sprint("c", len(c.cores)+1), freeAddress(t), freeAddress(t)
-		_, tlsDir := c.issue(t, pki.Core, name)
-		p := newProcess(t, name, c.cores[0].bin, ops, "core", "--node", name, "--region", region, "--listen", address,
-			"--data", filepath.Join(c.dir, name), "--tls", tlsDir, "--ops-listen", ops, "--join", strings.Join(c.addresses, ","))
-		c.cores, c.addresses = append(c.cores, p), append(c.addresses, address)
-		launch(t, p)
 	}
 }
 
