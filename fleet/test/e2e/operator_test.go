@@ -160,3 +160,10 @@ func (d *dev) moderator(t *testing.T) {
 }
 
 func (d *dev) endpoint(i int) string { return fmt.Sprintf("ws://%s/v1/ws", d.pages[i]) }
+
+func commandError(out string, err error) error {
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, out)
+	}
+	return nil
+}

@@ -310,10 +310,3 @@ func removeAndRestart(t *testing.T, s *search, p *process) func() {
 	s.start(t, p)
 	return func() { s.replace(t, p) }
 }
-
-func commandError(out string, err error) error {
-	if err != nil {
-		return fmt.Errorf("%w\n%s", err, out)
-	}
-	return nil
-}
