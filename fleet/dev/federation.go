@@ -94,6 +94,9 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	if err := group.Wait(); err != nil {
 		return nil, fmt.Errorf("core did not get ready: %w", err)
 	}
+	if err := until(ctx, f.sites[0].core.AtFirstLevel); err != nil {
+		return nil, fmt.Errorf("core of %s: %w", f.sites[0].region, err)
+	}
 	if err := f.setPolicies(ctx); err != nil {
 		return nil, err
 	}
@@ -222,7 +225,7 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	cfg.Drain = 3 * time.Second // a user who tries "barrage region drain" should not have to wait long
 	cfg.Limits.PerUser = 10_000 // all clients of "barrage bench" have the same user id
 	cfg.Limits.FrameRate, cfg.Limits.FrameBurst = 100_000, 100_000
-	own := &page{region: s.region, ports: f.allPorts, gate: f.gate, words: newWords(f.operatorDir(), f.sites[0].address)}
+	own := &page{region: s.region, ports: f.allPorts, state: s.core.State, gate: f.gate, words: newWords(f.operatorDir(), f.sites[0].address)}
 	s.edge, err = edgenode.Start(ctx, cfg, edgenode.Options{
 		Credentials: secure, Dial: f.wan.dialer(s.region), Page: own.handler(), PageAPI: true, Log: f.log.With("edge", name),
 	})

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 //go:embed page
@@ -22,6 +24,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 type page struct {
 	region string
 	ports  func() []regionPort // read at every request, because it is empty until all regions are running
+	state  func() (*rpc.ControlState, <-chan struct{})
 	gate   *gate
 	words  *words // nil: visitors cannot hold messages for moderation
 }
@@ -51,6 +54,7 @@ func (p *page) handler() http.Handler {
 	mux.Handle("GET /", http.FileServerFS(static))
 	mux.HandleFunc("GET /dev/info", p.serveInfo)
 	mux.HandleFunc("GET /dev/token", forLocalPages(p.gate.guard(p.gate.serveToken)))
+	mux.HandleFunc("GET /dev/home", p.gate.guard(p.serveHome))
 	if p.words != nil {
 		mux.HandleFunc("GET /dev/words", p.gate.guard(p.words.serveHeld))
 		mux.HandleFunc("POST /dev/words", p.gate.guard(p.words.serveHold))

@@ -32,7 +32,11 @@ func (f *federation) setPolicies(ctx context.Context) error {
 	if err != nil || now.GetVersion() > 0 {
 		return err
 	}
-	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: []*rpc.Policy{benchPolicy()}})
+	homes, err := f.addHomes(ctx, core)
+	if err != nil {
+		return err
+	}
+	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: append([]*rpc.Policy{benchPolicy()}, homes...)})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return fmt.Errorf("set policies: %w", err)
 	}

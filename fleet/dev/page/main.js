@@ -460,6 +460,10 @@ var visited = () => {
 function remember(room2) {
   memory.set("rooms", JSON.stringify([room2, ...visited().filter((name) => name !== room2)].slice(0, KEPT)));
 }
+var suggested = [];
+function suggest(rooms) {
+  suggested = rooms;
+}
 function roomDialog(enter2) {
   const dialog = at("rooms");
   const name = at("room-name");
@@ -473,7 +477,7 @@ function roomDialog(enter2) {
   };
   at("room").addEventListener("click", () => {
     name.value = "";
-    const rooms = [.../* @__PURE__ */ new Set([...visited(), DEFAULT_ROOM])];
+    const rooms = [.../* @__PURE__ */ new Set([...visited(), DEFAULT_ROOM, ...suggested])];
     at("visited").replaceChildren(
       ...rooms.map((room2) => {
         const choice = button(`#${room2}`, () => go(room2));
@@ -1127,6 +1131,7 @@ function enter(name) {
   at("room-label").textContent = name;
   at("members").textContent = "–";
   document.title = `#${name} · barrage`;
+  showHome(name).catch(ignore);
   room = client.room(name, { deliverRate });
   room.on("messages", (entries) => lines.show(entries));
   room.on("message", (message) => message.live && launch(message));
@@ -1234,6 +1239,14 @@ at("enter-form").addEventListener("submit", () => {
   location.hash = `token=${encodeURIComponent(given.replace(/^.*#token=/, ""))}`;
   location.reload();
 });
+async function showHome(name) {
+  at("home").hidden = true;
+  if (at("regions").childElementCount === 0) return;
+  const { home } = await (await request(`/dev/home?${new URLSearchParams({ room: name })}`)).json();
+  if (name !== roomInUrl()) return;
+  at("home").textContent = `home: ${home}`;
+  at("home").hidden = !home;
+}
 async function regions() {
   const answer = await request("/dev/info");
   const { region, regions: all } = await answer.json();
@@ -1246,6 +1259,8 @@ async function regions() {
     if (name === region) link.setAttribute("aria-current", "true");
     at("regions").append(link);
   }
+  suggest(all.map(({ name }) => `${name}-lobby`));
+  await showHome(roomInUrl());
 }
 showVisitor();
 client.on("state", connection);

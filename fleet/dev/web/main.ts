@@ -5,7 +5,7 @@ import { Desk } from "./desk.js";
 import { Lines } from "./lines.js";
 import { at, button, hueOf, make, memory, notice } from "./page.js";
 import { showReactions } from "./reactions.js";
-import { remember, roomDialog, roomInUrl } from "./rooms.js";
+import { remember, roomDialog, roomInUrl, suggest } from "./rooms.js";
 import { deliverRate, showSample } from "./sample.js";
 import { explain } from "./sanctions.js";
 import { stage } from "./stage.js";
@@ -67,6 +67,7 @@ function enter(name: string): void {
   at("room-label").textContent = name;
   at("members").textContent = "–";
   document.title = `#${name} · barrage`;
+  showHome(name).catch(ignore); // the page works without it
   // A handle that was left fires no more events.
   room = client.room(name, { deliverRate });
   room.on("messages", (entries) => lines.show(entries));
@@ -188,6 +189,16 @@ at<HTMLFormElement>("enter-form").addEventListener("submit", () => {
   location.reload();
 });
 
+// The home region of a room, if there are several regions.
+async function showHome(name: string): Promise<void> {
+  at("home").hidden = true;
+  if (at("regions").childElementCount === 0) return;
+  const { home } = (await (await request(`/dev/home?${new URLSearchParams({ room: name })}`)).json()) as { home: string };
+  if (name !== roomInUrl()) return;
+  at("home").textContent = `home: ${home}`;
+  at("home").hidden = !home;
+}
+
 // Links to the other simulated regions.
 async function regions(): Promise<void> {
   const answer = await request("/dev/info");
@@ -201,6 +212,8 @@ async function regions(): Promise<void> {
     if (name === region) link.setAttribute("aria-current", "true");
     at("regions").append(link);
   }
+  suggest(all.map(({ name }) => `${name}-lobby`));
+  await showHome(roomInUrl());
 }
 
 showVisitor();

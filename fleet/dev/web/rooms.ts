@@ -20,6 +20,13 @@ export function remember(room: string): void {
   memory.set("rooms", JSON.stringify([room, ...visited().filter((name) => name !== room)].slice(0, KEPT)));
 }
 
+let suggested: string[] = [];
+
+/** Offers more rooms in the dialog. */
+export function suggest(rooms: string[]): void {
+  suggested = rooms;
+}
+
 /** Sets up the room picker dialog. */
 export function roomDialog(enter: (room: string) => void): void {
   const dialog = at<HTMLDialogElement>("rooms");
@@ -34,7 +41,7 @@ export function roomDialog(enter: (room: string) => void): void {
   };
   at("room").addEventListener("click", () => {
     name.value = "";
-    const rooms = [...new Set([...visited(), DEFAULT_ROOM])];
+    const rooms = [...new Set([...visited(), DEFAULT_ROOM, ...suggested])];
     at("visited").replaceChildren(
       ...rooms.map((room) => {
         const choice = button(`#${room}`, () => go(room));

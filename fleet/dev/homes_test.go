@@ -1,0 +1,45 @@
+package dev
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/federation/cmd/placement"
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/client"
+)
+
+func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
+	t.Parallel()
+	dev := launch(t, "--regions", "eu,us,ap", "--delay", "1ms")
+	room, err := dial(t, dev.hosts()[1], "Ann").Join(t.Context(), "ap-lobby", client.JoinOptions{}, client.Events{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := room.Publish(t.Context(), client.Message{Text: "hello"}); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := placement.Command().Run(t.Context(), append([]string{"show", "ap", "--wait", "--timeout", "1m", "--json"}, dev.shell(t).flags...), &out, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	var ap view.Placement
+	if err := json.Unmarshal([]byte(out.String()), &ap); err != nil || len(ap.Details) != 1 || ap.Details[0].Leader != "core-ap" || ap.Details[0].Rooms == 0 {
+		t.Errorf("ap-lobby is not led in ap: %v\n%s", err, &out)
+	}
+	for name, home := range map[string]string{"ap-lobby": "ap", "lobby": "eu"} {
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+dev.hosts()[1]+"/dev/home?room="+name, nil)
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got struct{ Home string }
+		if err := json.NewDecoder(answer.Body).Decode(&got); err != nil || got.Home != home {
+			t.Errorf("the page shows the home %q for %s: %v", got.Home, name, err)
+		}
+		_ = answer.Body.Close()
+	}
+}
