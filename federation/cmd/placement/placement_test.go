@@ -2,7 +2,6 @@ package placement_test
 
 import (
 	"context"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -17,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) {
 	operatortest.WithoutContexts()
-	os.Exit(m.Run())
+	m.Run()
 }
 
 // core has the placements default and eu. After a change, each status has the next of its steps.

@@ -72,6 +72,8 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us,ap", "--tracing-share", "1", "--tracing-rate", "1000")
 	d.operator.atLevel(t, 2)
+	// The regions' shards are split off first. A message that an edge catches up on meanwhile has no span of delivery.
+	d.operator.run(t, "placement", "show", "default", "--wait", "--timeout", "1m")
 	const room, user, text = "hideaway", "gwendolyn", "wordless"
 	author := d.enter(t, 1, user, room)
 	d.enter(t, 0, "bob", room)
