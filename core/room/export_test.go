@@ -75,7 +75,7 @@ func (s *Shard) Check(r machine.Reader) error {
 		}
 	}
 	for _, l := range s.lanes {
-		if l.edge == 0 || l.next < 2 || l.until < s.nextLeaseEnd || len(l.held) > s.limits.holds || l.dirty {
+		if l.edge == 0 || l.next < 2 && l.next != ended || l.until < s.nextLeaseEnd || len(l.held) > s.limits.holds || l.dirty {
 			return fmt.Errorf("lane %d: %+v", l.edge, l)
 		}
 		for r := range l.rooms {
@@ -225,3 +225,18 @@ func (r *room) checkStored(store machine.Reader) error {
 		panic(fmt.Sprintf("tombstone %q is before %d", k, r.unretracted))
 	})
 }
+
+// HasSplitRule reports whether a split knows where a kind of key belongs.
+func HasSplitRule(kind byte) bool {
+	rule := splitRules[kind]
+	return rule.name != nil || rule.stays || rule.blanked
+}
+
+// ReviewBytes returns the size of the review items with a text, as it is counted and as it is stored.
+func (s *Shard) ReviewBytes() (counted, stored uint64) {
+	stored, _ = (&Shard{reviews: reviewTotals{bytes: 1}}).reviewBytesIn(s.store)
+	return s.reviews.bytes, stored
+}
+
+// ID returns the number of the shard.
+func (s *Shard) ID() uint32 { return s.id }
