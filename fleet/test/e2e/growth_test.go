@@ -103,7 +103,7 @@ func (p *backEndProof) sendHearts(t *testing.T) (count func()) {
 	go func() {
 		defer close(ended)
 		for n, tick := 0, time.Tick(30*time.Millisecond); ctx.Err() == nil; n++ {
-			if <-tick; rooms[n%len(rooms)].React(t.Context(), "heart", 1) == nil {
+			if <-tick; rooms[n%len(rooms)].React(context.WithoutCancel(ctx), "heart", 1) == nil {
 				sent[n%len(rooms)]++
 			}
 		}
