@@ -213,6 +213,12 @@ func TestConfinedRoomsLeaveNothingInOtherRegions(t *testing.T) {
 		}
 	}
 
+	tokyo := rpc.FindPlacement(state, "tokyo").GetShards()[0]
+	eventually(t, "a node without the shard transfers its leadership", func() bool {
+		res, err := c.operator(c.nodes[0]).TransferLeader(t.Context(), &rpc.TransferLeaderRequest{Shard: tokyo})
+		return err == nil && res.GetCode() == 0
+	})
+
 	// Three of the five nodes are in jp. The cluster can still be changed without them.
 	for _, n := range c.nodes[2:] {
 		n.kill(t)

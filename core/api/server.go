@@ -130,7 +130,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.clocks = duty.NewClocks(cfg.Clock, s.shards, s.peers, reg)
 	s.tables = duty.NewTables(s.shards, log)
 	s.members = members.New(members.Config{
-		Actor: self, Record: s.level.Record, Statuses: s.askAll, OtherCluster: s.port.OtherCluster,
+		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.askAll, OtherCluster: s.port.OtherCluster,
 		Dial: func(address string) (*grpc.ClientConn, error) {
 			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
 		},

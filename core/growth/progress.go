@@ -64,7 +64,7 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 		add(note{blocked: true}, "%v", err)
 	}
 	if p.GetName() == rpc.DefaultPlacement && !c.controlIsSpread(state) {
-		add(c.noteOf("control"), "spreading the voters of control over the regions")
+		add(c.noteOf("control"), "choosing the voters of control")
 	}
 	planned := state.GetLayout().GetPlanned()
 	if cut := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {

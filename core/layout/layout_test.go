@@ -202,3 +202,18 @@ func TestNewNodesTakeOverTheirShare(t *testing.T) {
 		t.Errorf("after %d moves, the nodes have %v replicas; want 2 each after 12", moves, load)
 	}
 }
+
+func TestNoAddedRegionHasHalfOfControlsVotes(t *testing.T) {
+	for ids, want := range map[string]string{
+		"eu1 eu2 eu3 eu4 eu5l":        "[eu1 eu2 eu3 eu4] 1",
+		"eu1 eu2 jp1 jp2 us1 us2":     "[eu1 eu2 jp1 jp2 us1 us2] 0",
+		"eu1 jp1 jp2 jp3 us1":         "[eu1 jp1 us1] 2",
+		"eu1 eu2 eu3 jp1 jp2 jp3 jp4": "[eu1 eu2 eu3] 4",
+	} {
+		state := nodes(&rpc.Placement{Home: "eu"}, ids)
+		state.Placements[0].Name = rpc.DefaultPlacement
+		if r := layout.Control(state, nil); fmt.Sprint(r.Voters, len(r.Learners)) != want {
+			t.Errorf("%s: %v; want voters and learners %s", ids, r, want)
+		}
+	}
+}

@@ -148,22 +148,28 @@ func (c *Chooser) ranked(p *rpc.Placement, now *rpc.Replicas) []*rpc.Node {
 	return nodes
 }
 
-// Control returns the roles of all nodes in control, given its voters now. Each node has its own role, unless the nodes
-// that a zone placement needs would give one region half of the votes, while the default placement is to survive its loss.
+// Control returns the roles of all nodes in control, given its voters now. Each node has its own role, unless one region
+// would then have half of the votes, as it may with the nodes that a zone placement needs. Then only some nodes vote:
+// spread over the regions if there are three, or else in the home of the default placement.
 func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
 	c, now := NewChooser(state, nil), &rpc.Replicas{Voters: voters}
-	all := c.choose(&rpc.Placement{}, now)
+	all, home := c.choose(&rpc.Placement{}, now), rpc.FindPlacement(state, rpc.DefaultPlacement).GetHome()
 	var regions []string
 	for _, n := range state.GetNodes() {
 		if n.GetVoter() {
 			regions = append(regions, n.GetRegion())
 		}
 	}
-	if rpc.Survives(regions) == rpc.SurviveRegion || rpc.FindPlacement(state, rpc.DefaultPlacement).GetSurvive() != rpc.SurviveRegion {
+	if rpc.Survives(regions) == rpc.SurviveRegion || len(slices.Compact(slices.Sorted(slices.Values(regions)))) < 2 {
 		return all
 	}
-	for _, n := range []uint32{5, 3} {
-		if some := c.choose(&rpc.Placement{Survive: rpc.SurviveRegion, Voters: n, Learners: uint32(len(state.GetNodes()))}, now); len(some.Voters) == int(n) {
+	choices := []*rpc.Placement{{Survive: rpc.SurviveRegion, Voters: 5}, {Survive: rpc.SurviveRegion, Voters: 3}}
+	if home != "" {
+		choices = append(choices, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 5}, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 3})
+	}
+	for _, p := range choices {
+		if some := c.choose(p, now); len(some.Voters) == int(p.Voters) {
+			some.Learners = slices.DeleteFunc(slices.Concat(all.Voters, all.Learners), some.Wants)
 			return some
 		}
 	}

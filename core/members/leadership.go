@@ -14,13 +14,14 @@ import (
 // TransferLeader transfers a shard's leadership. A node that does not lead the shard forwards the request once.
 func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderRequest) (*rpc.ControlResult, error) {
 	shard := m.shards.Get(req.GetShard())
-	if shard == nil {
+	if shard == nil && rpc.PlacementOf(m.shards.State(), req.GetShard()) == nil {
 		return call.Refusal(protocol.NotFound, "there is no shard with this number"), nil
 	}
-	if id, _, ok := shard.Leader(); ok && id == req.GetNode() {
+	id, address, ok := m.cfg.Leader(req.GetShard())
+	if ok && id == req.GetNode() {
 		return call.Refusal(protocol.BadArgument, fmt.Sprintf("%s already leads shard %d", id, req.GetShard())), nil
 	}
-	if shard.IsLeader() {
+	if shard != nil && shard.IsLeader() {
 		ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 		defer cancel()
 		if err := shard.Transfer(ctx, req.GetNode()); err != nil {
@@ -29,7 +30,6 @@ func (m *Manager) TransferLeader(ctx context.Context, req *rpc.TransferLeaderReq
 		m.log.Info("leadership transferred", "shard", req.GetShard(), "to", req.GetNode(), "actor", call.Actor(ctx))
 		return &rpc.ControlResult{}, nil
 	}
-	id, address, ok := shard.Leader()
 	if !ok || id == m.shards.Self().GetId() || call.Forwarded(ctx) {
 		return call.Refusal(protocol.NoLeader, "the shard has no leader at the moment; try again"), nil
 	}

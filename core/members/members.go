@@ -41,6 +41,8 @@ type Config struct {
 	Record func() *rpc.Node
 	// Statuses asks all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
+	// Leader returns the leader of any shard, also of one that this node does not have.
+	Leader func(shard uint32) (id, address string, ok bool)
 	// Dial connects to exactly this address, without a fallback. The caller closes the connection.
 	Dial func(address string) (*grpc.ClientConn, error)
 	// OtherCluster reports that a process belongs to another cluster, and returns the refusal.
