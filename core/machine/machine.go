@@ -58,7 +58,7 @@ type Verifying interface {
 }
 
 // Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastCut, and
-// Decision is then a split, the replica passes all pairs through Divide, calls FinishSplit, and loads both results.
+// Decision is then a split, the replica passes all pairs through Divide, and calls FinishSplit and LoadDivided.
 type Splitting interface {
 	// LastCut returns the id of the last cut that was carried out, or 0.
 	LastCut() uint64
@@ -70,6 +70,8 @@ type Splitting interface {
 	// FinishSplit writes what depends on more than one pair. divided has the parent's pairs from Divide. The machine
 	// still has the whole state.
 	FinishSplit(divided Reader, parent, child Batch) error
+	// LoadDivided is Load for both results. It may use what this machine has in memory. child is a new machine, or nil.
+	LoadDivided(parent Reader, child Machine, ofChild Reader) error
 }
 
 // Batch collects the writes of one Apply, in order. Arguments are copied.

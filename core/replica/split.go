@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -54,16 +53,13 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next position) err
 	}
 	c := u.copy
 	var child machine.Machine
-	var errs [3]error
-	var loading sync.WaitGroup
 	if c.bears {
 		child = n.cfg.Machine(id)
-		loading.Go(func() { errs[0] = child.Load(reader{n.store.db, c.child.prefix}) })
 	}
-	loading.Go(func() { errs[1] = n.store.db.Flush() }) // so that the switch has little to write
-	errs[2] = s.machine.Load(reader{n.store.db, c.parent.prefix})
-	loading.Wait()
-	if err := errors.Join(errs[:]...); err != nil {
+	if _, err := n.store.db.AsyncFlush(); err != nil { // so that the switch has little to write
+		return err
+	}
+	if err := m.LoadDivided(reader{n.store.db, c.parent.prefix}, child, reader{n.store.db, c.child.prefix}); err != nil {
 		return err
 	}
 	if err := n.cfg.hooks.at("split: loaded"); err != nil {

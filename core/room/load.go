@@ -12,7 +12,10 @@ import (
 
 // Load replaces the state with the content of r, and keeps r to read cold blocks. It reads only the blocks of the key
 // window; Verify checks the others. The error is r's own, or ErrCorrupt.
-func (s *Shard) Load(r machine.Reader) error {
+func (s *Shard) Load(r machine.Reader) error { return s.load(r, s.loadBlocks) }
+
+// load is Load with another source of the rooms' key windows.
+func (s *Shard) load(r machine.Reader, loadBlocks func() error) error {
 	s.reset()
 	s.store = r
 	for _, part := range []struct {
@@ -59,7 +62,7 @@ func (s *Shard) Load(r machine.Reader) error {
 			return fmt.Errorf("load shard %d: %w", s.id, err)
 		}
 	}
-	if err := s.loadBlocks(); err != nil {
+	if err := loadBlocks(); err != nil {
 		return fmt.Errorf("load shard %d: %w", s.id, err)
 	}
 	s.findOldRecords()

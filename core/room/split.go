@@ -110,6 +110,33 @@ func (s *Shard) FinishSplit(divided machine.Reader, parent, child machine.Batch)
 	return err
 }
 
+// LoadDivided implements machine.Splitting. The rooms keep the key windows that they have in memory, because reading
+// them would be nine tenths of a busy shard's pause.
+func (s *Shard) LoadDivided(parent machine.Reader, child machine.Machine, ofChild machine.Reader) error {
+	whole := s.rooms
+	if c, ok := child.(*Shard); ok {
+		if err := c.load(ofChild, func() error { return c.takeWindows(whole) }); err != nil {
+			return err
+		}
+	}
+	return s.load(parent, func() error { return s.takeWindows(whole) })
+}
+
+// takeWindows gives the rooms what loadBlocks would read.
+func (s *Shard) takeWindows(whole map[string]*room) error {
+	for name, r := range s.rooms {
+		was := whole[name]
+		if was == nil || was.epoch != r.epoch || was.head != r.head || was.keys.first != r.keys.first {
+			return fmt.Errorf("stored room %q differs from the one before the split: %w", name, ErrCorrupt)
+		}
+		r.keys, r.sizes, r.blocks, r.extent = was.keys, was.sizes, was.blocks, was.extent
+		for i := range r.blocks.len() {
+			s.window += r.blocks.at(i).memory()
+		}
+	}
+	return nil
+}
+
 // reviewBytesIn returns how much of reviewTotals.bytes is in a part of this shard's store.
 func (s *Shard) reviewBytesIn(part machine.Reader) (sum uint64, err error) {
 	if s.reviews.bytes == 0 {

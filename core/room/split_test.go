@@ -43,7 +43,7 @@ func TestEveryKindOfKeyHasARuleForSplits(t *testing.T) {
 // divided does with a shard that has applied a split what its replica does. The child goes on with the parent's indexes.
 func divided(whole *replica) (parent, child *replica, _ error) {
 	cut := whole.Decision().Cut
-	parent, child = &replica{Shard: room.New(cut.From), index: whole.index}, &replica{Shard: room.New(cut.To), index: whole.index}
+	parent, child = &replica{Shard: whole.Shard, index: whole.index}, &replica{Shard: room.New(cut.To), index: whole.index}
 	err := machine.All(&whole.store, func(key, value []byte) error {
 		kept, moved, err := whole.Divide(cut, key, value)
 		if kept != nil {
@@ -54,9 +54,9 @@ func divided(whole *replica) (parent, child *replica, _ error) {
 		}
 		return err
 	})
-	err = errors.Join(err, whole.FinishSplit(&parent.store, &parent.store, &child.store))
+	err = errors.Join(err, whole.FinishSplit(&parent.store, &parent.store, &child.store), whole.LoadDivided(&parent.store, child.Shard, &child.store))
 	for _, r := range []*replica{parent, child} {
-		err = errors.Join(err, r.Load(&r.store), r.Verify(&r.store), r.Check(&r.store))
+		err = errors.Join(err, start(&r.store), r.Check(&r.store))
 		if counted, stored := r.ReviewBytes(); counted != stored {
 			err = errors.Join(err, fmt.Errorf("review items of %d bytes are counted as %d", stored, counted))
 		}
