@@ -77,7 +77,7 @@ func (s *Server) changeWish(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.
 	return res, err
 }
 
-// checkPatterns refuses policies for which no cuts could be planned.
+// checkPatterns refuses policies that do not fit the placements.
 func (s *Server) checkPatterns(policies []*rpc.Policy) error {
 	state := rpc.ShallowState(s.shards.State())
 	if state.GetLayout() == nil || len(policies) > rpc.MaxPolicies {
@@ -87,8 +87,7 @@ func (s *Server) checkPatterns(policies []*rpc.Policy) error {
 		return nil //nolint:nilerr // control refuses them, by its newer state
 	}
 	state.Policies = &rpc.Policies{Policies: policies}
-	_, err := layout.Changes(state)
-	return err
+	return layout.CheckPolicies(state)
 }
 
 // MoveReplicas changes the members of a shard that this node leads.

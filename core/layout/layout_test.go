@@ -217,3 +217,17 @@ func TestNoAddedRegionHasHalfOfControlsVotes(t *testing.T) {
 		}
 	}
 }
+
+func TestNoPolicyTakesRoomsOutOfTheirRegionsInSilence(t *testing.T) {
+	state := cluster([]uint32{1}, "jp")
+	state.Placements[1].Regions = []string{"ap"}
+	for before, refused := range map[*rpc.Policy]bool{
+		{Pattern: "jp-1"}: true, {Pattern: "*-lobby"}: true, {Pattern: "live-*"}: false, {Pattern: "mod:*"}: false,
+		{Pattern: "jp-1", Placement: "jp"}: false, {Pattern: "jp-1", Placement: rpc.DefaultPlacement}: false,
+	} {
+		state.Policies.Policies = []*rpc.Policy{before, {Pattern: "jp-*", Placement: "jp"}, {Pattern: "*"}}
+		if err := layout.CheckPolicies(state); (err != nil) != refused {
+			t.Errorf("%v before jp-*: %v", before, err)
+		}
+	}
+}

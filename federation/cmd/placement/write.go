@@ -47,6 +47,10 @@ func printPlacement(c operator.Call, p *view.Placement) error {
 			row(table, "SHARD", "ROOMS", "SIZE", "SURVIVES", "LEADER", "VOTERS", "LEARNERS")
 		}
 		for _, s := range p.Details {
+			if len(s.Voters) == 0 {
+				row(table, s.Shard, "?", "?", "?", "", "no replica answers", "")
+				continue
+			}
 			row(table, s.Shard, s.Rooms, human.Size(s.Bytes), s.Survives, s.Leader, nodes(s.Voters), nodes(s.Learners))
 		}
 		return table.Flush()

@@ -1,0 +1,40 @@
+package layout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CheckPolicies returns an error if no cuts could be planned for the policies of a state, or if a policy that is silent
+// about placements would take rooms out of the regions to which a later one confines them.
+func CheckPolicies(state *rpc.ControlState) error {
+	if _, err := Changes(state); err != nil {
+		return err
+	}
+	policies := slices.DeleteFunc(slices.Clone(state.GetPolicies().GetPolicies()), func(p *rpc.Policy) bool { return protocol.IsFeed(p.GetPattern()) })
+	regions := func(p *rpc.Policy) []string { return rpc.FindPlacement(state, p.GetPlacement()).GetRegions() }
+	for len(policies) > 0 && len(regions(policies[len(policies)-1])) == 0 {
+		policies = policies[:len(policies)-1]
+	}
+	patterns := []string{"*"}
+	for _, p := range policies {
+		patterns = append(patterns, p.GetPattern())
+	}
+	names, err := samples(patterns)
+	for _, name := range names {
+		first := rpc.MatchPolicy(policies, name)
+		if first == nil || first.GetPlacement() != "" {
+			continue
+		}
+		i := slices.IndexFunc(policies, func(p *rpc.Policy) bool { return p.GetPlacement() != "" && protocol.MatchPattern(p.GetPattern(), name) })
+		if i >= 0 && len(regions(policies[i])) > 0 {
+			return fmt.Errorf("the policy of pattern %q comes before that of %q and names no placement, so its rooms would not stay in %s: give it the placement %s, or %s if you mean that",
+				first.GetPattern(), policies[i].GetPattern(), strings.Join(regions(policies[i]), ", "), policies[i].GetPlacement(), rpc.DefaultPlacement)
+		}
+	}
+	return err
+}
