@@ -243,7 +243,7 @@ func TestChangesWaitOrAreRefusedWithTheirReason(t *testing.T) {
 		t.Helper()
 		eventually(t, "a step says: "+why, func() bool { return strings.Contains(strings.Join(steps(c.newest()), "\n"), why) })
 	}
-	refused("the cluster has 4 in eu")(op.SetPlacement(t.Context(), &rpc.ChangePlacement{Name: "far", Create: true}))
+	refused("it can use 4 in eu")(op.SetPlacement(t.Context(), &rpc.ChangePlacement{Name: "far", Create: true}))
 	refused("needs 5 core nodes")(op.SetPlacement(t.Context(), &rpc.ChangePlacement{Name: "big", Create: true, Survive: new(rpc.SurviveZone), Voters: new(uint32(5))}))
 	if state := c.newest(); state.GetLayout() != nil {
 		t.Errorf("refused changes have left %v", state.GetLayout())

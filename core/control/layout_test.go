@@ -77,6 +77,11 @@ func TestChangesOfPlacements(t *testing.T) {
 	if !confined() {
 		t.Error("a policy that gives the placement no other rooms has ended its confinement")
 	}
+	r.answers(t, "ok", putNode(&rpc.Node{Id: "c", Address: "c:1", Region: "eu", Voter: true, Level: rpc.Level}))
+	if confined() {
+		t.Error("the placement counts as confined, although its node is now in another region")
+	}
+	r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Confined{Confined: "tokyo"}})
 	r.answers(t, "ok", putPolicies(2, &rpc.Policy{Pattern: "j*", Placement: "tokyo"}))
 	if confined() || rpc.Work(r.State(), "tokyo") == nil {
 		t.Error("the placement counts as confined, or as done, although it gets more rooms")

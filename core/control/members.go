@@ -37,6 +37,7 @@ func (c *Control) putNode(actor string, n *rpc.Node) *protocol.Error {
 	case ok && proto.Equal(c.nodes[i], n):
 		return nil
 	case ok:
+		c.regionChanged(c.nodes[i].Region, n.Region)
 		c.nodes[i] = n
 	case len(c.nodes) >= MaxNodes:
 		return protocol.Errorf(protocol.Overloaded, "the cluster has had %d nodes, including removed ones, which is the limit", MaxNodes)

@@ -111,7 +111,7 @@ func checkPlacement(state *rpc.ControlState, old, p *rpc.Placement) error {
 	case p.Home != "" && p.Home != old.GetHome() && !slices.Contains(voting, p.Home):
 		return fmt.Errorf("region %.80q has no core node that votes, so no leader can move there: add one, or choose one of %s", p.Home, list(voting))
 	case p.Home != "" && len(p.Regions) > 0 && !slices.Contains(p.Regions, p.Home):
-		return fmt.Errorf("the home %s is not one of the regions that may store the rooms (%s): change the home too", p.Home, list(p.Regions))
+		return fmt.Errorf("the home %s is not one of the regions that may store the rooms (%s): change --home and --regions together", p.Home, list(p.Regions))
 	}
 	return nil
 }
@@ -199,4 +199,13 @@ func (c *Control) policiesChange(old, next []*rpc.Policy) {
 			}
 		}
 	})
+}
+
+// regionChanged follows a node that has taken its files to another region.
+func (c *Control) regionChanged(from, to string) {
+	for _, p := range c.init.Placements {
+		if slices.Contains(p.Regions, from) && !slices.Contains(p.Regions, to) {
+			c.editPlacement(p.Name, func(p *rpc.Placement) { p.ConfinedMs = 0 })
+		}
+	}
 }

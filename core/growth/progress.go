@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -13,6 +14,9 @@ import (
 
 // maxSteps bounds the steps that are listed for a placement.
 const maxSteps = 12
+
+// glitch is how long a step may fail without a word. Every move has a moment without a leader.
+const glitch = 2 * time.Second
 
 // progress lists what remains to be done, with what each job is waiting for.
 func (c *Coordinator) progress(state *rpc.ControlState) *rpc.Progress {
@@ -44,7 +48,7 @@ func (c *Coordinator) noteOf(job string) note {
 }
 
 func (n note) after(step string) string {
-	if n.text == "" {
+	if n.text == "" || !n.failing.IsZero() && time.Since(n.failing) < glitch {
 		return step
 	}
 	return step + ": " + n.text

@@ -45,11 +45,11 @@ func Check(state *rpc.ControlState, p *rpc.Placement) error {
 	case len(r.Voters) >= max(voters, 1) && len(r.Learners) >= int(p.GetLearners()):
 		return nil
 	case len(r.Voters) >= max(voters, 1):
-		return fmt.Errorf("placement %s needs %d more core nodes for its learners, outside its home, and %s has %d: add nodes, or use fewer learners",
-			p.GetName(), p.GetLearners(), where, len(r.Learners))
+		return fmt.Errorf("placement %s needs %d more core nodes for its learners, in its regions but outside its home, and there are %d: add nodes or regions, or use fewer learners",
+			p.GetName(), p.GetLearners(), len(r.Learners))
 	case voters > 0 && p.GetSurvive() == rpc.SurviveRegion:
-		return fmt.Errorf("to survive the loss of a region, placement %s needs %d core nodes that vote, with at most %d in one region, and %s has %s: add nodes, or use survive zone",
-			p.GetName(), voters, voters/2, where, votersByRegion(state, p))
+		return fmt.Errorf("to survive the loss of a region, placement %s needs %d core nodes that vote, with at most %d in one region, and it can use %s: add nodes, or use survive zone",
+			p.GetName(), voters, voters/2, votersByRegion(state, p))
 	case voters > 0 && p.GetHome() != "":
 		where = "its home " + p.GetHome()
 	}
