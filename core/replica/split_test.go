@@ -151,7 +151,7 @@ func (c *cluster) wantSplit(messages uint64) {
 				m.Shard(shard).View(func(rooms machine.Machine, r machine.Reader) {
 					hash := sha256.New()
 					err := machine.All(r, func(k, v []byte) error { _, err := fmt.Fprintf(hash, "%x %x\n", k, v); return err })
-					sums[fmt.Sprint(hash.Sum(nil), err)] = rooms.(*room.Shard).Len() == 100
+					sums[fmt.Sprintf("%x %v", hash.Sum(nil), err)] = rooms.(*room.Shard).Len() == 100
 				})
 			}
 			for _, complete := range sums {
@@ -216,6 +216,7 @@ func TestTheParentsLeaderElectsItselfInTheChild(t *testing.T) {
 
 func TestACrashAtAnyStepOfASplit(t *testing.T) {
 	t.Parallel()
+	errKilled := errors.New("killed")
 	for _, step := range []string{"chunk", "divided", "loaded", "switched"} {
 		for _, role := range []string{"leader", "follower"} {
 			t.Run(step+" "+role, func(t *testing.T) {
@@ -225,7 +226,7 @@ func TestACrashAtAnyStepOfASplit(t *testing.T) {
 					withRooms(cfg)
 					cfg.hooks.failAt = func(at string) error {
 						if id := victim.Load(); id != nil && *id == cfg.Node && at == "split: "+step {
-							return errors.New("killed")
+							return errKilled
 						}
 						return nil
 					}
@@ -243,7 +244,9 @@ func TestACrashAtAnyStepOfASplit(t *testing.T) {
 					_, err := commit(c.leaderOf(1), splitSection(c.leaderOf(1)))
 					killed = err == nil || m.fatalErr() != nil
 				}
-				<-m.fatal
+				if err := <-m.fatal; !errors.Is(err, errKilled) {
+					t.Fatal(err)
+				}
 				if err := m.store.db.Flush(); err != nil { // the worst case: everything that was half done is on the disk
 					t.Fatal(err)
 				}
