@@ -330,6 +330,39 @@ spec:
         == 1
       labels:
         severity: critical
+    - alert: BarrageShardNearlyFull
+      annotations:
+        description: Shard {{ $labels.shard }} has {{ $value | humanize }} rooms;
+          the limit is 1,048,576.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/shard-nearly-full.md
+        summary: It is time to split a shard, because it will soon refuse new rooms
+      expr: max by (shard) (barrage_replica_rooms) > 800000
+      for: 10m
+      labels:
+        cause: rooms
+        severity: warning
+    - alert: BarrageShardNearlyFull
+      annotations:
+        description: A replica of shard {{ $labels.shard }} applies its log {{ $value
+          | humanizePercentage }} of the time.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/shard-nearly-full.md
+        summary: It is time to split a shard, because it can take few more messages
+      expr: max by (shard) (rate(barrage_replica_apply_seconds_sum{shard!="0"}[30m]))
+        > 0.7
+      for: 10m
+      labels:
+        cause: busy
+        severity: warning
+    - alert: BarragePlacementBlocked
+      annotations:
+        description: barrage placement show {{ $labels.placement }} has the reason.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/placement-blocked.md
+        summary: Rooms are not where their placement wants them, and the next step
+          needs an operator
+      expr: max by (placement) (barrage_core_placement_blocked) == 1
+      for: 10m
+      labels:
+        severity: warning
     - alert: BarrageDiskSlow
       annotations:
         description: '{{ $labels.instance }} takes too long to write its log.'
