@@ -140,7 +140,6 @@ func TestBadCallsAreRefusedAndBounded(t *testing.T) {
 		"no incarnation":    {{Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{}}}},
 		"proposal first":    {propose(&rpc.Proposal{Shard: 1, Generation: 1, First: 1, Commands: lease})},
 		"control shard":     {hello, propose(&rpc.Proposal{Shard: 0, Generation: 1, First: 1, Commands: lease})},
-		"unknown shard":     {hello, propose(&rpc.Proposal{Shard: 99, Generation: 1, First: 1, Commands: lease})},
 		"no commands":       {hello, propose(&rpc.Proposal{Shard: 1, Generation: 1, First: 1})},
 		"too many commands": {hello, propose(&rpc.Proposal{Shard: 1, Generation: 1, First: 1, Commands: slices.Repeat(lease, 5000)})},
 		"damaged commands":  {hello, propose(&rpc.Proposal{Shard: 1, Generation: 1, First: 1, Commands: append(slices.Clone(lease), 0x22, 0xff, 1)})},
@@ -151,6 +150,12 @@ func TestBadCallsAreRefusedAndBounded(t *testing.T) {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
+	early := c.attach(c.nodes[0], 6, 99) // the edge may have heard of a new shard before this node
+	eventually(t, "the lane to an unknown shard is reset", func() bool {
+		early.mu.Lock()
+		defer early.mu.Unlock()
+		return early.resets > 0
+	})
 	big := make([]byte, 5<<20)
 	if got := attach(hello, propose(&rpc.Proposal{Shard: 1, Generation: 1, First: 1, Commands: rpc.PackCommands(big)})); got != codes.ResourceExhausted && got != codes.Unavailable {
 		t.Errorf("a message of 5 MiB: %v", got)

@@ -27,7 +27,7 @@ func TestUpgradeUnderLoad(t *testing.T) {
 }
 
 // The same test with several rollbacks.
-func TestLongUpgradesAndRollbacks(t *testing.T) {
+func TestFullUpgradesAndRollbacks(t *testing.T) {
 	newUpgrade(t, releases[len(releases)-1]).roll(t, 3)
 }
 
