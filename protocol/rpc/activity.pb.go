@@ -276,7 +276,7 @@ func (*ActivityRequest) Descriptor() ([]byte, []int) {
 type NodeActivity struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Edges         []*EdgeActivity        `protobuf:"bytes,1,rep,name=edges,proto3" json:"edges,omitempty"`     // those that have reported to this node lately
-	Rooms         []*RoomActivity        `protobuf:"bytes,2,rep,name=rooms,proto3" json:"rooms,omitempty"`     // the busiest of all shards, the busiest first
+	Rooms         []*RoomActivity        `protobuf:"bytes,2,rep,name=rooms,proto3" json:"rooms,omitempty"`     // the busiest of this node's shards, the busiest first
 	Problem       string                 `protobuf:"bytes,3,opt,name=problem,proto3" json:"problem,omitempty"` // why this node cannot serve edges
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
