@@ -36,8 +36,9 @@ func TestFullGrowthNearHome(t *testing.T) {
 	for range 3 {
 		c.joinCore(t, "jp")
 	}
+	c.joinCore(t, "eu") // a drill needs a side with most of the nodes
 	near := *c
-	near.addresses = c.addresses[3:]
+	near.addresses = c.addresses[3:6]
 	near.addEdge(t, 1, barrage(t, ""), "--region", "jp")
 	launch(t, near.edges[1])
 	eu, jp, o := near.endpoints[0], near.endpoints[2], c.command(t, 0)
