@@ -65,7 +65,7 @@ func (e eventsService) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc
 	return e.s.events.Replay(ctx, req)
 }
 
-// Join makes the caller a member of every shard.
+// Join makes the caller a member of the cluster.
 func (p peerService) Join(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinResponse, error) {
 	return p.s.members.Add(ctx, req)
 }

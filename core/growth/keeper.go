@@ -10,7 +10,6 @@ import (
 
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -80,18 +79,13 @@ func (k *Keeper) openWanted(state *rpc.ControlState) (err error) {
 func (k *Keeper) unbornOf(state *rpc.ControlState, id uint32) *replica.Shard {
 	for _, cut := range slices.Backward(state.GetRoutes().GetCuts()) {
 		if cut.GetSplit() && cut.GetTo() == id {
-			if parent := k.node.Shard(cut.GetFrom()); parent != nil && lastCut(parent) < cut.GetId() {
+			if parent := k.node.Shard(cut.GetFrom()); parent != nil && shards.LastCut(parent) < cut.GetId() {
 				return parent
 			}
 			id = cut.GetFrom()
 		}
 	}
 	return nil
-}
-
-func lastCut(shard *replica.Shard) (id uint64) {
-	shards.ViewRooms(shard, func(rooms *room.Shard) { id = rooms.LastCut() })
-	return id
 }
 
 func (k *Keeper) unwanted(state *rpc.ControlState) (ids []uint32) {
@@ -191,7 +185,7 @@ func (k *Keeper) scrub(ctx context.Context, state *rpc.ControlState) error {
 		if shard == nil {
 			continue
 		}
-		if lastCut(shard) < cut.GetId() {
+		if shards.LastCut(shard) < cut.GetId() {
 			return fmt.Errorf("its replica of shard %d has not come to the cut yet", shard.ID())
 		}
 		if err := shard.Forget(ctx); err != nil {

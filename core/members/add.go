@@ -16,8 +16,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Add makes the caller a member of every shard. Control's leader puts the node into the control state and forwards
-// the request to the leaders of the other shards. The caller repeats the request until it succeeds; repeating it
+// Add makes the caller a member of every shard, or of control if there is a layout. Control's leader records the node and
+// forwards the request to the leaders of the other shards. The caller repeats the request until it succeeds; repeating it
 // later is harmless.
 func (m *Manager) Add(ctx context.Context, req *rpc.JoinRequest) (*rpc.JoinResponse, error) {
 	node := req.GetNode()
@@ -51,7 +51,7 @@ func (m *Manager) joinResponse(err error) *rpc.JoinResponse {
 	return out
 }
 
-// join adds a node to the control state and to every shard. It runs on control's leader, for one node at a time.
+// join adds a node to the control state and to its shards. It runs on control's leader, for one node at a time.
 func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error {
 	if !m.changing.TryLock() {
 		return errors.New("another node is being added or removed; try again")
