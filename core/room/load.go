@@ -12,41 +12,66 @@ import (
 
 // Load replaces the state with the content of r, and keeps r to read cold blocks. It reads only the blocks of the key
 // window; Verify checks the others. The error is r's own, or ErrCorrupt.
-func (s *Shard) Load(r machine.Reader) error { return s.load(r, s.loadBlocks) }
+func (s *Shard) Load(r machine.Reader) error { return s.load(r, s.loadRooms) }
 
-// load is Load with another source of the rooms' key windows.
-func (s *Shard) load(r machine.Reader, loadBlocks func() error) error {
+// load is Load with another source of what loadRooms reads.
+func (s *Shard) load(r machine.Reader, loadRooms func() error) error {
 	s.reset()
 	s.store = r
-	for _, part := range []struct {
-		kind byte
-		load func(key, value []byte) bool
-	}{
-		{keyClock, s.loadClock},
-		{keyPolicies, s.loadPolicies},
-		{keyLane, s.loadLane},
-		{keyHold, s.loadHold},
-		{keyRoom, s.loadRoom},
-		{keyEdge, s.loadEdge},
-		{keyUser, s.loadUser},
-		{keySanction, s.loadSanction},
-		{keySlow, s.loadSlow},
-		{keyPause, s.loadPause},
-		{keyPatterns, s.loadPatterns},
-		{keyAudit, s.loadAudit},
-		{keyNumbers, s.loadNumbers},
-		{keyWebhooks, s.loadWebhooks},
-		{keyCursors, s.loadCursors},
-		{keyEvent, s.loadEvent},
-		{keyErasure, s.loadErasure},
-		{keyAway, s.loadAway},
-		{keyReactions, s.loadReactions},
-		{keyReacted, s.loadReacted},
-		{keyDigest, s.loadDigest},
-		{keyQueue, s.loadQueue},
-		{keyCut, s.loadCut},
-	} {
-		err := scanKind(r, part.kind, func(key, value []byte) error {
+	err := s.loadParts([]part{{keyClock, s.loadClock}, {keyPolicies, s.loadPolicies}, {keyLane, s.loadLane}, {keyHold, s.loadHold}})
+	if err == nil {
+		err = loadRooms()
+	}
+	if err == nil {
+		err = s.loadParts([]part{
+			{keySanction, s.loadSanction},
+			{keySlow, s.loadSlow},
+			{keyPause, s.loadPause},
+			{keyPatterns, s.loadPatterns},
+			{keyAudit, s.loadAudit},
+			{keyNumbers, s.loadNumbers},
+			{keyWebhooks, s.loadWebhooks},
+			{keyCursors, s.loadCursors},
+			{keyEvent, s.loadEvent},
+			{keyErasure, s.loadErasure},
+			{keyAway, s.loadAway},
+			{keyReactions, s.loadReactions},
+			{keyReacted, s.loadReacted},
+			{keyDigest, s.loadDigest},
+			{keyQueue, s.loadQueue},
+			{keyCut, s.loadCut},
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("load shard %d: %w", s.id, err)
+	}
+	s.findOldRecords()
+	s.deferred.written = s.time
+	for _, m := range s.moderated {
+		s.expiries.set(m)
+	}
+	s.outbox.sortErasures()
+	plantReusedSeq(s)
+	return nil
+}
+
+// loadRooms reads the rooms with their members and key windows.
+func (s *Shard) loadRooms() error {
+	if err := s.loadParts([]part{{keyRoom, s.loadRoom}, {keyEdge, s.loadEdge}, {keyUser, s.loadUser}}); err != nil {
+		return err
+	}
+	return s.loadBlocks()
+}
+
+// A part is a kind of key, and the function that loads a pair of it. That returns false if the pair does not fit.
+type part struct {
+	kind byte
+	load func(key, value []byte) bool
+}
+
+func (s *Shard) loadParts(parts []part) error {
+	for _, part := range parts {
+		err := scanKind(s.store, part.kind, func(key, value []byte) error {
 			v, err := machine.OpenValue(key, value)
 			switch {
 			case err != nil:
@@ -59,19 +84,9 @@ func (s *Shard) load(r machine.Reader, loadBlocks func() error) error {
 			return nil
 		})
 		if err != nil {
-			return fmt.Errorf("load shard %d: %w", s.id, err)
+			return err
 		}
 	}
-	if err := loadBlocks(); err != nil {
-		return fmt.Errorf("load shard %d: %w", s.id, err)
-	}
-	s.findOldRecords()
-	s.deferred.written = s.time
-	for _, m := range s.moderated {
-		s.expiries.set(m)
-	}
-	s.outbox.sortErasures()
-	plantReusedSeq(s)
 	return nil
 }
 
@@ -120,16 +135,20 @@ func (s *Shard) loadHold(k, _ []byte) bool {
 
 func (s *Shard) loadRoom(k, v []byte) bool {
 	r, ok := decodeRoom(string(k), v)
-	if !ok {
-		return false
+	if ok {
+		s.addLoaded(r)
 	}
+	return ok
+}
+
+// addLoaded adds a room that has neither a policy nor a timer yet.
+func (s *Shard) addLoaded(r *room) {
 	if r.version == s.table.version {
 		r.policy = s.table.match(r.name)
 	}
 	s.rooms[r.name] = r
 	s.order.insert(r)
 	s.timers.set(r, r.due)
-	return true
 }
 
 // decodeRoom reads a record of storeRoom.

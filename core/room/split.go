@@ -110,26 +110,41 @@ func (s *Shard) FinishSplit(divided machine.Reader, parent, child machine.Batch)
 	return err
 }
 
-// LoadDivided implements machine.Splitting. The rooms keep the key windows that they have in memory, because reading
-// them would be nine tenths of a busy shard's pause.
+// LoadDivided implements machine.Splitting. The rooms are passed on in memory, because reading them would be nearly all
+// of a busy shard's pause.
 func (s *Shard) LoadDivided(parent machine.Reader, child machine.Machine, ofChild machine.Reader) error {
-	whole := s.rooms
+	var kept, moved []*room
+	s.order.after("", func(r *room) bool {
+		if s.cuts.decided.GetCut().Moves(r.name) {
+			moved = append(moved, r)
+		} else {
+			kept = append(kept, r)
+		}
+		return true
+	})
 	if c, ok := child.(*Shard); ok {
-		if err := c.load(ofChild, func() error { return c.takeWindows(whole) }); err != nil {
+		if err := c.load(ofChild, func() error { return c.takeRooms(moved) }); err != nil {
 			return err
 		}
 	}
-	return s.load(parent, func() error { return s.takeWindows(whole) })
+	return s.load(parent, func() error { return s.takeRooms(kept) })
 }
 
-// takeWindows gives the rooms what loadBlocks would read.
-func (s *Shard) takeWindows(whole map[string]*room) error {
-	for name, r := range s.rooms {
-		was := whole[name]
-		if was == nil || was.epoch != r.epoch || was.head != r.head || was.keys.first != r.keys.first {
-			return fmt.Errorf("stored room %q differs from the one before the split: %w", name, ErrCorrupt)
+// takeRooms is loadRooms for rooms that are in memory. It clears what load reads from other kinds of keys.
+func (s *Shard) takeRooms(rooms []*room) error {
+	s.rooms = make(map[string]*room, len(rooms))
+	for _, r := range rooms {
+		r.policy, r.timer, r.ahead = nil, -1, nil
+		r.mod, r.events, r.reactions = nil, nil, nil
+		r.configured, r.digest, r.reviewed = false, 0, false
+		s.addLoaded(r)
+		for edge := range r.edges {
+			l := s.lanes[edge]
+			if l == nil {
+				return fmt.Errorf("room %q has members on an edge that is not stored: %w", r.name, ErrCorrupt)
+			}
+			l.rooms[r] = struct{}{}
 		}
-		r.keys, r.sizes, r.blocks, r.extent = was.keys, was.sizes, was.blocks, was.extent
 		for i := range r.blocks.len() {
 			s.window += r.blocks.at(i).memory()
 		}
