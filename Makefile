@@ -34,6 +34,8 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin
 CONCURRENT := ^\s*go [a-z]|\.Go\(|AfterFunc\(|sync\.(RW)?Mutex|atomic\.
 UNWATCHED  := $(addprefix ./predictor/,arima capacity emd forecast) gonum.org/... sigs.k8s.io/kustomize/... go.yaml.in/... \
 	k8s.io/api/... github.com/envoyproxy/...
+# These have one goroutine, which shares nothing but a channel, and their tests take minutes.
+UNRACED    := ./fleet/image ./filter/cmd
 
 # One set of flags for programs, tests and tools, so that a package is compiled once.
 # It is also that of the image and of the lab. Only the race detector needs another.
@@ -52,8 +54,9 @@ REPORT := .ci/report $(GOTESTSUM)
 LONG      := ^TestLong
 ON_SERIES := OnPublicSeries$$
 ON_TEXTS  := OnPublicTexts$$
-# packages are the folders of all packages but fleet/test/e2e whose Go files match a pattern.
-packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /fleet/test/e2e | \
+APART     := $(LONG)|^TestFullSize|$(ON_SERIES)|$(ON_TEXTS)
+# packages are the folders of all packages whose Go files match a pattern, except fleet/test/e2e and a list of others.
+packages = $$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -v /fleet/test/e2e | grep -Fxv $(addprefix -e ,- $(2)) | \
 	while read -r dir; do ! grep -qE '$(1)' "$$dir"/*.go || echo "$$dir"; done)
 
 .PHONY: run
@@ -74,7 +77,7 @@ test: .test-system .npm bin/barrage $(GOTESTSUM) ## tests of all packages, real 
 	@if command -v npm >/dev/null; then \
 		npm --prefix $(SDK) test && npm --prefix $(SDK) run bundle -- --check && fleet/dev/web/build.sh --check; \
 	fi
-	@{ $(TEST) -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)|$(ON_TEXTS)' $$(go list ./... | grep -v /fleet/test/e2e) && \
+	@{ $(TEST) -p 4 -parallel 4 -skip '$(APART)' $$(go list ./... | grep -v /fleet/test/e2e) && \
 		$(TEST) -skip '^Test(Long|Full|Upgrade|SearchForFaults|Soak)' -count=1 -parallel 3 -timeout 20m ./fleet/test/e2e; } | $(REPORT)
 	@command -v npm >/dev/null || { echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$${NO_SKIPS:-}" ]; }
 
@@ -133,7 +136,7 @@ test-texts: ## the filter's false hits on public lists and chat in the folder TE
 
 .PHONY: test-full
 test-full: .test-system .npm bin/barrage ## too long for every change: all wrong clocks, SDK and back ends under kills, figures of webhooks and samples
-	go test -vet=off -run '^TestFull' -count=1 -v -timeout 60m ./fleet/test/e2e
+	go test -vet=off -run '^TestFull' -count=1 -v -p 1 -timeout 60m ./fleet/test/edges ./fleet/test/e2e
 
 .PHONY: lint
 lint: .lint-system .npm $(LINT) $(ACTIONLINT) ## formatters, linters with go vet, the type checker, and whether generated code is current
@@ -161,8 +164,8 @@ lint = top=$$PWD; cd $(1); "$$top/$(LINT)" run $(2)
 
 .PHONY: .race
 .race: .race-system .test-system .npm $(GOTESTSUM)
-	CGO_ENABLED=1 $(TEST) -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '$(LONG)|$(ON_SERIES)|$(ON_TEXTS)' -timeout 20m \
-		$(call packages,$(CONCURRENT)) | $(REPORT)
+	CGO_ENABLED=1 $(TEST) -race $(foreach p,$(UNWATCHED),'-gcflags=$(p)=-race=false -dwarf=false') -shuffle=on -skip '$(APART)' -timeout 20m \
+		$(call packages,$(CONCURRENT),$(UNRACED)) | $(REPORT)
 
 .PHONY: .long
 .long: .test-system .npm bin/barrage $(GOTESTSUM)
@@ -178,7 +181,7 @@ check: .test-system .npm $(LINT) ## the quick part, for each change: format, lin
 	$(LINT) fmt --diff
 	@changed=$$(go list ./... | sed "s|^$$(go list -m)|.|" | grep -Fx -f <($(CHANGED)) || echo ./...); \
 		echo linting $$changed; GOGC=400 $(LINT) run $$changed
-	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(LONG)|$(ON_SERIES)|$(ON_TEXTS)' $$(go list ./... | grep -v /fleet/test/e2e)
+	GOGC=400 go test -vet=off -short -p 4 -parallel 4 -skip '$(APART)' $$(go list ./... | grep -v /fleet/test/e2e)
 
 # What an image is called, its version, and where it runs; PUSH=1 pushes it.
 IMAGE     ?= barrage

@@ -56,7 +56,7 @@ func TestReactionsOfACrowd(t *testing.T) {
 	reactionsOfACrowd(t, 50, 20)
 }
 
-func TestLongReactionsOfACrowd(t *testing.T) { reactionsOfACrowd(t, 1000, 40) }
+func TestFullSizeReactionsOfACrowd(t *testing.T) { reactionsOfACrowd(t, 1000, 40) }
 
 // Members on two edges send ten reactions a second each: first in a healthy cluster, then while the
 // shard's leader is killed. A busy machine lowers the rate, but none of the bounds depends on it.

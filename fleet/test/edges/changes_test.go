@@ -133,7 +133,7 @@ func TestARoomWithManySanctions(t *testing.T) {
 	manySanctions(t, 5000)
 }
 
-func TestLongARoomWithManySanctions(t *testing.T) { manySanctions(t, 99_999) }
+func TestFullSizeRoomWithManySanctions(t *testing.T) { manySanctions(t, 99_999) }
 
 func manySanctions(t *testing.T, n int) {
 	c := startCluster(t, 1)

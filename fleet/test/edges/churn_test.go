@@ -84,7 +84,7 @@ func TestARoomThatCoreHasDroppedCausesNoTraffic(t *testing.T) {
 	bob.next(func(f *wire.ServerFrame) bool { return len(f.GetBatch().GetMessages()) == 1 })
 }
 
-func TestLongNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 100_000) }
+func TestFullSizeNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 100_000) }
 
 func TestNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 2000) }
 
