@@ -17,6 +17,10 @@ import (
 const (
 	// copyChunk is how many bytes a split copies in one step. The shard cannot store entries meanwhile.
 	copyChunk = 128 << 10
+	// copyPause is how long an early copy rests after a step, in times the step's length. Flushing and merging what it
+	// writes cost twice as much again. On a busy node steps take longer, so the copy slows down.
+	copyPause    = 9
+	maxCopyPause = 250 * time.Millisecond
 	// copyLasts is how long an early copy is kept after the last call of PrepareSplit.
 	copyLasts = time.Minute
 	// childGeneration is the first generation of a shard that a split makes. A replica that is opened empty has
@@ -175,7 +179,7 @@ func (s *Shard) continueCopy(c *splitCopy) (pause time.Duration, wanted bool, er
 	case !c.complete:
 		s.node.cfg.announceWork()
 		err = c.step()
-		return min(scanPause*time.Since(began), maxScanPause), true, err
+		return min(copyPause*time.Since(began), maxCopyPause), true, err
 	case !c.flushed:
 		u.mu.Unlock()
 		err = s.node.watched(s.node.store.db.Flush)
