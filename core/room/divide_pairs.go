@@ -2,6 +2,7 @@ package room
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
@@ -71,6 +72,11 @@ func (d *division) note(key, value []byte) (later bool, _ error) {
 		x := &rpc.StoredReview{}
 		if err = decode(key, content, x); x.TextUntil != 0 {
 			d.reviewBytes += uint64(proto.Size(x))
+		}
+	case key[0] == keyNumbers: // before the events. An empty queue needs its number too, because a restore shifts it
+		var ok bool
+		if d.next, _, _, ok = decodeNumbers(content); !ok {
+			err = fmt.Errorf("stored numbers of events: %w", ErrCorrupt)
 		}
 	case key[0] == keyEvent && len(key) == 10 && key[1] < rpc.EventQueues:
 		d.hasEvents, d.next[key[1]] = true, binary.BigEndian.Uint64(key[2:])+1
