@@ -53,6 +53,11 @@ func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.
 	p.describe(now)
 	p.describeLayout()
 	for _, s := range sources {
+		for _, part := range s.Shards[1:] {
+			if !slices.Contains(p.ids, part.ID) {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s is not used, because the newest control data does not have it: add a source with newer control data", part.ID, s.Name))
+			}
+		}
 		if s.Cluster != newest.Cluster {
 			p.Warnings = append(p.Warnings, s.Name+" is from before an earlier restore. Sources are not merged: its settings are not used, even those that the earlier restore has lost")
 		}
@@ -167,16 +172,18 @@ func (p *Plan) describe(now time.Time) {
 	after := func(t time.Time) string {
 		return fmt.Sprintf("after %s (%s ago)", human.Time(t), human.Duration(max(now.Sub(t), 0).Round(time.Second)))
 	}
-	history := slices.MinFunc(p.Shards[1:], func(a, b Choice) int { return a.HistoryTime.Compare(b.HistoryTime) })
+	withHistory := slices.DeleteFunc(slices.Clone(p.Shards), func(c Choice) bool { return c.history == nil })
 	settings := slices.MinFunc(p.Shards, func(a, b Choice) int { return a.SettingsTime.Compare(b.SettingsTime) })
-	if history.history == nil {
+	if slices.ContainsFunc(p.Shards[1:], func(c Choice) bool { return c.history == nil && c.settings.source != abandonedSource }) {
 		p.Missing = append(p.Missing, "all messages and waiting webhook events of shards without history: their sources have only settings")
-	} else {
+	}
+	if len(withHistory) > 0 {
+		history := slices.MinFunc(withHistory, func(a, b Choice) int { return a.HistoryTime.Compare(b.HistoryTime) })
 		p.Missing = append(p.Missing, "messages "+after(history.HistoryTime)+", even if they were acknowledged",
 			"messages that are past their retention by now: the node deletes them when it starts")
 	}
 	p.Missing = append(p.Missing, "sanctions, policies, word lists and other changes "+after(settings.SettingsTime))
-	if slices.ContainsFunc(p.Shards, func(c Choice) bool { return c.history != nil }) {
+	if len(withHistory) > 0 {
 		p.Missing = append(p.Missing, "retractions and erasures after that time: their text is visible again, unless --erase names its authors")
 	}
 	for _, r := range p.control().state.GetRegions() {

@@ -16,23 +16,31 @@ import (
 // The new cluster has the routes of the newest control. A source may be from before some of their cuts. Then these are
 // carried out on its shards while they are read.
 
-// findRoutes sets the routes. A cut that a shard has carried out counts, even if control has not published it.
+// findRoutes sets the routes. A cut that one of its two shards has gone through counts, even if control has not
+// published it.
 func (p *Plan) findRoutes(sources []*Source) {
 	state := p.control().state
 	p.cuts, p.ids = state.GetRoutes().GetCuts(), rpc.RoomShards(state)
 	planned := state.GetLayout().GetPlanned().GetCut()
 	for _, s := range sources {
-		part := s.part(planned.GetFrom())
-		if planned == nil || s.Cluster != state.GetCluster() || part == nil || part.Problem != "" ||
-			part.LastCut != planned.GetId() || part.decided.GetCut().GetId() != planned.GetId() {
+		i := slices.IndexFunc(s.Shards, func(part *Part) bool { return part.Problem == "" && part.carriedOut().GetId() == planned.GetId() })
+		if planned == nil || s.Cluster != state.GetCluster() || i < 0 {
 			continue
 		}
-		cut := part.decided.GetCut()
-		if p.unpublished, p.cuts = part.decided, append(slices.Clip(p.cuts), cut); cut.GetSplit() {
+		cut := s.Shards[i].carriedOut()
+		if p.unpublished, p.cuts = s.Shards[i].decided, append(slices.Clip(p.cuts), cut); cut.GetSplit() {
 			p.ids = append(p.ids, cut.GetTo())
 		}
 		return
 	}
+}
+
+// carriedOut returns the last cut of a part; nil if there is none, or a later one was cancelled.
+func (p *Part) carriedOut() *rpc.Cut {
+	if cut := p.decided.GetCut(); cut.GetId() == p.LastCut {
+		return cut
+	}
+	return nil
 }
 
 // lastCut returns the newest cut that a shard must have carried out, or that has made it; nil if there is none.
@@ -77,7 +85,8 @@ func (p *Plan) fits(part *Part) bool {
 			return false
 		}
 	}
-	return part.LastCut <= p.lastCut(part.ID).GetId()
+	// The source's control may be damaged, or behind the shard.
+	return part.LastCut <= p.lastCut(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
 }
 
 // divided returns the side of a cut that belongs to a shard. Its counts are missing until recount.
@@ -105,10 +114,12 @@ func (s *Source) part(shard uint32) *Part {
 	return nil
 }
 
+var abandonedSource = &Source{Name: "nothing: it is abandoned"}
+
 // emptyPart stands for a shard that the operator has given up.
 func (p *Plan) emptyPart(shard uint32) *Part {
 	return &Part{
-		Shard: backup.Shard{ID: shard}, Time: p.control().Time, source: &Source{Name: "nothing: it is abandoned"},
+		Shard: backup.Shard{ID: shard}, Time: p.control().Time, source: abandonedSource,
 		read: func(visitor) error { return nil },
 	}
 }
