@@ -250,6 +250,26 @@ func TestBothSidesOfAPartitionServeTheirOwnRooms(t *testing.T) {
 		f.subscribe(room, 0, 0, 1)
 		f.follows(room, 1)
 	}
+
+	// Lists and erasures need only the shards that can have their rooms.
+	inEurope := c.operator(c.nodes[0])
+	for _, pattern := range []string{"lobby", "lo*"} {
+		if list, err := inEurope.ListRooms(t.Context(), &rpc.ListRoomsRequest{Pattern: pattern}); err != nil || len(list.GetRooms()) != 1 {
+			t.Errorf("the list of %s: %v, %v", pattern, list, err)
+		}
+	}
+	if list, err := c.operator(c.nodes[4]).ListRooms(t.Context(), &rpc.ListRoomsRequest{Pattern: "tokyo-*"}); err != nil || len(list.GetRooms()) != 1 {
+		t.Errorf("the list in Tokyo: %v, %v", list, err)
+	}
+	erased, err := inEurope.EraseUser(t.Context(), &rpc.EraseUserRequest{User: "ann", Rooms: "lo*"})
+	if err != nil || erased.GetCode() != 0 || erased.GetCursor() != "" || !slices.Equal(erased.GetRooms(), []string{"lobby"}) {
+		t.Errorf("the erasure: %v, %v", erased, err)
+	}
+	if list, err := inEurope.ListRooms(t.Context(), &rpc.ListRoomsRequest{Pattern: "*o*"}); status.Code(err) != codes.Unavailable ||
+		!strings.Contains(err.Error(), "of placement tokyo cannot be read") || !strings.Contains(err.Error(), "give a pattern") {
+		t.Errorf("a list that needs the other side: %v, %v", list, err)
+	}
+
 	if _, _, err := c.attachIf(c.nodes[4], 3, new(uint32(100))); status.Code(err) != codes.Unavailable {
 		t.Errorf("an edge of another region that has a choice goes to the side without control's majority: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -20,7 +21,7 @@ func (p peerService) EraseName(ctx context.Context, req *rpc.EraseNameRequest) (
 	return shards.SubmitHere(ctx, shard, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: req.GetErase()}})
 }
 
-// eraseName erases a user's name in the events of all shards, and the user's pinned and reviewed texts. note says why
+// eraseName erases a user's name in the events of some rooms, and the user's pinned and reviewed texts. note says why
 // the name remains in some.
 func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note string, _ *protocol.Error) {
 	hooked := len(s.shards.State().GetWebhooks().GetWebhooks()) > 0 // a later webhook gets no earlier events
@@ -29,7 +30,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 	for {
 		changed, state := s.directory.Changes(), s.shards.State()
 		erase.Cut = rpc.NewestCut(state)
-		all := rpc.RoomShards(state)
+		all := layout.ShardsFor(state, erase.GetRooms())
 		refusals := make([]*protocol.Error, len(all))
 		var asking sync.WaitGroup
 		for i, id := range all {
@@ -65,7 +66,8 @@ func (s *Server) eraseNameIn(ctx context.Context, req *rpc.EraseNameRequest) *pr
 			return protocol.Errorf(code, "shard %d cannot erase the name in the events for webhooks now; try again later", req.GetShard())
 		}
 		if !pause(ctx, nil) {
-			return protocol.Errorf(protocol.Unavailable, "shard %d has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; try again", req.GetShard())
+			return protocol.Errorf(protocol.Unavailable, "%s has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; %s",
+				nameShard(s.shards.State(), req.GetShard()), withoutShard)
 		}
 	}
 }

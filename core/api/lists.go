@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -17,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// ListRooms lists the rooms of all shards by name. If a shard cannot be reached, it fails.
+// ListRooms lists rooms by name. It fails if a shard that can have some of them cannot be reached.
 func (o operatorService) ListRooms(ctx context.Context, req *rpc.ListRoomsRequest) (*rpc.ListRoomsResponse, error) {
 	limit := cmp.Or(int(min(req.GetLimit(), maxRoomPage)), defaultPage)
 	list := &rpc.ListRoomsRequest{Pattern: cmp.Or(req.GetPattern(), "*"), Cursor: req.GetCursor(), Limit: uint32(limit + 1)}
@@ -28,11 +30,16 @@ func (o operatorService) ListRooms(ctx context.Context, req *rpc.ListRoomsReques
 	return &rpc.ListRoomsResponse{Rooms: rooms}, err
 }
 
-// listRooms sends a query for a list to all shards, and sorts their rooms by name.
+// listRooms sends a query for a list to the shards that can have its rooms, and sorts these by name.
 func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []*rpc.RoomDetail, _ error) {
 	err := s.reroute(ctx, func(state *rpc.ControlState) error {
 		var asks []*shardAsk
-		for _, id := range rpc.RoomShards(state) {
+		ids := layout.ShardsFor(state, cmp.Or(query.GetList(), query.GetNames()).GetPattern())
+		if names := query.GetNames(); names != nil { // with their moderation feeds
+			ids = append(ids, layout.ShardsFor(state, protocol.FeedRoom("")+names.GetPattern())...)
+			slices.Sort(ids)
+		}
+		for _, id := range slices.Compact(ids) {
 			asks = append(asks, &shardAsk{query: &rpc.ShardQuery{Shard: id, Fresh: query.GetFresh(), Query: query.GetQuery()}})
 		}
 		if err := s.askShards(ctx, state, asks); err != nil {
@@ -117,10 +124,21 @@ func (s *Server) askShards(ctx context.Context, state *rpc.ControlState, asks []
 			if errs[i] != nil {
 				a.answer = nil
 			}
+			if code := status.Code(errs[i]); code == codes.Unavailable || code == codes.DeadlineExceeded {
+				errs[i] = status.Errorf(code, "%s cannot be read, so the result would be incomplete (%s); %s",
+					nameShard(state, a.query.GetShard()), status.Convert(errs[i]).Message(), withoutShard)
+			}
 		})
 	}
 	asking.Wait()
 	return cmp.Or(errs...)
+}
+
+// withoutShard is the remedy if a call for many rooms needs a shard that is down.
+const withoutShard = "try again when its nodes are back, or give a pattern that matches only rooms of other placements"
+
+func nameShard(state *rpc.ControlState, id uint32) string {
+	return fmt.Sprintf("shard %d of placement %s", id, rpc.PlacementOf(state, id).GetName())
 }
 
 // QueryShard answers another node from this node's replica.

@@ -4,7 +4,6 @@ package layout
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
@@ -52,7 +51,7 @@ func splitOff(state *rpc.ControlState, shard uint32, share float64) Change {
 	return Change{shard, rpc.PlacementOf(state, shard).GetName(), &rpc.Cut{From: shard, Split: true, Share: uint32(share * (1 << 32))}}
 }
 
-// namesByShard returns samples of all names that each shard can have. A hash leaves names of every pattern on both sides.
+// namesByShard returns samples of all names that each shard can have.
 func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
 	patterns := map[string]bool{}
 	for _, p := range state.GetPlacements() {
@@ -60,27 +59,11 @@ func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
 			patterns[rule.GetPattern()] = true
 		}
 	}
-	for _, cut := range state.GetRoutes().GetCuts() {
-		for _, rule := range cut.GetRules() {
-			patterns[rule.GetPattern()] = true
-		}
-	}
-	all, err := samples(slices.Sorted(maps.Keys(patterns)))
+	all, err := samplesWithCuts(state, patterns)
 	names := map[uint32][]string{}
 	for _, name := range all {
-		in := map[uint32]bool{}
-		for _, shard := range rpc.FirstShards(state) {
-			in[shard] = true
-		}
-		for _, cut := range state.GetRoutes().GetCuts() {
-			if byHash := cut.GetShare() != 0; in[cut.GetFrom()] && (byHash || cut.Moves(name)) {
-				in[cut.GetFrom()], in[cut.GetTo()] = byHash, true
-			}
-		}
-		for shard, has := range in {
-			if has {
-				names[shard] = append(names[shard], name)
-			}
+		for _, shard := range shardsLike(state, name) {
+			names[shard] = append(names[shard], name)
 		}
 	}
 	return names, err

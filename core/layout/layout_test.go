@@ -79,8 +79,27 @@ func TestEveryRoomEndsInThePlacementOfItsPolicy(t *testing.T) {
 					if shard, _ := rpc.ShardOf(state, name); rpc.PlacementOf(state, shard).GetName() != want {
 						t.Fatalf("seed %d: %s is in shard %d, not in %s: %v", seed, name, shard, want, state)
 					}
+					from := r.IntN(len(name) + 1)
+					pattern := name[:from] + strings.Repeat("*", r.IntN(3)) + name[min(from+r.IntN(3), len(name)):]
+					if shard, _ := rpc.ShardOf(state, name); protocol.MatchPattern(pattern, name) && !slices.Contains(layout.ShardsFor(state, pattern), shard) {
+						t.Fatalf("seed %d: the shards for %s lack %d, which has %s: %v", seed, pattern, shard, name, state)
+					}
 				}
 			}
+		}
+	}
+}
+
+func TestShardsForAPattern(t *testing.T) {
+	state := cluster([]uint32{1, 2}, "jp")
+	state.Policies.Policies = []*rpc.Policy{{Pattern: "jp-*", Placement: "jp"}}
+	carryOut(t, state, always)
+	for pattern, want := range map[string]string{
+		"*": "[1 2 3 4]", "j*": "[1 2 3 4]", "*-1": "[1 2 3 4]", "m*": "[1 2 3 4]", "mod*:*": "[1 2 3 4]", "m*:j*": "[1 2 3 4]",
+		"jp-*": "[3 4]", "jp-a*b": "[3 4]", "mod:jp-*": "[3 4]", "live*": "[1 2]", "mod:~*": "[1 2]",
+	} {
+		if got := fmt.Sprint(layout.ShardsFor(state, pattern)); got != want {
+			t.Errorf("%s can be in the shards %s, want %s", pattern, got, want)
 		}
 	}
 }
