@@ -223,6 +223,41 @@ func TestAFeedFollowsItsRoomThroughSplitsAndMoves(t *testing.T) {
 	}
 }
 
+// A shard carries out a split a moment before the routes change. An edge subscribes again and again meanwhile. Afterwards
+// each room gets one message, so no later one can make up for a subscriber that was not woken.
+func TestQuietRoomsStayAndAreDeliveredThroughSplits(t *testing.T) {
+	t.Parallel()
+	c := startRegions(t, "eu")
+	n, rooms := c.nodes[0], c.fillShard(1)
+	returning, standing, epochs := c.feed(n, 1), map[string]*testFeed{}, map[string]uint64{}
+	for i, room := range rooms {
+		standing[room] = c.feed(n, uint64(2+i))
+		standing[room].subscribe(room, 0, 0, 0)
+		epochs[room] = standing[room].subscribed().GetEpoch()
+	}
+	for i, shard := range []uint32{1, 3, 1} {
+		head := uint64(i + 1)
+		c.split(shard)
+		for state, _ := n.State(); rpc.NewestCut(state) < head; state, _ = n.State() {
+			for _, room := range rooms {
+				returning.subscribe(room, epochs[room], head, 0)
+			}
+			for answers := 0; answers < len(rooms); {
+				if m := returning.next(); m.GetGone() != nil || m.GetGap() != nil {
+					t.Fatalf("a room looks dropped during a split: %v", m)
+				} else if m.GetSubscribed() != nil {
+					answers++
+				}
+			}
+		}
+		for _, room := range rooms {
+			c.say(n, room, fmt.Sprint("after split ", head))
+			standing[room].follows(room, head+1)
+		}
+		c.settle()
+	}
+}
+
 func TestBothSidesOfAPartitionServeTheirOwnRooms(t *testing.T) {
 	t.Parallel()
 	c := startRegions(t, "eu", "eu", "eu", "eu", "ap", "ap", "ap")
