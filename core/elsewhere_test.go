@@ -260,7 +260,8 @@ func TestQuietRoomsStayAndAreDeliveredThroughSplits(t *testing.T) {
 
 func TestBothSidesOfAPartitionServeTheirOwnRooms(t *testing.T) {
 	t.Parallel()
-	c := startRegions(t, "eu", "eu", "eu", "eu", "ap", "ap", "ap")
+	c := startRegions(t, "eu", "eu", "eu", "ap", "ap", "ap")
+	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone), Home: new("eu")})
 	c.place(&rpc.ChangePlacement{Name: "tokyo", Survive: new(rpc.SurviveZone), Home: new("ap")}, "tokyo-*")
 	c.settle()
 	edge, err := rpc.NewCoreClient(c.dial(c.nodes[0], pki.Edge, "edge")).Attach(t.Context())
@@ -269,6 +270,10 @@ func TestBothSidesOfAPartitionServeTheirOwnRooms(t *testing.T) {
 	}
 	_ = edge.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{Incarnation: 9, Name: "edge", Region: "eu", Level: rpc.Level}}})
 	eventually(t, "eu has an edge, without which the drill is refused", func() bool { return len(c.newest().GetEdges()) > 0 })
+	res, err := c.asOperator().StartDrill(t.Context(), &rpc.PutDrill{Drill: &rpc.Drill{Part: rpc.PartRegion, Name: "ap", ForMs: 1000}})
+	if !strings.Contains(res.GetMessage(), "the rooms of placement tokyo would stop") {
+		t.Fatalf("a drill of the home of tokyo: %v, %v", res, err)
+	}
 	c.must(c.asOperator().StartDrill(t.Context(), &rpc.PutDrill{Drill: &rpc.Drill{Part: rpc.PartPartition, Name: "eu", Other: "ap", ForMs: 120_000}}))
 	for room, side := range map[string]struct {
 		node     *node

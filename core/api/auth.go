@@ -77,6 +77,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_DropNode_FullMethodName:         {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_TransferLeader_FullMethodName:   {pki.Operator, pki.Federation, pki.Core},
 	rpc.Operator_SetPolicies_FullMethodName:      {pki.Operator, pki.Federation},
+	rpc.Operator_PlanPolicies_FullMethodName:     {pki.Operator, pki.Federation},
 
 	rpc.Operator_SetWebhook_FullMethodName:  {pki.Operator, pki.Federation},
 	rpc.Operator_DropWebhook_FullMethodName: {pki.Operator, pki.Federation},

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/proto"
@@ -88,6 +89,36 @@ func (s *Server) checkPatterns(policies []*rpc.Policy) error {
 	}
 	state.Policies = &rpc.Policies{Policies: policies}
 	return layout.CheckPolicies(state)
+}
+
+// PlanPolicies says whether policies would be accepted, and which rooms would move.
+func (o operatorService) PlanPolicies(ctx context.Context, req *rpc.PutPolicies) (*rpc.PolicyPlan, error) {
+	state := rpc.ShallowState(o.s.newestState(ctx))
+	if err := cmp.Or(rpc.PoliciesAllowed(state.GetLevel(), req.GetPolicies()), control.CheckPolicies(state, req)); err != nil {
+		return &rpc.PolicyPlan{Result: call.Refusal(err.Code, err.Message)}, nil
+	}
+	if state.GetLayout() == nil { // there is only one placement
+		return &rpc.PolicyPlan{}, nil
+	}
+	state.Policies = &rpc.Policies{Policies: req.GetPolicies()}
+	plan, err := layout.Plan(state)
+	if err != nil {
+		return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, err.Error())}, nil //nolint:nilerr // a refusal is a result
+	}
+	return plan, nil
+}
+
+// checkDrill refuses a drill that would stop control or a shard. Without a layout, control checks that itself.
+func (s *Server) checkDrill(ctx context.Context, d *rpc.Drill) error {
+	if d.GetForMs() == 0 { // it ends a drill
+		return nil
+	}
+	state := s.newestState(ctx)
+	if state.GetLayout() == nil {
+		return nil
+	}
+	nodes, _ := s.askAll(ctx)
+	return layout.CheckDrill(state, rpc.AllShards(state, nodes), d)
 }
 
 // MoveReplicas changes the members of a shard that this node leads.

@@ -112,10 +112,17 @@ func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	survive := s.shards.Survives(shard)
 	point, recovery := shards.Objectives(survive)
 	leader, _, _ := shard.Leader()
+	placement, voters := rpc.PlacementOf(s.shards.State(), shard.ID()), uint32(0)
+	for _, p := range shard.Peers() {
+		if p.Voter {
+			voters++
+		}
+	}
 	return &rpc.RoomDetail{
 		Room: info.Room, Shard: shard.ID(), Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
 		Bytes: info.Bytes, CreatedMs: info.CreatedMS, ActiveMs: info.ActiveMS, Policy: info.Policy, Survive: survive, Leader: leader,
 		RecoveryPointMs: uint64(point.Milliseconds()), RecoveryTimeMs: uint64(recovery.Milliseconds()),
+		Voters: voters, Placement: placement.GetName(), Home: placement.GetHome(),
 	}
 }
 
@@ -203,5 +210,8 @@ func (o operatorService) SetRegion(ctx context.Context, req *rpc.PutRegion) (*rp
 
 // StartDrill isolates a part of the cluster from the network for a limited time.
 func (o operatorService) StartDrill(ctx context.Context, req *rpc.PutDrill) (*rpc.ControlResult, error) {
+	if err := o.s.checkDrill(ctx, req.GetDrill()); err != nil {
+		return call.Refusal(protocol.Forbidden, err.Error()), nil
+	}
 	return o.s.change(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutDrill{PutDrill: proto.CloneOf(req)}})
 }

@@ -277,12 +277,8 @@ func (c *Control) initialise(actor string, in *rpc.Init) *protocol.Error {
 }
 
 func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error {
-	if in.GetExpect() != c.table.Version {
-		return protocol.Errorf(protocol.EpochChanged,
-			"the policies have version %d, not %d: read them again and change the newest version", c.table.Version, in.GetExpect())
-	}
-	if err := rpc.CheckPoliciesAt(c.Level(), in.Policies, c.init.Placements); err != nil {
-		return protocol.Errorf(protocol.BadArgument, "%v", err)
+	if err := CheckPolicies(&rpc.ControlState{Policies: c.table, Level: c.Level(), Placements: c.init.Placements}, in); err != nil {
+		return err
 	}
 	c.policiesChange(c.table.Policies, in.Policies)
 	c.table = &rpc.Policies{Version: c.table.Version + 1, Policies: in.Policies}
@@ -292,6 +288,18 @@ func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error
 		patterns = append(patterns, p.Pattern)
 	}
 	c.record(actor, "put_policies", fmt.Sprintf("version %d: %s", c.table.Version, strings.Join(patterns, " ")))
+	return nil
+}
+
+// CheckPolicies returns the error with which control would refuse new policies, or nil.
+func CheckPolicies(state *rpc.ControlState, in *rpc.PutPolicies) *protocol.Error {
+	if version := state.GetPolicies().GetVersion(); in.GetExpect() != version {
+		return protocol.Errorf(protocol.EpochChanged,
+			"the policies have version %d, not %d: read them again and change the newest version", version, in.GetExpect())
+	}
+	if err := rpc.CheckPoliciesAt(state.GetLevel(), in.GetPolicies(), state.GetPlacements()); err != nil {
+		return protocol.Errorf(protocol.BadArgument, "%v", err)
+	}
 	return nil
 }
 

@@ -16,7 +16,8 @@ import (
 const drillLead = 1_000
 
 // putDrill starts a drill. It refuses one that would stop the cluster: a majority of the voters and at least one edge
-// for the clients must remain.
+// for the clients must remain. With a layout, not every voter votes everywhere, and only Raft knows who does. Then the
+// node that proposes the drill has checked the majorities: see layout.CheckDrill.
 func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 	if in.GetName() == "" || tooLong(in.Name, in.Reason) {
 		return protocol.Errorf(protocol.BadArgument, "a drill needs a name; the name and the reason must have at most %d bytes each", maxText)
@@ -66,7 +67,7 @@ func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
 		return protocol.Errorf(protocol.BadArgument, "part %.80q: use %s, %s or %s", next.Part, rpc.PartRegion, rpc.PartCore, rpc.PartEdge)
 	case !found:
 		return protocol.Errorf(protocol.NotFound, "unknown %s %.80q", next.Part, next.Name)
-	case left <= votes/2:
+	case c.layout == nil && left <= votes/2:
 		return protocol.Errorf(protocol.Forbidden, "without %s %s, only %d of %d voting core nodes would remain. That is no majority, so every room would stop", next.Part, next.Name, left, votes)
 	case next.Part != rpc.PartCore && edges == 0:
 		return protocol.Errorf(protocol.Forbidden, "without %s %s, no edge would remain, so its clients could not reconnect anywhere", next.Part, next.Name)
@@ -91,7 +92,7 @@ func (c *Control) putLinkDrill(actor string, d *rpc.Drill) *protocol.Error {
 		return protocol.Errorf(protocol.BadArgument, "name two different regions")
 	case (delay > 0) != (d.Part == rpc.PartSlow) || delay > rpc.MaxDrillDelay:
 		return protocol.Errorf(protocol.BadArgument, "a slow link needs a delay from 1ms to %v, and a partition has none", rpc.MaxDrillDelay)
-	case !c.servesWithout(d.Name) && !c.servesWithout(d.Other): // a long delay works like a partition
+	case c.layout == nil && !c.servesWithout(d.Name) && !c.servesWithout(d.Other): // a long delay works like a partition
 		return protocol.Errorf(protocol.Forbidden, "neither without %s nor without %s would a majority of the voting core nodes and an edge remain, so every room could stop", d.Name, d.Other)
 	}
 	what := "is cut"

@@ -89,7 +89,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	shard := in.GetShard()
 	switch asked := slices.Contains(c.layout.GetSplits(), shard); {
 	case rpc.PlacementOf(c.state, shard) == nil:
-		return protocol.Errorf(protocol.NotFound, "there is no room shard %d; barrage placement list shows them", shard)
+		return protocol.Errorf(protocol.NotFound, "there is no room shard %d; barrage core status lists the shards", shard)
 	case in.GetCancel() && !asked:
 		return protocol.Errorf(protocol.NotFound, "no split of shard %d is waiting; one that is done cannot be taken back", shard)
 	case in.GetCancel():

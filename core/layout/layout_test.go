@@ -71,7 +71,12 @@ func TestEveryRoomEndsInThePlacementOfItsPolicy(t *testing.T) {
 			}
 			state.Policies.Policies = slices.Insert(state.Policies.Policies, 0, &rpc.Policy{Pattern: "mod:*"})
 			state.Placements[r.IntN(3)].MinShards = uint32(r.IntN(4))
-			carryOut(t, state, func() bool { return r.IntN(2) == 0 })
+			plan, err := layout.Plan(state)
+			before := len(rpc.RoomShards(state))
+			made := carryOut(t, state, func() bool { return r.IntN(2) == 0 })
+			if added := len(rpc.RoomShards(state)) - before; err != nil || added > int(plan.GetNewShards()) || made == 0 && plan.String() != "" {
+				t.Fatalf("seed %d: %d changes have added %d shards, but the plan was %v, %v", seed, made, added, plan, err)
+			}
 			for range 100 {
 				room := word("abc", 5)
 				want := rpc.EffectivePolicy(rpc.MatchPolicy(state.Policies.Policies, room)).GetPlacement()
@@ -249,4 +254,30 @@ func TestNoPolicyTakesRoomsOutOfTheirRegionsInSilence(t *testing.T) {
 			t.Errorf("%v before jp-*: %v", before, err)
 		}
 	}
+}
+
+func TestADrillIsJudgedByTheVotersOfEachShard(t *testing.T) {
+	state := cluster([]uint32{1}, "tokyo")
+	state.Placements[1].Shards = []uint32{2, 3}
+	state.Edges = []*rpc.Edge{{Name: "edge", Region: "eu"}}
+	eu, jp := []string{"eu1", "eu2", "eu3"}, []string{"jp1", "jp2", "jp3"}
+	for _, id := range slices.Concat(eu, jp) {
+		state.Nodes = append(state.Nodes, &rpc.Node{Id: id, Region: id[:2], Voter: true})
+	}
+	check := func(control []string, part, name, says string) {
+		t.Helper()
+		shards := []*rpc.ShardStatus{{Voters: control}, {Shard: 1, Voters: eu}, {Shard: 2, Voters: jp}, {Shard: 3, Voters: jp}}
+		if err := layout.CheckDrill(state, shards, &rpc.Drill{Part: part, Name: name, Other: "eu"}); !strings.Contains(fmt.Sprint(err), says) {
+			t.Errorf("%s %s with control on %v: %v, want %q", part, name, control, err, says)
+		}
+	}
+	check(eu, "partition", "jp", "<nil>")
+	check(eu, "core", "jp1", "<nil>")
+	check(eu, "region", "jp", "without region jp, the rooms of placement tokyo would stop")
+	check(eu, "region", "eu", ", control and the rooms of placement default would stop")
+	check(slices.Concat(eu, jp), "slow", "jp", "between jp and eu, control would stop")
+	check(jp, "partition", "jp", "would have no edge")
+	state.Regions = []*rpc.Region{{Name: "jp", State: rpc.RegionLost}}
+	check(eu, "core", "eu1", "<nil>")
+	check([]string{"eu1", "eu2", "jp1"}, "core", "eu1", "control would stop")
 }

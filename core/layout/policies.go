@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,4 +38,35 @@ func CheckPolicies(state *rpc.ControlState) error {
 		}
 	}
 	return err
+}
+
+// Plan is CheckPolicies, and says what it takes until all rooms are in the placements of their policies.
+func Plan(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
+	names, err := namesByShard(state)
+	if err := cmp.Or(err, CheckPolicies(state)); err != nil {
+		return nil, err
+	}
+	plan, shards := &rpc.PolicyPlan{}, rpc.RoomShards(state)
+	parts := map[string]uint32{} // by placement: the shards that have names for it. Each part may become a shard
+	for _, shard := range shards {
+		own, wanted := rpc.PlacementOf(state, shard).GetName(), map[string]bool{}
+		for _, name := range names[shard] {
+			wanted[rpc.WantedPlacement(state.GetPolicies().GetPolicies(), name)] = true
+		}
+		if len(wanted) == 0 {
+			wanted[own] = true
+		}
+		for placement := range wanted {
+			if parts[placement]++; placement != own {
+				plan.Shards, plan.Placements = append(plan.Shards, shard), append(plan.Placements, placement)
+			}
+		}
+	}
+	for placement, n := range parts {
+		plan.NewShards += max(n, rpc.FindPlacement(state, placement).GetMinShards())
+	}
+	plan.NewShards -= uint32(len(shards))
+	slices.Sort(plan.Placements)
+	plan.Shards, plan.Placements = slices.Compact(plan.Shards), slices.Compact(plan.Placements)
+	return plan, nil
 }

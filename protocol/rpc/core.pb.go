@@ -5640,8 +5640,12 @@ type RoomDetail struct {
 	Leader          string                 `protobuf:"bytes,13,opt,name=leader,proto3" json:"leader,omitempty"`                                             // node
 	RecoveryPointMs uint64                 `protobuf:"varint,14,opt,name=recovery_point_ms,json=recoveryPointMs,proto3" json:"recovery_point_ms,omitempty"` // objective after the loss of a region; 0 = nothing is lost
 	RecoveryTimeMs  uint64                 `protobuf:"varint,15,opt,name=recovery_time_ms,json=recoveryTimeMs,proto3" json:"recovery_time_ms,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Older core nodes do not set these.
+	Voters        uint32 `protobuf:"varint,16,opt,name=voters,proto3" json:"voters,omitempty"`      // of the shard
+	Placement     string `protobuf:"bytes,17,opt,name=placement,proto3" json:"placement,omitempty"` // of the shard
+	Home          string `protobuf:"bytes,18,opt,name=home,proto3" json:"home,omitempty"`           // of the placement
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RoomDetail) Reset() {
@@ -5779,6 +5783,96 @@ func (x *RoomDetail) GetRecoveryTimeMs() uint64 {
 	return 0
 }
 
+func (x *RoomDetail) GetVoters() uint32 {
+	if x != nil {
+		return x.Voters
+	}
+	return 0
+}
+
+func (x *RoomDetail) GetPlacement() string {
+	if x != nil {
+		return x.Placement
+	}
+	return ""
+}
+
+func (x *RoomDetail) GetHome() string {
+	if x != nil {
+		return x.Home
+	}
+	return ""
+}
+
+// PolicyPlan says what is needed until all rooms are in the placements of their policies.
+type PolicyPlan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Result        *ControlResult         `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	Shards        []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"`                 // that give rooms away
+	Placements    []string               `protobuf:"bytes,3,rep,name=placements,proto3" json:"placements,omitempty"`                 // that get them
+	NewShards     uint32                 `protobuf:"varint,4,opt,name=new_shards,json=newShards,proto3" json:"new_shards,omitempty"` // at most
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyPlan) Reset() {
+	*x = PolicyPlan{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyPlan) ProtoMessage() {}
+
+func (x *PolicyPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyPlan.ProtoReflect.Descriptor instead.
+func (*PolicyPlan) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
+}
+
+func (x *PolicyPlan) GetResult() *ControlResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *PolicyPlan) GetShards() []uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *PolicyPlan) GetPlacements() []string {
+	if x != nil {
+		return x.Placements
+	}
+	return nil
+}
+
+func (x *PolicyPlan) GetNewShards() uint32 {
+	if x != nil {
+		return x.NewShards
+	}
+	return 0
+}
+
 type ListRoomsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rooms         []*RoomDetail          `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"`
@@ -5789,7 +5883,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5801,7 +5895,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[76]
+	mi := &file_protocol_rpc_core_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5814,7 +5908,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{76}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -5842,7 +5936,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5854,7 +5948,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[77]
+	mi := &file_protocol_rpc_core_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5867,7 +5961,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{77}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -5900,7 +5994,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +6006,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[78]
+	mi := &file_protocol_rpc_core_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +6019,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{78}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -6376,7 +6470,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10ListRoomsRequest\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xae\x03\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xf8\x03\n" +
 	"\n" +
 	"RoomDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x12\n" +
@@ -6395,7 +6489,19 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\asurvive\x18\f \x01(\tR\asurvive\x12\x16\n" +
 	"\x06leader\x18\r \x01(\tR\x06leader\x12*\n" +
 	"\x11recovery_point_ms\x18\x0e \x01(\x04R\x0frecoveryPointMs\x12(\n" +
-	"\x10recovery_time_ms\x18\x0f \x01(\x04R\x0erecoveryTimeMs\"]\n" +
+	"\x10recovery_time_ms\x18\x0f \x01(\x04R\x0erecoveryTimeMs\x12\x16\n" +
+	"\x06voters\x18\x10 \x01(\rR\x06voters\x12\x1c\n" +
+	"\tplacement\x18\x11 \x01(\tR\tplacement\x12\x12\n" +
+	"\x04home\x18\x12 \x01(\tR\x04home\"\x9a\x01\n" +
+	"\n" +
+	"PolicyPlan\x125\n" +
+	"\x06result\x18\x01 \x01(\v2\x1d.barrage.rpc.v1.ControlResultR\x06result\x12\x16\n" +
+	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x1e\n" +
+	"\n" +
+	"placements\x18\x03 \x03(\tR\n" +
+	"placements\x12\x1d\n" +
+	"\n" +
+	"new_shards\x18\x04 \x01(\rR\tnewShards\"]\n" +
 	"\x11ListRoomsResponse\x120\n" +
 	"\x05rooms\x18\x01 \x03(\v2\x1a.barrage.rpc.v1.RoomDetailR\x05rooms\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"P\n" +
@@ -6444,7 +6550,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12E\n" +
 	"\n" +
 	"QueryShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.ShardAnswer\x12F\n" +
-	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xd8\x14\n" +
+	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xa1\x15\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -6456,6 +6562,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\vRoomMembers\x12\x1e.barrage.rpc.v1.MembersRequest\x1a\x1f.barrage.rpc.v1.MembersResponse\x12F\n" +
 	"\vGetPolicies\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x18.barrage.rpc.v1.Policies\x12I\n" +
 	"\vSetPolicies\x12\x1b.barrage.rpc.v1.PutPolicies\x1a\x1d.barrage.rpc.v1.ControlResult\x12G\n" +
+	"\fPlanPolicies\x12\x1b.barrage.rpc.v1.PutPolicies\x1a\x1a.barrage.rpc.v1.PolicyPlan\x12G\n" +
 	"\n" +
 	"SetWebhook\x12\x1a.barrage.rpc.v1.PutWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
 	"\vDropWebhook\x12\x1d.barrage.rpc.v1.RemoveWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12P\n" +
@@ -6498,7 +6605,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*RoomRequest)(nil),           // 0: barrage.rpc.v1.RoomRequest
 	(*Refusal)(nil),               // 1: barrage.rpc.v1.Refusal
@@ -6576,82 +6683,83 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TransferLeaderRequest)(nil), // 73: barrage.rpc.v1.TransferLeaderRequest
 	(*ListRoomsRequest)(nil),      // 74: barrage.rpc.v1.ListRoomsRequest
 	(*RoomDetail)(nil),            // 75: barrage.rpc.v1.RoomDetail
-	(*ListRoomsResponse)(nil),     // 76: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 77: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 78: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 79: barrage.rpc.v1.Sanction
-	(*RoomSettings)(nil),          // 80: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 81: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 82: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 83: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 84: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 85: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 86: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 87: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 88: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 89: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 90: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 91: barrage.rpc.v1.UserPresence
-	(*EraseName)(nil),             // 92: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 93: barrage.rpc.v1.BackupRequest
-	(*Node)(nil),                  // 94: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 95: barrage.rpc.v1.PutFilter
-	(*AuditRecord)(nil),           // 96: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 97: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 98: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 99: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 100: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 101: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 102: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 103: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 104: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 105: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 106: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 107: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 108: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 109: barrage.rpc.v1.RemoveAnnouncement
-	(*RemoveFilter)(nil),          // 110: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 111: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 112: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 113: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 114: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 115: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 116: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 117: barrage.rpc.v1.LevelDecision
-	(*ControlResult)(nil),         // 118: barrage.rpc.v1.ControlResult
-	(*StepResult)(nil),            // 119: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 120: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 121: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 122: barrage.rpc.v1.Announcements
+	(*PolicyPlan)(nil),            // 76: barrage.rpc.v1.PolicyPlan
+	(*ListRoomsResponse)(nil),     // 77: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 78: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 79: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 80: barrage.rpc.v1.Sanction
+	(*RoomSettings)(nil),          // 81: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 82: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 83: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 84: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 85: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 86: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 87: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 88: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 89: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 90: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 91: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 92: barrage.rpc.v1.UserPresence
+	(*EraseName)(nil),             // 93: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 94: barrage.rpc.v1.BackupRequest
+	(*Node)(nil),                  // 95: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 96: barrage.rpc.v1.PutFilter
+	(*ControlResult)(nil),         // 97: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 98: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 99: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 100: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 101: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 102: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 103: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 104: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 105: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 106: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 107: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 108: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 109: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 110: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 111: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 112: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 113: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 114: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 115: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 116: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 117: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 118: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 119: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 120: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 121: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 122: barrage.rpc.v1.Policies
+	(*Announcements)(nil),         // 123: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	79,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	80,  // 0: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	1,   // 1: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	80,  // 2: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	81,  // 2: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	1,   // 3: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	81,  // 4: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	82,  // 4: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	1,   // 5: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	82,  // 6: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	83,  // 6: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	6,   // 7: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	8,   // 8: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	11,  // 9: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
 	13,  // 10: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	15,  // 11: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	83,  // 12: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	84,  // 12: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	27,  // 13: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	21,  // 14: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	30,  // 15: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	28,  // 16: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	29,  // 17: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	84,  // 18: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	85,  // 19: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	85,  // 18: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	86,  // 19: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	25,  // 20: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	24,  // 21: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	23,  // 22: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	26,  // 23: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	86,  // 24: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	87,  // 25: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	84,  // 26: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	87,  // 24: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	88,  // 25: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	85,  // 26: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	31,  // 27: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	25,  // 28: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	33,  // 29: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -6664,33 +6772,33 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	42,  // 36: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	43,  // 37: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	44,  // 38: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	88,  // 39: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	82,  // 40: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	89,  // 41: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	89,  // 39: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	83,  // 40: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	90,  // 41: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	39,  // 42: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	80,  // 43: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	90,  // 44: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	79,  // 45: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	79,  // 46: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	81,  // 43: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	91,  // 44: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	80,  // 45: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	80,  // 46: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	41,  // 47: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	91,  // 48: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	91,  // 49: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	88,  // 50: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	82,  // 51: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	89,  // 52: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	92,  // 48: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	92,  // 49: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	89,  // 50: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	83,  // 51: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	90,  // 52: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	39,  // 53: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	80,  // 54: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	90,  // 55: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
-	79,  // 56: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	92,  // 57: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	91,  // 58: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	79,  // 59: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	81,  // 54: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	91,  // 55: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	80,  // 56: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	93,  // 57: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	92,  // 58: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	80,  // 59: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	55,  // 60: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
 	74,  // 61: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
 	74,  // 62: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
 	9,   // 63: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
 	57,  // 64: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	93,  // 65: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	94,  // 65: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
 	75,  // 66: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
 	11,  // 67: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
 	1,   // 68: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
@@ -6698,160 +6806,163 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	27,  // 70: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	28,  // 71: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	29,  // 72: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	94,  // 73: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	84,  // 74: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	87,  // 75: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	95,  // 76: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	94,  // 77: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	95,  // 73: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	85,  // 74: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	88,  // 75: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	96,  // 76: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	95,  // 77: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
 	70,  // 78: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	84,  // 79: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	85,  // 79: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
 	71,  // 80: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	88,  // 81: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	75,  // 82: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	96,  // 83: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	20,  // 84: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	32,  // 85: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	45,  // 86: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	50,  // 87: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	52,  // 88: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	18,  // 89: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	12,  // 90: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 91: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	5,   // 92: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	9,   // 93: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	97,  // 94: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	98,  // 95: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	0,   // 96: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 97: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 98: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	63,  // 99: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	52,  // 100: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	99,  // 101: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	65,  // 102: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	69,  // 103: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	61,  // 104: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	98,  // 105: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	48,  // 106: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	12,  // 107: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	17,  // 108: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	5,   // 109: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	59,  // 110: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	100, // 111: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	101, // 112: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	102, // 113: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	103, // 114: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	69,  // 115: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	32,  // 116: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	56,  // 117: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	56,  // 118: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	69,  // 119: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	69,  // 120: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	104, // 121: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	73,  // 122: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	74,  // 123: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	52,  // 124: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	45,  // 125: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	50,  // 126: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	69,  // 127: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	105, // 128: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	106, // 129: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	107, // 130: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	69,  // 131: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	108, // 132: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	109, // 133: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	77,  // 134: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	98,  // 135: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	52,  // 136: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	0,   // 137: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 138: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	97,  // 139: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	47,  // 140: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	68,  // 141: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	110, // 142: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	111, // 143: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	112, // 144: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	113, // 145: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	114, // 146: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	115, // 147: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	116, // 148: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	117, // 149: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	69,  // 150: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	17,  // 151: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	59,  // 152: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	22,  // 153: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	37,  // 154: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	46,  // 155: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 156: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	53,  // 157: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	19,  // 158: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	12,  // 159: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 160: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	7,   // 161: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	10,  // 162: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	118, // 163: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	67,  // 164: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	2,   // 165: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 166: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	4,   // 167: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	64,  // 168: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	53,  // 169: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	118, // 170: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	66,  // 171: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	71,  // 172: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	62,  // 173: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	87,  // 174: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	87,  // 175: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	12,  // 176: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 177: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	7,   // 178: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	60,  // 179: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	119, // 180: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	87,  // 181: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	119, // 182: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	119, // 183: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	54,  // 184: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	37,  // 185: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	58,  // 186: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	120, // 187: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	72,  // 188: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	71,  // 189: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	118, // 190: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	118, // 191: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	76,  // 192: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	75,  // 193: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	46,  // 194: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	51,  // 195: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	121, // 196: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	118, // 197: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	118, // 198: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	118, // 199: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	122, // 200: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	118, // 201: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	118, // 202: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	78,  // 203: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	67,  // 204: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	82,  // 205: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	2,   // 206: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	3,   // 207: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	118, // 208: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	49,  // 209: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	118, // 210: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	118, // 211: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	118, // 212: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	118, // 213: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	118, // 214: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	118, // 215: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	118, // 216: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	118, // 217: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	118, // 218: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	12,  // 219: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	14,  // 220: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	60,  // 221: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	153, // [153:222] is the sub-list for method output_type
-	84,  // [84:153] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	89,  // 81: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	97,  // 82: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
+	75,  // 83: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	98,  // 84: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	20,  // 85: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	32,  // 86: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	45,  // 87: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 88: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	52,  // 89: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	18,  // 90: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	12,  // 91: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 92: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	5,   // 93: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	9,   // 94: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	99,  // 95: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	100, // 96: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	0,   // 97: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 98: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 99: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	63,  // 100: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	52,  // 101: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	101, // 102: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	65,  // 103: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	69,  // 104: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	61,  // 105: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	100, // 106: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	48,  // 107: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	12,  // 108: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	17,  // 109: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	5,   // 110: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	59,  // 111: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	102, // 112: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	103, // 113: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	104, // 114: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	105, // 115: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	69,  // 116: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	32,  // 117: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	56,  // 118: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	56,  // 119: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	69,  // 120: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	69,  // 121: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	106, // 122: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	73,  // 123: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	74,  // 124: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	52,  // 125: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	45,  // 126: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	50,  // 127: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	69,  // 128: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	107, // 129: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	107, // 130: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	108, // 131: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	109, // 132: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	69,  // 133: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	110, // 134: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	111, // 135: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	78,  // 136: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	100, // 137: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	52,  // 138: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	0,   // 139: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 140: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	99,  // 141: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	47,  // 142: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	68,  // 143: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	112, // 144: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	113, // 145: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	114, // 146: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	115, // 147: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	116, // 148: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	117, // 149: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	118, // 150: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	119, // 151: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	69,  // 152: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	17,  // 153: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	59,  // 154: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	22,  // 155: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	37,  // 156: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	46,  // 157: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 158: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	53,  // 159: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	19,  // 160: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	12,  // 161: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 162: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	7,   // 163: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	10,  // 164: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	97,  // 165: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	67,  // 166: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	2,   // 167: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 168: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	4,   // 169: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	64,  // 170: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	53,  // 171: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	97,  // 172: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	66,  // 173: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	71,  // 174: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	62,  // 175: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	88,  // 176: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	88,  // 177: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	12,  // 178: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 179: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	7,   // 180: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	60,  // 181: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	120, // 182: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	88,  // 183: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	120, // 184: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	120, // 185: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	54,  // 186: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	37,  // 187: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	58,  // 188: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	121, // 189: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	72,  // 190: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	71,  // 191: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	97,  // 192: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 193: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	77,  // 194: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	75,  // 195: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	46,  // 196: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	51,  // 197: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	122, // 198: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	97,  // 199: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	76,  // 200: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	97,  // 201: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 202: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	123, // 203: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	97,  // 204: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 205: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	79,  // 206: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	67,  // 207: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	83,  // 208: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	2,   // 209: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	3,   // 210: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	97,  // 211: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	49,  // 212: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	97,  // 213: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 214: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 215: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 216: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 217: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 218: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 219: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 220: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	97,  // 221: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	12,  // 222: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	14,  // 223: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	60,  // 224: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	155, // [155:225] is the sub-list for method output_type
+	85,  // [85:155] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -6913,7 +7024,7 @@ func file_protocol_rpc_core_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   79,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -1572,6 +1572,7 @@ const (
 	Operator_RoomMembers_FullMethodName      = "/barrage.rpc.v1.Operator/RoomMembers"
 	Operator_GetPolicies_FullMethodName      = "/barrage.rpc.v1.Operator/GetPolicies"
 	Operator_SetPolicies_FullMethodName      = "/barrage.rpc.v1.Operator/SetPolicies"
+	Operator_PlanPolicies_FullMethodName     = "/barrage.rpc.v1.Operator/PlanPolicies"
 	Operator_SetWebhook_FullMethodName       = "/barrage.rpc.v1.Operator/SetWebhook"
 	Operator_DropWebhook_FullMethodName      = "/barrage.rpc.v1.Operator/DropWebhook"
 	Operator_GetAnnouncements_FullMethodName = "/barrage.rpc.v1.Operator/GetAnnouncements"
@@ -1615,6 +1616,8 @@ type OperatorClient interface {
 	RoomMembers(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
 	GetPolicies(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Policies, error)
 	SetPolicies(ctx context.Context, in *PutPolicies, opts ...grpc.CallOption) (*ControlResult, error)
+	// PlanPolicies checks policies as SetPolicies does, and says which rooms would move. It changes nothing.
+	PlanPolicies(ctx context.Context, in *PutPolicies, opts ...grpc.CallOption) (*PolicyPlan, error)
 	// SetWebhook adds a webhook, or replaces the one of that name.
 	SetWebhook(ctx context.Context, in *PutWebhook, opts ...grpc.CallOption) (*ControlResult, error)
 	DropWebhook(ctx context.Context, in *RemoveWebhook, opts ...grpc.CallOption) (*ControlResult, error)
@@ -1763,6 +1766,16 @@ func (c *operatorClient) SetPolicies(ctx context.Context, in *PutPolicies, opts 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
 	err := c.cc.Invoke(ctx, Operator_SetPolicies_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) PlanPolicies(ctx context.Context, in *PutPolicies, opts ...grpc.CallOption) (*PolicyPlan, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PolicyPlan)
+	err := c.cc.Invoke(ctx, Operator_PlanPolicies_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -2029,6 +2042,8 @@ type OperatorServer interface {
 	RoomMembers(context.Context, *MembersRequest) (*MembersResponse, error)
 	GetPolicies(context.Context, *StatusRequest) (*Policies, error)
 	SetPolicies(context.Context, *PutPolicies) (*ControlResult, error)
+	// PlanPolicies checks policies as SetPolicies does, and says which rooms would move. It changes nothing.
+	PlanPolicies(context.Context, *PutPolicies) (*PolicyPlan, error)
 	// SetWebhook adds a webhook, or replaces the one of that name.
 	SetWebhook(context.Context, *PutWebhook) (*ControlResult, error)
 	DropWebhook(context.Context, *RemoveWebhook) (*ControlResult, error)
@@ -2112,6 +2127,9 @@ func (UnimplementedOperatorServer) GetPolicies(context.Context, *StatusRequest) 
 }
 func (UnimplementedOperatorServer) SetPolicies(context.Context, *PutPolicies) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetPolicies not implemented")
+}
+func (UnimplementedOperatorServer) PlanPolicies(context.Context, *PutPolicies) (*PolicyPlan, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlanPolicies not implemented")
 }
 func (UnimplementedOperatorServer) SetWebhook(context.Context, *PutWebhook) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetWebhook not implemented")
@@ -2382,6 +2400,24 @@ func _Operator_SetPolicies_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).SetPolicies(ctx, req.(*PutPolicies))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_PlanPolicies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PutPolicies)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).PlanPolicies(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_PlanPolicies_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).PlanPolicies(ctx, req.(*PutPolicies))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2853,6 +2889,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetPolicies",
 			Handler:    _Operator_SetPolicies_Handler,
+		},
+		{
+			MethodName: "PlanPolicies",
+			Handler:    _Operator_PlanPolicies_Handler,
 		},
 		{
 			MethodName: "SetWebhook",

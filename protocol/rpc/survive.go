@@ -1,9 +1,14 @@
 package rpc
 
+import "slices"
+
 // The loss that an acknowledged message survives.
 const (
 	SurviveRegion = "region"
 	SurviveZone   = "zone"
+
+	// SurviveNothing is for operators only. Clients are promised one of the other two, so they get SurviveZone.
+	SurviveNothing = "nothing"
 )
 
 // Survives returns what a shard survives, given the region of each of its voters. It survives the loss of a region only
@@ -19,4 +24,27 @@ func Survives(regions []string) string {
 		return SurviveRegion
 	}
 	return SurviveZone
+}
+
+// SurvivesWith corrects a result of Survives for operators: one or two voters have no majority after any loss. With 0
+// voters their number is unknown.
+func SurvivesWith(survive string, voters int) string {
+	if voters == 1 || voters == 2 {
+		return SurviveNothing
+	}
+	return survive
+}
+
+// VotersSurvive tells operators what a shard with these voters survives; empty: they are unknown.
+func VotersSurvive(state *ControlState, voters []string) string {
+	if len(voters) == 0 {
+		return ""
+	}
+	regions := make([]string, len(voters))
+	for _, n := range state.GetNodes() {
+		if i := slices.Index(voters, n.GetId()); i >= 0 {
+			regions[i] = n.GetRegion()
+		}
+	}
+	return SurvivesWith(Survives(regions), len(voters))
 }

@@ -36,7 +36,6 @@ func TestFullGrowthNearHome(t *testing.T) {
 	for range 3 {
 		c.joinCore(t, "jp")
 	}
-	c.joinCore(t, "eu") // a drill needs a side with most of the nodes
 	near := *c
 	near.addresses = c.addresses[3:6]
 	near.addEdge(t, 1, barrage(t, ""), "--region", "jp")
