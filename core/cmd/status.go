@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -40,13 +41,14 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error
 		if n.GetRemoved() {
 			continue
 		}
-		row := nodeRow(n, survey.Node(st.GetNodes(), n.GetId()), votedIn(st, n))
+		row := nodeRow(n, survey.Node(st.GetNodes(), n.GetId()), votes(st, n))
 		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
-	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS")
+	fmt.Fprintln(w, "\nSHARD\tLEADER\tTERM\tVOTERS\tLEARNERS\tROOMS\tSURVIVES")
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
-			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms())
+		fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\t%d\t%s\n", survey.ShardName(s.GetShard()), orNone(s.GetLeader()), s.GetTerm(),
+			orNone(strings.Join(s.GetVoters(), " ")), orNone(strings.Join(s.GetNonvoters(), " ")), s.GetRooms(),
+			orNone(rpc.VotersSurvive(st.GetState(), s.GetVoters())))
 	}
 	printReplicas(w, st.GetNodes())
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
@@ -100,21 +102,31 @@ func entriesBehind(s, newest *rpc.ShardStatus) string {
 	return fmt.Sprint(newest.GetAppliedIndex() - s.GetAppliedIndex())
 }
 
-// votedIn returns the shards in which a node is to vote, if it is a voter.
-func votedIn(st *rpc.ClusterStatusResponse, n *rpc.Node) []*rpc.ShardStatus {
-	return slices.DeleteFunc(rpc.NewestShards(st.GetNodes()), func(s *rpc.ShardStatus) bool {
-		r := rpc.ReplicasOf(st.GetState(), s.GetShard())
-		return r != nil && !slices.Contains(r.GetVoters(), n.GetId())
-	})
+// votes says whether a node votes. "later" is a new voter that is still catching up. With a layout each node has only
+// some shards, and they move, so one vote is enough; "spare" is a voter that no shard needs.
+func votes(st *rpc.ClusterStatusResponse, n *rpc.Node) string {
+	state, shards := st.GetState(), rpc.AllShards(st.GetState(), st.GetNodes())
+	has, lacks, wanted := false, false, false
+	for _, s := range shards {
+		planned := rpc.ReplicasOf(state, s.GetShard())
+		if s.GetShard() == 0 && state.GetLayout() != nil {
+			planned = layout.Control(state, s.GetVoters())
+		}
+		voter := slices.Contains(s.GetVoters(), n.GetId())
+		has, lacks, wanted = has || voter, lacks || !voter, wanted || slices.Contains(planned.GetVoters(), n.GetId())
+	}
+	switch {
+	case !n.GetVoter():
+		return "no"
+	case !lacks || has && state.GetLayout() != nil:
+		return "yes"
+	case wanted || state.GetLayout() == nil:
+		return "later"
+	}
+	return "spare"
 }
 
-func nodeRow(n *rpc.Node, st *rpc.NodeStatus, shards []*rpc.ShardStatus) []string {
-	votes := "yes"
-	if !n.GetVoter() {
-		votes = "no"
-	} else if slices.ContainsFunc(shards, func(s *rpc.ShardStatus) bool { return !slices.Contains(s.GetVoters(), n.GetId()) }) {
-		votes = "later" // when it has caught up
-	}
+func nodeRow(n *rpc.Node, st *rpc.NodeStatus, votes string) []string {
 	row := []string{n.GetId(), n.GetRegion(), n.GetAddress(), votes}
 	if st == nil {
 		return append(row, "-", "-", "-", n.GetVersion(), "not reachable")

@@ -43,3 +43,27 @@ REPLICA|STATE|TERM|BEHIND|LAG|PROBLEM
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }
+
+func TestVotesDuringAMove(t *testing.T) {
+	eu := []string{"eu1", "eu2", "eu3"}
+	st := &rpc.ClusterStatusResponse{
+		State: &rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Home: "eu", Shards: []uint32{1, 2}}}},
+		Nodes: []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Voters: eu}, {Shard: 1, Voters: eu}, {Shard: 2, Voters: []string{"eu1", "eu2", "ap1"}}}}},
+	}
+	for _, id := range append(eu, "ap1", "ap2", "ap3", "us1") {
+		st.State.Nodes = append(st.State.Nodes, &rpc.Node{Id: id, Region: id[:2], Voter: id != "us1"})
+	}
+	check := func(want string) {
+		t.Helper()
+		var got []string
+		for _, n := range st.GetState().GetNodes() {
+			got = append(got, votes(st, n))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+	check("yes yes later later later later no")
+	st.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 1, Voters: eu}, {Shard: 2, Voters: []string{"ap1", "ap2", "eu3"}}}}
+	check("yes yes yes yes later spare no")
+}
