@@ -16,7 +16,7 @@ type Placement struct {
 	Shards    []uint32 `json:"shards"`
 	Home      string   `json:"home,omitempty" doc:"region where the leaders should be; absent: any region"`
 	Goal      string   `json:"goal" doc:"the loss that its rooms should survive: region or zone"`
-	Survives  string   `json:"survives,omitempty" doc:"the loss that they survive now, by the regions of the voters; absent: it has no shard"`
+	Survives  string   `json:"survives,omitempty" doc:"the loss that they survive now, by the voters: region, zone or nothing; absent: it has no shard"`
 	Voters    uint32   `json:"voters" doc:"of each shard; 0: every node has every shard"`
 	Learners  uint32   `json:"learners" doc:"copies of each shard outside the home region, without a vote"`
 	MinShards uint32   `json:"min_shards" doc:"its shards are split until there are this many"`
@@ -42,7 +42,8 @@ type PlacedShard struct {
 	Leader   string       `json:"leader,omitempty"`
 	Voters   []PlacedNode `json:"voters" doc:"empty: no replica answers"`
 	Learners []PlacedNode `json:"learners"`
-	Survives string       `json:"survives" doc:"region or zone, by the regions of the voters"`
+	Survives string       `json:"survives" doc:"region, zone or nothing, by the number and the regions of the voters"`
+	Splits   bool         `json:"splits,omitempty" doc:"an operator has asked for a split, which is not done yet"`
 }
 
 // PlacedNode is a core node that has a replica.
@@ -97,14 +98,17 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 	for _, id := range rpc.RoomShards(st.GetState()) {
 		s := statuses[id]
 		v := PlacedShard{Shard: id, Rooms: s.GetRooms(), Bytes: s.GetBytes(), Leader: s.GetLeader(), Voters: []PlacedNode{}, Learners: []PlacedNode{}}
-		var regions []string
 		for _, node := range s.GetVoters() {
-			v.Voters, regions = append(v.Voters, PlacedNode{node, regionOf[node]}), append(regions, regionOf[node])
+			v.Voters = append(v.Voters, PlacedNode{node, regionOf[node]})
 		}
 		for _, node := range s.GetNonvoters() {
 			v.Learners = append(v.Learners, PlacedNode{node, regionOf[node]})
 		}
-		v.Survives = rpc.Survives(regions)
+		voters := s.GetVoters()
+		if len(voters) == 0 { // no replica answers
+			voters = rpc.ReplicasOf(st.GetState(), id).GetVoters()
+		}
+		v.Survives, v.Splits = rpc.VotersSurvive(st.GetState(), voters), slices.Contains(st.GetState().GetLayout().GetSplits(), id)
 		all[id] = v
 	}
 	return all
@@ -112,7 +116,7 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 
 func (v *Placement) add(state *rpc.ControlState, s PlacedShard) {
 	v.Details = append(v.Details, s)
-	if v.Survives != rpc.SurviveZone {
+	if worse := []string{"", rpc.SurviveRegion, rpc.SurviveZone, rpc.SurviveNothing}; slices.Index(worse, s.Survives) > slices.Index(worse, v.Survives) {
 		v.Survives = s.Survives
 	}
 	switch {

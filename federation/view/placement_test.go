@@ -18,7 +18,7 @@ func TestAPlacementSaysWhyItsLeaderIsNotAtHome(t *testing.T) {
 		{"", "c-us", all, "region", ""},
 		{"", "", all, "region", "shard 1 has no leader"},
 		{"ap", "c-us", all, "region", "region ap is not active"},
-		{"eu", "c-us", all[1:], "zone", "shard 1 has no voter in eu"},
+		{"eu", "c-us", all[1:], "nothing", "shard 1 has no voter in eu"},
 		{"eu", "c-us", all, "region", "c-us leads shard 1 until a voter in eu answers and has caught up"},
 	} {
 		state := &rpc.ControlState{
@@ -33,5 +33,18 @@ func TestAPlacementSaysWhyItsLeaderIsNotAtHome(t *testing.T) {
 		if got.Survives != c.survives || got.Waiting != c.waiting || (got.AtHome == 1) != (c.waiting == "") {
 			t.Errorf("%v: got %+v", c, got)
 		}
+	}
+}
+
+func TestAPlacementSurvivesWhatItsWeakestShardDoes(t *testing.T) {
+	state := &rpc.ControlState{
+		Placements: []*rpc.Placement{{Name: "default", Shards: []uint32{1, 2, 3}}},
+		Nodes:      []*rpc.Node{{Id: "a", Region: "eu"}, {Id: "b", Region: "eu"}, {Id: "c", Region: "us"}, {Id: "d", Region: "ap"}},
+		Layout:     &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 3, Voters: []string{"b", "c", "d"}}}, Splits: []uint32{2}},
+	}
+	nodes := []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Shard: 1, Voters: []string{"a"}}, {Shard: 2, Voters: []string{"a", "b", "c"}}}}}
+	p := view.Placements(&rpc.ClusterStatusResponse{State: state, Nodes: nodes})[0]
+	if d := p.Details; p.Survives != "nothing" || d[1].Survives != "zone" || d[2].Survives != "region" || d[0].Splits || !d[1].Splits {
+		t.Errorf("%+v", p)
 	}
 }

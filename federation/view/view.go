@@ -16,6 +16,9 @@ type Room struct {
 	Room            string    `json:"room"`
 	Shard           uint32    `json:"shard"`
 	Leader          string    `json:"leader,omitempty" doc:"core node that leads the shard"`
+	Placement       string    `json:"placement,omitempty" doc:"that has the shard now"`
+	Home            string    `json:"home,omitempty" doc:"of the placement; absent: any region"`
+	Voters          uint32    `json:"voters,omitempty" doc:"of the shard; with one or two, it stops when any of them fails"`
 	Epoch           string    `json:"epoch"`
 	First           uint64    `json:"first" doc:"seq of the oldest retained message"`
 	Head            uint64    `json:"head" doc:"seq of the newest message"`
@@ -23,7 +26,7 @@ type Room struct {
 	Bytes           uint64    `json:"bytes"`
 	Created         time.Time `json:"created"`
 	Active          time.Time `json:"active"`
-	Survive         string    `json:"survive" doc:"what can fail without a lost message: region or zone"`
+	Survive         string    `json:"survive" doc:"what can fail without a lost message: region or zone. It is zone also with too few voters for that: see voters"`
 	RecoveryPointMS uint64    `json:"recovery_point_ms"`
 	RecoveryTimeMS  uint64    `json:"recovery_time_ms"`
 	Policy          *Policy   `json:"policy,omitempty" doc:"the policy in force, including defaults"`
@@ -36,12 +39,16 @@ func OfRoom(r *rpc.RoomDetail) Room {
 		First: r.GetFirst(), Head: r.GetHead(), Members: r.GetMembers(), Bytes: r.GetBytes(),
 		Created: time.UnixMilli(r.GetCreatedMs()).UTC(), Active: time.UnixMilli(r.GetActiveMs()).UTC(),
 		Survive: r.GetSurvive(), RecoveryPointMS: r.GetRecoveryPointMs(), RecoveryTimeMS: r.GetRecoveryTimeMs(),
+		Placement: r.GetPlacement(), Home: r.GetHome(), Voters: r.GetVoters(),
 	}
 	if p := r.GetPolicy(); p != nil {
 		v.Policy = OfPolicy(p)
 	}
 	return v
 }
+
+// Survives returns the loss that the room survives: region, zone or nothing.
+func (r *Room) Survives() string { return rpc.SurvivesWith(r.Survive, int(r.Voters)) }
 
 // Moderation is a room's slow mode and its sanctions.
 type Moderation struct {

@@ -193,6 +193,9 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return err
 	}
+	if has := len(old.GetShards()); o.Shards > 0 && int(o.Shards) < has {
+		c.Warnf("%s keeps its %d shards, because shards are never merged; --shards is only the least number", old.GetName(), has)
+	}
 	if o.DryRun {
 		return c.Printf(map[string]bool{"possible": true}, "the cluster can do this; nothing was changed")
 	}

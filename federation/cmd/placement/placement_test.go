@@ -25,6 +25,7 @@ type core struct {
 
 	steps   []*rpc.PlacementProgress // nil: done
 	paused  bool
+	many    bool // default has three shards
 	refusal string
 	last    func() // is called when the last step has been seen
 
@@ -61,7 +62,9 @@ func (c *core) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterS
 		Nodes:    []*rpc.Node{{Id: "a", Region: "eu"}, {Id: "b", Region: "us"}, {Id: "c", Region: "ap"}},
 		Policies: &rpc.Policies{Policies: []*rpc.Policy{{Pattern: "eu-\x1b*", Placement: "eu"}}},
 	}
-	if c.changed != nil || c.split {
+	if c.many {
+		first.Shards = []uint32{1, 3, 4}
+	} else if c.changed != nil || c.split {
 		if c.changed.GetRegions() != nil {
 			first.Regions, first.Voters = c.changed.GetRegions().GetNames(), 3
 		}
@@ -98,8 +101,8 @@ func TestCommands(t *testing.T) {
 		says      []string
 		sent      *rpc.ChangePlacement
 	}{
-		"list":    {args: "list", core: &core{}, says: []string{"default any all all 1 region region in place", "eu eu eu 3 1 zone zone in place"}},
-		"show":    {args: "show eu", core: &core{}, says: []string{`rooms eu-\x1b*`, "only in eu since 2001-09-", "2 17 0 B zone a a (eu) -"}},
+		"list":    {args: "list", core: &core{}, says: []string{"default any all all 1 region region in place", "eu eu eu 3 1 zone nothing in place"}},
+		"show":    {args: "show eu", core: &core{}, says: []string{`rooms eu-\x1b*`, "only in eu since 2001-09-", "2 17 0 B nothing a a (eu) -"}},
 		"JSON":    {args: "show eu -o json", core: &core{}, says: []string{`"confined_since": "2001-09-09T01:46:40Z"`}},
 		"unknown": {args: "show mars", core: &core{}, fails: true, says: []string{`unknown placement "mars"`}},
 		"a change waits": {
@@ -117,6 +120,7 @@ func TestCommands(t *testing.T) {
 			args: "add ap --voters all --learners 0 --dry-run", core: &core{}, says: []string{"nothing was changed"},
 			sent: &rpc.ChangePlacement{Name: "ap", Create: true, DryRun: true, Voters: new(uint32(0)), Learners: new(uint32(0))},
 		},
+		"fewer":      {args: "set default --shards 2 --dry-run", core: &core{many: true}, says: []string{"keeps its 3 shards, because shards are never merged"}},
 		"refused":    {args: "add ap", core: &core{refusal: "too few nodes"}, fails: true, says: []string{"too few nodes"}},
 		"exists":     {args: "add eu", core: &core{}, fails: true, says: []string{"already a placement eu"}},
 		"no flags":   {args: "set eu", core: &core{}, fails: true, says: []string{"say what to change"}},

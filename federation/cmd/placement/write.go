@@ -48,7 +48,7 @@ func printPlacement(c operator.Call, p *view.Placement) error {
 		}
 		for _, s := range p.Details {
 			if len(s.Voters) == 0 {
-				row(table, s.Shard, "?", "?", "?", "", "no replica answers", "")
+				row(table, s.Shard, "?", "?", s.Survives, "", "no replica answers", "")
 				continue
 			}
 			row(table, s.Shard, s.Rooms, human.Size(s.Bytes), s.Survives, s.Leader, nodes(s.Voters), nodes(s.Learners))

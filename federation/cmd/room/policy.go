@@ -1,12 +1,17 @@
 package room
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
 	"reflect"
 	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
@@ -43,9 +48,15 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 	return writePolicies(c.Out, table)
 }
 
+type policyOptions struct {
+	operator.Options `yaml:",inline"`
+
+	DryRun bool `yaml:"dry_run" help:"only check the policies, and say whether rooms would move"`
+}
+
 // setPolicies replaces the whole table. If the file has a version, it does so only if
 // the table has not been changed since that version.
-func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) error {
+func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	path, file := c.Args[0], policyFile{Version: noVersion}
 	if err := config.ReadYAML(path, &file); err != nil {
 		return &ops.UsageError{Err: err}
@@ -64,7 +75,17 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 	if file.Version == noVersion {
 		put.Expect = old.GetVersion()
 	}
-	res, err := view.SetPolicies(ctx, c.Core, put)
+	var plan *rpc.PolicyPlan
+	if o.DryRun || view.MovesRooms(old.GetPolicies(), put.GetPolicies()) {
+		plan, err = c.Core.PlanPolicies(ctx, put)
+	}
+	res := plan.GetResult()
+	switch outdated := status.Code(err) == codes.Unimplemented; {
+	case outdated && o.DryRun:
+		return errors.New("--dry-run works once the core nodes are upgraded; nothing was changed")
+	case (outdated || err == nil) && !o.DryRun:
+		res, err = view.SetPolicies(ctx, c.Core, put)
+	}
 	if err != nil {
 		return err
 	}
@@ -77,11 +98,32 @@ func setPolicies(ctx context.Context, c operator.Call, _ *operator.Options) erro
 	default:
 		return res.Err()
 	}
-	result, note := map[string]any{"version": res.GetVersion(), "count": len(put.GetPolicies())}, ""
-	if view.MovesRooms(old.GetPolicies(), put.GetPolicies()) {
-		result["moves_rooms"], note = true, "\nrooms whose placement has changed now move there; barrage placement list shows the progress"
+	result := map[string]any{"count": len(put.GetPolicies())}
+	if len(plan.GetPlacements()) > 0 {
+		result["moves_rooms"], result["placements"], result["new_shards"] = true, plan.GetPlacements(), plan.GetNewShards()
+	}
+	if o.DryRun {
+		return c.Printf(result, "the policies are valid; nothing was changed%s", cmp.Or(moves(plan, "would"), "\nno room would move"))
+	}
+	result["version"] = res.GetVersion()
+	note := moves(plan, "will")
+	for _, name := range plan.GetPlacements() {
+		note += fmt.Sprintf("\nfollow the move with barrage placement show %s --wait", operator.Printable(name))
 	}
 	return c.Printf(result, "%s in force, version %d%s", human.Count(len(put.GetPolicies()), "policy is", "policies are"), res.GetVersion(), note)
+}
+
+// moves describes a plan in lines that each begin with a line break.
+func moves(plan *rpc.PolicyPlan, will string) string {
+	if len(plan.GetPlacements()) == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("\nrooms of %s %s move to %s", human.Count(len(plan.GetShards()), "shard", "shards"), will,
+		operator.Printable(strings.Join(plan.GetPlacements(), ", ")))
+	if n := plan.GetNewShards(); n > 0 {
+		text += fmt.Sprintf("\nthat %s add up to %s, and shards are never merged", will, human.Count(int(n), "shard", "shards"))
+	}
+	return text
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

@@ -62,8 +62,9 @@ func Command() *cli.Command {
 				},
 				{
 					Name: "set", Args: "FILE", Summary: "Replace all policies with those in a YAML file",
-					About:    "If the file has a version, the command fails when the policies have changed since then.",
-					Examples: "barrage room policy set policies.yaml", Action: operator.Do(plain, setPolicies),
+					About:    "If the file has a version, the command fails when the policies have changed since then.\nRooms move if they get another placement. That can add shards, which are never merged.",
+					Examples: "barrage room policy set policies.yaml --dry-run\nbarrage room policy set policies.yaml",
+					Action:   operator.Do(policyOptions{Options: plain}, setPolicies),
 				},
 			}},
 			{

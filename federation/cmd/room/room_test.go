@@ -48,7 +48,7 @@ func (o *operator) ShowRoom(_ context.Context, r *rpc.HeadRequest) (*rpc.RoomDet
 		return &rpc.RoomDetail{Code: uint32(protocol.NotFound)}, nil
 	}
 	return &rpc.RoomDetail{
-		Room: "lobby", Shard: 3, Epoch: 35, First: 1, Head: 3, Survive: "region", Leader: "c2", RecoveryTimeMs: 5000,
+		Room: "lobby", Shard: 3, Epoch: 35, First: 1, Head: 3, Survive: "region", Leader: "c2", RecoveryTimeMs: 5000, Placement: "tokyo", Home: "ap-east",
 		Policy: &rpc.Policy{Pattern: "*", RetainMessages: 1000, Verbs: []string{"join"}, Reactions: []string{"heart", "clap"}},
 	}, nil
 }
@@ -172,7 +172,7 @@ func TestShow(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"3, led by c2", "a region", "recovery point", "5s", "1 to 3", "z", "heart, clap"} {
+	for _, want := range []string{"3, led by c2", "a region", "recovery point", "5s", "1 to 3", "z", "heart, clap", "tokyo", "ap-east"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing:\n%s", want, out)
 		}

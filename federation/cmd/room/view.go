@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -20,7 +21,7 @@ func writeRooms(w io.Writer, rooms []view.Room) error {
 	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tSIZE\tACTIVE\tSURVIVE") // Flush returns any error
 	for _, r := range rooms {
 		_, _ = fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\t%s\t%s\n", operator.Printable(r.Room), r.Shard, r.First, r.Head, r.Members, human.Size(r.Bytes),
-			human.Time(r.Active), r.Survive)
+			human.Time(r.Active), r.Survives())
 	}
 	return t.Flush()
 }
@@ -48,13 +49,21 @@ func writeRoom(w io.Writer, r view.Room) error {
 		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush returns any error
 	}
 	row("room", "%s", operator.Printable(r.Room))
+	if r.Placement != "" {
+		row("placement", "%s", operator.Printable(r.Placement))
+		row("home", "%s", operator.Printable(cmp.Or(r.Home, "any region")))
+	}
 	row("shard", "%d, led by %s", r.Shard, cmp.Or(r.Leader, "nobody at the moment"))
 	row("epoch", "%s", r.Epoch)
 	row("history", "%d to %d, %s", r.First, r.Head, human.Size(r.Bytes))
 	row("members", "%d", r.Members)
 	row("created", "%s", human.Time(r.Created))
 	row("active", "%s", human.Time(r.Active))
-	row("survives the loss of", "a %s", r.Survive)
+	if r.Survives() == rpc.SurviveNothing {
+		row("survives the loss of", "no voter: its shard has only %d", r.Voters)
+	} else {
+		row("survives the loss of", "a %s", r.Survive)
+	}
 	row("recovery point", "%s", milliseconds(r.RecoveryPointMS))
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
 	if p := r.Policy; p != nil {

@@ -863,7 +863,11 @@ function edit(old) {
       field("Home region", home, "Its rooms are led there. Empty: any region."),
       field("Survive", survive, "With zone, all voters are in the home region."),
       may("admin") && field("Only these regions", regions, "They alone may store its rooms. Empty: all."),
-      field("Voters", voters),
+      field(
+        "Voters",
+        voters,
+        old?.voters === 0 ? "If you change Survive, the regions or Learners, each shard gets 3." : void 0
+      ),
       field("Learners", learners, "Copies outside the home region, without a vote."),
       field("Shards, at least", shards3, "Shards are never merged again.")
     ],
@@ -872,6 +876,7 @@ function edit(old) {
       async run() {
         const edited = Object.entries(read()).filter(([key, value]) => `${value}` !== `${before.get(key)}`);
         if (old && edited.length === 0) return;
+        if (!old && /^\.{0,2}$/.test(name.value.trim())) throw new Error("a name must begin with a letter or digit");
         await change(old ? "PATCH" : "POST", path(old?.name ?? name.value.trim()), Object.fromEntries(edited));
       }
     }
@@ -894,18 +899,28 @@ function stored({ regions, confined_since }) {
   const where = regions.join(", ");
   return confined_since ? [`Only in ${where}`, el("small", {}, `since ${clock(confined_since)}`)] : tag(`Not yet only in ${where}`, "warn");
 }
-var survives = (now, goal) => now === "zone" && goal === "region" ? tag("zone, not region", "warn") : now ?? "–";
+function survives(now, p) {
+  const alone = p.voters === 0 && p.shard_details.every((s) => s.voters.length === 1 && s.learners.length === 0);
+  if (!now) return "–";
+  return now === p.goal || now === "region" || alone ? now : tag(`${now}, not ${p.goal}`, "warn");
+}
 function placements({ placements: all2 }) {
   const operator = may("operator");
   const rows = all2.map((p) => {
     const builtIn = p.name === "default";
-    const remove2 = confirm2("Remove", `Remove ${p.name}?`, "This works only if no policy chooses it.", "DELETE", path(p.name));
+    const remove2 = confirm2(
+      "Remove",
+      `Remove ${p.name}?`,
+      "No policy may choose it, and its rooms must have left.",
+      "DELETE",
+      path(p.name)
+    );
     const controls3 = buttons(
       button("Change", () => edit(p)),
       may("admin") && !builtIn && remove2
     );
     const rooms = [...p.patterns, ...builtIn ? ["all without a policy"] : []].join(", ") || "No policy chooses it";
-    const cells = [el("b", {}, p.name), rooms, p.home ?? "any", survives(p.survives, p.goal), stored(p), state(p)];
+    const cells = [el("b", {}, p.name), rooms, p.home ?? "any", survives(p.survives, p), stored(p), state(p)];
     return { key: p.name, cells: operator ? [...cells, controls3] : cells };
   });
   const paused = all2.some((p) => p.paused);
@@ -925,14 +940,16 @@ function shards2({ placements: all2 }) {
       const cells = [
         el("b", {}, `${s.shard}`),
         p.name,
-        number(s.rooms),
-        number(s.bytes / MIB, " MiB"),
-        survives(s.survives, p.goal),
+        s.voters.length ? number(s.rooms) : "?",
+        // no replica answers
+        s.voters.length ? number(s.bytes / MIB, " MiB") : "?",
+        survives(s.survives, p),
         s.leader ?? tag("no leader", "bad"),
         nodes2(s.voters),
         nodes2(s.learners)
       ];
-      const split = confirm2("Split", `Split shard ${s.shard}?`, effect, "POST", `v1/shards/${s.shard}/split`);
+      const target = `v1/shards/${s.shard}/split`;
+      const split = s.splits ? button("Cancel split", () => act("The split is cancelled, unless it was just done.", change("DELETE", target))) : confirm2("Split", `Split shard ${s.shard}?`, effect, "POST", target);
       return { key: `${s.shard}`, cells: operator ? [...cells, split] : cells };
     })
   );
@@ -1547,9 +1564,11 @@ function facts(r) {
     plural(r.head, "message"),
     `active ${ago(r.active)}`,
     leader,
-    `survives the loss of a ${r.survive}`
+    r.placement !== "default" && r.placement && `placement ${r.placement}`,
+    r.home && `home ${r.home}`,
+    r.voters && r.voters < 3 ? `needs ${r.voters === 1 ? "its only voter" : "both its voters"}` : `survives the loss of a ${r.survive}`
   ];
-  return note(all2.join(" · "));
+  return note(all2.filter(Boolean).join(" · "));
 }
 function roomPage(life, room) {
   const source = new Source(life, 3 * SECOND, () => get(roomPath(room)).catch(ifMissing(null)));

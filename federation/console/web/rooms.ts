@@ -14,6 +14,9 @@ export interface Room {
   members: number;
   active: string;
   survive: string;
+  voters?: number;
+  placement?: string;
+  home?: string;
 }
 
 const BUSIEST = 10;

@@ -22,6 +22,7 @@ interface Shard {
   voters: Node[];
   learners: Node[];
   survives: string;
+  splits?: boolean;
 }
 
 interface Wish {
@@ -76,7 +77,11 @@ function edit(old?: Placement) {
       field("Home region", home, "Its rooms are led there. Empty: any region."),
       field("Survive", survive, "With zone, all voters are in the home region."),
       may("admin") && field("Only these regions", regions, "They alone may store its rooms. Empty: all."),
-      field("Voters", voters),
+      field(
+        "Voters",
+        voters,
+        old?.voters === 0 ? "If you change Survive, the regions or Learners, each shard gets 3." : undefined,
+      ),
       field("Learners", learners, "Copies outside the home region, without a vote."),
       field("Shards, at least", shards, "Shards are never merged again."),
     ],
@@ -86,6 +91,8 @@ function edit(old?: Placement) {
         // Only what was edited is sent, so that another user's changes stay.
         const edited = Object.entries(read()).filter(([key, value]) => `${value}` !== `${before.get(key)}`);
         if (old && edited.length === 0) return;
+        // These would not reach the server as a name in the path.
+        if (!old && /^\.{0,2}$/.test(name.value.trim())) throw new Error("a name must begin with a letter or digit");
         await change(old ? "PATCH" : "POST", path(old?.name ?? name.value.trim()), Object.fromEntries(edited));
       },
     },
@@ -114,20 +121,30 @@ function stored({ regions, confined_since }: Placement) {
     : tag(`Not yet only in ${where}`, "warn");
 }
 
-const survives = (now: string | undefined, goal: string) =>
-  now === "zone" && goal === "region" ? tag("zone, not region", "warn") : (now ?? "–");
+/** Warns of less than the goal. A cluster of one node is meant to be that way. */
+function survives(now: string | undefined, p: Placement) {
+  const alone = p.voters === 0 && p.shard_details.every((s) => s.voters.length === 1 && s.learners.length === 0);
+  if (!now) return "–";
+  return now === p.goal || now === "region" || alone ? now : tag(`${now}, not ${p.goal}`, "warn");
+}
 
 function placements({ placements: all }: Placements) {
   const operator = may("operator");
   const rows = all.map((p) => {
     const builtIn = p.name === "default";
-    const remove = confirm("Remove", `Remove ${p.name}?`, "This works only if no policy chooses it.", "DELETE", path(p.name));
+    const remove = confirm(
+      "Remove",
+      `Remove ${p.name}?`,
+      "No policy may choose it, and its rooms must have left.",
+      "DELETE",
+      path(p.name),
+    );
     const controls = buttons(
       button("Change", () => edit(p)),
       may("admin") && !builtIn && remove,
     );
     const rooms = [...p.patterns, ...(builtIn ? ["all without a policy"] : [])].join(", ") || "No policy chooses it";
-    const cells = [el("b", {}, p.name), rooms, p.home ?? "any", survives(p.survives, p.goal), stored(p), state(p)];
+    const cells = [el("b", {}, p.name), rooms, p.home ?? "any", survives(p.survives, p), stored(p), state(p)];
     return { key: p.name, cells: operator ? [...cells, controls] : cells };
   });
   const paused = all.some((p) => p.paused);
@@ -150,14 +167,17 @@ function shards({ placements: all }: Placements) {
       const cells = [
         el("b", {}, `${s.shard}`),
         p.name,
-        number(s.rooms),
-        number(s.bytes / MIB, " MiB"),
-        survives(s.survives, p.goal),
+        s.voters.length ? number(s.rooms) : "?", // no replica answers
+        s.voters.length ? number(s.bytes / MIB, " MiB") : "?",
+        survives(s.survives, p),
         s.leader ?? tag("no leader", "bad"),
         nodes(s.voters),
         nodes(s.learners),
       ];
-      const split = confirm("Split", `Split shard ${s.shard}?`, effect, "POST", `v1/shards/${s.shard}/split`);
+      const target = `v1/shards/${s.shard}/split`;
+      const split = s.splits
+        ? button("Cancel split", () => act("The split is cancelled, unless it was just done.", change("DELETE", target)))
+        : confirm("Split", `Split shard ${s.shard}?`, effect, "POST", target);
       return { key: `${s.shard}`, cells: operator ? [...cells, split] : cells };
     }),
   );

@@ -21,9 +21,13 @@ function facts(r: Room | null) {
     plural(r.head, "message"),
     `active ${ago(r.active)}`,
     leader,
-    `survives the loss of a ${r.survive}`,
+    r.placement !== "default" && r.placement && `placement ${r.placement}`,
+    r.home && `home ${r.home}`,
+    r.voters && r.voters < 3
+      ? `needs ${r.voters === 1 ? "its only voter" : "both its voters"}`
+      : `survives the loss of a ${r.survive}`,
   ];
-  return note(all.join(" · "));
+  return note(all.filter(Boolean).join(" · "));
 }
 
 export function roomPage(life: AbortSignal, room: string) {
