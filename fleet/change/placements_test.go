@@ -1,6 +1,7 @@
 package change
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -92,5 +93,37 @@ func TestMistakesInPlacements(t *testing.T) {
 	} {
 		_, err := spec.Parse("fleet.yaml", []byte(strings.Replace(start, "#more", "placements: ["+list+"]", 1)))
 		contains(t, err, want)
+	}
+}
+
+func TestAWaveMustLeaveEachShardAMajority(t *testing.T) {
+	t.Parallel()
+	const (
+		more = "voters: 2}, {name: eu-2, domain: eu-2.example.com, voters: 1}]}\n" +
+			"  - {name: ap, clusters: [{name: ap-1, domain: ap-1.example.com, voters: 5}]}"
+		together, apart = "{regions: [eu, us]}", "{regions: [eu]}" + wave
+	)
+	for _, x := range []struct{ waves, voters, refused, notice string }{
+		{together, "eu-1-0 eu-1-1 us-1-0", "eu, us restart together, and have the majority of a shard of the placement eu", ""},
+		{apart, "eu-1-0 eu-1-1 us-1-0", "", ""},
+		{apart, "eu-1-0 eu-2-0 us-1-0", "", "rooms of the placement eu may pause while voters in eu-1, eu-2 restart together"},
+		{together, "eu-1-0 eu-1-1 ap-1-0", "", ""},
+		{together, "eu-1-0 us-1-0 ap-1-0 ap-1-1 ap-1-2", "", ""},
+	} {
+		edits := []string{"voters: 3}]}", more, "learners: 1, core: ['us-a:7000']", "voters: 1, domain: us-1.example.com", apart, x.waves + ", {regions: [ap]}"}
+		in := input(append(edits, "sha256:1", "sha256:2")...)
+		in.Files, in.Earlier = rendered(edits...), nil
+		c := must(New(in))
+		l, shard := withPlacements(c, inEU()), &rpc.Replicas{Shard: 2}
+		for id := range strings.FieldsSeq(x.voters) {
+			shard.Voters = append(shard.Voters, "core-"+id)
+		}
+		l.Core.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{shard}}
+		p := must(c.Plan(l))
+		contains(t, p.Refused, x.refused)
+		contains(t, p.Steps, x.notice)
+		if x.refused == "" && len(p.Refused) > 0 || x.notice == "" && strings.Contains(fmt.Sprint(p.Steps), "may pause") || !p.Waves {
+			t.Errorf("%v: %+v", x, p)
+		}
 	}
 }
