@@ -118,7 +118,7 @@ func (s source) look(name string, cut uint64, stored bool) (v roomView, err erro
 	s.shard.View(func(m machine.Machine, r machine.Reader) {
 		rooms := m.(*room.Shard)
 		v.Info, v.exists = rooms.Info(name)
-		v.known = v.exists || rooms.LastCut() <= cut // otherwise the room may be in another shard
+		v.known = v.exists || !rooms.CutSince(cut) // otherwise the room may be in another shard
 		if stored && (v.Configured || v.Reviewed) {
 			if v.settings, err = room.ReadSettings(r, name); err == nil && v.Reviewed {
 				v.review, err = room.ReadReviewState(r, name)

@@ -108,6 +108,9 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 
 // comeBack prepares the empty log of a replica that was deleted earlier.
 func (s *Shard) comeBack(lastTerm uint64) error {
+	if plantedForgottenVotes {
+		return os.Remove(deletedFile(s.node.cfg.Dir, s.id))
+	}
 	if err := s.abstention.set("this node had deleted its replica"); err != nil {
 		return err
 	}

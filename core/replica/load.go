@@ -99,6 +99,9 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if err := s.markBirth(); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, storeError(err))
 	}
+	if plantedSecondGroup && !slices.Contains(n.cfg.Shards, id) {
+		_ = s.bootstrap([]Peer{{ID: n.cfg.Node, Address: n.cfg.Address, Voter: true}})
+	}
 	if err := s.loadState(born); err != nil {
 		return nil, storeError(err)
 	}

@@ -9,13 +9,21 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// This file contains a deliberate bug, which the end-to-end check must find. It is only in binaries that are built
-// with the tag plantedbugs, and is active only if BARRAGE_PLANT names it.
+// This file contains deliberate bugs, which the tests must find. They are only in binaries that are built with the tag
+// plantedbugs, and are active only if BARRAGE_PLANT names one.
 //
 // ack-before-commit violates the guarantee that no acknowledged message is lost (C4). The leader applies and
 // acknowledges an entry as soon as its own log has it, without waiting for a majority.
+//
+// second-group: a node that gets a shard later bootstraps it, and does not wait for the shard's leader.
+//
+// forget-votes: a deleted replica comes back without its term, and votes at once.
 
-var plantedAck = os.Getenv("BARRAGE_PLANT") == "ack-before-commit"
+var (
+	plantedAck            = os.Getenv("BARRAGE_PLANT") == "ack-before-commit"
+	plantedSecondGroup    = os.Getenv("BARRAGE_PLANT") == "second-group"
+	plantedForgottenVotes = os.Getenv("BARRAGE_PLANT") == "forget-votes"
+)
 
 // early holds the channel that waits for an entry's effects, by the address of the first byte of its payload.
 var early sync.Map // *byte → chan any

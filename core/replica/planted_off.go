@@ -9,3 +9,5 @@ import "github.com/hashicorp/raft"
 func plantEarlyAck(*raft.ApplyFuture, []byte) {}
 
 func plantEarlyApply(*Shard, []*raft.Log) {}
+
+const plantedSecondGroup, plantedForgottenVotes = false, false

@@ -38,6 +38,10 @@ type askedCut struct {
 // split that made it.
 func (s *Shard) LastCut() uint64 { return s.cuts.last }
 
+// CutSince reports whether the shard has carried out a newer cut than a reader's routes have. Then a room that it lacks
+// may have moved.
+func (s *Shard) CutSince(cut uint64) bool { return s.cuts.last > cut && !plantDropped }
+
 // Decision returns the command that has decided the newest cut, or nil. It is shared and never changed.
 func (s *Shard) Decision() *rpc.CutShard { return s.cuts.decided }
 

@@ -12,9 +12,12 @@ import "os"
 //
 // reuse-seq violates the guarantee that a seq has only one message (C1), and therefore also that no acknowledged
 // message is lost (C4). A loaded room loses its newest block, and assigns the same seqs to the next messages.
+//
+// moved-looks-dropped: a shard does not tell readers with older routes that a cut has taken rooms from it.
 var (
-	plantForget = os.Getenv("BARRAGE_PLANT") == "forget-keys"
-	plantReuse  = os.Getenv("BARRAGE_PLANT") == "reuse-seq"
+	plantDropped = os.Getenv("BARRAGE_PLANT") == "moved-looks-dropped"
+	plantForget  = os.Getenv("BARRAGE_PLANT") == "forget-keys"
+	plantReuse   = os.Getenv("BARRAGE_PLANT") == "reuse-seq"
 )
 
 // plantForgottenKey replaces the hash of a loaded key by one that matches no publish.

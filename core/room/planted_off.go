@@ -7,3 +7,5 @@ package room
 func plantForgottenKey(*keyHash) {}
 
 func plantReusedSeq(*Shard) {}
+
+const plantDropped = false

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"syscall"
@@ -75,6 +77,31 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 					t.Logf("such as %s", v)
 					break
 				}
+			}
+		})
+	}
+}
+
+// The bugs of shards that move show only in a short moment or after several steps, which tests of core provoke. Each of
+// these must pass in the same build without its bug.
+func TestFullPlantedBugsOfGrowthAreCaught(t *testing.T) {
+	for _, bug := range []struct{ name, pkg, test, says string }{
+		{"second-group", "core/replica", "TestOnlyTheFirstShardsAreBootstrapped", "a group of its own"},
+		{"forget-votes", "core/replica", "TestAReplicaThatComesBackElectsNoStalePeer", "lacks an acknowledged entry was elected"},
+		{"moved-looks-dropped", "core", "TestQuietRoomsStayAndAreDeliveredThroughSplits", "looks dropped"},
+	} {
+		t.Run(bug.name, func(t *testing.T) {
+			run := func(plant string) (string, error) {
+				cmd := exec.CommandContext(t.Context(), "go", "test", "-C", "../../..", "-vet=off", "-count=1", "-v", "-tags", "grpcnotrace,plantedbugs", "-run", "^"+bug.test+"$", "./"+bug.pkg)
+				cmd.Env = append(os.Environ(), "BARRAGE_PLANT="+plant)
+				out, err := cmd.CombinedOutput()
+				return string(out), err
+			}
+			if out, err := run(""); err != nil || !strings.Contains(out, "--- PASS: "+bug.test) {
+				t.Fatalf("without the bug: %v\n%s", err, out)
+			}
+			if out, err := run(bug.name); err == nil || !strings.Contains(out, bug.says) {
+				t.Errorf("%s does not say %q: %v\n%s", bug.test, bug.says, err, out)
 			}
 		})
 	}
