@@ -4,10 +4,13 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/cmd/placement"
+	rooms "github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/client"
 )
@@ -29,6 +32,22 @@ func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
 	var ap view.Placement
 	if err := json.Unmarshal([]byte(out.String()), &ap); err != nil || len(ap.Details) != 1 || ap.Details[0].Leader != "core-ap" || ap.Details[0].Rooms == 0 {
 		t.Errorf("ap-lobby is not led in ap: %v\n%s", err, &out)
+	}
+	policies := filepath.Join(t.TempDir(), "policies.yaml")
+	if err := os.WriteFile(policies, []byte("policies: [{pattern: 'jp-*', placement: ap}, {pattern: 'ap-*', placement: ap}, {pattern: 'eu-*', placement: eu}, {pattern: 'us-*', placement: us}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][2]string{
+		{"policy set " + policies + " --dry-run", "nothing was changed rooms of"},
+		{"policy show", "pattern: 'bench-*'"}, // the old ones
+		{"show ap-lobby", "placement ap home ap"},
+		{"policy set " + policies, "never merged follow the move with barrage placement show ap --wait"},
+	} {
+		out.Reset()
+		err := rooms.Command().Run(t.Context(), append(strings.Fields(c[0]), dev.shell(t).flags...), &out, io.Discard)
+		if err != nil || !strings.Contains(strings.Join(strings.Fields(out.String()), " "), c[1]) {
+			t.Errorf("room %s: %v, want %q in\n%s", c[0], err, c[1], &out)
+		}
 	}
 	for name, home := range map[string]string{"ap-lobby": "ap", "lobby": "eu"} {
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+dev.hosts()[1]+"/dev/home?room="+name, nil)

@@ -135,9 +135,22 @@ await run(async () => {
     await button(dialog(page), "Change").click();
     await says(panel(page, "Shards").locator("tr[data-key='1'] [data-label=Leader]"), "core-eu");
     await button(page, "Pause moves").click();
+    const shard = panel(page, "Shards").locator("tr[data-key='1']");
+    await button(shard, "Split").click();
+    await confirm(page, "Split");
+    await says(row, "waiting");
+    await looksRight(page, "placements-waiting");
+    await button(shard, "Cancel split").click();
+    await button(shard, "Split").waitFor();
     await button(page, "Resume moves").click();
     await says(row, "in place");
     await looksRight(page, "placements");
+  });
+  await step("the dev page shows the home of a room", async () => {
+    const visitor = await open(`http://${us}/?room=ap-lobby`);
+    await says(visitor, "home: ap");
+    await looksRight(visitor, "dev-home");
+    await visitor.context().close();
   });
   await step("a region is drained by keyboard, and only when somebody says yes", async () => {
     await go(page, "Overview");
