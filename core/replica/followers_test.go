@@ -361,3 +361,20 @@ func TestWhenADiskIsSlow(t *testing.T) {
 		}
 	}
 }
+
+func TestAHeartbeatDoesNotMakeALeaderlessReplicaHealthy(t *testing.T) {
+	t.Parallel()
+	c, a := one(t, nil)
+	b := c.must(c.open("b", "", nil))
+	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address, Voter: true})
+	s := b.Shard(1)
+	leaderless := func() bool { return testutil.ToFloat64(s.metrics.problem.WithLabelValues("no_leader")) == 1 }
+	eventually(t, "b to serve", func() bool { return s.Problem() == nil && !leaderless() })
+	c.stop("a")
+	eventually(t, "b to report that it has no leader", leaderless)
+	now := time.Now()
+	s.lag.hear(s.AppliedIndex()+100, s.AppliedIndex(), now)
+	if !s.behind(now) {
+		t.Error("it lacks 100 entries, and counts as caught up")
+	}
+}

@@ -12,7 +12,7 @@ const maxLagSamples = 256
 type lag struct {
 	mu      sync.Mutex // guards the fields below
 	waiting []lagSample
-	once    bool // whether the replica has reached a position of its leader since it started
+	once    bool // whether the replica has reached a position of its leader since it started, or had no leader
 }
 
 type lagSample struct {
@@ -30,6 +30,14 @@ func (l *lag) hear(index, applied uint64, now time.Time) {
 	l.drop(applied)
 }
 
+// lostLeader ends the time that a lag may last unnoticed. A replica whose answers are lost hears a heartbeat now and
+// then, and must not look healthy after each one.
+func (l *lag) lostLeader() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.once = false
+}
+
 // drop is called with mu held.
 func (l *lag) drop(applied uint64) {
 	for len(l.waiting) > 0 && l.waiting[0].index <= applied {
@@ -37,7 +45,8 @@ func (l *lag) drop(applied uint64) {
 	}
 }
 
-// at returns the lag. If starting is true, it is only a lower bound: the entries may be from before the start.
+// at returns the lag. If starting is true, it is only a lower bound: the entries may be from before the start,
+// or from a time without a leader.
 func (l *lag) at(applied uint64, now time.Time) (d time.Duration, starting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

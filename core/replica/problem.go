@@ -47,6 +47,9 @@ func (s *Shard) reportProblem(now time.Time) {
 	s.metrics.lag.Set(lag.Seconds())
 	s.checkAddress()
 	problem := s.Problem()
+	if errors.Is(problem, ErrNoLeader) {
+		s.lag.lostLeader()
+	}
 	for reason, holds := range map[string]bool{
 		"stopped": errors.Is(problem, ErrStopped), "no_leader": errors.Is(problem, ErrNoLeader), "slow_disk": s.slowDisk(now),
 		"behind": s.behind(now), "no_vote": s.abstention.isSet(), "differs": s.differs.isSet() || s.Disputed(),
