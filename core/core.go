@@ -247,7 +247,7 @@ func (c *Core) Failed() <-chan error { return c.fatal }
 func (c *Core) becomeMember(ctx context.Context) {
 	var logged time.Time
 	led := time.Now() // when control last had a leader
-	for !c.server.Members().Member() {
+	for !c.server.Members().Joined() {
 		err := c.makeCluster(ctx)
 		if err == nil {
 			err = c.server.Members().Join(ctx, c.member.Cluster, c.seeds())
@@ -290,7 +290,7 @@ func (c *Core) pause(ctx context.Context, most time.Duration) bool {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	end := time.Now().Add(most)
-	for time.Now().Before(end) && !c.server.Members().Member() {
+	for time.Now().Before(end) && !c.server.Members().Joined() {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -48,6 +49,24 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 	if got := f.texts(room, 1, 1); got[0] != "kept" {
 		t.Fatalf("the new replica has %q", got)
 	}
+
+	// An interrupted join leaves a member beside another id of its name.
+	left := &rpc.Node{Id: "n3.9", Address: "127.0.0.1:1", Region: "local", Level: rpc.Level}
+	has := func(removed bool) bool {
+		state, _ := n.State()
+		return slices.ContainsFunc(state.GetNodes(), func(m *rpc.Node) bool { return m.GetId() == left.Id && m.GetRemoved() == removed })
+	}
+	eventually(t, "the other id is recorded", func() bool {
+		for _, m := range c.nodes {
+			_, _ = rpc.NewPeerClient(c.dial(m, pki.Core, "n3")).Propose(t.Context(), members.PutNode("test", left))
+		}
+		return has(false)
+	})
+	if err := n.Close(); err != nil { // a kill could lose the record
+		t.Fatal(err)
+	}
+	c.start(n)
+	eventually(t, "the other id is removed", func() bool { return has(true) })
 }
 
 // A drill begins a moment after it is announced, and its node still answers then.

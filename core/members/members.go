@@ -83,6 +83,10 @@ func (m *Manager) Member() bool {
 	})
 }
 
+// Joined is Member, but also false while the cluster still has an earlier ID of this node. That remains if a join has
+// failed after it added this one.
+func (m *Manager) Joined() bool { return m.Member() && len(m.predecessors(m.shards.Self())) == 0 }
+
 // missing returns the entry for a node that a shard's members lack. With a layout, joining only adds a node to control,
 // and corrects its address.
 func (m *Manager) missing(shard *replica.Shard, node *rpc.Node) (_ replica.Peer, missing bool) {
