@@ -79,8 +79,8 @@ func TestFullGrowthNineNodes(t *testing.T) {
 			c.fillInChunks(t, *growthRooms, 1)
 			for i, p := range c.cores {
 				f := c.usageOf(t, p)
-				t.Logf("%s: %.0f MB on disk, %.0f MB of RssAnon (%.0f when empty), %.1f s applying, %.1f s of CPU time",
-					p.name, f.disk/1e6, f.memory/1e6, empty[i].memory/1e6, f.applying-empty[i].applying, (f.cpu - empty[i].cpu).Seconds())
+				t.Logf("%s: %.0f MB on disk, %.0f MB of RssAnon (%.0f when empty), %.0f MB of live heap, %.1f s applying, %.1f s of CPU time",
+					p.name, f.disk/1e6, f.memory/1e6, empty[i].memory/1e6, f.heap/1e6, f.applying-empty[i].applying, (f.cpu - empty[i].cpu).Seconds())
 			}
 		})
 	}
@@ -176,12 +176,13 @@ func printLatencies(t *testing.T, what string, list []time.Duration) {
 
 // A nodeUsage is what a core node has used so far, in bytes and seconds.
 type nodeUsage struct {
-	disk, memory, applying float64
-	cpu                    time.Duration
+	disk, memory, heap, applying float64
+	cpu                          time.Duration
 }
 
 var (
 	anonymousKB  = regexp.MustCompile(`RssAnon:\s+(\d+)`)
+	heapBytes    = regexp.MustCompile(`# HeapAlloc = (\d+)`)
 	applySeconds = regexp.MustCompile(`barrage_replica_apply_seconds_sum\S* (\S+)`)
 )
 
@@ -202,6 +203,9 @@ func (c *cluster) usageOf(t *testing.T, p *process) (f nodeUsage) {
 	metrics, err := fetch(t.Context(), "http://"+p.ops+"/metrics")
 	succeed(t, err)
 	f.cpu, f.memory, f.applying = used.CPU, 1024*sum(anonymousKB, string(status)), sum(applySeconds, metrics)
+	profile, err := fetch(t.Context(), "http://"+p.ops+"/debug/pprof/heap?gc=1&debug=1")
+	succeed(t, err)
+	f.heap = sum(heapBytes, profile)
 	_ = filepath.WalkDir(filepath.Join(c.dir, p.name), func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			if info, err := d.Info(); err == nil {
