@@ -218,6 +218,6 @@ func (s *site) removal(t *testing.T) {
 		})
 	}
 	s.ap.until(t, "DELETE /v1/nodes/core-ap", "", http.StatusNotFound)
-	s.us.until(t, "POST /v1/drill", `{"part":"core","name":"core-eu","for_ms":1000}`, http.StatusConflict, "no majority")
+	s.us.until(t, "POST /v1/drill", `{"part":"core","name":"core-eu","for_ms":1000}`, http.StatusConflict, "control", "too few voters would remain")
 	s.says(t, "two are enough", false)
 }
