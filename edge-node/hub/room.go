@@ -192,9 +192,8 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.flushed < r.tail.head && !r.flushing {
 		r.schedule(now)
 	}
-	seen := max(r.joinHead, r.tail.head-uint64(added))
+	r.countRepeats(b.GetRecords(), max(r.joinHead, r.tail.head-uint64(added)), now)
 	r.mu.Unlock()
-	r.countRepeats(b.GetRecords(), seen, now)
 	r.hub.answerJoins(waiters)
 }
 

@@ -152,6 +152,7 @@ func (r *Room) setReview(is *wire.ReviewState) {
 }
 
 // countRepeats shows the guard the messages after a seq. So repeats count over all edges, although each judges alone.
+// Caller holds mu, so that no member can get a message, and repeat it, before it is counted.
 func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 	table := r.hub.policies.Load()
 	if table == nil {
