@@ -120,7 +120,7 @@ func (o operatorService) purge(ctx context.Context, name string, req *rpc.EraseU
 		return &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: err.Error()}
 	case code != protocol.OK && code != protocol.NotFound:
 		return &rpc.Refusal{Code: uint32(code), Message: res.GetMessage()}
-	case code == protocol.OK && !res.GetResult().GetDuplicate(): // a duplicate: the replica did not have the last purge yet
+	case code == protocol.OK: // also a duplicate: a purge is sent again if the leader changes before it answers
 		out.Rooms = append(out.Rooms, name)
 	}
 	return nil
