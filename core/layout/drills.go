@@ -16,7 +16,7 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 		outages = []*rpc.Drill{{Part: rpc.PartRegion, Name: d.GetName()}, {Part: rpc.PartRegion, Name: d.GetOther()}}
 		during = fmt.Sprintf("without the link between %s and %s", d.GetName(), d.GetOther())
 	}
-	var stopped []string
+	var stopped, placements []string
 	for _, s := range shards {
 		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasMajority(state, s.GetVoters(), o) })
 		switch placement := rpc.PlacementOf(state, s.GetShard()); {
@@ -24,12 +24,15 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 		case len(survived) == 0 && placement == nil:
 			stopped = append(stopped, "control")
 		case len(survived) == 0:
-			if name := "the rooms of placement " + placement.GetName(); !slices.Contains(stopped, name) {
-				stopped = append(stopped, name)
+			if !slices.Contains(placements, placement.GetName()) {
+				placements = append(placements, placement.GetName())
 			}
 		case placement == nil && rpc.IsLinkDrill(d) && !slices.ContainsFunc(survived, func(o *rpc.Drill) bool { return hasEdge(state, o) }):
 			return fmt.Errorf("%s, the side with control's majority would have no edge for the clients: start one there first", during)
 		}
+	}
+	if len(placements) > 0 {
+		stopped = append(stopped, "the rooms of placement "+strings.Join(placements, ", "))
 	}
 	if len(stopped) > 0 {
 		return fmt.Errorf("%s, %s would stop, because too few voters would remain: barrage core status lists the voters", during, strings.Join(stopped, " and "))
