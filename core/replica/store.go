@@ -41,8 +41,8 @@ const (
 	keyBirth       = 'b'
 	maxBatchBytes  = 1 << 20 // size of a write batch while a snapshot is loaded
 	// memTableBytes is how much is gathered in memory before it is written to disk. Data that a room deletes before
-	// that is never written.
-	memTableBytes  = 64 << 20
+	// that is never written. A larger value saves no CPU time, and its flushes delay acknowledgements for longer.
+	memTableBytes  = 16 << 20
 	storeOpenFiles = 512
 	// storeFormat is a fixed version, not FormatNewest, because an older Pebble cannot open a newer format. Raise it
 	// only one release after the first release whose Pebble can read the new format. Then a rollback can still open
