@@ -49,6 +49,7 @@ const (
 	Decided          Code = 142
 	SettingsConflict Code = 143
 	QueueFull        Code = 144
+	RoomFull         Code = 145
 
 	RateLimited Code = 200
 	SlowMode    Code = 201
@@ -157,7 +158,7 @@ var codeNames = map[Code]string{
 	EpochChanged: "epoch_changed", RateLimited: "rate_limited", SlowMode: "slow_mode", OutOfOrder: "out_of_order",
 	Overloaded: "overloaded", Unavailable: "unavailable", Timeout: "timeout", Draining: "draining",
 	Muted: "muted", Banned: "banned", Blocked: "blocked", Held: "held", Unchecked: "unchecked",
-	Decided: "decided", SettingsConflict: "settings_conflict", QueueFull: "queue_full", SettingsChanged: "settings_changed",
+	Decided: "decided", SettingsConflict: "settings_conflict", QueueFull: "queue_full", RoomFull: "room_full", SettingsChanged: "settings_changed",
 	KeysFull: "keys_full", DiskFull: "disk_full", Corrupt: "corrupt",
 	Fenced: "fenced", LaneUnknown: "lane_unknown", NotLeader: "not_leader", NoLeader: "no_leader", BadCommand: "bad_command",
 	CloseDraining: "draining", CloseSlow: "slow_consumer", CloseHeartbeat: "heartbeat_timeout",

@@ -195,7 +195,8 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"moderator":true`...)
 	}
 	dst, ok = appendFactsJSON(dst, body)
-	return append(dst, '}'), ok
+	_, _, body, _ = cutFacts(body)
+	return append(appendDanmakuJSON(dst, body), '}'), ok
 }
 
 var bodyNames = [8]string{3: `,"sender":`, 4: `,"name":`, 5: `,"kind":`, 6: `,"text":`}

@@ -178,16 +178,17 @@ func ForEachMarkedRecord(records []byte, visit func(seq uint64, mark RecordMark,
 // message too, so that it stays hidden from other users. If the record is damaged it
 // returns Corrupt and dst unchanged.
 func AppendTombstone(dst, record []byte) ([]byte, error) {
-	return appendTombstone(dst, record, true)
+	return appendTombstone(dst, record, true, nil)
 }
 
 // AppendPurged is AppendTombstone for a message of a user whose messages were all
 // retracted. It leaves out the sender's name as well: that is the user's own text.
 func AppendPurged(dst, record []byte) ([]byte, error) {
-	return appendTombstone(dst, record, false)
+	return appendTombstone(dst, record, false, nil)
 }
 
-func appendTombstone(dst, record []byte, named bool) ([]byte, error) {
+// appendTombstone ends the tombstone with the encoded fields in rest.
+func appendTombstone(dst, record []byte, named bool, rest []byte) ([]byte, error) {
 	r, ok := openRecord(record)
 	var fields bodyFields
 	if !ok || !parseBody(r.body, &fields) {
@@ -197,10 +198,10 @@ func appendTombstone(dst, record []byte, named bool) ([]byte, error) {
 		fields[4] = nil
 	}
 	r.mark.Gone = GoneRetracted
-	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[3]))+fieldLen(len(fields[4])))
+	dst = appendRecordHead(dst, r.seq, r.timeMS, r.mark.size()+fieldLen(len(fields[3]))+fieldLen(len(fields[4]))+len(rest))
 	dst = r.mark.append(dst)
 	dst = appendField(dst, senderTag, fields[3])
-	return appendField(dst, nameTag, fields[4]), nil
+	return append(appendField(dst, nameTag, fields[4]), rest...), nil
 }
 
 // AppendWithheld appends a replacement for users who may not read a record: only its seq

@@ -178,6 +178,15 @@ func RecordSender(record []byte) []byte {
 	return fields[3]
 }
 
+// BodySender returns the sender in a body. It is a part of the body.
+func BodySender(body []byte) []byte {
+	if len(body) < 2 || body[0] != senderTag {
+		return nil
+	}
+	sender, _, _ := cutText(body)
+	return sender
+}
+
 // RecordBody returns the body of a record and the text in it, or nil if the record is
 // damaged. Both are parts of the record.
 func RecordBody(record []byte) (body, text []byte) {

@@ -29,7 +29,7 @@ func CheckProfile(p *wire.Profile) error {
 		return Errorf(BadArgument, "a profile has at most %d badges", MaxBadges)
 	case slices.ContainsFunc(p.GetBadges(), func(b string) bool { return b == "" || len(b) > MaxBadge || CheckKind(b) != nil }):
 		return Errorf(BadArgument, `a badge has 1 to %d ASCII letters, digits and "-_.:/"`, MaxBadge)
-	case color != "" && (len(color) != len("#rrggbb") || color[0] != '#' || strings.Trim(color[1:], "0123456789abcdefABCDEF") != ""):
+	case color != "" && !isColor(color):
 		return Errorf(BadArgument, "color must have the form #rrggbb")
 	case avatar != "" && !validAvatar(avatar):
 		return Errorf(BadArgument, "avatar must be an https URL or a path that begins with /, of at most %d bytes; encode spaces, quotes and brackets with %%", MaxAvatar)

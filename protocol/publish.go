@@ -23,6 +23,7 @@ type Publish struct {
 	Order                       uint64
 	TimeoutMS                   uint32
 	Traceparent                 []byte
+	Danmaku                     *wire.Danmaku // Decode and DecodeJSON leave such a frame to DecodeClient
 }
 
 // A Published is an acknowledgement. Its byte slices are parts of the frame that it was
@@ -47,6 +48,7 @@ const (
 	publishOrderTag   = 6 << 3
 	publishTimeoutTag = 7 << 3
 	publishTraceTag   = 8<<3 | 2
+	publishDanmakuTag = 9<<3 | 2
 
 	publishedRoomTag      = 1<<3 | 2
 	publishedSeqTag       = 2 << 3
@@ -209,8 +211,13 @@ func (p *Published) Decode(frame []byte) bool {
 // AppendPublishProto appends a publish command in the Proto encoding. Unlike AppendClient
 // it allocates nothing, and does not check that strings are valid UTF-8.
 func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
+	var danmaku []byte
+	if p.Danmaku != nil {
+		danmaku = AppendDanmaku(nil, p.Danmaku)[len(danmakuTag)-1:]
+		danmaku[0] = publishDanmakuTag
+	}
 	size := fieldLen(len(p.Room)) + fieldLen(len(p.Key)) + fieldLen(len(p.Kind)) + fieldLen(len(p.Text)) + fieldLen(len(p.Data)) +
-		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent))
+		numberLen(p.Order) + numberLen(uint64(p.TimeoutMs)) + fieldLen(len(p.Traceparent)) + len(danmaku)
 	dst = appendFrameHead(dst, id, publishTag, size)
 	dst = appendField(dst, publishRoomTag, p.Room)
 	dst = appendField(dst, publishKeyTag, p.Key)
@@ -219,7 +226,7 @@ func AppendPublishProto(dst []byte, id uint64, p *wire.Publish) []byte {
 	dst = appendField(dst, publishDataTag, p.Data)
 	dst = appendNumber(dst, publishOrderTag, p.Order)
 	dst = appendNumber(dst, publishTimeoutTag, uint64(p.TimeoutMs))
-	return appendField(dst, publishTraceTag, p.Traceparent)
+	return append(appendField(dst, publishTraceTag, p.Traceparent), danmaku...)
 }
 
 // AppendPublished appends the acknowledgement of the publish with this id. verdict and

@@ -12,8 +12,8 @@ import (
 // once. Edges copy it and never decode it for clients that use protobuf.
 //
 // A run of records is several records one after the other. A body is the part of a
-// message that does not depend on its seq: fields 3 to 7 of barrage.v1.Message. Edges
-// encode the body; core puts seq, time and mark before it.
+// message that does not depend on its seq: fields 3 to 7 of barrage.v1.Message, and in a
+// track field 16. Edges encode the body; core puts seq, time and mark before it.
 
 const (
 	recordTag  = 15<<3 | 2 // 0x7a

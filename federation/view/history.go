@@ -34,6 +34,7 @@ type Message struct {
 	BackEnd   bool              `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
 	Reserved  bool              `json:"reserved,omitempty" doc:"the room's policy reserves its kind for back ends"`
 	Profile   *roomjson.Profile `json:"profile,omitempty"`
+	Danmaku   *roomjson.Danmaku `json:"danmaku,omitempty" doc:"of a comment in a track"`
 }
 
 // ProfileOf decodes a profile. It returns nil if there is none, or if it is damaged.
@@ -56,6 +57,7 @@ func OfRecords(records []byte) ([]Message, error) {
 		messages = append(messages, Message{
 			m.GetSeq(), time.UnixMilli(m.GetTimeMs()).UTC(), m.GetTimeMs(), m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData(),
 			m.GetRetracts(), m.GetGone(), m.GetShadow(), m.GetPurge(), m.GetModerator(), m.GetBackEnd(), m.GetReserved(), roomjson.ProfileOf(m.GetProfile()),
+			roomjson.DanmakuOf(m.GetDanmaku()),
 		})
 	}
 	return messages, nil

@@ -32,10 +32,10 @@ func (c codec) decode(raw []byte) (*wire.ServerFrame, error) {
 func (c codec) appendPublish(dst []byte, id uint64, room string, m *Message, order uint64, timeoutMS uint32) []byte {
 	if c.enc == protocol.JSON {
 		return c.append(dst, &wire.ClientFrame{Id: id, Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{
-			Room: room, Key: m.Key, Kind: m.Kind, Text: m.Text, Data: m.Data, Order: order, TimeoutMs: timeoutMS, Traceparent: m.Traceparent,
+			Room: room, Key: m.Key, Kind: m.Kind, Text: m.Text, Data: m.Data, Order: order, TimeoutMs: timeoutMS, Traceparent: m.Traceparent, Danmaku: m.Danmaku.wire(),
 		}}})
 	}
 	return protocol.AppendPublishProto(dst, id, &wire.Publish{
-		Room: room, Key: m.Key, Kind: m.Kind, Text: m.Text, Data: m.Data, Order: order, TimeoutMs: timeoutMS, Traceparent: m.Traceparent,
+		Room: room, Key: m.Key, Kind: m.Kind, Text: m.Text, Data: m.Data, Order: order, TimeoutMs: timeoutMS, Traceparent: m.Traceparent, Danmaku: m.Danmaku.wire(),
 	})
 }

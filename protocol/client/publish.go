@@ -102,6 +102,9 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 	if len(m.Text)+len(m.Data) > protocol.MaxMessage {
 		return nil, nil, protocol.Errorf(protocol.TooLarge, "text and data are %d bytes; the limit is %d", len(m.Text)+len(m.Data), protocol.MaxMessage)
 	}
+	if err := m.Danmaku.check(); err != nil {
+		return nil, nil, err
+	}
 	if len(m.Key) > protocol.MaxKey {
 		return nil, nil, protocol.Errorf(protocol.BadKey, "the key is %d bytes long; the limit is %d", len(m.Key), protocol.MaxKey)
 	}

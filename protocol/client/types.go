@@ -43,6 +43,9 @@ type Message struct {
 	Kind string
 	Text string
 	Data []byte // must not be changed after the call
+	// Danmaku is the position of a comment in a video. A track requires it, and other rooms
+	// refuse it. It must not be changed after the call.
+	Danmaku *Danmaku
 	// Traceparent is for publishes only: the W3C trace context of the caller, such as
 	// 00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01. If the token grants
 	// "trace", the delivery of the message becomes part of that trace. Empty means none.
@@ -277,7 +280,7 @@ func toMessage(epoch string, m *wire.Message) Message {
 	return Message{
 		Seq: m.GetSeq(), Epoch: epoch, Time: time.UnixMilli(m.GetTimeMs()), Sender: m.GetSender(), Name: m.GetName(),
 		Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(), Retracts: m.GetRetracts(), Gone: m.GetGone(), Shadow: m.GetShadow(), Purge: m.GetPurge(),
-		Moderator: m.GetModerator(), BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: toProfile(m.GetProfile()),
+		Moderator: m.GetModerator(), BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: toProfile(m.GetProfile()), Danmaku: toDanmaku(m.GetDanmaku()),
 	}
 }
 

@@ -2524,7 +2524,11 @@ type Policy struct {
 	ReservedKinds  []string               `protobuf:"bytes,26,rep,name=reserved_kinds,json=reservedKinds,proto3" json:"reserved_kinds,omitempty"`     // only back ends may publish messages of these kinds
 	RetractOwn     bool                   `protobuf:"varint,27,opt,name=retract_own,json=retractOwn,proto3" json:"retract_own,omitempty"`             // authors may retract their own messages
 	Spam           []*wire.SpamRule       `protobuf:"bytes,28,rep,name=spam,proto3" json:"spam,omitempty"`
-	Raid           []*wire.SpamRule       `protobuf:"bytes,29,rep,name=raid,proto3" json:"raid,omitempty"` // what raid mode adds; empty: the built-in rules
+	Raid           []*wire.SpamRule       `protobuf:"bytes,29,rep,name=raid,proto3" json:"raid,omitempty"`                                         // what raid mode adds; empty: the built-in rules
+	Track          string                 `protobuf:"bytes,30,opt,name=track,proto3" json:"track,omitempty"`                                       // whether the rooms hold comments on a recorded video: off (also when empty), on, or public: they are read without a token
+	Keep           string                 `protobuf:"bytes,31,opt,name=keep,proto3" json:"keep,omitempty"`                                         // forever: retention is off; retention: it is on; empty: forever in tracks and in rooms that were kept so before
+	QuotaMessages  uint32                 `protobuf:"varint,32,opt,name=quota_messages,json=quotaMessages,proto3" json:"quota_messages,omitempty"` // of a room that is kept forever; 0: the default
+	QuotaBytes     uint64                 `protobuf:"varint,33,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2760,6 +2764,34 @@ func (x *Policy) GetRaid() []*wire.SpamRule {
 		return x.Raid
 	}
 	return nil
+}
+
+func (x *Policy) GetTrack() string {
+	if x != nil {
+		return x.Track
+	}
+	return ""
+}
+
+func (x *Policy) GetKeep() string {
+	if x != nil {
+		return x.Keep
+	}
+	return ""
+}
+
+func (x *Policy) GetQuotaMessages() uint32 {
+	if x != nil {
+		return x.QuotaMessages
+	}
+	return 0
+}
+
+func (x *Policy) GetQuotaBytes() uint64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
 }
 
 // Result answers one command of a Section. code is a row of the code table, 0
@@ -3088,7 +3120,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\areplays\x18\x04 \x01(\x04R\areplays\"X\n" +
 	"\bPolicies\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xb5\a\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xa7\b\n" +
 	"\x06Policy\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x1c\n" +
 	"\tplacement\x18\x02 \x01(\tR\tplacement\x12'\n" +
@@ -3124,7 +3156,12 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\vretract_own\x18\x1b \x01(\bR\n" +
 	"retractOwn\x12(\n" +
 	"\x04spam\x18\x1c \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\x12(\n" +
-	"\x04raid\x18\x1d \x03(\v2\x14.barrage.v1.SpamRuleR\x04raid\"\xa3\x03\n" +
+	"\x04raid\x18\x1d \x03(\v2\x14.barrage.v1.SpamRuleR\x04raid\x12\x14\n" +
+	"\x05track\x18\x1e \x01(\tR\x05track\x12\x12\n" +
+	"\x04keep\x18\x1f \x01(\tR\x04keep\x12%\n" +
+	"\x0equota_messages\x18  \x01(\rR\rquotaMessages\x12\x1f\n" +
+	"\vquota_bytes\x18! \x01(\x04R\n" +
+	"quotaBytes\"\xa3\x03\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +

@@ -38,6 +38,7 @@ const (
 	Core_ReadSettings_FullMethodName    = "/barrage.rpc.v1.Core/ReadSettings"
 	Core_ReadReview_FullMethodName      = "/barrage.rpc.v1.Core/ReadReview"
 	Core_ReadSanctions_FullMethodName   = "/barrage.rpc.v1.Core/ReadSanctions"
+	Core_ReadTrack_FullMethodName       = "/barrage.rpc.v1.Core/ReadTrack"
 )
 
 // CoreClient is the client API for Core service.
@@ -82,6 +83,8 @@ type CoreClient interface {
 	ReadSettings(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SettingsResponse, error)
 	ReadReview(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*ReviewResponse, error)
 	ReadSanctions(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SanctionsResponse, error)
+	// ReadTrack reads comments by their position in the video, from the nearest replica.
+	ReadTrack(ctx context.Context, in *TrackRequest, opts ...grpc.CallOption) (*TrackPage, error)
 }
 
 type coreClient struct {
@@ -257,6 +260,16 @@ func (c *coreClient) ReadSanctions(ctx context.Context, in *RoomRequest, opts ..
 	return out, nil
 }
 
+func (c *coreClient) ReadTrack(ctx context.Context, in *TrackRequest, opts ...grpc.CallOption) (*TrackPage, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TrackPage)
+	err := c.cc.Invoke(ctx, Core_ReadTrack_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // CoreServer is the server API for Core service.
 // All implementations must embed UnimplementedCoreServer
 // for forward compatibility.
@@ -299,6 +312,8 @@ type CoreServer interface {
 	ReadSettings(context.Context, *RoomRequest) (*SettingsResponse, error)
 	ReadReview(context.Context, *RoomRequest) (*ReviewResponse, error)
 	ReadSanctions(context.Context, *RoomRequest) (*SanctionsResponse, error)
+	// ReadTrack reads comments by their position in the video, from the nearest replica.
+	ReadTrack(context.Context, *TrackRequest) (*TrackPage, error)
 	mustEmbedUnimplementedCoreServer()
 }
 
@@ -353,6 +368,9 @@ func (UnimplementedCoreServer) ReadReview(context.Context, *RoomRequest) (*Revie
 }
 func (UnimplementedCoreServer) ReadSanctions(context.Context, *RoomRequest) (*SanctionsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadSanctions not implemented")
+}
+func (UnimplementedCoreServer) ReadTrack(context.Context, *TrackRequest) (*TrackPage, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadTrack not implemented")
 }
 func (UnimplementedCoreServer) mustEmbedUnimplementedCoreServer() {}
 func (UnimplementedCoreServer) testEmbeddedByValue()              {}
@@ -616,6 +634,24 @@ func _Core_ReadSanctions_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Core_ReadTrack_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(TrackRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoreServer).ReadTrack(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Core_ReadTrack_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoreServer).ReadTrack(ctx, req.(*TrackRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Core_ServiceDesc is the grpc.ServiceDesc for Core service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -670,6 +706,10 @@ var Core_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadSanctions",
 			Handler:    _Core_ReadSanctions_Handler,
+		},
+		{
+			MethodName: "ReadTrack",
+			Handler:    _Core_ReadTrack_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

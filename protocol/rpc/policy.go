@@ -96,6 +96,10 @@ var policyRules = []policyRule{
 	{name: "retract_own", level: LevelSettings},
 	{name: "spam", level: LevelSettings, check: func(p *Policy) error { return checkSpam("spam", p.Spam) }},
 	{name: "raid", level: LevelSettings, check: func(p *Policy) error { return checkSpam("raid", p.Raid) }},
+	{name: "track", level: LevelTracks, oneOf: []string{TrackOff, TrackOn, TrackPublic}},
+	{name: "keep", level: LevelTracks, oneOf: []string{KeepForever, KeepRetention}},
+	{name: "quota_messages", level: LevelTracks, most: MaxQuotaMessages},
+	{name: "quota_bytes", level: LevelTracks, most: MaxRetainBytes},
 }
 
 func (r policyRule) field(m protoreflect.Message) protoreflect.FieldDescriptor {
@@ -174,14 +178,14 @@ func CheckPoliciesAt(level uint32, policies []*Policy, placements []*Placement) 
 }
 
 // PoliciesAllowed returns the error for a cluster whose level would ignore reserved kinds, spam
-// rules or retract_own, or nil. It is checked before the policies are written into the log.
+// rules, retract_own or the keys of tracks, or nil. It is checked before the policies are written into the log.
 func PoliciesAllowed(level uint32, policies []*Policy) *protocol.Error {
 	if level >= LevelSettings {
 		return nil
 	}
 	for _, p := range policies {
 		m := p.ProtoReflect()
-		for _, name := range []protoreflect.Name{"reserved_kinds", "retract_own", "spam", "raid"} {
+		for _, name := range []protoreflect.Name{"reserved_kinds", "retract_own", "spam", "raid", "track", "keep", "quota_messages", "quota_bytes"} {
 			if m.Has(m.Descriptor().Fields().ByName(name)) {
 				return protocol.Errorf(protocol.Forbidden, "policy of pattern %.80q: %s needs level %d of the cluster, which uses level %d: upgrade all core nodes and edges, then see barrage core level",
 					p.Pattern, name, LevelSettings, level)

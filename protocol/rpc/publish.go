@@ -49,6 +49,7 @@ func UserInRoom(room, user string) string { return room + "\x00" + user }
 type PublishContent struct {
 	User, Name            string
 	Key, Kind, Text, Data []byte
+	Danmaku               []byte // from protocol.AppendDanmaku
 
 	Rank    uint32 // of the user in the room: see Rank
 	Verdict uint32 // VerdictPass to VerdictRefused
@@ -61,9 +62,14 @@ type PublishContent struct {
 	Reserved bool   // the room's policy reserves its kind
 }
 
+// AppendBody appends the message's body.
+func (m *PublishContent) AppendBody(dst []byte) []byte {
+	return append(protocol.AppendBody(dst, m.User, m.Name, m.Kind, m.Text, m.Data), m.Danmaku...)
+}
+
 // EncodePublish returns an encoded Command with a Publish, in one allocation. A deadline of 0 means none.
 func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
-	body := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data)
+	body := protocol.BodySize(m.User, m.Name, m.Kind, m.Text, m.Data) + len(m.Danmaku)
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
 		protowire.SizeBytes(body) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
@@ -78,7 +84,7 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	b = protowire.AppendString(append(b, publishUser<<3|bytesType), m.User)
 	b = protowire.AppendBytes(append(b, publishKey<<3|bytesType), m.Key)
 	b = protowire.AppendVarint(append(b, publishBody<<3|bytesType), uint64(body))
-	b = protocol.AppendBody(b, m.User, m.Name, m.Kind, m.Text, m.Data)
+	b = m.AppendBody(b)
 	b = appendNumber(b, publishDeadline, uint64(deadlineMS))
 	b = appendNumber(b, publishRank, uint64(m.Rank))
 	b = appendNumber(b, publishVerdict, uint64(m.Verdict))

@@ -2028,7 +2028,8 @@ type Publish struct {
 	TimeoutMs uint32                 `protobuf:"varint,7,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // not appended once this has passed; 0 means the server's default
 	// W3C trace context of the sender: 00-TRACE-SPAN-FLAGS. It counts where the token
 	// grants "trace" and the edge traces at all; otherwise nobody looks at it.
-	Traceparent   string `protobuf:"bytes,8,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent   string   `protobuf:"bytes,8,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Danmaku       *Danmaku `protobuf:"bytes,9,opt,name=danmaku,proto3" json:"danmaku,omitempty"` // required in a track, and refused in other rooms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2117,6 +2118,13 @@ func (x *Publish) GetTraceparent() string {
 		return x.Traceparent
 	}
 	return ""
+}
+
+func (x *Publish) GetDanmaku() *Danmaku {
+	if x != nil {
+		return x.Danmaku
+	}
+	return nil
 }
 
 type Published struct {
@@ -2781,6 +2789,7 @@ type Message struct {
 	Moderator     bool     `protobuf:"varint,13,opt,name=moderator,proto3" json:"moderator,omitempty"`            // its sender was a moderator or an owner: every sample has it
 	BackEnd       bool     `protobuf:"varint,14,opt,name=back_end,json=backEnd,proto3" json:"back_end,omitempty"` // the application's back end has published it, perhaps as another user
 	Profile       *Profile `protobuf:"bytes,15,opt,name=profile,proto3" json:"profile,omitempty"`                 // of the sender
+	Danmaku       *Danmaku `protobuf:"bytes,16,opt,name=danmaku,proto3" json:"danmaku,omitempty"`                 // of a comment in a track
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2920,6 +2929,99 @@ func (x *Message) GetProfile() *Profile {
 	return nil
 }
 
+func (x *Message) GetDanmaku() *Danmaku {
+	if x != nil {
+		return x.Danmaku
+	}
+	return nil
+}
+
+// Danmaku says where and how a comment is shown over a recorded video.
+type Danmaku struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	AtMs  uint32                 `protobuf:"varint,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // position in the video
+	Mode  string                 `protobuf:"bytes,2,opt,name=mode,proto3" json:"mode,omitempty"`              // "scroll" (also when empty), "top" or "bottom"
+	Color string                 `protobuf:"bytes,3,opt,name=color,proto3" json:"color,omitempty"`            // "#rrggbb"; empty: white
+	Size  uint32                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`             // of the font, in pixels; 0: 25
+	// Only an import sets these.
+	WrittenMs     int64  `protobuf:"varint,5,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"` // when the comment was first written; 0: unknown
+	Id            string `protobuf:"bytes,6,opt,name=id,proto3" json:"id,omitempty"`                                 // what its source calls it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Danmaku) Reset() {
+	*x = Danmaku{}
+	mi := &file_protocol_wire_wire_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Danmaku) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Danmaku) ProtoMessage() {}
+
+func (x *Danmaku) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_wire_wire_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Danmaku.ProtoReflect.Descriptor instead.
+func (*Danmaku) Descriptor() ([]byte, []int) {
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Danmaku) GetAtMs() uint32 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *Danmaku) GetMode() string {
+	if x != nil {
+		return x.Mode
+	}
+	return ""
+}
+
+func (x *Danmaku) GetColor() string {
+	if x != nil {
+		return x.Color
+	}
+	return ""
+}
+
+func (x *Danmaku) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Danmaku) GetWrittenMs() int64 {
+	if x != nil {
+		return x.WrittenMs
+	}
+	return 0
+}
+
+func (x *Danmaku) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 // Batch carries consecutive messages, or a sample of them.
 type Batch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2934,7 +3036,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[28]
+	mi := &file_protocol_wire_wire_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2946,7 +3048,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[28]
+	mi := &file_protocol_wire_wire_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2959,7 +3061,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{28}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Batch) GetRoom() string {
@@ -3011,7 +3113,7 @@ type Gap struct {
 
 func (x *Gap) Reset() {
 	*x = Gap{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[29]
+	mi := &file_protocol_wire_wire_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3023,7 +3125,7 @@ func (x *Gap) String() string {
 func (*Gap) ProtoMessage() {}
 
 func (x *Gap) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[29]
+	mi := &file_protocol_wire_wire_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3036,7 +3138,7 @@ func (x *Gap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gap.ProtoReflect.Descriptor instead.
 func (*Gap) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{29}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Gap) GetRoom() string {
@@ -3086,7 +3188,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[30]
+	mi := &file_protocol_wire_wire_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3200,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[30]
+	mi := &file_protocol_wire_wire_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3213,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{30}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Presence) GetRoom() string {
@@ -3160,7 +3262,7 @@ type RoomState struct {
 
 func (x *RoomState) Reset() {
 	*x = RoomState{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	mi := &file_protocol_wire_wire_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3274,7 @@ func (x *RoomState) String() string {
 func (*RoomState) ProtoMessage() {}
 
 func (x *RoomState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[31]
+	mi := &file_protocol_wire_wire_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3287,7 @@ func (x *RoomState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomState.ProtoReflect.Descriptor instead.
 func (*RoomState) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{31}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RoomState) GetRoom() string {
@@ -3258,7 +3360,7 @@ type Rights struct {
 
 func (x *Rights) Reset() {
 	*x = Rights{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[32]
+	mi := &file_protocol_wire_wire_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3270,7 +3372,7 @@ func (x *Rights) String() string {
 func (*Rights) ProtoMessage() {}
 
 func (x *Rights) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[32]
+	mi := &file_protocol_wire_wire_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3283,7 +3385,7 @@ func (x *Rights) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rights.ProtoReflect.Descriptor instead.
 func (*Rights) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{32}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Rights) GetRole() string {
@@ -3331,7 +3433,7 @@ type Moderate struct {
 
 func (x *Moderate) Reset() {
 	*x = Moderate{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[33]
+	mi := &file_protocol_wire_wire_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3343,7 +3445,7 @@ func (x *Moderate) String() string {
 func (*Moderate) ProtoMessage() {}
 
 func (x *Moderate) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[33]
+	mi := &file_protocol_wire_wire_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3356,7 +3458,7 @@ func (x *Moderate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderate.ProtoReflect.Descriptor instead.
 func (*Moderate) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{33}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Moderate) GetRoom() string {
@@ -3428,7 +3530,7 @@ type Moderated struct {
 
 func (x *Moderated) Reset() {
 	*x = Moderated{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[34]
+	mi := &file_protocol_wire_wire_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3542,7 @@ func (x *Moderated) String() string {
 func (*Moderated) ProtoMessage() {}
 
 func (x *Moderated) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[34]
+	mi := &file_protocol_wire_wire_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3555,7 @@ func (x *Moderated) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderated.ProtoReflect.Descriptor instead.
 func (*Moderated) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{34}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Moderated) GetRoom() string {
@@ -3508,7 +3610,7 @@ type Sanction struct {
 
 func (x *Sanction) Reset() {
 	*x = Sanction{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[35]
+	mi := &file_protocol_wire_wire_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3622,7 @@ func (x *Sanction) String() string {
 func (*Sanction) ProtoMessage() {}
 
 func (x *Sanction) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[35]
+	mi := &file_protocol_wire_wire_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3635,7 @@ func (x *Sanction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sanction.ProtoReflect.Descriptor instead.
 func (*Sanction) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{35}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Sanction) GetRoom() string {
@@ -3583,7 +3685,7 @@ type HeartbeatTrial struct {
 
 func (x *HeartbeatTrial) Reset() {
 	*x = HeartbeatTrial{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[36]
+	mi := &file_protocol_wire_wire_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3595,7 +3697,7 @@ func (x *HeartbeatTrial) String() string {
 func (*HeartbeatTrial) ProtoMessage() {}
 
 func (x *HeartbeatTrial) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[36]
+	mi := &file_protocol_wire_wire_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3608,7 +3710,7 @@ func (x *HeartbeatTrial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatTrial.ProtoReflect.Descriptor instead.
 func (*HeartbeatTrial) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{36}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *HeartbeatTrial) GetSilenceMs() uint32 {
@@ -3638,7 +3740,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[37]
+	mi := &file_protocol_wire_wire_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3650,7 +3752,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[37]
+	mi := &file_protocol_wire_wire_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3663,7 +3765,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{37}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Heartbeat) GetIntervalMs() uint32 {
@@ -3713,7 +3815,7 @@ type HeartbeatAck struct {
 
 func (x *HeartbeatAck) Reset() {
 	*x = HeartbeatAck{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[38]
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3725,7 +3827,7 @@ func (x *HeartbeatAck) String() string {
 func (*HeartbeatAck) ProtoMessage() {}
 
 func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[38]
+	mi := &file_protocol_wire_wire_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3738,7 +3840,7 @@ func (x *HeartbeatAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeartbeatAck.ProtoReflect.Descriptor instead.
 func (*HeartbeatAck) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{38}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HeartbeatAck) GetSeq() uint32 {
@@ -3769,7 +3871,7 @@ type Reconnect struct {
 
 func (x *Reconnect) Reset() {
 	*x = Reconnect{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3781,7 +3883,7 @@ func (x *Reconnect) String() string {
 func (*Reconnect) ProtoMessage() {}
 
 func (x *Reconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[39]
+	mi := &file_protocol_wire_wire_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3794,7 +3896,7 @@ func (x *Reconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reconnect.ProtoReflect.Descriptor instead.
 func (*Reconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{39}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Reconnect) GetReason() string {
@@ -3839,7 +3941,7 @@ type Close struct {
 
 func (x *Close) Reset() {
 	*x = Close{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3953,7 @@ func (x *Close) String() string {
 func (*Close) ProtoMessage() {}
 
 func (x *Close) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[40]
+	mi := &file_protocol_wire_wire_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3966,7 @@ func (x *Close) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Close.ProtoReflect.Descriptor instead.
 func (*Close) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{40}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Close) GetCode() uint32 {
@@ -3908,7 +4010,7 @@ type React struct {
 
 func (x *React) Reset() {
 	*x = React{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3920,7 +4022,7 @@ func (x *React) String() string {
 func (*React) ProtoMessage() {}
 
 func (x *React) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[41]
+	mi := &file_protocol_wire_wire_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3933,7 +4035,7 @@ func (x *React) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use React.ProtoReflect.Descriptor instead.
 func (*React) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{41}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *React) GetRoom() string {
@@ -3966,7 +4068,7 @@ type Reacted struct {
 
 func (x *Reacted) Reset() {
 	*x = Reacted{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3978,7 +4080,7 @@ func (x *Reacted) String() string {
 func (*Reacted) ProtoMessage() {}
 
 func (x *Reacted) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[42]
+	mi := &file_protocol_wire_wire_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3991,7 +4093,7 @@ func (x *Reacted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reacted.ProtoReflect.Descriptor instead.
 func (*Reacted) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{42}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
 }
 
 // WatchReactions asks for the totals of a room that the connection has joined, and
@@ -4005,7 +4107,7 @@ type WatchReactions struct {
 
 func (x *WatchReactions) Reset() {
 	*x = WatchReactions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	mi := &file_protocol_wire_wire_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4119,7 @@ func (x *WatchReactions) String() string {
 func (*WatchReactions) ProtoMessage() {}
 
 func (x *WatchReactions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[43]
+	mi := &file_protocol_wire_wire_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4132,7 @@ func (x *WatchReactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchReactions.ProtoReflect.Descriptor instead.
 func (*WatchReactions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{43}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *WatchReactions) GetRoom() string {
@@ -4052,7 +4154,7 @@ type Reactions struct {
 
 func (x *Reactions) Reset() {
 	*x = Reactions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[44]
+	mi := &file_protocol_wire_wire_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4166,7 @@ func (x *Reactions) String() string {
 func (*Reactions) ProtoMessage() {}
 
 func (x *Reactions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[44]
+	mi := &file_protocol_wire_wire_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4179,7 @@ func (x *Reactions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reactions.ProtoReflect.Descriptor instead.
 func (*Reactions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{44}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Reactions) GetRoom() string {
@@ -4111,7 +4213,7 @@ type ReactionTotal struct {
 
 func (x *ReactionTotal) Reset() {
 	*x = ReactionTotal{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[45]
+	mi := &file_protocol_wire_wire_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4123,7 +4225,7 @@ func (x *ReactionTotal) String() string {
 func (*ReactionTotal) ProtoMessage() {}
 
 func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[45]
+	mi := &file_protocol_wire_wire_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4136,7 +4238,7 @@ func (x *ReactionTotal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactionTotal.ProtoReflect.Descriptor instead.
 func (*ReactionTotal) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{45}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReactionTotal) GetKind() string {
@@ -4173,7 +4275,7 @@ type Settings struct {
 
 func (x *Settings) Reset() {
 	*x = Settings{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[46]
+	mi := &file_protocol_wire_wire_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4287,7 @@ func (x *Settings) String() string {
 func (*Settings) ProtoMessage() {}
 
 func (x *Settings) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[46]
+	mi := &file_protocol_wire_wire_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4300,7 @@ func (x *Settings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Settings.ProtoReflect.Descriptor instead.
 func (*Settings) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{46}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Settings) GetVersion() uint64 {
@@ -4288,7 +4390,7 @@ type SpamRule struct {
 
 func (x *SpamRule) Reset() {
 	*x = SpamRule{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[47]
+	mi := &file_protocol_wire_wire_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4402,7 @@ func (x *SpamRule) String() string {
 func (*SpamRule) ProtoMessage() {}
 
 func (x *SpamRule) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[47]
+	mi := &file_protocol_wire_wire_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4415,7 @@ func (x *SpamRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpamRule.ProtoReflect.Descriptor instead.
 func (*SpamRule) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{47}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SpamRule) GetRule() string {
@@ -4371,7 +4473,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[48]
+	mi := &file_protocol_wire_wire_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4485,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[48]
+	mi := &file_protocol_wire_wire_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4498,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{48}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Configure) GetRoom() string {
@@ -4437,7 +4539,7 @@ type Configured struct {
 
 func (x *Configured) Reset() {
 	*x = Configured{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[49]
+	mi := &file_protocol_wire_wire_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4551,7 @@ func (x *Configured) String() string {
 func (*Configured) ProtoMessage() {}
 
 func (x *Configured) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[49]
+	mi := &file_protocol_wire_wire_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4564,7 @@ func (x *Configured) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configured.ProtoReflect.Descriptor instead.
 func (*Configured) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{49}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Configured) GetRoom() string {
@@ -4492,7 +4594,7 @@ type Review struct {
 
 func (x *Review) Reset() {
 	*x = Review{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[50]
+	mi := &file_protocol_wire_wire_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4504,7 +4606,7 @@ func (x *Review) String() string {
 func (*Review) ProtoMessage() {}
 
 func (x *Review) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[50]
+	mi := &file_protocol_wire_wire_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4517,7 +4619,7 @@ func (x *Review) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Review.ProtoReflect.Descriptor instead.
 func (*Review) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{50}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Review) GetRoom() string {
@@ -4560,7 +4662,7 @@ type ReviewPage struct {
 
 func (x *ReviewPage) Reset() {
 	*x = ReviewPage{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[51]
+	mi := &file_protocol_wire_wire_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4572,7 +4674,7 @@ func (x *ReviewPage) String() string {
 func (*ReviewPage) ProtoMessage() {}
 
 func (x *ReviewPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[51]
+	mi := &file_protocol_wire_wire_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4585,7 +4687,7 @@ func (x *ReviewPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviewPage.ProtoReflect.Descriptor instead.
 func (*ReviewPage) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{51}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReviewPage) GetRoom() string {
@@ -4627,7 +4729,7 @@ type ReviewState struct {
 
 func (x *ReviewState) Reset() {
 	*x = ReviewState{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[52]
+	mi := &file_protocol_wire_wire_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4741,7 @@ func (x *ReviewState) String() string {
 func (*ReviewState) ProtoMessage() {}
 
 func (x *ReviewState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[52]
+	mi := &file_protocol_wire_wire_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4754,7 @@ func (x *ReviewState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviewState.ProtoReflect.Descriptor instead.
 func (*ReviewState) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{52}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ReviewState) GetWaiting() uint32 {
@@ -4693,7 +4795,7 @@ type ReviewItem struct {
 
 func (x *ReviewItem) Reset() {
 	*x = ReviewItem{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[53]
+	mi := &file_protocol_wire_wire_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4705,7 +4807,7 @@ func (x *ReviewItem) String() string {
 func (*ReviewItem) ProtoMessage() {}
 
 func (x *ReviewItem) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[53]
+	mi := &file_protocol_wire_wire_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4718,7 +4820,7 @@ func (x *ReviewItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReviewItem.ProtoReflect.Descriptor instead.
 func (*ReviewItem) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{53}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ReviewItem) GetId() uint64 {
@@ -4824,7 +4926,7 @@ type Sanctions struct {
 
 func (x *Sanctions) Reset() {
 	*x = Sanctions{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[54]
+	mi := &file_protocol_wire_wire_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4836,7 +4938,7 @@ func (x *Sanctions) String() string {
 func (*Sanctions) ProtoMessage() {}
 
 func (x *Sanctions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[54]
+	mi := &file_protocol_wire_wire_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4849,7 +4951,7 @@ func (x *Sanctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sanctions.ProtoReflect.Descriptor instead.
 func (*Sanctions) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{54}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Sanctions) GetRoom() string {
@@ -4884,7 +4986,7 @@ type SanctionsPage struct {
 
 func (x *SanctionsPage) Reset() {
 	*x = SanctionsPage{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[55]
+	mi := &file_protocol_wire_wire_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4896,7 +4998,7 @@ func (x *SanctionsPage) String() string {
 func (*SanctionsPage) ProtoMessage() {}
 
 func (x *SanctionsPage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[55]
+	mi := &file_protocol_wire_wire_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4909,7 +5011,7 @@ func (x *SanctionsPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanctionsPage.ProtoReflect.Descriptor instead.
 func (*SanctionsPage) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{55}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SanctionsPage) GetRoom() string {
@@ -4947,7 +5049,7 @@ type UserSanction struct {
 
 func (x *UserSanction) Reset() {
 	*x = UserSanction{}
-	mi := &file_protocol_wire_wire_proto_msgTypes[56]
+	mi := &file_protocol_wire_wire_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4959,7 +5061,7 @@ func (x *UserSanction) String() string {
 func (*UserSanction) ProtoMessage() {}
 
 func (x *UserSanction) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_wire_wire_proto_msgTypes[56]
+	mi := &file_protocol_wire_wire_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4972,7 +5074,7 @@ func (x *UserSanction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserSanction.ProtoReflect.Descriptor instead.
 func (*UserSanction) Descriptor() ([]byte, []int) {
-	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{56}
+	return file_protocol_wire_wire_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *UserSanction) GetUser() string {
@@ -5185,7 +5287,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05Leave\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\"\x1a\n" +
 	"\x04Left\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\xc2\x01\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\"\xf1\x01\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x12\n" +
@@ -5195,7 +5297,8 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05order\x18\x06 \x01(\x04R\x05order\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\a \x01(\rR\ttimeoutMs\x12 \n" +
-	"\vtraceparent\x18\b \x01(\tR\vtraceparent\"\xda\x01\n" +
+	"\vtraceparent\x18\b \x01(\tR\vtraceparent\x12-\n" +
+	"\adanmaku\x18\t \x01(\v2\x13.barrage.v1.DanmakuR\adanmaku\"\xda\x01\n" +
 	"\tPublished\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -5244,7 +5347,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06avatar\x18\x03 \x01(\tR\x06avatar\"\x06\n" +
 	"\x04Ping\"\x1f\n" +
 	"\x04Pong\x12\x17\n" +
-	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xfe\x02\n" +
+	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\"\xad\x03\n" +
 	"\aMessage\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x16\n" +
@@ -5261,7 +5364,16 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05purge\x18\f \x01(\tR\x05purge\x12\x1c\n" +
 	"\tmoderator\x18\r \x01(\bR\tmoderator\x12\x19\n" +
 	"\bback_end\x18\x0e \x01(\bR\abackEnd\x12-\n" +
-	"\aprofile\x18\x0f \x01(\v2\x13.barrage.v1.ProfileR\aprofile\"\x94\x01\n" +
+	"\aprofile\x18\x0f \x01(\v2\x13.barrage.v1.ProfileR\aprofile\x12-\n" +
+	"\adanmaku\x18\x10 \x01(\v2\x13.barrage.v1.DanmakuR\adanmaku\"\x8b\x01\n" +
+	"\aDanmaku\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\rR\x04atMs\x12\x12\n" +
+	"\x04mode\x18\x02 \x01(\tR\x04mode\x12\x14\n" +
+	"\x05color\x18\x03 \x01(\tR\x05color\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\rR\x04size\x12\x1d\n" +
+	"\n" +
+	"written_ms\x18\x05 \x01(\x03R\twrittenMs\x12\x0e\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\x94\x01\n" +
 	"\x05Batch\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\tR\x05epoch\x12\x16\n" +
@@ -5450,7 +5562,7 @@ func file_protocol_wire_wire_proto_rawDescGZIP() []byte {
 	return file_protocol_wire_wire_proto_rawDescData
 }
 
-var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_protocol_wire_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_protocol_wire_wire_proto_goTypes = []any{
 	(*ClientFrame)(nil),     // 0: barrage.v1.ClientFrame
 	(*ServerFrame)(nil),     // 1: barrage.v1.ServerFrame
@@ -5480,35 +5592,36 @@ var file_protocol_wire_wire_proto_goTypes = []any{
 	(*Ping)(nil),            // 25: barrage.v1.Ping
 	(*Pong)(nil),            // 26: barrage.v1.Pong
 	(*Message)(nil),         // 27: barrage.v1.Message
-	(*Batch)(nil),           // 28: barrage.v1.Batch
-	(*Gap)(nil),             // 29: barrage.v1.Gap
-	(*Presence)(nil),        // 30: barrage.v1.Presence
-	(*RoomState)(nil),       // 31: barrage.v1.RoomState
-	(*Rights)(nil),          // 32: barrage.v1.Rights
-	(*Moderate)(nil),        // 33: barrage.v1.Moderate
-	(*Moderated)(nil),       // 34: barrage.v1.Moderated
-	(*Sanction)(nil),        // 35: barrage.v1.Sanction
-	(*HeartbeatTrial)(nil),  // 36: barrage.v1.HeartbeatTrial
-	(*Heartbeat)(nil),       // 37: barrage.v1.Heartbeat
-	(*HeartbeatAck)(nil),    // 38: barrage.v1.HeartbeatAck
-	(*Reconnect)(nil),       // 39: barrage.v1.Reconnect
-	(*Close)(nil),           // 40: barrage.v1.Close
-	(*React)(nil),           // 41: barrage.v1.React
-	(*Reacted)(nil),         // 42: barrage.v1.Reacted
-	(*WatchReactions)(nil),  // 43: barrage.v1.WatchReactions
-	(*Reactions)(nil),       // 44: barrage.v1.Reactions
-	(*ReactionTotal)(nil),   // 45: barrage.v1.ReactionTotal
-	(*Settings)(nil),        // 46: barrage.v1.Settings
-	(*SpamRule)(nil),        // 47: barrage.v1.SpamRule
-	(*Configure)(nil),       // 48: barrage.v1.Configure
-	(*Configured)(nil),      // 49: barrage.v1.Configured
-	(*Review)(nil),          // 50: barrage.v1.Review
-	(*ReviewPage)(nil),      // 51: barrage.v1.ReviewPage
-	(*ReviewState)(nil),     // 52: barrage.v1.ReviewState
-	(*ReviewItem)(nil),      // 53: barrage.v1.ReviewItem
-	(*Sanctions)(nil),       // 54: barrage.v1.Sanctions
-	(*SanctionsPage)(nil),   // 55: barrage.v1.SanctionsPage
-	(*UserSanction)(nil),    // 56: barrage.v1.UserSanction
+	(*Danmaku)(nil),         // 28: barrage.v1.Danmaku
+	(*Batch)(nil),           // 29: barrage.v1.Batch
+	(*Gap)(nil),             // 30: barrage.v1.Gap
+	(*Presence)(nil),        // 31: barrage.v1.Presence
+	(*RoomState)(nil),       // 32: barrage.v1.RoomState
+	(*Rights)(nil),          // 33: barrage.v1.Rights
+	(*Moderate)(nil),        // 34: barrage.v1.Moderate
+	(*Moderated)(nil),       // 35: barrage.v1.Moderated
+	(*Sanction)(nil),        // 36: barrage.v1.Sanction
+	(*HeartbeatTrial)(nil),  // 37: barrage.v1.HeartbeatTrial
+	(*Heartbeat)(nil),       // 38: barrage.v1.Heartbeat
+	(*HeartbeatAck)(nil),    // 39: barrage.v1.HeartbeatAck
+	(*Reconnect)(nil),       // 40: barrage.v1.Reconnect
+	(*Close)(nil),           // 41: barrage.v1.Close
+	(*React)(nil),           // 42: barrage.v1.React
+	(*Reacted)(nil),         // 43: barrage.v1.Reacted
+	(*WatchReactions)(nil),  // 44: barrage.v1.WatchReactions
+	(*Reactions)(nil),       // 45: barrage.v1.Reactions
+	(*ReactionTotal)(nil),   // 46: barrage.v1.ReactionTotal
+	(*Settings)(nil),        // 47: barrage.v1.Settings
+	(*SpamRule)(nil),        // 48: barrage.v1.SpamRule
+	(*Configure)(nil),       // 49: barrage.v1.Configure
+	(*Configured)(nil),      // 50: barrage.v1.Configured
+	(*Review)(nil),          // 51: barrage.v1.Review
+	(*ReviewPage)(nil),      // 52: barrage.v1.ReviewPage
+	(*ReviewState)(nil),     // 53: barrage.v1.ReviewState
+	(*ReviewItem)(nil),      // 54: barrage.v1.ReviewItem
+	(*Sanctions)(nil),       // 55: barrage.v1.Sanctions
+	(*SanctionsPage)(nil),   // 56: barrage.v1.SanctionsPage
+	(*UserSanction)(nil),    // 57: barrage.v1.UserSanction
 }
 var file_protocol_wire_wire_proto_depIdxs = []int32{
 	3,  // 0: barrage.v1.ClientFrame.connect:type_name -> barrage.v1.Connect
@@ -5519,15 +5632,15 @@ var file_protocol_wire_wire_proto_depIdxs = []int32{
 	19, // 5: barrage.v1.ClientFrame.history:type_name -> barrage.v1.History
 	21, // 6: barrage.v1.ClientFrame.members:type_name -> barrage.v1.Members
 	25, // 7: barrage.v1.ClientFrame.ping:type_name -> barrage.v1.Ping
-	38, // 8: barrage.v1.ClientFrame.heartbeat_ack:type_name -> barrage.v1.HeartbeatAck
-	33, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
+	39, // 8: barrage.v1.ClientFrame.heartbeat_ack:type_name -> barrage.v1.HeartbeatAck
+	34, // 9: barrage.v1.ClientFrame.moderate:type_name -> barrage.v1.Moderate
 	10, // 10: barrage.v1.ClientFrame.heartbeat_mode:type_name -> barrage.v1.HeartbeatMode
-	36, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
-	41, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
-	43, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
-	48, // 14: barrage.v1.ClientFrame.configure:type_name -> barrage.v1.Configure
-	50, // 15: barrage.v1.ClientFrame.review:type_name -> barrage.v1.Review
-	54, // 16: barrage.v1.ClientFrame.sanctions:type_name -> barrage.v1.Sanctions
+	37, // 11: barrage.v1.ClientFrame.heartbeat_trial:type_name -> barrage.v1.HeartbeatTrial
+	42, // 12: barrage.v1.ClientFrame.react:type_name -> barrage.v1.React
+	44, // 13: barrage.v1.ClientFrame.watch_reactions:type_name -> barrage.v1.WatchReactions
+	49, // 14: barrage.v1.ClientFrame.configure:type_name -> barrage.v1.Configure
+	51, // 15: barrage.v1.ClientFrame.review:type_name -> barrage.v1.Review
+	55, // 16: barrage.v1.ClientFrame.sanctions:type_name -> barrage.v1.Sanctions
 	2,  // 17: barrage.v1.ServerFrame.error:type_name -> barrage.v1.Error
 	7,  // 18: barrage.v1.ServerFrame.connected:type_name -> barrage.v1.Connected
 	12, // 19: barrage.v1.ServerFrame.refreshed:type_name -> barrage.v1.Refreshed
@@ -5537,60 +5650,62 @@ var file_protocol_wire_wire_proto_depIdxs = []int32{
 	20, // 23: barrage.v1.ServerFrame.messages:type_name -> barrage.v1.Messages
 	22, // 24: barrage.v1.ServerFrame.members:type_name -> barrage.v1.MembersPage
 	26, // 25: barrage.v1.ServerFrame.pong:type_name -> barrage.v1.Pong
-	34, // 26: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
+	35, // 26: barrage.v1.ServerFrame.moderated:type_name -> barrage.v1.Moderated
 	9,  // 27: barrage.v1.ServerFrame.heartbeat_policy:type_name -> barrage.v1.HeartbeatPolicy
-	42, // 28: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
-	44, // 29: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
-	28, // 30: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
-	29, // 31: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
-	30, // 32: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
-	31, // 33: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
-	37, // 34: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
-	39, // 35: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
-	40, // 36: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
-	35, // 37: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
-	49, // 38: barrage.v1.ServerFrame.configured:type_name -> barrage.v1.Configured
-	51, // 39: barrage.v1.ServerFrame.review:type_name -> barrage.v1.ReviewPage
-	55, // 40: barrage.v1.ServerFrame.sanctions:type_name -> barrage.v1.SanctionsPage
-	35, // 41: barrage.v1.Error.sanction:type_name -> barrage.v1.Sanction
-	53, // 42: barrage.v1.Error.item:type_name -> barrage.v1.ReviewItem
+	43, // 28: barrage.v1.ServerFrame.reacted:type_name -> barrage.v1.Reacted
+	45, // 29: barrage.v1.ServerFrame.reactions:type_name -> barrage.v1.Reactions
+	29, // 30: barrage.v1.ServerFrame.batch:type_name -> barrage.v1.Batch
+	30, // 31: barrage.v1.ServerFrame.gap:type_name -> barrage.v1.Gap
+	31, // 32: barrage.v1.ServerFrame.presence:type_name -> barrage.v1.Presence
+	32, // 33: barrage.v1.ServerFrame.room:type_name -> barrage.v1.RoomState
+	38, // 34: barrage.v1.ServerFrame.heartbeat:type_name -> barrage.v1.Heartbeat
+	40, // 35: barrage.v1.ServerFrame.reconnect:type_name -> barrage.v1.Reconnect
+	41, // 36: barrage.v1.ServerFrame.close:type_name -> barrage.v1.Close
+	36, // 37: barrage.v1.ServerFrame.sanction:type_name -> barrage.v1.Sanction
+	50, // 38: barrage.v1.ServerFrame.configured:type_name -> barrage.v1.Configured
+	52, // 39: barrage.v1.ServerFrame.review:type_name -> barrage.v1.ReviewPage
+	56, // 40: barrage.v1.ServerFrame.sanctions:type_name -> barrage.v1.SanctionsPage
+	36, // 41: barrage.v1.Error.sanction:type_name -> barrage.v1.Sanction
+	54, // 42: barrage.v1.Error.item:type_name -> barrage.v1.ReviewItem
 	4,  // 43: barrage.v1.Connect.heartbeat:type_name -> barrage.v1.HeartbeatHello
 	5,  // 44: barrage.v1.HeartbeatHello.memory:type_name -> barrage.v1.HeartbeatMemory
 	6,  // 45: barrage.v1.HeartbeatHello.lost:type_name -> barrage.v1.HeartbeatLoss
 	8,  // 46: barrage.v1.Connected.limits:type_name -> barrage.v1.Limits
 	9,  // 47: barrage.v1.Connected.heartbeat:type_name -> barrage.v1.HeartbeatPolicy
 	5,  // 48: barrage.v1.HeartbeatPolicy.memory:type_name -> barrage.v1.HeartbeatMemory
-	29, // 49: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
-	31, // 50: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
-	32, // 51: barrage.v1.Joined.rights:type_name -> barrage.v1.Rights
+	30, // 49: barrage.v1.Joined.gap:type_name -> barrage.v1.Gap
+	32, // 50: barrage.v1.Joined.state:type_name -> barrage.v1.RoomState
+	33, // 51: barrage.v1.Joined.rights:type_name -> barrage.v1.Rights
 	27, // 52: barrage.v1.Joined.messages:type_name -> barrage.v1.Message
-	27, // 53: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
-	23, // 54: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
-	24, // 55: barrage.v1.Member.profile:type_name -> barrage.v1.Profile
-	24, // 56: barrage.v1.Message.profile:type_name -> barrage.v1.Profile
-	27, // 57: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
-	23, // 58: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
-	23, // 59: barrage.v1.Presence.left:type_name -> barrage.v1.Member
-	32, // 60: barrage.v1.RoomState.rights:type_name -> barrage.v1.Rights
-	46, // 61: barrage.v1.RoomState.settings:type_name -> barrage.v1.Settings
-	52, // 62: barrage.v1.RoomState.review:type_name -> barrage.v1.ReviewState
-	35, // 63: barrage.v1.Rights.mute:type_name -> barrage.v1.Sanction
-	53, // 64: barrage.v1.Moderated.item:type_name -> barrage.v1.ReviewItem
-	5,  // 65: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
-	39, // 66: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
-	45, // 67: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
-	27, // 68: barrage.v1.Settings.pinned:type_name -> barrage.v1.Message
-	47, // 69: barrage.v1.Settings.spam:type_name -> barrage.v1.SpamRule
-	46, // 70: barrage.v1.Configure.set:type_name -> barrage.v1.Settings
-	46, // 71: barrage.v1.Configured.settings:type_name -> barrage.v1.Settings
-	53, // 72: barrage.v1.ReviewPage.items:type_name -> barrage.v1.ReviewItem
-	27, // 73: barrage.v1.ReviewItem.message:type_name -> barrage.v1.Message
-	56, // 74: barrage.v1.SanctionsPage.sanctions:type_name -> barrage.v1.UserSanction
-	75, // [75:75] is the sub-list for method output_type
-	75, // [75:75] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	28, // 53: barrage.v1.Publish.danmaku:type_name -> barrage.v1.Danmaku
+	27, // 54: barrage.v1.Messages.messages:type_name -> barrage.v1.Message
+	23, // 55: barrage.v1.MembersPage.members:type_name -> barrage.v1.Member
+	24, // 56: barrage.v1.Member.profile:type_name -> barrage.v1.Profile
+	24, // 57: barrage.v1.Message.profile:type_name -> barrage.v1.Profile
+	28, // 58: barrage.v1.Message.danmaku:type_name -> barrage.v1.Danmaku
+	27, // 59: barrage.v1.Batch.messages:type_name -> barrage.v1.Message
+	23, // 60: barrage.v1.Presence.joined:type_name -> barrage.v1.Member
+	23, // 61: barrage.v1.Presence.left:type_name -> barrage.v1.Member
+	33, // 62: barrage.v1.RoomState.rights:type_name -> barrage.v1.Rights
+	47, // 63: barrage.v1.RoomState.settings:type_name -> barrage.v1.Settings
+	53, // 64: barrage.v1.RoomState.review:type_name -> barrage.v1.ReviewState
+	36, // 65: barrage.v1.Rights.mute:type_name -> barrage.v1.Sanction
+	54, // 66: barrage.v1.Moderated.item:type_name -> barrage.v1.ReviewItem
+	5,  // 67: barrage.v1.Heartbeat.memory:type_name -> barrage.v1.HeartbeatMemory
+	40, // 68: barrage.v1.Close.reconnect:type_name -> barrage.v1.Reconnect
+	46, // 69: barrage.v1.Reactions.totals:type_name -> barrage.v1.ReactionTotal
+	27, // 70: barrage.v1.Settings.pinned:type_name -> barrage.v1.Message
+	48, // 71: barrage.v1.Settings.spam:type_name -> barrage.v1.SpamRule
+	47, // 72: barrage.v1.Configure.set:type_name -> barrage.v1.Settings
+	47, // 73: barrage.v1.Configured.settings:type_name -> barrage.v1.Settings
+	54, // 74: barrage.v1.ReviewPage.items:type_name -> barrage.v1.ReviewItem
+	27, // 75: barrage.v1.ReviewItem.message:type_name -> barrage.v1.Message
+	57, // 76: barrage.v1.SanctionsPage.sanctions:type_name -> barrage.v1.UserSanction
+	77, // [77:77] is the sub-list for method output_type
+	77, // [77:77] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_protocol_wire_wire_proto_init() }
@@ -5644,15 +5759,15 @@ func file_protocol_wire_wire_proto_init() {
 		(*ServerFrame_Sanctions)(nil),
 	}
 	file_protocol_wire_wire_proto_msgTypes[13].OneofWrappers = []any{}
-	file_protocol_wire_wire_proto_msgTypes[47].OneofWrappers = []any{}
 	file_protocol_wire_wire_proto_msgTypes[48].OneofWrappers = []any{}
+	file_protocol_wire_wire_proto_msgTypes[49].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_wire_wire_proto_rawDesc), len(file_protocol_wire_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -269,7 +269,7 @@ func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
 	seq, duplicate := r.keys[e.user+"\x00"+p.GetKey()]
 	if !duplicate {
 		seq = e.s.appendLocked(p.GetRoom(), &wire.Message{
-			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(),
+			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(), Danmaku: p.GetDanmaku(),
 			Moderator: moderates(e.roleLocked(p.GetRoom())), Profile: e.s.Profiles[e.user],
 		})
 		r.keys[e.user+"\x00"+p.GetKey()] = seq

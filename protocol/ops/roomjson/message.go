@@ -15,6 +15,7 @@ func WithEnums(enums map[string][]string) map[string][]string {
 	enums["spam_action"] = []string{"pass", "flag", "mask", "shadow", "hold", "block"}
 	enums["review_state"] = []string{protocol.StateWaiting, protocol.StateApproved, protocol.StateDenied}
 	enums["review_source"] = []string{protocol.SourceHeld, protocol.SourceReport}
+	enums["mode"] = []string{protocol.ModeScroll, protocol.ModeTop, protocol.ModeBottom}
 	return enums
 }
 
@@ -35,6 +36,7 @@ type Message struct {
 	BackEnd   bool     `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`
 	Reserved  bool     `json:"reserved,omitempty" doc:"the room's policy reserves its kind for back ends"`
 	Profile   *Profile `json:"profile,omitempty"`
+	Danmaku   *Danmaku `json:"danmaku,omitempty" doc:"of a comment in a track"`
 }
 
 // MessageOf converts a message; nil gives nil.
@@ -45,7 +47,7 @@ func MessageOf(m *wire.Message) *Message {
 	return &Message{
 		Seq: m.GetSeq(), TimeMS: m.GetTimeMs(), Sender: m.GetSender(), Name: m.GetName(), Kind: m.GetKind(), Text: m.GetText(), Data: m.GetData(),
 		Retracts: m.GetRetracts(), Purge: m.GetPurge(), Gone: m.GetGone(), Shadow: m.GetShadow(), Moderator: m.GetModerator(),
-		BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: ProfileOf(m.GetProfile()),
+		BackEnd: m.GetBackEnd(), Reserved: m.GetReserved(), Profile: ProfileOf(m.GetProfile()), Danmaku: DanmakuOf(m.GetDanmaku()),
 	}
 }
 
@@ -70,4 +72,30 @@ func (p *Profile) Wire() *wire.Profile {
 		return nil
 	}
 	return &wire.Profile{Badges: p.Badges, Color: p.Color, Avatar: p.Avatar}
+}
+
+// Danmaku is a wire.Danmaku.
+type Danmaku struct {
+	AtMS      uint32 `json:"at_ms" doc:"position in the video"`
+	Mode      string `json:"mode,omitempty" enum:"mode" doc:"without it: scroll"`
+	Color     string `json:"color,omitempty" doc:"#rrggbb; without it: white"`
+	Size      uint32 `json:"size,omitempty" doc:"of the font, 12 to 64 pixels; without it: 25"`
+	WrittenMS int64  `json:"written_ms,omitempty" doc:"only from an import: when the comment was first written"`
+	ID        string `json:"id,omitempty" doc:"only from an import: what its source calls it"`
+}
+
+// DanmakuOf converts a Danmaku; nil gives nil.
+func DanmakuOf(d *wire.Danmaku) *Danmaku {
+	if d == nil {
+		return nil
+	}
+	return &Danmaku{d.GetAtMs(), d.GetMode(), d.GetColor(), d.GetSize(), d.GetWrittenMs(), d.GetId()}
+}
+
+// Wire converts a Danmaku back; nil gives nil.
+func (d *Danmaku) Wire() *wire.Danmaku {
+	if d == nil {
+		return nil
+	}
+	return &wire.Danmaku{AtMs: d.AtMS, Mode: d.Mode, Color: d.Color, Size: d.Size, WrittenMs: d.WrittenMS, Id: d.ID}
 }
