@@ -47,6 +47,7 @@ var allowed = map[string][]pki.Role{
 	rpc.Core_ReadSettings_FullMethodName:     {pki.Edge},
 	rpc.Core_ReadReview_FullMethodName:       {pki.Edge},
 	rpc.Core_ReadSanctions_FullMethodName:    {pki.Edge},
+	rpc.Core_ReadTrack_FullMethodName:        {pki.Edge},
 	rpc.Operator_ReadSettings_FullMethodName: {pki.Operator, pki.Federation},
 	rpc.Operator_ReadReview_FullMethodName:   {pki.Operator, pki.Federation},
 

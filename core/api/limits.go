@@ -18,6 +18,9 @@ const (
 	// maxHistoryReads bounds concurrent history reads, so that they do not slow down live messages on the disk. Feeds
 	// that are behind and readers of events have separate limits of the same size.
 	maxHistoryReads = 4
+	// maxTrackReads bounds concurrent reads of comments. Anybody can cause them in a public track, so they must not
+	// hold up history.
+	maxTrackReads = 2
 	// maxPageBytes bounds a history page, in bytes, so that it fits into a client frame.
 	maxPageBytes = 768 << 10
 	// defaultPage is the page size if the request names none.

@@ -33,6 +33,7 @@ var replicaReads = map[string]proto.Message{
 	rpc.Core_ReadSettings_FullMethodName:  &rpc.SettingsResponse{},
 	rpc.Core_ReadReview_FullMethodName:    &rpc.ReviewResponse{},
 	rpc.Core_ReadSanctions_FullMethodName: &rpc.SanctionsResponse{},
+	rpc.Core_ReadTrack_FullMethodName:     &rpc.TrackPage{},
 
 	rpc.Operator_ShowRoom_FullMethodName:       &rpc.RoomDetail{},
 	rpc.Operator_RoomHistory_FullMethodName:    &rpc.HistoryPage{},
@@ -86,6 +87,8 @@ func unavailable(empty proto.Message, err error) proto.Message {
 	switch empty.(type) {
 	case *rpc.HistoryPage:
 		return &rpc.HistoryPage{Code: refusal.Code, Crc: protocol.CRC(nil)}
+	case *rpc.TrackPage:
+		return &rpc.TrackPage{Code: refusal.Code}
 	case *rpc.MembersResponse:
 		return &rpc.MembersResponse{Code: refusal.Code}
 	case *rpc.SettingsResponse:

@@ -96,7 +96,7 @@ type Server struct {
 
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
-	historyReads, fetches, pushes, backups call.Slots
+	historyReads, trackReads, fetches, pushes, backups call.Slots
 }
 
 // New makes a server. It serves only after Start and Serve.
@@ -107,7 +107,8 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	cfg.Clock = cfg.Clock.OrSystem()
 	s := &Server{
 		cfg: cfg, log: log, metrics: newMetrics(reg), started: time.Now(), shards: shards.NewSet(cfg.Self), networks: networks.New(),
-		historyReads: make(call.Slots, maxHistoryReads), fetches: make(call.Slots, maxFetches), pushes: make(call.Slots, maxPushes),
+		historyReads: make(call.Slots, maxHistoryReads), trackReads: make(call.Slots, maxTrackReads),
+		fetches: make(call.Slots, maxFetches), pushes: make(call.Slots, maxPushes),
 		backups: make(call.Slots, maxBackups),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())

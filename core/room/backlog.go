@@ -17,6 +17,9 @@ type backlog struct {
 
 // extendBacklog adds what the room's policy no longer retains.
 func (r *room) extendBacklog(now int64) {
+	if r.kept {
+		return
+	}
 	p, b := r.policy, &r.backlog
 	b.first = max(b.first, r.head+1-min(r.head, uint64(p.RetainMessages)))
 	b.time = max(b.time, now-int64(p.RetainAgeMs))

@@ -26,6 +26,13 @@ type blockInfo struct {
 
 func (b blockInfo) last() uint64 { return b.first + uint64(b.count) - 1 }
 
+// appendStart appends the first blockHead bytes of the stored block.
+func (b blockInfo) appendStart(dst []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, b.first)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(b.time))
+	return binary.LittleEndian.AppendUint32(dst, b.count)
+}
+
 // block is a decoded block.
 type block struct {
 	blockInfo

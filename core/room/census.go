@@ -65,7 +65,7 @@ func (c *Census) Add(key, value []byte) error {
 		c.Messages += r.head + 1 - r.first
 		_, epoch := binary.Uvarint(content)
 		c.History += hashPair(key, content[epoch:])
-	case keyBlock, keyTombstone, keyPurge:
+	case keyBlock, keyTombstone, keyPurge, keyComment:
 		c.History += hashPair(key[min(1+8, len(key)):], content)
 	case keySanction:
 		c.Sanctions++

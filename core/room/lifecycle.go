@@ -3,6 +3,8 @@ package room
 import (
 	"encoding/binary"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
@@ -48,12 +50,15 @@ type room struct {
 
 	configured   bool  // whether its name has settings
 	reviewed     bool  // whether its name has a review queue
+	kept         bool  // whether retention is off: see rpc.KeepsForever
+	indexed      bool  // whether it has ever had a comment with a position
 	storesExtent bool  // whether the record has the extent
 	deferred     int32 // position in deferred.rooms; 0: everything is written
 
-	mod    *moderation // of the room's name; nil: no sanctions and no slow mode
-	events *roomEvents // for webhooks; nil: none
-	digest uint64      // of its name's settings
+	mod     *moderation // of the room's name; nil: no sanctions and no slow mode
+	events  *roomEvents // for webhooks; nil: none
+	erasure *erasing    // nil: no text has to be removed from its blocks
+	digest  uint64      // of its name's settings
 
 	reactions []*rpc.ReactionCount // totals; replaced, never changed
 
@@ -114,7 +119,7 @@ func (r *room) nextDue(now int64) int64 {
 		return now + trimPauseMS
 	}
 	at := never
-	if r.first <= r.head {
+	if r.first <= r.head && !r.kept {
 		at = min(at, r.frontTime+int64(r.policy.RetainAgeMs))
 	}
 	if r.keys.first <= r.head {
@@ -125,6 +130,9 @@ func (r *room) nextDue(now int64) int64 {
 	}
 	if until, ok := r.idle(); ok {
 		at = min(at, until)
+	}
+	if r.erasure != nil {
+		at = min(at, r.erasure.due())
 	}
 	if at == never {
 		return never
@@ -184,6 +192,7 @@ func (s *Shard) touch(r *room) {
 	if r.adopt(s.table) {
 		r.entry.policy = true
 	}
+	s.decideKeeping(r)
 }
 
 // storeRoom writes the part of the room's state that has no keys of its own.
@@ -197,11 +206,7 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 		v = binary.AppendUvarint(v, n)
 	}
 	v = binary.LittleEndian.AppendUint64(v, r.fingerprint)
-	flags := byte(0)
-	if r.countsOnly {
-		flags = 1
-	}
-	v = append(v, flags)
+	v = r.erasure.encode(append(v, r.flags()))
 	if r.trimmedDay != 0 || r.storesExtent {
 		v = binary.AppendUvarint(v, uint64(r.trimmedDay))
 	}
@@ -212,12 +217,33 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 	s.key, s.value = k, v
 }
 
+// The flags in a room's record. All but the first need level 3.
+const (
+	flagCountsOnly = 1 << iota
+	flagKept
+	flagIndexed
+	flagErasure // an erasing follows the flags
+)
+
+func (r *room) flags() (flags byte) {
+	for i, set := range [...]bool{r.countsOnly, r.kept, r.indexed, r.erasure != nil} {
+		if set {
+			flags |= 1 << i
+		}
+	}
+	return flags
+}
+
 func (s *Shard) info(r *room) Info {
 	var policy *rpc.Policy
 	if r.policy != nil && r.version == s.table.version {
 		policy = r.policy.Policy
 	} else {
 		policy = s.table.match(r.name).Policy
+	}
+	if policy.Keep == "" && rpc.KeepsForever(policy, r.name, r.kept) {
+		policy = proto.CloneOf(policy)
+		policy.Keep = rpc.KeepForever
 	}
 	return Info{
 		Room: r.name, Epoch: r.epoch, First: max(r.first, r.backlog.first), Head: r.head, Members: r.members, CountsOnly: r.countsOnly, Bytes: r.bytes,

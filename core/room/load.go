@@ -164,7 +164,11 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	if f.bad || len(f.b) == 0 || r.first == 0 || r.keys.first == 0 || r.first > r.head+1 || r.keys.first > r.head+1 {
 		return nil, false
 	}
-	r.countsOnly, f.b = f.b[0]&1 != 0, f.b[1:]
+	flags := f.b[0]
+	r.countsOnly, r.kept, r.indexed, f.b = flags&flagCountsOnly != 0, flags&flagKept != 0, flags&flagIndexed != 0, f.b[1:]
+	if flags&flagErasure != 0 {
+		r.erasure = decodeErasing(&f)
+	}
 	r.trimmedDay = int64(f.optional())
 	if r.storesExtent = len(f.b) > 0; r.storesExtent {
 		r.extent, r.backlog = decodeExtent(&f), decodeBacklog(&f)

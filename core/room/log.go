@@ -77,15 +77,12 @@ func (s *Shard) beginBlock(r *room) {
 // closeBlock stores the room's current block.
 func (s *Shard) closeBlock(r *room) {
 	m := r.entry.block
+	b := blockInfo{m.first, s.time, s.day.Of(s.time), m.count, r.entry.retractions != nil}
 	from := len(s.deferred.values)
-	v := machine.AppendValue(s.deferred.values)
-	v = binary.LittleEndian.AppendUint64(v, m.first)
-	v = binary.LittleEndian.AppendUint64(v, uint64(s.time))
-	v = binary.LittleEndian.AppendUint32(v, m.count)
+	v := b.appendStart(machine.AppendValue(s.deferred.values))
 	s.deferred.values = append(append(v, m.head...), m.records...)
 	s.deferred.setBlock(r, m.first, from)
 
-	b := blockInfo{m.first, s.time, s.day.Of(s.time), m.count, r.entry.retractions != nil}
 	r.blocks.push(b)
 	r.addBlock(b, r.first)
 	s.window += b.memory()

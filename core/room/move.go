@@ -61,7 +61,7 @@ func move(key, value []byte, by uint64) (k, v []byte, err error) {
 			content = append(uvarint(epoch+by), content[n:]...)
 		}
 		binary.BigEndian.PutUint64(k[2:], binary.BigEndian.Uint64(k[2:])+by)
-	case keyBlock, keyEdge, keyUser, keyTombstone, keyPurge, keyAway:
+	case keyBlock, keyEdge, keyUser, keyTombstone, keyPurge, keyAway, keyComment:
 		epoch, _, _, ok := cutRoomKey(k[1:])
 		if !ok {
 			return nil, nil, fmt.Errorf("stored key %x: %w", key, ErrCorrupt)

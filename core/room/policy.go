@@ -94,6 +94,13 @@ func fingerprint(p *rpc.Policy) uint64 {
 		mix(7)
 		number(uint64(p.FilterSeverity))
 	}
+	if p.Track != "" || p.Keep != "" || p.QuotaMessages != 0 || p.QuotaBytes != 0 {
+		mix(8)
+		text(p.Track)
+		text(p.Keep)
+		number(uint64(p.QuotaMessages))
+		number(p.QuotaBytes)
+	}
 	return h
 }
 

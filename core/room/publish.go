@@ -21,7 +21,7 @@ const (
 	// roomsWait is when a client should retry if the shard has no space for a new room or key, in ms.
 	roomsWait = 1000
 	// bodyOverhead is the size that a body may have in addition to text and data: the fields sender, name and kind,
-	// and the tags and lengths of all five fields.
+	// and the tags and lengths of all five fields. A comment may have protocol.MaxDanmaku more.
 	bodyOverhead = protocol.MaxUser + protocol.MaxName + protocol.MaxKind + 5*4
 )
 
@@ -60,7 +60,7 @@ func (s *Shard) publishAs(name, key string, m *wire.Message, res *rpc.Result) pr
 	res.Code = uint32(protocol.OK)
 	s.publishView(&lane{}, &rpc.PublishView{
 		Room: []byte(name), User: []byte(m.GetSender()), Key: []byte(key), Service: true, Facts: rpc.FactsOf(m), Reserved: m.GetReserved(),
-		Body: protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()),
+		Body: protocol.AppendDanmaku(protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()), m.GetDanmaku()),
 	}, res)
 	return protocol.Code(res.Code)
 }
@@ -68,7 +68,8 @@ func (s *Shard) publishAs(name, key string, m *wire.Message, res *rpc.Result) pr
 // publishView first checks whether the message is already stored. Then it returns that outcome, even if the publish would
 // be refused now.
 func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
-	if !s.validPublish(p) {
+	place, placed := protocol.PlaceOf(p.Body)
+	if !s.validPublish(p) || placed && s.Level() < rpc.LevelTracks {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -85,7 +86,7 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 	if r != nil {
 		s.touch(r)
 		res.Epoch, res.SlowModeMs = r.epoch, r.mod.slow()
-		if s.answerRetry(r, h, bodyHash, res) {
+		if len(place.ID) > 0 && s.answerImported(r, h, comment{Place: place, sender: p.User}, res) || s.answerRetry(r, h, bodyHash, res) {
 			return
 		}
 	}
@@ -115,7 +116,7 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		res.Code, res.RetryAfterMs, res.Sanction = uint32(Refusal(x)), uint64(left), x
 		return
 	}
-	if len(p.Body) > int(policy.MessageBytes)+bodyOverhead {
+	if over := len(p.Body) - int(policy.MessageBytes) - bodyOverhead; over > 0 && (!placed || over > protocol.MaxDanmaku) {
 		res.Code = uint32(protocol.TooLarge)
 		return
 	}
@@ -138,13 +139,19 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		s.touch(r)
 		res.Epoch = r.epoch
 	}
-	if code, wait := s.refuse(r); code != protocol.OK {
+	if r.full(len(p.Body)) {
+		res.Code = uint32(protocol.RoomFull)
+		return
+	}
+	if code, wait := s.refuse(r, len(place.ID) > 0); code != protocol.OK {
 		res.Code, res.RetryAfterMs = uint32(code), uint64(max(wait, 1))
 		s.hold(l, r.name)
 		return
 	}
-	r.tokens -= 1000
 	s.appendPublish(r, p, h, bodyHash, res)
+	if placed {
+		s.indexComment(r, res.Seq, p)
+	}
 	if stored != bodyHash {
 		r.keys.masked.push(res.Seq)
 	}
@@ -207,8 +214,9 @@ func (s *Shard) keysWait(r *room) int64 {
 	return r.timeOf(r.keys.first, s.time) + keyWindowMS + 1 - s.time
 }
 
-// refuse returns the reason why a room accepts no publish at the moment, and for how long, in ms.
-func (s *Shard) refuse(r *room) (code protocol.Code, wait int64) {
+// refuse returns the reason why a room accepts no publish at the moment, and for how long, in ms. Otherwise it counts
+// the publish for the room's rate, unless it is imported.
+func (s *Shard) refuse(r *room, imported bool) (code protocol.Code, wait int64) {
 	switch {
 	case r.head >= protocol.MaxSeq:
 		return protocol.Overloaded, 0
@@ -216,6 +224,8 @@ func (s *Shard) refuse(r *room) (code protocol.Code, wait int64) {
 		return protocol.KeysFull, s.keysWait(r)
 	case s.window >= s.limits.window && s.Level() >= rpc.LevelColdHistory:
 		return protocol.Overloaded, roomsWait
+	case imported:
+		return protocol.OK, 0
 	}
 	rate, full := int64(r.policy.PublishRate), 1000*int64(r.policy.PublishBurst)
 	if gone := s.time - r.tokensAt; gone > full/rate {
@@ -227,5 +237,6 @@ func (s *Shard) refuse(r *room) (code protocol.Code, wait int64) {
 	if r.tokens < 1000 {
 		return protocol.RateLimited, (1000 - r.tokens + rate - 1) / rate
 	}
+	r.tokens -= 1000
 	return protocol.OK, 0
 }

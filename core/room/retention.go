@@ -68,7 +68,11 @@ func (s *Shard) sweep(r *room, budget int) int {
 		budget--
 	}
 	for budget > 0 && s.failed == nil && r.hasUnneeded() {
+		if r.indexed && r.oldest >= r.head+1-uint64(r.sizes.len()) {
+			break // its records are needed, and the store has them only after it has cooled down
+		}
 		block := s.blockFrom(r, r.oldest).blockInfo
+		budget = max(budget-s.forgetComments(r, block), 1)
 		s.deferred.deleteBlock(r, block.first)
 		s.forgetRetractions(r, block)
 		r.oldest, r.oldestLast = 0, 0

@@ -13,7 +13,7 @@ import (
 )
 
 // A retraction is a message in the room's log that refers to an earlier one. The stored block of the earlier message
-// does not change. A separate tombstone record hides its content from the history. The tombstone is deleted together
+// does not change, except in the rooms of erasing.go. A separate tombstone record hides its content from the history. The tombstone is deleted together
 // with the block, so a reader that finds the block also finds the tombstone.
 
 // retractions holds a room's retractions by the entry that is being applied. Earlier ones are only in the store, because
@@ -158,6 +158,11 @@ func (s *Shard) appendRetraction(r *room, m *rpc.Moderate, mark protocol.RecordM
 	x := r.entry.retractions
 	x.seqs = append(x.seqs, by)
 	s.deferred.urgent = true
+	if mark.Purge != "" {
+		s.planErasing(r, 1, by-1)
+	} else {
+		s.planErasing(r, mark.Retracts, mark.Retracts)
+	}
 	if mark.Retracts != by {
 		x.by[mark.Retracts] = by
 		r.unretracted = min(r.unretracted, mark.Retracts)

@@ -35,7 +35,7 @@ const (
 // identityOf recognises a held message that is sent again.
 func identityOf(h *rpc.Held) []byte {
 	m := h.Item.Message
-	sum := sha256.Sum256(protocol.AppendBody(appendText(nil, h.Key), m.Sender, "", m.Kind, m.Text, m.Data))
+	sum := sha256.Sum256(protocol.AppendDanmaku(protocol.AppendBody(appendText(nil, h.Key), m.Sender, "", m.Kind, m.Text, m.Data), m.Danmaku))
 	return sum[:16]
 }
 

@@ -274,6 +274,7 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 		if p.Version > s.table.version {
 			s.table = newTable(p.Version, p.Policies)
 			s.put([]byte{keyPolicies}, c.body)
+			s.wakeReleased()
 		}
 	default:
 		res.Code = uint32(protocol.BadCommand)
@@ -288,12 +289,14 @@ func (s *Shard) finish() *Effects {
 	for _, r := range s.appended {
 		s.closeBlock(r)
 	}
-	budget, trimmable := sweepBlocks, s.trimBudget()
+	budget, trimmable, erasable := sweepBlocks, s.trimBudget(), eraseBytes
 	for _, r := range s.touched {
 		r.storesExtent = s.Level() >= rpc.LevelColdHistory
 		appended := int(r.entry.bytes) + int(r.entry.count)*trimOverhead
 		trimmable = min(trimmable, s.trim(r, trimmable+2*appended))
+		cold := r.keys.first
 		budget = min(budget, s.sweep(r, budget+2))
+		erasable = s.eraseTexts(r, cold, erasable)
 		s.keepRoster(r)
 		if s.outbox.active() || r.isAway() {
 			s.noteEvents(r)

@@ -41,7 +41,8 @@ var splitRules = [256]splitRule{
 
 	keyRoom: byRest, keySlow: byRest, keyReactions: byRest, keySettings: byRest, keyDigest: byRest, keyQueue: byRest,
 	keyBlock: byRoomPath, keyEdge: byRoomPath, keyUser: byRoomPath, keyTombstone: byRoomPath, keyPurge: byRoomPath, keyAway: byRoomPath,
-	keyItem: byText, keyShare: byText, keyWaiting: byText, keyDecided: byText, keyIdentity: byText,
+	keyComment: byRoomPath,
+	keyItem:    byText, keyShare: byText, keyWaiting: byText, keyDecided: byText, keyIdentity: byText,
 
 	keySanction:  {name: func(k []byte) string { return string(k[1 : 1+int(k[0])]) }},
 	keyPause:     {name: func(k []byte) string { return roomOfPause(string(k)) }},

@@ -16,7 +16,8 @@ import (
 //	l edge                     lane
 //	h edge room                a room that a lane holds
 //	r room                     room; from level 2 on it may end with the time of its newest trimmed message,
-//	                           and from level 3 on with that time, its extent and maybe its backlog
+//	                           and from level 3 on with that time, its extent and maybe its backlog; its flags say whether
+//	                           it has an erasure
 //	b roomkey seq              block that begins with seq
 //	e roomkey edge             sessions of an edge in a room
 //	u roomkey edge user        sessions of a user on an edge, and its name; from level 3 on maybe its profile
@@ -56,6 +57,8 @@ import (
 //	Q length room id           rpc.StoredReview
 //	C                          the id of the last cut that was carried out (uvarint), and the newest decision, an rpc.CutShard
 //	G                          the shards that have stored the inherited references: see origins
+//	A roomkey at identity seq  a comment in a track, by its position (4 bytes) and the hash of its sender and id (8 bytes):
+//	                           whether it is a shadow message (1 byte), and its sender
 //	S length room source user  how many waiting items the user has added (uvarint); source h (held) or r (report)
 //
 // The indexes of review queues have the id of an item as their value (uvarint):
@@ -104,6 +107,8 @@ const (
 
 	keyPause = 'z'
 
+	keyComment = 'A'
+
 	keyCut     = 'C'
 	keyOrigins = 'G'
 
@@ -136,7 +141,7 @@ func put(b machine.Batch, key, content []byte) {
 
 func uvarint(v uint64) []byte { return binary.AppendUvarint(nil, v) }
 
-// cutRoomKey splits a b, e, u, t, x or d key, without its first byte.
+// cutRoomKey splits a b, e, u, t, x, d or A key, without its first byte.
 func cutRoomKey(k []byte) (epoch uint64, name, rest []byte, ok bool) {
 	if len(k) < 9 || len(k) < 9+int(k[8]) {
 		return 0, nil, nil, false

@@ -12,8 +12,8 @@ import (
 
 var _ machine.Verifying = (*Shard)(nil)
 
-// Verify checks what Load does not read: that every room has all of its blocks and no others, and that the tombstones
-// and the rules of purges are those of the retractions in the blocks. The error is store's own, or ErrCorrupt.
+// Verify checks what Load does not read: that every room has all of its blocks and no others, and that the tombstones,
+// the rules of purges and the indexes of tracks are those that the blocks imply. The error is store's own, or ErrCorrupt.
 func (*Shard) Verify(store machine.Reader) error {
 	v := verifier{store: store}
 	if err := scanKind(store, keyBlock, v.block); err != nil {
@@ -28,13 +28,13 @@ func (*Shard) Verify(store machine.Reader) error {
 	if v.rooms != 0 {
 		return fmt.Errorf("all blocks of a room are missing: %w", ErrCorrupt)
 	}
-	for _, kind := range []byte{keyTombstone, keyPurge} {
-		if err := scanKind(store, kind, v.retraction); err != nil {
+	for _, kind := range []byte{keyTombstone, keyPurge, keyComment} {
+		if err := scanKind(store, kind, v.impliedPair); err != nil {
 			return err
 		}
 	}
-	if v.retractions != 0 {
-		return fmt.Errorf("the stored tombstones and purges do not match the retractions: %w", ErrCorrupt)
+	if v.implied != 0 {
+		return fmt.Errorf("the stored tombstones, purges and positions of comments do not match the messages: %w", ErrCorrupt)
 	}
 	return nil
 }
@@ -42,9 +42,9 @@ func (*Shard) Verify(store machine.Reader) error {
 // verifier reads each kind of key in one pass. It adds what one kind implies and subtracts what the other kind has, so
 // that it needs memory for only one room.
 type verifier struct {
-	store       machine.Reader
-	rooms       int    // that must have blocks
-	retractions uint64 // sum of hashPair
+	store   machine.Reader
+	rooms   int    // that must have blocks
+	implied uint64 // sum of hashPair
 
 	room   *room // whose blocks are being read
 	found  extent
@@ -68,9 +68,12 @@ func (v *verifier) block(key, value []byte) error {
 		return missingBlock(r.name, v.next)
 	}
 	v.next = b.last() + 1
-	return cmp.Or(v.found.measure(b, r.first), b.eachRecord(func(seq uint64, mark protocol.RecordMark, _ []byte) {
+	return cmp.Or(v.found.measure(b, r.first), b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+		if c, ok := commentIn(seq, record, r.indexed); ok {
+			v.implied += hashPair(c.appendKey(nil, r.path), c.appendValue(nil, mark.Shadow))
+		}
 		if mark.Retracts >= v.found.oldest && mark.Retracts != seq {
-			v.retractions += hashPair(tombstoneKey(r.path, mark.Retracts), uvarint(seq))
+			v.implied += hashPair(tombstoneKey(r.path, mark.Retracts), uvarint(seq))
 		}
 		if mark.Purge != "" {
 			v.purges[strings.Clone(mark.Purge)] = seq
@@ -106,7 +109,7 @@ func (v *verifier) endRoom() error {
 		v.rooms--
 	}
 	for user, by := range v.purges {
-		v.retractions += hashPair(purgeKey(r.path, user), uvarint(by))
+		v.implied += hashPair(purgeKey(r.path, user), uvarint(by))
 	}
 	return nil
 }
@@ -121,9 +124,9 @@ func (v *verifier) record(key, value []byte) error {
 	return err
 }
 
-func (v *verifier) retraction(key, value []byte) error {
+func (v *verifier) impliedPair(key, value []byte) error {
 	content, err := machine.OpenValue(key, value)
-	v.retractions -= hashPair(key, content)
+	v.implied -= hashPair(key, content)
 	return err
 }
 
