@@ -24,6 +24,7 @@ type content struct {
 	As      string            `json:"as,omitempty" max:"user" doc:"the author, if it is not the token's user; needs the verb speak"`
 	Name    string            `json:"name,omitempty" doc:"display name of the user in as"`
 	Profile *roomjson.Profile `json:"profile,omitempty" doc:"profile of the user in as"`
+	Danmaku *roomjson.Danmaku `json:"danmaku,omitempty" doc:"required in a track, and refused in other rooms"`
 	SentMS  int64             `json:"sent_ms,omitempty" doc:"when the message was created, in Unix milliseconds; with it, the key prevents duplicates for as long as the room's history lasts"`
 }
 
@@ -92,7 +93,7 @@ func (c *content) complete() (made string, err error) {
 
 func (c *content) post(room string, newKey bool, traceparent string) rooms.Post {
 	p := rooms.Post{Room: room, Key: []byte(c.Key), NewKey: newKey, Kind: []byte(c.Kind), Text: []byte(c.Text), Data: c.Data, As: c.As, Name: c.Name}
-	p.Profile, p.Traceparent = c.Profile.Wire(), []byte(traceparent)
+	p.Profile, p.Danmaku, p.Traceparent = c.Profile.Wire(), c.Danmaku.Wire(), []byte(traceparent)
 	if c.SentMS != 0 {
 		p.Made = time.UnixMilli(c.SentMS)
 	}

@@ -64,6 +64,7 @@ var answers = map[protocol.Code]answer{
 	protocol.Decided:          {http.StatusConflict, "nothing: the first decision stays, and item says who made it"},
 	protocol.SettingsConflict: {http.StatusConflict, "read the settings again, and repeat the change with their version"},
 	protocol.QueueFull:        {http.StatusConflict, "wait until moderators have decided some items of the review queue"},
+	protocol.RoomFull:         {http.StatusConflict, "raise quota_messages or quota_bytes in the room's policy"},
 	protocol.SettingsChanged:  {http.StatusServiceUnavailable, again},
 	protocol.Trimmed:          {http.StatusGone, "read from first"},
 	protocol.Expired:          {http.StatusGone, "decide yourself whether the message is still wanted; to publish it in any case, use a new key and no sent_ms"},

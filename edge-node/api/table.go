@@ -43,7 +43,7 @@ func (a *API) table() []route {
 	return []route{
 		op(token.Publish, "POST /v1/rooms/{room}/messages", "Publish a message. With the verb speak, also as another user.", a.publish,
 			protocol.Held, protocol.BadKey, protocol.Muted, protocol.Banned, protocol.KeyConflict, protocol.Expired, protocol.Blocked, protocol.SlowMode, protocol.KeysFull,
-			protocol.QueueFull, protocol.SettingsChanged, protocol.Unsupported),
+			protocol.QueueFull, protocol.RoomFull, protocol.SettingsChanged, protocol.Unsupported),
 		op(token.Publish, "POST /v1/messages", "Publish up to 1000 messages, each to one or several rooms. Each has its own result, in order.", a.publishAll),
 
 		op(token.History, "GET /v1/rooms/{room}/messages", "Read a room's history.", a.history,
@@ -59,7 +59,7 @@ func (a *API) table() []route {
 			protocol.Banned, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.SettingsConflict), ifAppointed),
 
 		forMembers(op(token.Moderate, "POST /v1/rooms/{room}/moderation", "Retract or report a message, mute or ban a user, set slow mode, or decide an item of the review queue.", a.moderate,
-			protocol.Banned, protocol.Muted, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.Expired, protocol.Decided, protocol.QueueFull),
+			protocol.Banned, protocol.Muted, protocol.NotFound, protocol.Future, protocol.Unsupported, protocol.Trimmed, protocol.Expired, protocol.Decided, protocol.QueueFull, protocol.RoomFull),
 			"to report a message, to retract one's own where the policy allows it, and "+ifAppointed),
 		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/review", "Read a room's review queue, in pages.", a.review, protocol.Banned, protocol.Unsupported), ifAppointed),
 		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/sanctions", "List a room's mutes and bans, in pages.", a.sanctions, protocol.Banned, protocol.Unsupported), ifAppointed),

@@ -36,6 +36,7 @@ type draft struct {
 type author struct {
 	user, name string
 	profile    *wire.Profile
+	imported   bool // the user has written the message elsewhere
 }
 
 // admit checks a message's form, and whether the user may publish it. It returns an error only if
@@ -72,11 +73,17 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	if err := checkFields(p); err != nil {
 		return d, cmp.Or(denied, err)
 	}
+	misplaced, err := placeComment(&d, p, as.imported)
+	if err != nil {
+		return d, cmp.Or(denied, err)
+	}
 	d.refusal = denied
 	m.Reserved = slices.ContainsFunc(d.policy.GetReservedKinds(), func(kind string) bool { return kind == string(p.Kind) })
 	size, limit := len(p.Text)+len(p.Data), int(d.policy.GetMessageBytes())
 	switch {
 	case denied != nil:
+	case misplaced != nil:
+		d.refusal = misplaced
 	case m.Reserved && !d.backEnd:
 		d.refusal = protocol.Errorf(protocol.Forbidden, "only the application's back end may publish messages of the kind %s in this room", p.Kind)
 	case size > limit:

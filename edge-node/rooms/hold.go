@@ -53,7 +53,7 @@ func (j *heldPublish) command() *rpc.Moderate {
 		Held: &rpc.Held{Key: string(m.Key), LookUp: j.tooSoon != nil, Item: &wire.ReviewItem{
 			Message: &wire.Message{
 				Sender: m.User, Name: cmp.Or(v.name, m.Name), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
-				BackEnd: j.backEnd, Reserved: m.Reserved, Profile: rpc.DecodeProfile(j.profile),
+				BackEnd: j.backEnd, Reserved: m.Reserved, Profile: rpc.DecodeProfile(j.profile), Danmaku: protocol.DanmakuOf(m.Danmaku),
 			},
 			Rule: v.Set, Match: validText(v.Match), Categories: v.Categories, Reason: validText(v.reason),
 		}},

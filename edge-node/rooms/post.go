@@ -19,6 +19,9 @@ type Post struct {
 	Profile         *wire.Profile // of As
 	Made            time.Time     // when the message was made; zero: now
 	Traceparent     []byte
+	Danmaku         *wire.Danmaku // of a comment in a track
+
+	imported bool // set by Import
 }
 
 // A post is a Post that is on its way.
@@ -91,7 +94,7 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 		fields := p.fields(i)
 		fields.Room = []byte(p.Room)
 		var err *protocol.Error
-		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name, p.Profile}); err == nil {
+		if p.draft, err = r.sender.admit(&fields, author{p.As, p.Name, p.Profile, p.imported}); err == nil && !p.imported {
 			p.newKey = p.NewKey
 			err = r.sender.limitRate(&p.draft, r.now)
 		}
@@ -121,7 +124,7 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 
 // fields returns the message without its room, with its index in the request as the id.
 func (p *Post) fields(index int) protocol.Publish {
-	return protocol.Publish{ID: uint64(index), Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Traceparent: p.Traceparent}
+	return protocol.Publish{ID: uint64(index), Key: p.Key, Kind: p.Kind, Text: p.Text, Data: p.Data, Traceparent: p.Traceparent, Danmaku: p.Danmaku}
 }
 
 func (r *posts) outcomes() []Outcome {

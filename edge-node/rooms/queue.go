@@ -112,7 +112,7 @@ func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedP
 	j.role, j.backEnd, j.profile = d.role.Name, d.backEnd, d.profile
 	m := &j.message
 	m.Key, m.Kind, m.Text, m.Data = slices.Clone(m.Key), slices.Clone(m.Kind), slices.Clone(m.Text), slices.Clone(m.Data)
-	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data) + len(m.Facts)
+	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data) + len(m.Facts) + len(m.Danmaku)
 	return j
 }
 

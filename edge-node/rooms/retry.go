@@ -58,7 +58,7 @@ func cannotLookUp() *protocol.Error {
 
 // bodyHash returns what core compares to tell a retry from another message with the same key.
 func bodyHash(m *upstream.Message) uint64 {
-	return protocol.BodyHash(protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data))
+	return protocol.BodyHash(m.AppendBody(nil))
 }
 
 // settleMasked reads the stored text of a masked duplicate, and then reports the outcome. The

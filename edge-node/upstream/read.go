@@ -115,6 +115,11 @@ func (c *Client) ReadReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.Rev
 	return ask(ctx, c, "the review queue", rpc.CoreClient.ReadReview, req)
 }
 
+// ReadTrack reads comments by their position from the region's replica.
+func (c *Client) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc.TrackPage, error) {
+	return ask(ctx, c, "comments", rpc.CoreClient.ReadTrack, req)
+}
+
 // ReadSanctions reads a page of a room's sanctions from the region's replica.
 func (c *Client) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*rpc.SanctionsResponse, error) {
 	return ask(ctx, c, "sanctions", rpc.CoreClient.ReadSanctions, req)

@@ -1,0 +1,79 @@
+package rooms
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// placeComment checks a message's position in a video, and adds it to the draft. The message is malformed if there is
+// an error. A refusal depends on the room's policy, so the message may still be the retry of a stored one.
+func placeComment(d *draft, p *protocol.Publish, imported bool) (refusal, _ *protocol.Error) {
+	track := rpc.IsTrack(d.policy, d.room)
+	if p.Danmaku == nil {
+		if track {
+			return protocol.Errorf(protocol.BadArgument, "this room is a track, so a message needs danmaku with its position in the video"), nil
+		}
+		return nil, nil
+	}
+	if err := protocol.CheckDanmaku(p.Danmaku); err != nil {
+		return nil, AsError(err)
+	}
+	switch {
+	case !imported && (p.Danmaku.Id != "" || p.Danmaku.WrittenMs != 0):
+		return nil, protocol.Errorf(protocol.BadArgument, "only an import may set id and written_ms")
+	case len(p.Text) == 0:
+		return nil, protocol.Errorf(protocol.BadArgument, "a comment must have a text")
+	case len(p.Text) > protocol.MaxComment:
+		return nil, protocol.Errorf(protocol.TooLarge, "the comment has %d bytes; the limit is %d", len(p.Text), protocol.MaxComment)
+	}
+	if d.message.Danmaku = protocol.AppendDanmaku(nil, p.Danmaku); !track {
+		return notATrack(), nil
+	}
+	return nil, nil
+}
+
+func notATrack() *protocol.Error {
+	return protocol.Errorf(protocol.BadArgument, "this room is not a track, so its messages have no position in a video; set track in its policy")
+}
+
+// MayImport returns why a caller cannot import comments into a room, or nil.
+func (b Backend) MayImport(claims *auth.Claims, room string) *protocol.Error {
+	may, err := b.svc.Allowed(request{claims: claims}, token.Speak, room)
+	switch {
+	case err != nil:
+		return err
+	case !claims.Service:
+		return protocol.Errorf(protocol.Forbidden, "only the token of a service may import comments")
+	case b.svc.core.State() == nil:
+		return publishError(protocol.Unavailable, nil)
+	case !rpc.IsTrack(may.Policy, room):
+		return notATrack()
+	}
+	return nil
+}
+
+// Import is Post for comments that were written elsewhere. Each needs As, Text and a Danmaku with an id. These two and the
+// position identify it for as long as the track has it, so a repeated one is a duplicate even if its text differs.
+// The filter and sanctions apply. The rates of the room and of users do not, and all comments count as one call.
+func (b Backend) Import(ctx context.Context, claims *auth.Claims, room string, comments []Post) ([]Outcome, *protocol.Error) {
+	if err := b.MayImport(claims, room); err != nil {
+		return nil, err
+	}
+	if err := b.svc.rates.allowService(claims); err != nil {
+		return nil, err
+	}
+	for i := range comments {
+		p := &comments[i]
+		if p.As == "" || p.Danmaku.GetId() == "" {
+			return nil, protocol.Errorf(protocol.BadArgument, "comment %d needs a user and an id", i)
+		}
+		p.Room, p.imported = room, true
+		p.Key = append(append(strconv.AppendUint([]byte("at:"), uint64(p.Danmaku.AtMs), 10), ':'), p.Danmaku.Id...)
+	}
+	return b.Post(ctx, claims, comments), nil
+}
