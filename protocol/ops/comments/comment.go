@@ -4,9 +4,24 @@ package comments
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
 	"strconv"
 
 	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Limits of imports.
+const (
+	// MaxFile bounds a file, in bytes, also after it is unpacked. The export of a track at the highest quota is about 1 GiB.
+	MaxFile = 2 << 30
+	// MaxEntry bounds one element or line of a file, in bytes. Recorders add a few KiB of attributes to a comment.
+	MaxEntry = 256 << 10
+	// MaxBatch bounds the comments of one request to the server API.
+	MaxBatch = 1000
+	// MinWrittenMS is a day in 1973, in Unix milliseconds. A smaller date counts seconds.
+	MinWrittenMS = 100_000_000_000
 )
 
 // A Comment is one entry of a file. As JSON it is a line of JSON Lines; its tags are those of package rest.
@@ -33,4 +48,22 @@ func Of(m *wire.Message) Comment {
 		c.ID = strconv.FormatUint(m.GetSeq(), 10)
 	}
 	return c
+}
+
+// Identify gives a comment an id that follows from its content, unless it has one. Recorders write 0 for none.
+// The result must never change, or an import that is repeated after an upgrade would double comments.
+func (c *Comment) Identify() {
+	if c.ID == "" || c.ID == "0" {
+		c.ID = digest(fmt.Sprintf("%d %s", c.WrittenMS, c.Text)) // a track tells comments apart by position and user too
+	}
+}
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
+}
+
+// Danmaku returns the fields that place a comment in a track.
+func (c *Comment) Danmaku() *wire.Danmaku {
+	return &wire.Danmaku{AtMs: c.AtMS, Mode: c.Mode, Color: c.Color, Size: c.Size, WrittenMs: c.WrittenMS, Id: c.ID}
 }

@@ -1,0 +1,98 @@
+package comments
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"unicode/utf8"
+)
+
+// linesFormat reads JSON Lines.
+type linesFormat struct {
+	midLine bool // the last piece did not end its line
+	wasCut  bool // an export has said so in its last line
+}
+
+// A line is a Comment, or a message of a track as the export of a room has it.
+type line struct {
+	place
+	Text scalar `json:"text"`
+	User scalar `json:"user"`
+	Name scalar `json:"name"`
+
+	Seq     scalar `json:"seq"`
+	TimeMS  scalar `json:"time_ms"`
+	Sender  scalar `json:"sender"`
+	Danmaku *place `json:"danmaku"`
+
+	Error scalar `json:"error"`
+}
+
+type place struct {
+	AtMS      scalar `json:"at_ms"`
+	Mode      scalar `json:"mode"`
+	Color     scalar `json:"color"`
+	Size      scalar `json:"size"`
+	WrittenMS scalar `json:"written_ms"`
+	ID        scalar `json:"id"`
+}
+
+// A scalar is a string, or a number with all its digits. Programs write ids and times as either.
+type scalar string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *scalar) UnmarshalJSON(value []byte) error {
+	switch first := value[0]; {
+	case first == '"' && bytes.IndexByte(value, '\\') < 0:
+		*s = scalar(value[1 : len(value)-1])
+	case first == '-' || first >= '0' && first <= '9':
+		*s = scalar(value)
+	default:
+		return json.Unmarshal(value, (*string)(s))
+	}
+	return nil
+}
+
+func (f *linesFormat) complete() bool { return !f.wasCut }
+
+func (*linesFormat) cut(data []byte, final bool) int {
+	n := bytes.IndexByte(data, '\n') + 1
+	if n == 0 && final {
+		return len(data)
+	}
+	return n
+}
+
+func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
+	rest := f.midLine
+	f.midLine = piece[len(piece)-1] != '\n'
+	text := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte("\ufeff"))) // files that were joined have several marks
+	switch {
+	case rest || len(text) == 0:
+		return e, false
+	case f.midLine && len(piece) >= MaxEntry:
+		return entry{skip: hugeEntry}, true
+	case !utf8.Valid(text):
+		text = bytes.ToValidUTF8(text, nil)
+		e.change(badCharacters)
+	}
+	var l line
+	strict := json.NewDecoder(bytes.NewReader(text))
+	strict.DisallowUnknownFields()
+	if strict.Decode(&l) != nil || strict.InputOffset() != int64(len(text)) {
+		if json.Unmarshal(text, &l) != nil {
+			f.wasCut = f.wasCut || f.midLine
+			return entry{skip: malformed}, true
+		}
+		e.change(unknownMember)
+	}
+	if l.Error != "" && l.Text == "" {
+		f.wasCut = true
+		return e, false
+	}
+	p := cmp.Or(l.Danmaku, &l.place)
+	e.position, e.unitMS, e.mode, e.size, e.color = string(p.AtMS), 1, string(p.Mode), string(p.Size), string(p.Color)
+	e.date, e.id = string(cmp.Or(p.WrittenMS, l.TimeMS)), string(cmp.Or(p.ID, l.Seq))
+	e.user, e.name, e.text = string(cmp.Or(l.User, l.Sender)), string(l.Name), string(l.Text)
+	return e, true
+}

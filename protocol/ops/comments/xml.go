@@ -1,0 +1,235 @@
+package comments
+
+import (
+	"bytes"
+	"cmp"
+	"regexp"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+const (
+	space      = " \t\r\n"
+	endComment = "</d>"
+	beginCDATA = "<![CDATA["
+	endCDATA   = "]]>"
+	// xmlFields is the number of fields of the attribute p that are used. Newer files have more.
+	xmlFields = 8
+)
+
+// xmlFormat finds the elements <d> and passes over everything else. Real files are often not well-formed, and
+// encoding/xml cannot go on after a fault. It reads no DTD.
+type xmlFormat struct {
+	until  string // inside an XML comment or a CDATA section: what ends it
+	inside bool   // the last piece was a part of one
+	closed bool   // </i> has followed the last entry
+}
+
+func (x *xmlFormat) complete() bool { return x.closed }
+
+func (x *xmlFormat) cut(data []byte, final bool) int {
+	if x.inside = x.until != ""; x.inside {
+		if at := bytes.Index(data, []byte(x.until)); at >= 0 {
+			at, x.until = at+len(x.until), ""
+			return at
+		}
+		if n := len(data) - len(x.until); n > 0 || !final {
+			return max(n, 0)
+		}
+		return len(data)
+	}
+	n := 0
+	switch {
+	case begins(data, "<!--"):
+		x.until = "-->"
+		return len("<!--")
+	case begins(data, beginCDATA):
+		x.until = endCDATA
+		return len(beginCDATA)
+	case begins(data, "<!ENTITY"): // its value may look like comments
+		n = readTag(data, nil)
+	case isElement(data, "d"):
+		n = elementLength(data)
+	default:
+		n = 1 + bytes.IndexByte(data[1:], '<')
+	}
+	if n == 0 && final {
+		return len(data)
+	}
+	return n
+}
+
+func begins(data []byte, prefix string) bool { return bytes.HasPrefix(data, []byte(prefix)) }
+
+func isElement(data []byte, name string) bool {
+	end := 1 + len(name)
+	return len(data) > end && data[0] == '<' && string(data[1:end]) == name && strings.IndexByte(space+"/>", data[end]) >= 0
+}
+
+// elementLength returns where an element <d> ends, or 0. One that is not closed ends where the next one begins.
+func elementLength(data []byte) int {
+	tag := 0 // length of the opening tag; -1: it does not end
+	for at := 1; ; at++ {
+		next := bytes.IndexByte(data[at:], '<')
+		if next < 0 {
+			return 0
+		}
+		switch at += next; {
+		case begins(data[at:], endComment):
+			return at + len(endComment)
+		case begins(data[at:], beginCDATA):
+			if next = bytes.Index(data[at:], []byte(endCDATA)); next < 0 {
+				return 0
+			}
+			at += next
+		case begins(data[at:], "<d p="):
+			return at
+		default:
+			if tag == 0 {
+				tag = cmp.Or(readTag(data, nil), -1)
+			}
+			if tag > 0 && tag <= at && data[tag-2] == '/' {
+				return tag
+			}
+		}
+	}
+}
+
+// readTag returns the length of the tag at the start of data, or 0 if it does not end. It reports each attribute to each, which may be nil.
+func readTag(data []byte, each func(name, value []byte)) int {
+	for at := 0; ; {
+		next := bytes.IndexAny(data[at:], `>"'`)
+		if next < 0 {
+			return 0
+		}
+		before, quote := bytes.TrimRight(data[at:at+next], space), data[at+next]
+		if at += next + 1; quote == '>' {
+			return at
+		}
+		name, assigned := bytes.CutSuffix(before, []byte("="))
+		if !assigned && data[1] != '!' { // a quote in a name that was not escaped
+			continue
+		}
+		if next = bytes.IndexByte(data[at:], quote); next < 0 {
+			return 0
+		}
+		if name = bytes.TrimRight(name, space); each != nil {
+			each(name[bytes.LastIndexAny(name, space)+1:], data[at:at+next])
+		}
+		at += next + 1
+	}
+}
+
+func (x *xmlFormat) read(piece []byte) (e entry, ok bool) {
+	switch {
+	case x.inside:
+	case isElement(piece, "d"):
+		x.closed = false
+		return readElement(piece), true
+	case isElement(piece, "gift"), isElement(piece, "sc"), isElement(piece, "guard"), isElement(piece, "toast"): // of recorders
+		return entry{skip: notAComment}, true
+	case begins(piece, "</i>"), begins(piece, "<i/>"):
+		x.closed = true
+	}
+	return e, false
+}
+
+func readElement(element []byte) (e entry) {
+	var p, uid string
+	n := readTag(element, func(name, value []byte) {
+		switch string(name) {
+		case "p":
+			p = unescape(value, &e)
+		case "uid":
+			uid = string(value)
+		case "user":
+			e.name = unescape(value, &entry{})
+		}
+	})
+	text, closed := bytes.CutSuffix(element[n:], []byte(endComment))
+	switch {
+	case !closed && len(element) >= MaxEntry:
+		return entry{skip: hugeEntry}
+	case n > 0 && element[n-2] == '/':
+		return entry{skip: noText}
+	case n == 0 || !closed:
+		return entry{skip: malformed}
+	}
+	var f [xmlFields]string
+	fields := strings.SplitN(p, ",", xmlFields+1)
+	for i := range min(len(fields), xmlFields) {
+		f[i] = strings.TrimSpace(fields[i])
+	}
+	if size, _ := number(f[2]); len(fields) == 4 && size > 255 { // dandanplay writes position, mode, color and user
+		f[2], f[3], f[6] = "", f[2], f[3]
+	}
+	if len(fields) < xmlFields {
+		e.change(fewFields)
+	}
+	e.position, e.unitMS, e.mode, e.size, e.color, e.date, e.user, e.id = f[0], 1000, f[1], f[2], f[3], f[4], f[6], f[7]
+	if (e.user == "" || e.user == "0") && uid+e.name != "" { // a recorder that was not signed in knows only the name
+		e.user = strings.TrimPrefix(uid, "0")
+	}
+	e.text = unescape(text, &e)
+	return e
+}
+
+var (
+	entity   = regexp.MustCompile(`^&(?:#(\d{1,7})|#[xX]([[:xdigit:]]{1,6})|(\w{1,32}));`)
+	entities = map[string]rune{"amp": '&', "lt": '<', "gt": '>', "quot": '"', "apos": '\''}
+)
+
+// unescape returns the text that XML stands for, and notes changes in e. An & or < that begins nothing known is text.
+func unescape(raw []byte, e *entry) string {
+	text := make([]byte, 0, len(raw))
+	for inCDATA := false; len(raw) > 0; {
+		r, n := utf8.DecodeRune(raw)
+		switch {
+		case r == utf8.RuneError && n == 1:
+			r = 0
+		case r == '\r':
+			if r = '\n'; begins(raw, "\r\n") {
+				n++
+			}
+		case r == '<' && !inCDATA && begins(raw, beginCDATA):
+			inCDATA, raw = true, raw[len(beginCDATA):]
+			continue
+		case inCDATA && begins(raw, endCDATA):
+			inCDATA, raw = false, raw[len(endCDATA):]
+			continue
+		case r == '&' && !inCDATA:
+			if r, n = resolve(raw, e); utf16.IsSurrogate(r) { // written by a program that counts in UTF-16
+				low, more := resolve(raw[n:], e)
+				if r = utf16.DecodeRune(r, low); r != utf8.RuneError {
+					n += more
+				}
+			}
+		}
+		if raw = raw[n:]; notInXML(r) && r != '\r' {
+			e.change(badCharacters)
+		} else {
+			text = utf8.AppendRune(text, r)
+		}
+	}
+	return string(text)
+}
+
+// resolve returns the character for the entity at the start of raw, and the entity's length. Otherwise it returns the &.
+func resolve(raw []byte, e *entry) (rune, int) {
+	m := entity.FindSubmatch(raw[:min(len(raw), 40)])
+	if m == nil {
+		return '&', 1
+	}
+	if m[3] == nil {
+		decimal, _ := strconv.ParseInt(string(m[1]), 10, 32) // one of the two is empty, and gives 0
+		hex, _ := strconv.ParseInt(string(m[2]), 16, 32)
+		return rune(cmp.Or(decimal, hex)), len(m[0])
+	}
+	if r, ok := entities[string(m[3])]; ok {
+		return r, len(m[0])
+	}
+	e.change(unknownEntity)
+	return '&', 1
+}
