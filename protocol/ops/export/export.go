@@ -1,6 +1,6 @@
-// Package export streams a room's messages of a span of time as JSON Lines or CSV, a page of
-// history at a time. The server API, the admin API and "barrage room export" share it. It does
-// not decide who may read a room.
+// Package export streams a room's messages of a span of time as JSON Lines or CSV, or a track's
+// comments as JSON Lines or XML, a page of history at a time. The server API, the admin API and
+// "barrage room export" share it. It does not decide who may read a room.
 package export
 
 import (
@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -24,6 +25,8 @@ const (
 	// year2000 tells a time in milliseconds from one in seconds.
 	year2000 = 946_684_800_000
 	year9999 = 253_402_300_800_000
+	// newest is how many of a room's last messages show whether it has become a track.
+	newest = 100
 )
 
 // Read returns a page of history. A refusal is a *protocol.Error; any other error counts as temporary.
@@ -34,7 +37,7 @@ type Query struct {
 	Room   string `path:"room"`
 	FromMS uint64 `query:"from_ms" doc:"begin at this time, in Unix milliseconds; absent: at the oldest message"`
 	ToMS   uint64 `query:"to_ms" doc:"end before this time; absent: after the newest message"`
-	Format string `query:"format" doc:"jsonl (the default) or csv"`
+	Format string `query:"format" doc:"jsonl (the default) or csv; for a track also comments (JSON Lines that can be imported) or xml (Bilibili's)"`
 }
 
 // Check refuses a query that cannot work, with a *protocol.Error.
@@ -47,7 +50,7 @@ func (q *Query) Check() error {
 	case protocol.IsFeed(q.Room):
 		return protocol.Errorf(protocol.BadArgument, "a moderation feed has text that was withheld, so it cannot be exported; export its room")
 	case formats[cmp.Or(q.Format, JSONLines)] == nil:
-		return protocol.Errorf(protocol.BadArgument, "format %.40q: use jsonl or csv", q.Format)
+		return protocol.Errorf(protocol.BadArgument, "format %.40q: use jsonl or csv, or for a track comments or xml", q.Format)
 	case outside(q.FromMS) || outside(q.ToMS):
 		return protocol.Errorf(protocol.BadArgument, "the span must be between the years 2000 and 9999; from_ms and to_ms count milliseconds since 1970, not seconds")
 	case q.ToMS != 0 && q.ToMS <= q.FromMS:
@@ -87,10 +90,34 @@ func Open(ctx context.Context, read Read, q Query) (*Export, error) {
 		return nil, err
 	}
 	e := &Export{query: q, read: read, format: formats[cmp.Or(q.Format, JSONLines)], page: page}
-	if page.GetFirst() > 1 && page.GetTimeSeq() <= page.GetFirst() {
-		e.MissingBefore = page.GetFirst()
+	e.MissingBefore = MissingBefore(page)
+	if e.format.comments && onlyChat(page) {
+		last, err := read(ctx, &wire.History{Room: q.Room, From: max(page.GetHead()-min(page.GetHead(), newest), page.GetFirst()), Epoch: page.GetEpoch()})
+		if err != nil {
+			return nil, err
+		}
+		if onlyChat(last) {
+			return nil, protocol.Errorf(protocol.BadArgument, "the room is not a track: its messages have no position in a video; export them as messages, or copy them to a track")
+		}
 	}
 	return e, nil
+}
+
+// MissingBefore returns Export.MissingBefore for the first page of a span.
+func MissingBefore(page *wire.Messages) uint64 {
+	if page.GetFirst() > 1 && page.GetTimeSeq() <= page.GetFirst() {
+		return page.GetFirst()
+	}
+	return 0
+}
+
+func visible(m *wire.Message) bool {
+	return m.GetGone() == "" && !m.GetShadow() && m.GetRetracts() == 0 && m.GetPurge() == ""
+}
+
+// onlyChat reports whether a page has messages that members can see, but no comments.
+func onlyChat(page *wire.Messages) bool {
+	return slices.ContainsFunc(page.GetMessages(), visible) && !slices.ContainsFunc(page.GetMessages(), func(m *wire.Message) bool { return m.GetDanmaku() != nil })
 }
 
 // Write writes the messages that members can see, with one call of w for each page. If the rest
@@ -105,11 +132,14 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 				done = true
 				break
 			}
-			if m.GetGone() == "" && !m.GetShadow() && m.GetRetracts() == 0 && m.GetPurge() == "" {
+			if visible(m) && (m.GetDanmaku() != nil || !e.format.comments) {
 				out = e.format.message(out, m)
 			}
 		}
-		if _, err := w.Write(out); err != nil || done || last >= head {
+		if done = done || last >= head; done {
+			out = append(out, e.format.footer...)
+		}
+		if _, err := w.Write(out); err != nil || done {
 			return err
 		}
 		var err error

@@ -139,7 +139,7 @@ func TestTextStaysTextInASpreadsheet(t *testing.T) {
 func TestBadQueries(t *testing.T) {
 	for want, q := range map[string]export.Query{
 		"not seconds": {Room: "a", FromMS: noon / 1000}, "end after": {Room: "a", FromMS: noon, ToMS: noon}, "9999": {Room: "a", ToMS: 1 << 63},
-		"jsonl or csv": {Room: "a", Format: "xml"}, "withheld": {Room: "mod:a"}, "room name": {Room: "a b"},
+		"jsonl or csv": {Room: "a", Format: "pdf"}, "withheld": {Room: "mod:a"}, "room name": {Room: "a b"},
 	} {
 		if err := q.Check(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %s", q, err, want)

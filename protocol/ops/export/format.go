@@ -2,47 +2,73 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
+	"html"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/comments"
 	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// The formats, which are also the extensions of their files.
+// The formats. The last two have only the comments of a track, as package comments reads them.
 const (
 	JSONLines = "jsonl"
 	CSV       = "csv"
+	Comments  = "comments"
+	XML       = "xml"
 )
 
 // A format appends lines to a buffer.
 type format struct {
 	mediaType string
+	extension string
+	comments  bool // messages without a position are left out
 	header    string
+	footer    string // not written if the export is cut
 	message   func([]byte, *wire.Message) []byte
 	cut       func(out []byte, why string) []byte
 }
 
 var formats = map[string]*format{
 	JSONLines: {
-		mediaType: "application/x-ndjson",
-		message:   func(out []byte, m *wire.Message) []byte { return appendJSON(out, roomjson.MessageOf(m)) },
-		cut:       func(out []byte, why string) []byte { return appendJSON(out, map[string]string{"error": why}) },
+		mediaType: "application/x-ndjson", extension: "jsonl",
+		message: func(out []byte, m *wire.Message) []byte { return appendJSON(out, roomjson.MessageOf(m)) },
+		cut:     appendError,
 	},
-	CSV: {
-		mediaType: "text/csv",
-		// Without the byte order mark, Excel reads the file in the system's code page.
-		header:  "\ufeffseq,time,sender,name,kind,text,data,moderator,back_end,badges\r\n",
-		message: appendRow,
+	Comments: {
+		mediaType: "application/x-ndjson", extension: "jsonl", comments: true,
+		message: func(out []byte, m *wire.Message) []byte { return appendJSON(out, comments.Of(m)) },
+		cut:     appendError,
+	},
+	XML: {
+		mediaType: "application/xml", extension: "xml", comments: true, header: comments.XMLHeader, footer: comments.XMLFooter,
+		message: func(out []byte, m *wire.Message) []byte { return comments.AppendXML(out, comments.Of(m)) },
 		cut: func(out []byte, why string) []byte {
-			return append(appendCell(append(out, "error,,,,"...), why), ",,,,\r\n"...)
+			return append(out, "<error>"+html.EscapeString(why)+"</error>\n"...)
 		},
 	},
+	CSV: {
+		mediaType: "text/csv", extension: "csv",
+		// Without the byte order mark, Excel reads the file in the system's code page.
+		header:  "\ufeffseq,time,sender,name,kind,text,data,moderator,back_end,badges,at_ms,mode,color,size,written\r\n",
+		message: appendRow,
+		cut: func(out []byte, why string) []byte {
+			return append(appendCell(append(out, "error,,,,"...), why), ",,,,,,,,,\r\n"...)
+		},
+	},
+}
+
+func appendError(out []byte, why string) []byte {
+	return appendJSON(out, map[string]string{"error": why})
 }
 
 func appendJSON(out []byte, v any) []byte {
@@ -55,13 +81,23 @@ func appendJSON(out []byte, v any) []byte {
 
 func appendRow(out []byte, m *wire.Message) []byte {
 	out = append(strconv.AppendUint(out, m.GetSeq(), 10), ',')
-	out = time.UnixMilli(m.GetTimeMs()).UTC().AppendFormat(out, "2006-01-02T15:04:05.000Z")
+	out = appendTime(out, m.GetTimeMs())
 	for _, text := range []string{m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), base64.StdEncoding.EncodeToString(m.GetData())} {
 		out = appendCell(out, text)
 	}
 	out = strconv.AppendBool(append(out, ','), m.GetModerator())
 	out = strconv.AppendBool(append(out, ','), m.GetBackEnd())
-	return append(appendCell(out, strings.Join(m.GetProfile().GetBadges(), " ")), "\r\n"...)
+	out = appendCell(out, strings.Join(m.GetProfile().GetBadges(), " "))
+	if m.GetDanmaku() == nil {
+		return append(out, ",,,,,\r\n"...)
+	}
+	c := comments.Of(m)
+	out = fmt.Appendf(out, ",%d,%s,%s,%d,", c.AtMS, cmp.Or(c.Mode, protocol.ModeScroll), cmp.Or(c.Color, protocol.DefaultColor), cmp.Or(c.Size, protocol.DefaultSize))
+	return append(appendTime(out, c.WrittenMS), "\r\n"...)
+}
+
+func appendTime(out []byte, ms int64) []byte {
+	return time.UnixMilli(ms).UTC().AppendFormat(out, "2006-01-02T15:04:05.000Z")
 }
 
 // formulaSigns begin a formula. Spreadsheets in East Asian locales accept the wide forms too.

@@ -1,7 +1,6 @@
 package export
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -82,7 +81,7 @@ type Download struct {
 
 // MediaTypes lists the types that a download may have.
 func (*Download) MediaTypes() []string {
-	return []string{formats[JSONLines].mediaType, formats[CSV].mediaType}
+	return []string{formats[JSONLines].mediaType, formats[CSV].mediaType, formats[XML].mediaType}
 }
 
 // Send streams the export, for as long as the reader keeps up. The status has been sent when an
@@ -117,7 +116,10 @@ func (e *Export) fileName() string {
 	if e.MissingBefore != 0 {
 		room += fmt.Sprint("-from-message-", e.MissingBefore)
 	}
-	return "messages-" + room + "." + cmp.Or(e.query.Format, JSONLines)
+	if e.format.comments {
+		return "comments-" + room + "." + e.format.extension
+	}
+	return "messages-" + room + "." + e.format.extension
 }
 
 // A pacedWriter gives each write its own deadline, in place of the server's for the whole answer.
