@@ -37,8 +37,12 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 		"post /v1/rooms/{room}/moderation":       {"", `{"action":"retract","seq":"1"}`, "seq must be a whole number"},
 		"delete /v1/rooms/{room}/members/{user}": {"?reason=%ff", "", "reason is not UTF-8"},
 		"post /v1/users/{user}/disconnect":       {"", `{"revoke":"yes"}`, "revoke must be true or false"},
+
+		"post /v1/rooms/{room}/comments":           {"", `{"comments":[{"at_ms":"1"}]}`, "comments[0].at_ms must be a whole number"},
+		"post /v1/rooms/{room}/comments/from-live": {"", `{"source":"a","zero_ms":"noon"}`, "zero_ms must be a whole number"},
 	}
 	bodies := map[string]string{"/v1/messages": `{"messages":[]}`, "/v1/rooms/query": `{"names":["lobby"]}`, "/v1/rooms/{room}/moderation": `{"action":"slow"}`}
+	bodies["/v1/rooms/{room}/comments"], bodies["/v1/rooms/{room}/comments/from-live"] = `{"comments":[]}`, `{"source":"a","zero_ms":1790000000000}`
 	for pattern, operations := range b.call(http.MethodGet, "/v1/openapi.json", "").body["paths"].(map[string]any) {
 		for method := range operations.(map[string]any) {
 			t.Run(method+" "+pattern, func(t *testing.T) {

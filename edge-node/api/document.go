@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/comments"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 )
@@ -41,7 +42,7 @@ func describe(routes []route) ([]byte, error) {
 		Limits: map[string]int64{
 			"room": protocol.MaxRoomName, "user": protocol.MaxUser, "key": protocol.MaxKey, "kind": protocol.MaxKind, "text": protocol.MaxMessage,
 			"reason": protocol.MaxReason, "duration": protocol.MaxSanction.Milliseconds(), "messages": maxMessages, "rooms": maxRooms,
-			"review": protocol.MaxReviewPage, "sanctions": protocol.MaxSanctionsPage,
+			"review": protocol.MaxReviewPage, "sanctions": protocol.MaxSanctionsPage, "comments": comments.MaxBatch, "copied": maxCopied,
 		},
 	}, list))
 }

@@ -45,6 +45,9 @@ func (a *API) table() []route {
 			protocol.Held, protocol.BadKey, protocol.Muted, protocol.Banned, protocol.KeyConflict, protocol.Expired, protocol.Blocked, protocol.SlowMode, protocol.KeysFull,
 			protocol.QueueFull, protocol.RoomFull, protocol.SettingsChanged, protocol.Unsupported),
 		op(token.Publish, "POST /v1/messages", "Publish up to 1000 messages, each to one or several rooms. Each has its own result, in order.", a.publishAll),
+		op(token.Speak, "POST /v1/rooms/{room}/comments", "Import up to 1000 comments into a track, with their authors and dates. Repeating it doubles nothing.", a.importComments),
+		op(token.Speak, "POST /v1/rooms/{room}/comments/from-live", "Copy the text messages of a span of a live room into a track. Needs the verb history in that room. "+
+			"Repeat the call with its cursor until it returns none.", a.fromLive, protocol.Banned, protocol.NotFound, protocol.EpochChanged),
 
 		op(token.History, "GET /v1/rooms/{room}/messages", "Read a room's history.", a.history,
 			protocol.Banned, protocol.NotFound, protocol.Future, protocol.EpochChanged, protocol.Unsupported, protocol.Trimmed),

@@ -1,0 +1,68 @@
+package api
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/comments"
+)
+
+type importIn struct {
+	Room     string             `path:"room" max:"room"`
+	Comments []comments.Comment `json:"comments" max:"comments"`
+}
+
+// imported is the answer to an import.
+type imported struct {
+	comments.Totals
+	Done    int      `json:"done" doc:"how many comments, from the first one on, are in the totals"`
+	Stopped *Refusal `json:"stopped,omitempty" doc:"why the import has stopped after done comments: room_full, or a temporary refusal; send the rest again"`
+}
+
+func (a *API) importComments(ctx context.Context, in *importIn) (*imported, error) {
+	if len(in.Comments) > comments.MaxBatch {
+		return nil, protocol.Errorf(protocol.TooLarge, "the request has more than %d comments", comments.MaxBatch)
+	}
+	for i := range in.Comments {
+		if ms := in.Comments[i].WrittenMS; ms > 0 && ms < comments.MinWrittenMS {
+			return nil, protocol.Errorf(protocol.BadArgument, "written_ms of comment %d is before 1973: it counts milliseconds since 1970, not seconds", i)
+		}
+		in.Comments[i].Identify()
+	}
+	out, err := a.store(ctx, in.Room, in.Comments)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// store imports comments, and counts their outcomes up to the first one that should be sent again.
+func (a *API) store(ctx context.Context, room string, list []comments.Comment) (*imported, *protocol.Error) {
+	posts := make([]rooms.Post, len(list))
+	for i := range list {
+		c := &list[i]
+		posts[i] = rooms.Post{As: c.User, Name: c.Name, Text: []byte(c.Text), Danmaku: c.Danmaku()}
+	}
+	outcomes, err := a.backend.Import(ctx, claimsOf(ctx), room, posts)
+	if err != nil {
+		return nil, err
+	}
+	out := &imported{}
+	for ; out.Done < len(outcomes); out.Done++ {
+		switch o := &outcomes[out.Done]; {
+		case o.Err != nil && (o.Err.Code.Temporary() || o.Err.Code == protocol.RoomFull):
+			out.Stopped = refusalOf(o.Err)
+			return out, nil
+		case o.Err != nil:
+			out.Skipped.Add(comments.Cause{Name: o.Err.Code.Name(), Count: 1, First: uint64(out.Done), Message: o.Err.Message})
+		case o.Duplicate:
+			out.Duplicates++
+		default:
+			if out.Imported++; o.Masked != "" {
+				out.Masked++
+			}
+		}
+	}
+	return out, nil
+}
