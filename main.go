@@ -22,6 +22,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat"
 	"github.com/barrage-im/barrage/fleet/dev"
 	"github.com/barrage-im/barrage/protocol/client/cmd/chat"
+	"github.com/barrage-im/barrage/protocol/client/cmd/track"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
@@ -50,7 +51,7 @@ barrage chat lobby`,
 	}
 	group("Get started", dev.Command(), chat.Command())
 	group("Servers", corecmd.Command(), edgenode.Command(), federation.Command(), predictorCommand())
-	group("Rooms and moderation", room.Command(), filtercmd.Command(), webhook.Command())
+	group("Rooms and moderation", room.Command(), track.Command(), filtercmd.Command(), webhook.Command())
 	group("Clusters", region.Command(), placement.Command(), event.Command(), fleetCommand())
 	group("Credentials and settings", token.Command(), cert.Command(), cli.Contexts(), config.Command(root))
 	group("Tests and measurements", bench.Command(), drill.Command(), heartbeat.Command())
