@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
@@ -59,6 +60,8 @@ type Config struct {
 type Limits struct {
 	session.Config `yaml:",inline"`
 	rooms.Limits   `yaml:",inline"`
+
+	TrackCache int `yaml:"track_cache" help:"bytes of compressed answers that this edge caches for the HTTP routes of tracks"`
 }
 
 // Listen has the addresses on which clients connect. An empty address means no listener.
@@ -87,7 +90,7 @@ func Default() Config {
 		Name: name, Region: "local", Core: []string{"127.0.0.1:7000"}, TLS: "edge-tls",
 		Lease: 15 * time.Second, Hold: time.Second, CoreAge: 10 * time.Minute, Drain: 20 * time.Second, WriteStall: 10 * time.Second,
 		Listen: Listen{HTTP: "127.0.0.1:8080"}, Compress: true, Rebalance: true,
-		Auth: auth.Default(), Limits: Limits{session.Default(), rooms.DefaultLimits()}, Adaptive: monitor.Default(),
+		Auth: auth.Default(), Limits: Limits{session.Default(), rooms.DefaultLimits(), tracks.DefaultCacheBytes}, Adaptive: monitor.Default(),
 		Tails: hub.Default(), Filter: rules.Default(), Admission: admission.Default(),
 		Ops: ops.Config{Listen: "127.0.0.1:8090"}, Log: ops.DefaultLog(),
 		Tracing: trace.Default(),
@@ -141,6 +144,9 @@ func (c Config) Validate() error {
 	}
 	if c.Drain < 0 || c.Drain > maxDrain {
 		bad("drain %s: use at most %s", c.Drain, maxDrain)
+	}
+	if c.Limits.TrackCache < 0 {
+		bad("limits.track_cache %d: use a number of bytes, or 0 for the default", c.Limits.TrackCache)
 	}
 	errs = append(errs, c.Listen.validate()...)
 	switch web := c.Listen.HTTP != "" || c.Listen.HTTPS != ""; {

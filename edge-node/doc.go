@@ -7,6 +7,7 @@
 //	session            one connection: frames, handshake, joined rooms, order numbers; draining
 //	sse                a room as Server-Sent Events: an HTTP response that acts as a connection
 //	api                the server API: HTTP requests from applications' back ends
+//	tracks             the comments of recorded videos over HTTP, for players; their cache
 //	rooms              what a user does, with or without a connection: rights, rate limits,
 //	                   publishing, pages, moderation, settings, the review queue
 //	hub                one tail of recent messages for each room, and the fan-out to members

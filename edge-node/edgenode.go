@@ -1,6 +1,7 @@
 package edgenode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/session"
+	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -44,7 +46,7 @@ type Options struct {
 	Plaintext bool
 	// Dial opens connections to core nodes; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Page answers HTTP requests other than those for WebSocket and the SDK; nil: 404.
+	// Page answers HTTP requests other than those for WebSocket, tracks and the SDK; nil: 404.
 	Page http.Handler
 	// PageAPI serves the API for applications' servers beside Page, as well as on
 	// Config.Listen.API.
@@ -69,6 +71,7 @@ type Edge struct {
 	router     *routing.Router
 	sessions   *session.Server
 	api        *api.API
+	tracks     *tracks.Server
 	draining   atomic.Bool
 	secure     *pki.Credentials // for core; nil for plaintext
 	verifier   *auth.Verifier
@@ -293,6 +296,14 @@ func (e *Edge) startServices(opts Options) (err error) {
 		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router,
 		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage,
 		Log: opts.Log, Registry: opts.Registry,
+	}); err != nil {
+		return err
+	}
+	reads := rooms.DefaultLimits()
+	if e.tracks, err = tracks.New(tracks.Options{
+		Rooms: e.rooms.Backend(), Verifier: verifier, Revoked: &e.revoked, AuthTimeout: limits.AuthTimeout, Transport: e.listeners.options,
+		CacheBytes: cmp.Or(cfg.Limits.TrackCache, tracks.DefaultCacheBytes), Registry: opts.Registry,
+		ReadRate: cmp.Or(cfg.Limits.ReadRate, reads.ReadRate), ReadBurst: cmp.Or(cfg.Limits.ReadBurst, reads.ReadBurst),
 	}); err != nil {
 		return err
 	}

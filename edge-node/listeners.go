@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/sse"
+	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol"
 	js "github.com/barrage-im/barrage/protocol/js"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -190,13 +191,14 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	mux.Handle(sdkPath, serveSDK(js.Bundle))
 	mux.Handle(sse.Pattern, sse.Handler(l.options, e.sessions.Accept))
 	mux.Handle(sse.PreflightPattern, sse.Preflight(l.options))
+	mux.Handle(tracks.Prefix, e.tracks)
 	for _, path := range []string{"/v1/openapi.json", "/v1/rooms", "/v1/rooms/{room}/messages", "/v1/rooms/{room}/members"} {
 		mux.HandleFunc(path, noAPIHere)
 	}
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	}
-	l.server = transport.NewHTTPServer(mux)
+	l.server = transport.NewHTTPServer(mux, tracks.DPlayerPath)
 	if opts.PageAPI {
 		l.server.Handler = besidePage(l.server.Handler, e.api)
 	}
@@ -235,6 +237,7 @@ func besidePage(clients, api http.Handler) http.Handler {
 	mux.Handle(transport.WebSocketPath, clients)
 	mux.Handle(sse.Pattern, clients)
 	mux.Handle(sse.PreflightPattern, clients)
+	mux.Handle(tracks.Prefix, clients)
 	return mux
 }
 

@@ -7,8 +7,9 @@ import (
 	"encoding/hex"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 )
 
 const (
@@ -43,7 +44,7 @@ func serveSDK(script []byte) http.Handler {
 		h.Set("Cache-Control", sdkFresh)
 		h.Set("Vary", "Accept-Encoding")
 		body, etag := script, `"`+tag+`"`
-		if takesGzip(r) {
+		if rest.TakesGzip(r) && r.Header.Get("Range") == "" { // ranges are served uncompressed
 			body, etag = small.Bytes(), `"`+tag+`-gzip"`
 			h.Set("Content-Encoding", "gzip")
 			h.Set("Content-Length", strconv.Itoa(len(body)))
@@ -51,18 +52,4 @@ func serveSDK(script []byte) http.Handler {
 		h.Set("ETag", etag)
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 	})
-}
-
-// takesGzip reports whether the client accepts gzip. It reads the forms of
-// Accept-Encoding that browsers and proxies send: a list of names, where q=0 means not
-// accepted. Ranges of the file are served uncompressed.
-func takesGzip(r *http.Request) bool {
-	for one := range strings.SplitSeq(r.Header.Get("Accept-Encoding"), ",") {
-		name, quality, _ := strings.Cut(strings.TrimSpace(one), ";")
-		if strings.EqualFold(strings.TrimSpace(name), "gzip") {
-			q, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(quality), "q="), 64)
-			return (err != nil || q > 0) && r.Header.Get("Range") == ""
-		}
-	}
-	return false
 }

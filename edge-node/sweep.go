@@ -20,6 +20,7 @@ func (e *Edge) sweep(ctx context.Context) {
 		case now := <-tick.C:
 			e.rooms.Sweep(now)
 			e.revoked.Sweep(now)
+			e.tracks.Sweep(now)
 			if e.admission != nil {
 				e.admission.Sweep(now)
 			}

@@ -6,6 +6,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,10 +20,10 @@ const MaxHeader = 16 << 10
 // HTTP/1 requests without a body, and bounds headers and times. HTTP/2 is off because
 // WebSocket over extended CONNECT would allow many connections behind one limit. Bodies
 // are refused because a proxy and this server could disagree on where the next request
-// begins.
-func NewHTTPServer(handler http.Handler) *http.Server {
+// begins. The exception is a POST to one of postPaths; its connection ends with the answer.
+func NewHTTPServer(handler http.Handler, postPaths ...string) *http.Server {
 	s := &http.Server{
-		Handler:           withoutBody(handler),
+		Handler:           withoutBody(handler, postPaths),
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       15 * time.Second, // the WebSocket handshake removes it
 		WriteTimeout:      15 * time.Second,
@@ -37,12 +38,14 @@ func NewHTTPServer(handler http.Handler) *http.Server {
 
 // withoutBody answers requests with a body, or with contradictory lengths, with 400 and
 // closes the connection.
-func withoutBody(next http.Handler) http.Handler {
+func withoutBody(next http.Handler, postPaths []string) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if hasBody(r) {
 			rw.Header().Set("Connection", "close")
-			http.Error(rw, "requests to this server must not have a body; the server API has its own port: see listen.api", http.StatusBadRequest)
-			return
+			if r.Method != http.MethodPost || !slices.Contains(postPaths, r.URL.Path) {
+				http.Error(rw, "requests to this server must not have a body; the server API has its own port: see listen.api", http.StatusBadRequest)
+				return
+			}
 		}
 		if seen, ok := r.Context().Value(requestSeenKey{}).(*atomic.Bool); ok {
 			seen.Store(true)

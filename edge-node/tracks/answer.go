@@ -1,0 +1,63 @@
+package tracks
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"encoding/hex"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/barrage-im/barrage/protocol/ops/rest"
+)
+
+// An answer is a finished body. It never changes.
+type answer struct {
+	zipped []byte // only this form is kept, because every browser accepts it
+	size   int    // before compression
+	tag    string // a hash of the body in quotes, so it is the same on all edges
+}
+
+// zippers are reused because each has about 1 MB.
+var zippers = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
+
+func newAnswer(body []byte) *answer {
+	var small bytes.Buffer
+	zip, _ := zippers.Get().(*gzip.Writer)
+	defer zippers.Put(zip)
+	zip.Reset(&small)
+	_, _ = zip.Write(body) // a buffer never fails
+	_ = zip.Close()
+	sum := sha256.Sum256(body)
+	return &answer{zipped: bytes.Clone(small.Bytes()), size: len(body), tag: `"` + hex.EncodeToString(sum[:12]) + `"`}
+}
+
+// send writes the answer, or 304 if the client has it. Write errors mean that the client has disconnected.
+func (a *answer) send(w http.ResponseWriter, r *http.Request, contentType string, public bool) {
+	h := w.Header()
+	h.Set("Vary", "Accept-Encoding")
+	h.Set("Etag", "W/"+a.tag) // weak, because both encodings have it
+	if public {
+		h.Set("Cache-Control", "public, max-age=0, s-maxage="+sharedAge+", must-revalidate")
+	} else {
+		h.Set("Cache-Control", "private, no-cache") // so the token is checked each time
+	}
+	if has := r.Header.Get("If-None-Match"); has == "*" || strings.Contains(has, a.tag) {
+		w.WriteHeader(http.StatusNotModified)
+		return
+	}
+	h.Set("Content-Type", contentType)
+	if rest.TakesGzip(r) {
+		h.Set("Content-Encoding", "gzip")
+		h.Set("Content-Length", strconv.Itoa(len(a.zipped)))
+		_, _ = w.Write(a.zipped)
+		return
+	}
+	h.Set("Content-Length", strconv.Itoa(a.size))
+	if plain, err := gzip.NewReader(bytes.NewReader(a.zipped)); err == nil && r.Method != http.MethodHead {
+		_, _ = io.CopyN(w, plain, int64(a.size))
+	}
+}

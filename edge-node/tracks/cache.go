@@ -1,0 +1,212 @@
+package tracks
+
+import (
+	"container/list"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A cache has the answers that were asked for last. It asks core once for all who want the same answer at the same time,
+// and only the caller who starts that read is counted in the limits.
+type cache struct {
+	// Set by newCache, never changed.
+	read     readFunc
+	maxBytes int
+	rates    *limit.Table   // by caller
+	running  *limit.Counter // reads, by caller
+	met      *metrics
+
+	mu      sync.Mutex              // guards the fields below
+	entries map[query]*list.Element // of recent
+	recent  list.List               // of *entry; the front was used last
+	bytes   int                     // of entries, at most maxBytes
+	flights map[query]*flight       // at most maxReads
+}
+
+type readFunc func(context.Context, *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error)
+
+// An entry never changes.
+type entry struct {
+	*answer
+	query   query
+	version uint64
+	asked   time.Time // when the last read began that returned or confirmed the answer
+	fresh   time.Duration
+}
+
+// A flight is a read from core. The other fields are set when done is closed.
+type flight struct {
+	done  chan struct{}
+	entry *entry // nil: see err
+	err   *protocol.Error
+}
+
+func newCache(read readFunc, maxBytes int, rates *limit.Table, met *metrics) *cache {
+	return &cache{
+		read: read, maxBytes: maxBytes, rates: rates, running: limit.NewCounter(maxCallerReads, maxCallers), met: met,
+		entries: map[query]*list.Element{}, flights: map[query]*flight{},
+	}
+}
+
+// get returns the answer to a query. caller returns the key of the limits, or "" for none. It is called only for a read.
+func (c *cache) get(ctx context.Context, q query, caller func() string) (*answer, *protocol.Error) {
+	c.mu.Lock()
+	old := c.find(q)
+	if old != nil && time.Since(old.asked) < old.fresh {
+		c.mu.Unlock()
+		return old.answer, nil
+	}
+	f, begun := c.flights[q]
+	var who string
+	var err *protocol.Error
+	if !begun {
+		who = caller()
+		f, err = c.begin(q, who)
+	}
+	c.mu.Unlock()
+	if err == nil {
+		if !begun {
+			c.fly(context.WithoutCancel(ctx), f, q, old, who) // others wait for it too; the read has its own timeout
+		}
+		if <-f.done; f.entry != nil {
+			return f.entry.answer, nil
+		}
+		err = f.err
+	}
+	if old != nil && err.Code.Temporary() && time.Since(old.asked) < maxStale {
+		c.met.stale.Inc()
+		return old.answer, nil
+	}
+	return nil, err
+}
+
+// version returns the version of the track that the cached answer to a query has, or 0.
+func (c *cache) version(q query) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.find(q); e != nil {
+		return e.version
+	}
+	return 0
+}
+
+// begin adds a flight, if the limits allow it. Caller holds mu.
+func (c *cache) begin(q query, who string) (*flight, *protocol.Error) {
+	if err := c.admit(who); err != nil {
+		c.met.reads.WithLabelValues(readLimited).Inc()
+		return nil, err
+	}
+	f := &flight{done: make(chan struct{}), err: rooms.AsError(nil)}
+	c.flights[q] = f
+	return f, nil
+}
+
+func (c *cache) admit(who string) *protocol.Error {
+	const slowDown = "too many requests for comments that are not cached; slow down, and ask for the same segments as other viewers"
+	if len(c.flights) >= maxReads {
+		return &protocol.Error{Code: protocol.Overloaded, Message: "too many segments are being read; try again", RetryAfter: 500}
+	}
+	if who == "" {
+		return nil
+	}
+	if ok, wait := c.rates.Allow(who, time.Now()); !ok {
+		return &protocol.Error{Code: protocol.RateLimited, Message: slowDown, RetryAfter: wait.Milliseconds() + 1}
+	}
+	if !c.running.Acquire(who) {
+		return &protocol.Error{Code: protocol.RateLimited, Message: slowDown, RetryAfter: 500}
+	}
+	return nil
+}
+
+// fly reads from core, and ends the flight. old may be nil.
+func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who string) {
+	defer c.end(f, q, who)
+	req := &rpc.TrackRequest{Room: q.room, FromMs: q.from, ToMs: q.to, Max: q.max, StepMs: q.step}
+	if old != nil {
+		req.Known = old.version
+	}
+	asked := time.Now()
+	page, err := c.read(ctx, req)
+	switch {
+	case err != nil:
+		c.met.reads.WithLabelValues(readFailed).Inc()
+		f.err = err
+	case old != nil && page.GetUnchanged():
+		c.met.reads.WithLabelValues(readUnchanged).Inc()
+		f.entry = &entry{old.answer, q, old.version, asked, old.fresh}
+	default:
+		c.met.reads.WithLabelValues(readFull).Inc()
+		fresh := min(minFresh+time.Duration(page.GetTotal())*freshPerComment, maxFresh)
+		f.entry = &entry{newAnswer(q.format.encode(q, page)), q, page.GetVersion(), asked, fresh}
+		for n := page.GetTotal() / commentsPerToken; n > 0 && who != ""; n-- {
+			c.rates.Allow(who, time.Now()) // takes what is left
+		}
+	}
+}
+
+func (c *cache) end(f *flight, q query, who string) {
+	if who != "" {
+		c.running.Release(who)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.flights, q)
+	close(f.done)
+	if f.entry == nil {
+		return
+	}
+	if at := c.entries[q]; at != nil {
+		c.remove(at)
+	}
+	if f.entry.bytes() > c.maxBytes {
+		return
+	}
+	c.entries[q] = c.recent.PushFront(f.entry)
+	for c.grow(f.entry.bytes()); c.bytes > c.maxBytes; {
+		c.remove(c.recent.Back())
+	}
+}
+
+func (c *cache) sweep(now time.Time) {
+	c.rates.Sweep(now)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for at := c.recent.Back(); at != nil && now.Sub(entryOf(at).asked) > keepFor; at = c.recent.Back() {
+		c.remove(at)
+	}
+}
+
+// find returns an entry and marks it as used, or returns nil. Caller holds mu, also for remove and grow.
+func (c *cache) find(q query) *entry {
+	at := c.entries[q]
+	if at == nil {
+		return nil
+	}
+	c.recent.MoveToFront(at)
+	return entryOf(at)
+}
+
+func (c *cache) remove(at *list.Element) {
+	e := entryOf(at)
+	c.recent.Remove(at)
+	delete(c.entries, e.query)
+	c.grow(-e.bytes())
+}
+
+func (c *cache) grow(bytes int) {
+	c.bytes += bytes
+	c.met.bytes.Set(float64(c.bytes))
+}
+
+func entryOf(at *list.Element) *entry {
+	e, _ := at.Value.(*entry)
+	return e
+}
+
+func (e *entry) bytes() int { return cap(e.zipped) + entryBytes }

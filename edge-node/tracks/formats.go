@@ -1,0 +1,107 @@
+package tracks
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"net/http"
+	"strconv"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A format is one way to ask for a part of a track, and to write it.
+type format struct {
+	name        string // in metrics
+	contentType string
+	parameters  []string
+	max, step   uint32 // defaults
+	encode      func(query, *rpc.TrackPage) []byte
+	refuse      func(http.ResponseWriter, *protocol.Error)
+}
+
+const typeJSON = "application/json"
+
+var (
+	commentsJSON = &format{
+		name: "comments", contentType: typeJSON, parameters: []string{"from_ms", "to_ms", "max"}, max: defaultMax, encode: encodeComments, refuse: refuseJSON,
+	}
+	countsJSON = &format{
+		name: "counts", contentType: typeJSON, parameters: []string{"from_ms", "to_ms", "step_ms"}, step: defaultStepMS, encode: encodeCounts, refuse: refuseJSON,
+	}
+	commentsXML = &format{
+		name: "xml", contentType: "text/xml; charset=utf-8", parameters: commentsJSON.parameters, max: defaultMaxXML, encode: encodeXML, refuse: refuseJSON,
+	}
+	commentsDPlayer = &format{
+		name: "dplayer", contentType: typeJSON, parameters: []string{"id", "max"}, max: defaultMax, encode: encodeDPlayer, refuse: refuseDPlayer,
+	}
+)
+
+// authorOf returns what an answer has in place of a user id. A connected page computes it too, to apply a purge.
+func authorOf(room, sender string) string {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(room + "\n" + sender)) // a hash returns no error
+	return fmt.Sprintf("%08x", h.Sum32())
+}
+
+func encodeComments(q query, page *rpc.TrackPage) []byte {
+	type comment struct {
+		Seq    uint64 `json:"seq"`
+		AtMS   uint32 `json:"at_ms"`
+		Text   string `json:"text"`
+		Author string `json:"author"`
+		Mode   string `json:"mode,omitempty"`
+		Color  string `json:"color,omitempty"`
+		Size   uint32 `json:"size,omitempty"`
+	}
+	list := make([]comment, len(page.GetComments()))
+	for i, m := range page.GetComments() {
+		d := m.GetDanmaku()
+		list[i] = comment{m.GetSeq(), d.GetAtMs(), m.GetText(), authorOf(q.room, m.GetSender()), d.GetMode(), d.GetColor(), d.GetSize()}
+	}
+	epoch := ""
+	if page.GetEpoch() != 0 {
+		epoch = protocol.FormatEpoch(page.GetEpoch())
+	}
+	return marshal(struct {
+		Room     string    `json:"room"`
+		Epoch    string    `json:"epoch"`
+		Head     uint64    `json:"head"`
+		FromMS   uint32    `json:"from_ms"`
+		ToMS     uint32    `json:"to_ms"`
+		Total    uint32    `json:"total"`
+		Comments []comment `json:"comments"`
+	}{q.room, epoch, page.GetHead(), q.from, q.to, page.GetTotal(), list})
+}
+
+func encodeCounts(q query, page *rpc.TrackPage) []byte {
+	return marshal(struct {
+		Room   string   `json:"room"`
+		FromMS uint32   `json:"from_ms"`
+		StepMS uint32   `json:"step_ms"`
+		Total  uint32   `json:"total"`
+		Counts []uint32 `json:"counts"`
+	}{q.room, q.from, q.step, page.GetTotal(), append([]uint32{}, page.GetCounts()...)})
+}
+
+func encodeXML(q query, page *rpc.TrackPage) []byte {
+	out := []byte(comments.XMLHeader)
+	for _, m := range page.GetComments() {
+		c := comments.Of(m)
+		c.User, c.ID = authorOf(q.room, m.GetSender()), strconv.FormatUint(m.GetSeq(), 10)
+		out = comments.AppendXML(out, c)
+	}
+	return append(out, comments.XMLFooter...)
+}
+
+// marshal leaves & and < as they are, because no browser reads the answer as a page.
+func marshal(v any) []byte {
+	var out bytes.Buffer
+	e := json.NewEncoder(&out)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // it has only strings and finite numbers
+	return out.Bytes()
+}
