@@ -42,6 +42,8 @@ func limits() string {
 		{"maxOutstanding", "unanswered publishes of a connection", protocol.MaxOutstanding},
 		{"maxReason", "bytes", protocol.MaxReason},
 		{"maxReactionCount", "reactions of one command", protocol.MaxReactionCount},
+		{"maxPosition", "milliseconds from the start of a video", ms(protocol.MaxPosition)},
+		{"maxSegment", "comments of a segment", protocol.MaxSegment},
 		{"keyWindow", "milliseconds for which a key is remembered", ms(protocol.KeyWindow)},
 		{"maxPublishTimeout", "milliseconds", ms(protocol.MaxPublishTimeout)},
 		{"maxSanction", "milliseconds", ms(protocol.MaxSanction)},

@@ -1,7 +1,8 @@
 // Checks of what applications pass in. Many pages have no types, and JSON would turn their mistakes into other values: a ban for
 // NaN milliseconds would last forever.
 import { BarrageError, warn } from "./errors.js";
-import type { CallOptions, Draft, HistoryOptions, Moderation, RoomOptions, SettingsChange } from "./types.js";
+import { maxPosition } from "./limits.js";
+import type { CallOptions, Danmaku, Draft, HistoryOptions, Moderation, RoomOptions, SettingsChange } from "./types.js";
 
 const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
 
@@ -121,7 +122,7 @@ export function checkedDraft(message: string | Draft): Draft {
     throw new BarrageError("malformed", `A message must be a string or an object, but is ${describe(message)}`);
   }
   const received = "seq" in message && "epoch" in message; // a message of a room, which the application forwards
-  const problem = !received && unknownField("the message", message, ["text", "kind", "data", "traceparent"]);
+  const problem = !received && unknownField("the message", message, ["text", "kind", "data", "danmaku", "traceparent"]);
   if (problem) warn(new BarrageError("malformed", problem, { hint: "It is not sent. Put your own fields into data." }));
 
   const draft: Draft = {};
@@ -139,5 +140,19 @@ export function checkedDraft(message: string | Draft): Draft {
     });
   }
   draft.data = data && Uint8Array.from(data);
+  if (message.danmaku) draft.danmaku = checkedDanmaku(message.danmaku);
   return draft;
+}
+
+/** The server checks the other values. `written` and `id` of a forwarded message are not sent. */
+function checkedDanmaku(danmaku: Danmaku): Danmaku {
+  checkFields("danmaku", danmaku, ["at", "mode", "color", "size", "written", "id"]);
+  const { at, mode, color, size } = danmaku;
+  if (typeof at !== "number" || !(at >= 0 && at <= maxPosition)) {
+    throw badArgument(`"at" must be 0 to ${maxPosition} milliseconds, but is ${describe(at)}`);
+  }
+  checkString("mode", mode ?? "");
+  checkString("color", color ?? "");
+  checkCount("size", size);
+  return { at: Math.round(at), mode, color, size };
 }

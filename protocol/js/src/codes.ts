@@ -25,6 +25,7 @@ export const codes = {
   142: "decided",
   143: "settings_conflict",
   144: "queue_full",
+  145: "room_full",
   200: "rate_limited",
   201: "slow_mode",
   202: "out_of_order",

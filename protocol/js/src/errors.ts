@@ -66,6 +66,7 @@ const hints: { [code in Code | LocalCode]?: string } = {
   held: "The message is held for review by a moderator. Do not send it again.",
   decided: "Another moderator was faster. The error's item has the decision, which stays.",
   settings_conflict: "The settings have changed since you read them. Read them with room.settings(), and try again.",
+  room_full: "The room has reached its quota. Raise quota_messages or quota_bytes in its policy.",
   queue_full: "Too many messages wait for a moderator. Tell the user to try again later.",
 };
 

@@ -184,6 +184,7 @@ export interface Publish {
   order?: number;
   timeout_ms?: number;
   traceparent?: string;
+  danmaku?: Danmaku;
 }
 
 export interface Published {
@@ -267,6 +268,16 @@ export interface Message {
   moderator?: boolean;
   back_end?: boolean;
   profile?: Profile;
+  danmaku?: Danmaku;
+}
+
+export interface Danmaku {
+  at_ms?: number;
+  mode?: string;
+  color?: string;
+  size?: number;
+  written_ms?: number;
+  id?: string;
 }
 
 export interface Batch {

@@ -25,6 +25,10 @@ export const maxOutstanding = 1_024;
 export const maxReason = 256;
 /** reactions of one command */
 export const maxReactionCount = 20;
+/** milliseconds from the start of a video */
+export const maxPosition = 172_800_000;
+/** comments of a segment */
+export const maxSegment = 10_000;
 /** milliseconds for which a key is remembered */
 export const keyWindow = 120_000;
 /** milliseconds */

@@ -66,8 +66,9 @@ export class Publish {
     checkCallOptions(options, "key");
     checkString("key", this.key);
     this.deadline = deadlineOf(options, maxPublishTimeout);
-    const { text = "", data } = this.draft;
+    const { text = "", data, danmaku } = this.draft;
     this.encoded = { ...this.draft, room: this.room, key: this.key, text, data: data && toBase64(data) };
+    if (danmaku) this.encoded.danmaku = { at_ms: danmaku.at, mode: danmaku.mode, color: danmaku.color, size: danmaku.size };
     // The server closes the connection on an oversized frame.
     const bytes = size(JSON.stringify(this.encoded)) + envelope;
     if (bytes > maxClientFrame) {

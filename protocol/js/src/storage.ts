@@ -3,7 +3,7 @@ import { fromBase64 } from "./bytes.js";
 import { now } from "./clock.js";
 import type { Connection } from "./connection.js";
 import type * as wire from "./frames.js";
-import type { ClientOptions, StorageLike } from "./types.js";
+import type { ClientOptions, Danmaku, Draft, StorageLike } from "./types.js";
 
 /** The stored form. Pages with older versions of the SDK read and write it too. `until` is in Unix milliseconds. */
 type Saved = [user: string | null, resume: string | null, publishes: [publish: wire.Publish, until: number][]];
@@ -38,10 +38,12 @@ export function restore(options: ClientOptions, connection: Connection): void {
     if (!Array.isArray(publishes)) return;
     connection.resume = resume ?? undefined;
     connection.state = { ...connection.state, user: user ?? undefined };
-    for (const [{ room = "", key, text, kind, data, traceparent }, until] of publishes) {
+    for (const [{ room = "", key, text, kind, data, danmaku, traceparent }, until] of publishes) {
       const timeout = until - Date.now();
       if (!(timeout > 0)) continue; // after the timeout, the server may have forgotten the key
-      const draft = { text, kind, traceparent, data: data ? fromBase64(data) : undefined };
+      const { at_ms: at = 0, ...style } = danmaku ?? {};
+      const draft: Draft = { text, kind, traceparent, data: data ? fromBase64(data) : undefined };
+      if (danmaku) draft.danmaku = { at, ...style } as Danmaku;
       const publish = connection.outbox.add(room, draft, { key, timeout }, { maybeSent: true });
       publish.user = user ?? undefined;
     }

@@ -368,6 +368,8 @@ export interface Message<T = undefined> {
   readonly reserved?: boolean;
   /** The author's badges, colour and avatar. The user's own entries get it when the room delivers the message. */
   readonly profile?: Profile;
+  /** In a track: where and how the comment appears in the video. */
+  readonly danmaku?: Danmaku;
   /**
    * Set in `message` events only. False for messages from before the join, those missed while offline, and those that `follow`
    * shows after their time.
@@ -396,8 +398,26 @@ export interface Draft {
   /** Tells receivers how to interpret `data`. Up to 32 letters, digits and `-_.:/`. */
   kind?: string;
   data?: Uint8Array;
+  /** Required in a track, and refused in other rooms. */
+  danmaku?: Danmaku;
   /** The caller's W3C trace context. */
   traceparent?: string;
+}
+
+/** Where and how a comment appears in a recorded video. The server leaves out the fields that have their default. */
+export interface Danmaku {
+  /** The position in the video, in milliseconds. At most 48 hours. */
+  readonly at: number;
+  /** Default `scroll`. */
+  readonly mode?: "scroll" | "top" | "bottom";
+  /** `#rrggbb`. Default white. */
+  readonly color?: string;
+  /** The font size in pixels, 12 to 64. Default 25. */
+  readonly size?: number;
+  /** Only imports set this: when the comment was written, in Unix milliseconds. */
+  readonly written?: number;
+  /** Only imports set this: the comment's id in its file. */
+  readonly id?: string;
 }
 
 export interface PublishOptions extends CallOptions {

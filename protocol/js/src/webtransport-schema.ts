@@ -169,6 +169,7 @@ export const schema: Record<string, Record<number, Field>> = {
     6: ["order", "uint64"],
     7: ["timeout_ms", "uint32"],
     8: ["traceparent", "string"],
+    9: ["danmaku", "Danmaku"],
   },
   Published: {
     1: ["room", "string"],
@@ -242,6 +243,15 @@ export const schema: Record<string, Record<number, Field>> = {
     13: ["moderator", "bool"],
     14: ["back_end", "bool"],
     15: ["profile", "Profile"],
+    16: ["danmaku", "Danmaku"],
+  },
+  Danmaku: {
+    1: ["at_ms", "uint32"],
+    2: ["mode", "string"],
+    3: ["color", "string"],
+    4: ["size", "uint32"],
+    5: ["written_ms", "int64"],
+    6: ["id", "string"],
   },
   Batch: {
     1: ["room", "string"],

@@ -109,11 +109,11 @@ export class MessageList<T> {
   }
 
   /** Adds a message that the user is sending or retrying. */
-  pending(key: string, { kind = "", text = "", data }: Draft): void {
+  pending(key: string, { kind = "", text = "", data, danmaku }: Draft): void {
     this.takeUnsent(key);
     if (this.lines.all.some(({ entry }) => entry.key === key)) return;
     if (!this.hasPending()) this.pendingAfter = this.lines.end();
-    const message = this.byUser({ ...this.blank(), kind, text, data });
+    const message = this.byUser({ ...this.blank(), kind, text, data, ...(danmaku && { danmaku }) });
     this.lines.add({ era: Infinity, seq: 0, rank: ++this.lastRank }, { ...message, id: key, key, status: "pending", own: true });
   }
 
@@ -133,8 +133,9 @@ export class MessageList<T> {
       this.enterEpoch(epoch);
       this.pendingAfter = this.lines.placeOf(seq);
       const line = this.lines.find(seq);
+      const { kind, data, danmaku } = sent;
       if (line && (duplicate || line.entry.time === time)) this.lines.update(line, { ...line.entry, id: key, key });
-      else this.put(this.byUser({ ...this.blank(), seq, time, text, kind: sent.kind, data: sent.data }), key);
+      else this.put(this.byUser({ ...this.blank(), seq, time, text, kind, data, ...(danmaku && { danmaku }) }), key);
     }
     this.decide();
   }

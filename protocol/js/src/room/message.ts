@@ -3,7 +3,7 @@ import { fromBase64 } from "../bytes.js";
 import { profileOf } from "../copy.js";
 import type * as wire from "../frames.js";
 import type { Read } from "../read.js";
-import type { Member, Message } from "../types.js";
+import type { Danmaku, Member, Message } from "../types.js";
 
 /** Computes a message's `value`. Never throws. */
 export type Decode<T> = (message: Message) => T;
@@ -22,9 +22,11 @@ export function safely<T>(decode?: (message: Message) => T): Decode<T> {
   };
 }
 
+const danmakuOf = (danmaku: Read<wire.Danmaku>) => ({ at: 0, ...danmaku }) as Danmaku;
+
 export function messageOf<T>(received: Read<wire.Message>, epoch: string, decode: Decode<T>): Message<T> {
-  const { seq = 0, time = 0, sender = "", name, kind = "", text = "", data, profile, ...rest } = received;
-  const marks = { ...rest, ...(profile && { profile: profileOf(profile) }) };
+  const { seq = 0, time = 0, sender = "", name, kind = "", text = "", data, profile, danmaku, ...rest } = received;
+  const marks = { ...rest, ...(profile && { profile: profileOf(profile) }), ...(danmaku && { danmaku: danmakuOf(danmaku) }) };
   const bytes = data === undefined ? undefined : fromBase64(data);
   const message = { ...marks, epoch, seq, time, sender, name: name ?? sender, kind, text, data: bytes, value: undefined };
   return message.gone ? tombstone(message, message.gone) : { ...message, value: decode(message) };

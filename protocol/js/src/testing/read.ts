@@ -46,6 +46,7 @@ export const commands = {
     order: "number",
     timeout_ms: "number",
     traceparent: "text",
+    danmaku: { at_ms: "number", mode: "text", color: "text", size: "number", written_ms: "number", id: "text" },
   },
   history: {
     room: "text",

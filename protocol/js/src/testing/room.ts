@@ -141,8 +141,8 @@ export class Room {
   }
 
   publish(user: User, p: Publish, as: Partial<Message>): Message {
-    const { kind, text, data } = p;
-    const message = this.append({ ...signed(user), kind, text, data, ...as } as Message);
+    const { kind, text, data, danmaku } = p;
+    const message = this.append({ ...signed(user), kind, text, data, ...(danmaku && { danmaku }), ...as } as Message);
     this.keys.set(`${user.id} ${p.key}`, { seq: message.seq ?? 0, content: content(p), at: Date.now() });
     this.lastOf.set(user.id, Date.now());
     return message;
@@ -227,5 +227,5 @@ export function view(message: Message, reader: string, moderates: boolean): Mess
 }
 
 function content(p: Publish): string {
-  return JSON.stringify([p.kind ?? "", p.text ?? "", p.data ?? ""]);
+  return JSON.stringify([p.kind ?? "", p.text ?? "", p.data ?? "", p.danmaku]);
 }
