@@ -6,7 +6,7 @@ import _ "embed"
 
 //go:generate go run ./gen
 
-// Bundle is an ES module that exports the main entry, follow, reactions and share.
+// Bundle is an ES module that exports the main entry, danmaku, follow, reactions and share.
 //
 //go:embed barrage.js
 var Bundle []byte

@@ -37,11 +37,6 @@ function hueOf(user) {
   for (const letter of user) hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 16777619);
   return (hash >>> 0) % 360;
 }
-function shorten(text, most) {
-  if (text.length <= most) return text;
-  const letters = "Segmenter" in Intl ? Array.from(new Intl.Segmenter().segment(text.slice(0, most * 16)), (s) => s.segment) : [...text];
-  return letters.length <= most ? letters.join("") : `${letters.slice(0, most - 1).join("").trimEnd()}…`;
-}
 var hiding;
 function notice(text, action, stay = false) {
   const box = at("notice");
@@ -537,171 +532,8 @@ function explain(room2, { phase, error, sanction }, before) {
   else if (before?.sanction) notice("You are no longer muted.");
 }
 
-// tracks.ts
-var GAP = 28;
-var Tracks = class {
-  last = [];
-  resize(count) {
-    this.last = Array.from({ length: count }, (_, i) => this.last[i]);
-  }
-  /**
-   * Finds a track for a message `width` px wide that flies at `speed` px/s across a stage `stageWidth` px
-   * wide, at time `now` in seconds. Returns its index, or -1 if all tracks are busy.
-   */
-  place(width, speed, stageWidth, now) {
-    const free = (before) => {
-      if (!before) return true;
-      const tail = stageWidth - (now - before.startedAt) * before.speed + before.width + GAP;
-      if (tail > stageWidth) return false;
-      const gone = tail / before.speed;
-      return stageWidth / speed >= gone || speed <= before.speed;
-    };
-    const track = this.last.findIndex(free);
-    if (track >= 0) this.last[track] = { width, speed, startedAt: now };
-    return track;
-  }
-};
-
-// flying.ts
-var MAX_QUEUED = 150;
-var MAX_LETTERS = 60;
-var MAX_NAME2 = 18;
-var FONT = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", "PingFang SC", "Microsoft YaHei", sans-serif';
-var Flying = class {
-  /** `still`: for reduced motion, messages appear in place for a moment instead of flying. */
-  constructor(canvas, still) {
-    this.canvas = canvas;
-    this.still = still;
-    this.context = canvas.getContext("2d");
-  }
-  canvas;
-  still;
-  context;
-  queue = [];
-  air = [];
-  tracks = new Tracks();
-  width = 0;
-  height = 0;
-  ratio = 1;
-  size = 27;
-  top = 0;
-  /** `top` is the height of the area covered by the top bar. */
-  resize(width, height, top) {
-    this.ratio = Math.min(2, devicePixelRatio || 1);
-    this.width = width;
-    this.height = height;
-    this.top = top;
-    this.canvas.width = Math.round(width * this.ratio);
-    this.canvas.height = Math.round(height * this.ratio);
-    this.size = width < 560 ? 19 : 27;
-    const room2 = (height - top) * (width < 560 ? 0.85 : 0.66);
-    this.tracks.resize(Math.max(2, Math.floor(room2 / this.trackHeight)));
-  }
-  get trackHeight() {
-    return this.size * 1.75;
-  }
-  add(message) {
-    this.queue.push(message);
-    if (this.queue.length > MAX_QUEUED) this.queue.splice(0, this.queue.length - MAX_QUEUED);
-  }
-  /** Removes a retracted message, whether queued or flying. */
-  drop(seq) {
-    this.queue = this.queue.filter((m) => m.seq !== seq);
-    this.air = this.air.filter((m) => m.seq !== seq);
-  }
-  clear() {
-    this.queue = [];
-    this.air = [];
-  }
-  /** The number of messages on screen. */
-  get count() {
-    return this.air.length;
-  }
-  draw(now) {
-    this.launch(now);
-    const { context: c, ratio } = this;
-    c.setTransform(ratio, 0, 0, ratio, 0, 0);
-    c.clearRect(0, 0, this.width, this.height);
-    this.air = this.air.filter((m) => {
-      const age = now - m.startedAt;
-      if (this.still) {
-        if (age > 6) return false;
-        c.globalAlpha = Math.min(1, (6 - age) / 0.6);
-        c.drawImage(m.sprite, Math.max(6, (this.width - m.width) / 2), m.y, m.width, m.height);
-        c.globalAlpha = 1;
-        return true;
-      }
-      const x = this.width - age * m.speed;
-      if (x < -m.width) return false;
-      c.drawImage(m.sprite, x, m.y, m.width, m.height);
-      return true;
-    });
-  }
-  launch(now) {
-    for (let next = this.queue[0]; next; next = this.queue[0]) {
-      next.sprite ??= paint(next, this.size, this.ratio);
-      const { sprite } = next;
-      const width = sprite.width / this.ratio;
-      const speed = (this.width + width) / (this.width < 560 ? 6.5 : 10);
-      const track = this.still ? this.freeTrack() : this.tracks.place(width, speed, this.width, now);
-      if (track < 0) return;
-      this.air.push({
-        seq: next.seq,
-        sprite,
-        width,
-        speed,
-        track,
-        height: sprite.height / this.ratio,
-        y: this.top + track * this.trackHeight,
-        startedAt: now
-      });
-      this.queue.shift();
-    }
-  }
-  freeTrack() {
-    const taken = new Set(this.air.map((m) => m.track));
-    return this.tracks.last.findIndex((_, i) => !taken.has(i));
-  }
-};
-function paint({ name, text, colour, mine }, size, ratio) {
-  const sprite = document.createElement("canvas");
-  const c = sprite.getContext("2d");
-  const who = shorten(name, MAX_NAME2);
-  const words = shorten(text.replace(/\s+/g, " "), MAX_LETTERS);
-  const nameFont = `600 ${Math.round(size * 0.55)}px ${FONT}`;
-  const textFont = `700 ${size}px ${FONT}`;
-  const pad = mine ? size * 0.6 : 6;
-  c.font = nameFont;
-  const nameWidth = c.measureText(who).width + size * 0.4;
-  c.font = textFont;
-  const width = nameWidth + c.measureText(words).width + 2 * pad;
-  const height = size * 1.6;
-  sprite.width = Math.ceil(width * ratio);
-  sprite.height = Math.ceil(height * ratio);
-  c.scale(ratio, ratio);
-  c.textBaseline = "middle";
-  c.lineJoin = "round";
-  if (mine) {
-    c.fillStyle = "rgb(12 8 36 / .42)";
-    c.strokeStyle = colour;
-    c.lineWidth = 1.6;
-    c.beginPath();
-    c.roundRect(1, 1, width - 2, height - 2, height / 2);
-    c.fill();
-    c.stroke();
-  }
-  const write = (line, font, x, y, fill, outline) => {
-    c.font = font;
-    c.lineWidth = outline;
-    c.strokeStyle = "rgb(6 3 24 / .8)";
-    c.strokeText(line, x, y);
-    c.fillStyle = fill;
-    c.fillText(line, x, y);
-  };
-  write(who, nameFont, pad, height / 2 + size * 0.12, "rgb(255 255 255 / .82)", 3);
-  write(words, textFont, pad + nameWidth, height / 2 + 1, colour, size * 0.16);
-  return sprite;
-}
+// stage.ts
+import { createFlyingLayer } from "/sdk/barrage.js";
 
 // scene.ts
 var TAU = Math.PI * 2;
@@ -1057,30 +889,25 @@ function stage() {
   const still = matchMedia("(prefers-reduced-motion: reduce)").matches;
   const light = matchMedia("(prefers-color-scheme: light)");
   const scene = new Scene(at("scene"));
-  const flying2 = new Flying(at("flying"), still);
   const resize = () => {
     const { clientWidth: width, clientHeight: height } = box;
     scene.resize(width, height, light.matches);
-    flying2.resize(width, height, at("bar").offsetHeight + 10);
     if (still) scene.draw(STILL);
   };
   new ResizeObserver(resize).observe(box);
   light.addEventListener("change", resize);
   resize();
   let drawn = -1;
-  let flown = 0;
   const frame = (time) => {
     const now = time / 1e3;
     if (!still && now - drawn >= 1 / 31) {
       scene.draw(now + STILL);
       drawn = now;
     }
-    flying2.draw(now);
-    if (flown !== flying2.count) box.dataset.flying = String(flown = flying2.count);
     requestAnimationFrame(frame);
   };
   requestAnimationFrame(frame);
-  return flying2;
+  return createFlyingLayer(at("flying"), { top: () => at("bar").offsetHeight + 10 });
 }
 
 // main.ts
@@ -1117,8 +944,8 @@ function launch(message) {
     seq: message.seq,
     name,
     text: message.text,
-    colour: `hsl(${hueOf(message.sender)} 95% 78%)`,
-    mine: message.sender === visitor.user
+    color: `hsl(${hueOf(message.sender)} 95% 78%)`,
+    own: message.sender === visitor.user
   });
 }
 function enter(name) {
@@ -1135,7 +962,7 @@ function enter(name) {
   room = client.room(name, { deliverRate });
   room.on("messages", (entries) => lines.show(entries));
   room.on("message", (message) => message.live && launch(message));
-  room.on("retract", (seq) => flying.drop(seq));
+  room.on("retract", (seq) => flying.remove(seq));
   room.on("reset", () => {
     flying.clear();
     lines.clear();

@@ -52,8 +52,8 @@ function launch(message: Pick<Message, "seq" | "sender" | "name" | "text">): voi
     seq: message.seq,
     name,
     text: message.text,
-    colour: `hsl(${hueOf(message.sender)} 95% 78%)`,
-    mine: message.sender === visitor.user,
+    color: `hsl(${hueOf(message.sender)} 95% 78%)`,
+    own: message.sender === visitor.user,
   });
 }
 
@@ -72,7 +72,7 @@ function enter(name: string): void {
   room = client.room(name, { deliverRate });
   room.on("messages", (entries) => lines.show(entries));
   room.on("message", (message) => message.live && launch(message));
-  room.on("retract", (seq) => flying.drop(seq));
+  room.on("retract", (seq) => flying.remove(seq));
   room.on("reset", () => {
     flying.clear();
     lines.clear();

@@ -49,19 +49,6 @@ export function hueOf(user: string): number {
   return (hash >>> 0) % 360;
 }
 
-/** Truncates text to `most` graphemes, adding an ellipsis if it was cut. */
-export function shorten(text: string, most: number): string {
-  if (text.length <= most) return text;
-  const letters =
-    "Segmenter" in Intl ? Array.from(new Intl.Segmenter().segment(text.slice(0, most * 16)), (s) => s.segment) : [...text];
-  return letters.length <= most
-    ? letters.join("")
-    : `${letters
-        .slice(0, most - 1)
-        .join("")
-        .trimEnd()}…`;
-}
-
 let hiding: number | undefined;
 
 /** Shows a notice with an optional action button. It hides after a few seconds unless `stay` is set. */

@@ -28,7 +28,7 @@ test("no file that a browser loads has later syntax", async () => {
 });
 
 test("it works without later additions to the standard library", async () => {
-  const entries = ["index", "follow", "reactions", "share"].map((entry) => `export * from "./${entry}.js";`).join("");
+  const entries = ["index", "danmaku", "follow", "reactions", "share"].map((entry) => `export * from "./${entry}.js";`).join("");
   const sdk = await bundle(entries, { format: "iife", globalName: "sdk" });
   const server = createServer();
   server.room("lobby").role("ada", "moderator");

@@ -11,7 +11,7 @@ const size = async (entry) =>
   gzipSync(await bundle(`export * from "./${entry}.js"`, { external: ["react"] }), { level: 9 }).length;
 
 test(`the main entry has at most ${maxBytes} bytes`, async (t) => {
-  for (const entry of ["index", "react", "follow", "reactions", "share", "webtransport"])
+  for (const entry of ["index", "react", "danmaku", "follow", "reactions", "share", "webtransport"])
     t.diagnostic(`${entry}: ${await size(entry)} bytes`);
   assert.ok((await size("index")) <= maxBytes);
 });

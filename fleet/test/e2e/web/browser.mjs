@@ -37,7 +37,7 @@ const becomeModerator = async (page) => {
   await page.locator("#moderate").click();
   await page.locator("#desk").waitFor();
 };
-const flying = (page) => page.waitForFunction(() => Number(document.getElementById("stage").dataset.flying) > 0);
+const flying = (page) => page.waitForFunction(() => Number(document.getElementById("flying").dataset.flying) > 0);
 // painted says whether anything is drawn on the canvas of flying messages.
 const painted = (page) =>
   page.waitForFunction(() => {
@@ -117,7 +117,7 @@ try {
     // By itself it would be in the air for ten seconds.
     const inTheAir = await alone.evaluate(async () => {
       for (let frames = 0; frames < 3; frames++) await new Promise(requestAnimationFrame);
-      return Number(document.getElementById("stage").dataset.flying);
+      return Number(document.getElementById("flying").dataset.flying);
     });
     assert.equal(inTheAir, 0);
     await alone.context().close();

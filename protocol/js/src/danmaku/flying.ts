@@ -1,0 +1,190 @@
+// The flying layer: draws messages on a canvas, by the clock or by the position of a video.
+import type { Off } from "../types.js";
+import { type Flight, freeLane } from "./lanes.js";
+import { attachRenderer, type VideoLike } from "./playback.js";
+import { type FlyingMessage, paint } from "./sprite.js";
+import type { Track } from "./types.js";
+
+/** How many messages may wait for a lane. Beyond this, the oldest are dropped. */
+const maxQueued = 150;
+
+/** For how many seconds a comment on a video may wait for a lane. Later, it would be about another scene. */
+const maxVideoWait = 2;
+
+/** For how many seconds a message stays in place, and for how many of these it fades. */
+const stayTime = 6;
+const fadeTime = 0.6;
+
+const narrowWidth = 560;
+const narrow = { fontSize: 19, flightTime: 6.5, area: 0.85 };
+const wide = { fontSize: 27, flightTime: 10, area: 0.66 };
+
+export interface FlyingOptions {
+  /** Messages move with this video: they stop when it pauses, and follow its speed. */
+  video?: VideoLike;
+  /** How many pixels at the top stay free, such as for a title bar. */
+  top?: () => number;
+}
+
+export interface FlyingLayer {
+  /** Shows a message as soon as a lane is free. */
+  add(message: FlyingMessage): void;
+  /** Removes a message, whether it is waiting or flying. */
+  remove(seq: number): void;
+  clear(): void;
+  /** Clears the canvas and stops drawing. */
+  close(): void;
+}
+
+/** Shows a track on a canvas that lies over the video. Give the canvas its size with CSS. */
+export function attachCanvas(
+  track: Track,
+  canvas: HTMLCanvasElement,
+  video: VideoLike,
+  options?: Pick<FlyingOptions, "top">,
+): Off {
+  const layer = createFlyingLayer(canvas, { ...options, video });
+  const stop = attachRenderer(track, video, {
+    show: (comment) => layer.add(comment),
+    remove: ({ seq }) => layer.remove(seq),
+    seek: () => layer.clear(),
+  });
+  return () => {
+    stop();
+    layer.close();
+  };
+}
+
+/**
+ * Starts to draw on a canvas. Give it its size with CSS. Its attribute `data-flying` has the number of messages on the screen. For
+ * users who prefer reduced motion, messages stay in place.
+ */
+export const createFlyingLayer = (canvas: HTMLCanvasElement, options: FlyingOptions = {}): FlyingLayer =>
+  new Layer(canvas, options);
+
+interface Queued {
+  readonly message: FlyingMessage;
+  readonly since: number;
+  sprite?: HTMLCanvasElement;
+}
+
+interface Airborne extends Flight {
+  readonly seq: number;
+  readonly mode: FlyingMessage["mode"];
+  readonly sprite: HTMLCanvasElement;
+  readonly height: number;
+}
+
+class Layer implements FlyingLayer {
+  private readonly context: CanvasRenderingContext2D;
+  private readonly reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
+  private queue: Queued[] = [];
+  private air: Airborne[] = [];
+  private frame = 0;
+  private width = 0;
+  private height = 0;
+  private ratio = 1;
+  private top = 0;
+
+  constructor(
+    private readonly canvas: HTMLCanvasElement,
+    private readonly options: FlyingOptions,
+  ) {
+    this.context = canvas.getContext("2d") as CanvasRenderingContext2D;
+    canvas.dataset.flying = "0";
+  }
+
+  add(message: FlyingMessage): void {
+    this.queue.push({ message, since: this.now() });
+    if (this.queue.length > maxQueued) this.queue.shift();
+    this.frame ||= requestAnimationFrame(this.step);
+  }
+
+  remove(seq: number): void {
+    this.queue = this.queue.filter(({ message }) => message.seq !== seq);
+    this.air = this.air.filter((flight) => flight.seq !== seq);
+  }
+
+  clear(): void {
+    this.queue = [];
+    this.air = [];
+  }
+
+  close(): void {
+    cancelAnimationFrame(this.frame);
+    this.clear();
+    this.step();
+  }
+
+  private now(): number {
+    return this.options.video?.currentTime ?? performance.now() / 1000;
+  }
+
+  private get layout() {
+    return this.width < narrowWidth ? narrow : wide;
+  }
+
+  private get laneHeight(): number {
+    return this.layout.fontSize * 1.75;
+  }
+
+  /** Runs for each frame while there is something to draw. */
+  private readonly step = () => {
+    const now = this.now();
+    this.measure();
+    this.launch(now);
+    this.draw(now);
+    const count = `${this.air.length}`;
+    if (this.canvas.dataset.flying !== count) this.canvas.dataset.flying = count;
+    this.frame = this.air.length + this.queue.length > 0 ? requestAnimationFrame(this.step) : 0;
+  };
+
+  private measure(): void {
+    const { canvas } = this;
+    const ratio = Math.min(2, devicePixelRatio || 1);
+    this.top = this.options.top?.() ?? 0;
+    if (canvas.clientWidth === this.width && canvas.clientHeight === this.height && ratio === this.ratio) return;
+    [this.width, this.height, this.ratio] = [canvas.clientWidth, canvas.clientHeight, ratio];
+    canvas.width = Math.round(this.width * ratio);
+    canvas.height = Math.round(this.height * ratio);
+    // Without a size from CSS, the canvas would now be larger, and grow again with each frame.
+    if (canvas.clientWidth !== this.width) canvas.style.width = `${this.width}px`;
+    if (canvas.clientHeight !== this.height) canvas.style.height = `${this.height}px`;
+  }
+
+  private launch(now: number): void {
+    const { fontSize, flightTime, area } = this.layout;
+    const lanes = Math.max(2, Math.floor(((this.height - this.top) * area) / this.laneHeight));
+    const full = new Set<FlyingMessage["mode"]>();
+    this.queue = this.queue.filter((queued) => {
+      if (this.options.video && now - queued.since > maxVideoWait) return false;
+      const { seq, mode: wanted = "scroll" } = queued.message;
+      const mode = wanted === "scroll" && this.reducedMotion.matches ? "top" : wanted;
+      if (full.has(mode)) return true;
+      queued.sprite ??= paint(queued.message, fontSize, this.ratio);
+      const { sprite } = queued;
+      const width = sprite.width / this.ratio;
+      const speed = mode === "scroll" ? (this.width + width) / flightTime : 0;
+      const others = this.air.filter((flight) => flight.mode === mode);
+      const lane = freeLane(others, lanes, speed, this.width, now);
+      if (lane < 0) full.add(mode);
+      else this.air.push({ seq, mode, sprite, width, height: sprite.height / this.ratio, speed, lane, startedAt: now });
+      return lane < 0;
+    });
+  }
+
+  private draw(now: number): void {
+    const { context, ratio, laneHeight } = this;
+    context.setTransform(ratio, 0, 0, ratio, 0, 0);
+    context.clearRect(0, 0, this.width, this.height);
+    this.air = this.air.filter(({ mode, sprite, width, height, speed, lane, startedAt }) => {
+      const age = now - startedAt;
+      const x = speed ? this.width - age * speed : Math.max(6, (this.width - width) / 2);
+      if (speed ? x < -width : age > stayTime) return false;
+      const y = mode === "bottom" ? this.height - (lane + 1) * laneHeight : this.top + lane * laneHeight;
+      context.globalAlpha = speed ? 1 : Math.min(1, (stayTime - age) / fadeTime);
+      context.drawImage(sprite, x, y, width, height);
+      return true;
+    });
+  }
+}

@@ -1,0 +1,27 @@
+// Lanes keep flying messages from overlapping. Wider messages fly slightly faster. A message may enter a lane once the previous
+// one has cleared the edge, provided that it cannot catch up.
+
+/** Pixels between messages in a lane. */
+const gap = 28;
+
+export interface Flight {
+  readonly lane: number;
+  /** In pixels. */
+  readonly width: number;
+  /** In pixels a second. 0 for a message that stays in place. */
+  readonly speed: number;
+  /** In seconds. */
+  readonly startedAt: number;
+}
+
+/** The first of `count` lanes in which a message of this speed meets none of `flights`, or -1. */
+export function freeLane(flights: readonly Flight[], count: number, speed: number, stageWidth: number, now: number): number {
+  const blocks = (before: Flight) => {
+    if (!before.speed) return true;
+    const tail = stageWidth - (now - before.startedAt) * before.speed + before.width + gap;
+    return tail > stageWidth || (speed > before.speed && stageWidth / speed < tail / before.speed);
+  };
+  const taken = new Set(flights.filter(blocks).map(({ lane }) => lane));
+  for (let lane = 0; lane < count; lane++) if (!taken.has(lane)) return lane;
+  return -1;
+}

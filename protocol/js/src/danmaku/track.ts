@@ -1,0 +1,217 @@
+// A track loads segments over HTTP. Each answer names the last seq that it includes, and the room's stream is read from the
+// lowest of these, so nothing is lost between the two. Without the stream, segments are loaded again every minute.
+import { checkEvent, checkString, unknownField } from "../check.js";
+import { now } from "../clock.js";
+import { BarrageError, temporary, warn } from "../errors.js";
+import { events } from "../events.js";
+import { maxPosition, maxSegment } from "../limits.js";
+import type { Danmaku, Gap, Message, PublishOptions, Room } from "../types.js";
+import { authorOf, Comments, commentOf, segmentLength, segmentOf } from "./comments.js";
+import { TrackRoutes } from "./http.js";
+import type { CommentDraft, Counts, Track, TrackComment, TrackEvents, TrackOptions } from "./types.js";
+
+const defaultMax = 1000;
+const defaultStep = 10_000;
+
+/** How many milliseconds before its start a segment is loaded. */
+const lookAhead = 20_000;
+
+/** The longest that a cache keeps an answer, in milliseconds. */
+const cacheTime = 60_000;
+
+/** Milliseconds until a request is repeated after a temporary error, before jitter. */
+const retryDelay = 2000;
+
+/** Messages within `cacheTime`. More mean an import, which is cheaper to load as segments than to read from the stream. */
+const maxStreamed = 10_000;
+
+interface Answer {
+  epoch: string;
+  head: number;
+  comments: (Omit<Danmaku, "at"> & { seq: number; at_ms: number; text: string; author: string })[];
+}
+
+interface Segment {
+  loading?: Promise<void>;
+  /** When to load it again. Infinity while the stream keeps it up to date. */
+  expires: number;
+}
+
+/** Opens the comments of a video. Nothing is loaded until an adapter is attached, or `load` is called. */
+export function openTrack(name: string, options: TrackOptions): Track {
+  checkString("name", name);
+  checkString("url", options?.url);
+  const problem = unknownField("the track's options", options, ["url", "client", "token", "max"]);
+  if (problem) warn(new BarrageError("bad_argument", problem));
+  const { max = defaultMax } = options;
+  if (!Number.isInteger(max) || max < 1 || max > maxSegment) {
+    throw new BarrageError("bad_argument", `"max" must be a whole number from 1 to ${maxSegment}, but is ${max}`);
+  }
+  return new OpenTrack(name, options, max);
+}
+
+class OpenTrack implements Track {
+  readonly room?: Room;
+  private readonly events = events<TrackEvents>();
+  private readonly comments = new Comments((comment) => this.events.emit("remove", comment));
+  private readonly segments = new Map<number, Segment>();
+  private readonly routes: TrackRoutes;
+  /** Empty until the room exists. */
+  private epoch = "";
+  /** Set while the room's stream is read. It began after the seq `since`. */
+  private stream?: { since: number; controller: AbortController };
+  /** Epochs that have ended. A cache may still have their answers. */
+  private readonly pastEpochs = new Set<string>();
+  private lastWarning = "";
+  private closed = false;
+
+  constructor(
+    readonly name: string,
+    options: TrackOptions,
+    private readonly max: number,
+  ) {
+    this.routes = new TrackRoutes(name, options);
+    this.room = options.client?.room(name, { recent: 0 });
+    let wasLost = false;
+    this.room?.on("state", ({ phase }) => {
+      if (phase === "joined" && wasLost) this.stopStream(0);
+      if (phase === "joined" || phase === "lost") wasLost = phase === "lost";
+    });
+  }
+
+  on<K extends keyof TrackEvents>(event: K, call: (value: TrackEvents[K]) => void) {
+    checkEvent(event, ["remove", "error"]);
+    return this.events.on(event, call);
+  }
+
+  async load(at: number): Promise<void> {
+    if (this.closed || !(at >= 0 && at <= maxPosition)) return;
+    await Promise.all([at, Math.min(at + lookAhead, maxPosition)].map((position) => this.loadSegment(segmentOf(position))));
+  }
+
+  between(from: number, to: number): TrackComment[] {
+    return this.comments.between(from, to);
+  }
+
+  async send({ text, ...danmaku }: CommentDraft, options?: PublishOptions): Promise<TrackComment> {
+    if (this.closed) throw new BarrageError("closed", "The track was closed", { hint: "Call openTrack() again." });
+    if (!this.room) {
+      throw new BarrageError("forbidden", "Sign in to send comments", { hint: "Pass a client to openTrack()." });
+    }
+    const ack = await this.room.publish({ text, danmaku }, options);
+    // A sample of a busy room may leave the comment out.
+    const comment = commentOf(ack.seq, ack.text, { ...danmaku, at: Math.round(danmaku.at) }, this.ownAuthor(), true);
+    this.comments.add(comment);
+    return comment;
+  }
+
+  async counts(step = defaultStep): Promise<Counts> {
+    const { counts, total } = await this.routes.get<Counts>(`counts?step_ms=${step}`);
+    return { counts, step, total };
+  }
+
+  close(): void {
+    this.closed = true;
+    this.stopStream(0);
+    this.routes.abort();
+    this.room?.leave();
+  }
+
+  private loadSegment(index: number): Promise<void> | undefined {
+    const segment = this.segments.get(index) ?? { expires: -Infinity };
+    this.segments.set(index, segment);
+    if (segment.loading || now() < segment.expires) return segment.loading;
+    const from = index * segmentLength;
+    segment.loading = this.routes
+      .get<Answer>(`comments?from_ms=${from}&to_ms=${from + segmentLength}&max=${this.max}`)
+      .then((answer) => {
+        if (this.closed) return;
+        this.takeAnswer(index, answer);
+        segment.expires = this.stream ? Infinity : now() + cacheTime;
+      })
+      .catch((error: BarrageError) => {
+        segment.expires = now() + (error.temporary ? retryDelay * (1 + Math.random()) : cacheTime);
+        this.report(error);
+      })
+      .finally(() => {
+        segment.loading = undefined;
+      });
+    return segment.loading;
+  }
+
+  private takeAnswer(index: number, { epoch, head, comments }: Answer): void {
+    if (this.pastEpochs.has(epoch)) throw temporary("unavailable", `A cache still has the deleted track ${this.name}`);
+    this.enterEpoch(epoch);
+    const listed = new Set(comments.map(({ seq }) => seq));
+    this.comments.remove(({ seq, at }) => segmentOf(at) === index && seq <= head && !listed.has(seq));
+    const own = this.ownAuthor();
+    for (const { seq, at_ms: at, text, author, ...style } of comments) {
+      this.comments.add(commentOf(seq, text, { ...style, at }, author, author === own));
+    }
+    if (this.room && head < (this.stream?.since ?? Infinity)) this.readStream(this.room, head);
+  }
+
+  private async readStream(room: Room, since: number): Promise<void> {
+    this.stream?.controller.abort();
+    const controller = new AbortController();
+    this.stream = { since, controller };
+    let [count, countUntil] = [0, -Infinity];
+    try {
+      for await (const { message, gap } of room.stream({ since: { epoch: this.epoch, seq: since }, signal: controller.signal })) {
+        if (now() > countUntil) [count, countUntil] = [0, now() + cacheTime];
+        if (++count > maxStreamed) this.stopStream(cacheTime);
+        else if (gap) this.takeGap(gap);
+        else this.takeMessage(message);
+      }
+    } catch (error) {
+      if (controller.signal.aborted) return;
+      this.stopStream(cacheTime);
+      this.report(error as BarrageError);
+    }
+  }
+
+  private takeMessage({ seq, sender, text, danmaku, retracts, purge, gone, shadow }: Message): void {
+    const own = sender === this.room?.state.user;
+    if (purge) this.comments.purge(authorOf(this.name, purge), seq);
+    if (retracts) this.comments.retract(retracts);
+    else if (gone === "retracted") this.comments.retract(seq);
+    else if (danmaku && !gone && (own || !shadow)) {
+      this.comments.add(commentOf(seq, text, danmaku, authorOf(this.name, sender), own), own ? Infinity : 2 * this.max);
+    }
+  }
+
+  private takeGap({ reason, epoch }: Gap): void {
+    if (reason === "epoch") this.enterEpoch(epoch);
+    else if (reason !== "merged") this.stopStream(cacheTime); // only samples keep all retractions
+  }
+
+  /** The room was created, or deleted and created again. */
+  private enterEpoch(epoch: string): void {
+    if (!epoch || epoch === this.epoch) return;
+    if (this.epoch) {
+      this.pastEpochs.add(this.epoch);
+      this.comments.clear();
+      this.stopStream(0);
+    }
+    this.epoch = epoch;
+  }
+
+  /** Segments are loaded again after `delay` milliseconds, and the first answer starts the stream again. */
+  private stopStream(delay: number): void {
+    this.stream?.controller.abort();
+    this.stream = undefined;
+    for (const segment of this.segments.values()) segment.expires = Math.min(segment.expires, now() + delay);
+  }
+
+  private ownAuthor(): string {
+    const user = this.room?.state.user;
+    return user === undefined ? "" : authorOf(this.name, user);
+  }
+
+  private report(error: BarrageError): void {
+    if (this.closed) return;
+    if (error.message !== this.lastWarning) warn(error);
+    this.lastWarning = error.message;
+    this.events.emit("error", error);
+  }
+}
