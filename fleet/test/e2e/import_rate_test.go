@@ -1,0 +1,109 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+var importedComments = flag.Int("imported-comments", 1_000_000, "size of the file in TestFullTheRateOfAnImport")
+
+// minImportShare is the least rate of an import, as a share of that of "barrage bench publish".
+const minImportShare = 0.5
+
+// TestFullTheRateOfAnImport compares "barrage track import" with "barrage bench publish" on the same edge. It also imports
+// a tenth of the comments, to show that the command's memory does not depend on the file's size.
+func TestFullTheRateOfAnImport(t *testing.T) {
+	g := startTarget(t)
+	// An edge's default limits would slow the publishers down, and so flatter the import.
+	tcp, api := freeAddress(t), freeAddress(t)
+	g.edge(t, barrage(t, ""), "--listen-http", freeAddress(t), "--listen-tcp", tcp, "--listen-api", api,
+		"--limits-frame-rate", "1000000", "--limits-frame-burst", "1000000", "--limits-read-rate", "1000000", "--limits-read-burst", "1000000")
+	launch(t, g.edges[2])
+	g.setPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackOn},
+		&rpc.Policy{
+			Pattern: "*", RetainMessages: 1_000_000, RetainBytes: 256 << 20,
+			PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate,
+		})
+	granted := g.serviceToken(t)
+	await.True(t, "the edge has the policy", func() bool {
+		a, err := send(t.Context(), http.MethodPost, "http://"+api+"/v1/rooms/video:0/comments", `{"comments":[]}`, "Authorization", "Bearer "+granted)
+		return err == nil && a.status == http.StatusOK
+	})
+	// Like an import, it has one batch in flight and receives nothing.
+	out, err := exec.CommandContext(t.Context(), barrage(t, ""), "bench", "publish", "--size", "30", "--warmup", "1s", "--duration", "5s",
+		"--outstanding", fmt.Sprint(comments.MaxBatch), "--read-back", "--server", "tcp://"+tcp, "--token-key", g.keyFile).Output()
+	succeed(t, err)
+	var published bench.Report
+	succeed(t, json.Unmarshal(out, &published))
+
+	for _, n := range []int{*importedComments / 10, *importedComments} {
+		cmd := exec.CommandContext(t.Context(), barrage(t, ""), "track", "import", fmt.Sprint("video:", n), commentsFile(t, n), "--server", "http://"+api, "--token", granted)
+		var said bytes.Buffer
+		cmd.Stdout, cmd.Stderr = &said, &said
+		servers := []int{g.cores[0].pid(), g.edges[2].pid()}
+		before, _ := proc.Read(servers) // zero where there is no /proc
+		begin := time.Now()
+		peak, err := runWatched(cmd)
+		rate := float64(n) / time.Since(begin).Seconds()
+		if err != nil || said.String() != fmt.Sprintf("imported %d comments\n", n) {
+			t.Fatalf("%v: %s", err, &said)
+		}
+		after, _ := proc.Read(servers)
+		core, _ := proc.Read(servers[:1])
+		edge, _ := proc.Read(servers[1:])
+		each := func(cpu time.Duration) float64 { return float64(cpu.Microseconds()) / float64(n) }
+		t.Logf("%d comments: %.0f a second, %.2f × the %.0f of bench publish (the bar is %v ×)", n, rate, rate/published.AckedPerSecond, published.AckedPerSecond, minImportShare)
+		t.Logf("  CPU-µs a comment: command %.1f, edge and core %.1f", each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), each(after.CPU-before.CPU))
+		t.Logf("  memory: command at most %s; afterwards edge %s, core %s", human.Size(peak), human.Size(edge.RSS), human.Size(core.RSS))
+	}
+}
+
+// runWatched runs a command, and returns the most memory that it was seen to use.
+func runWatched(cmd *exec.Cmd) (peak uint64, err error) {
+	if err := cmd.Start(); err != nil {
+		return 0, err
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	for {
+		select {
+		case err := <-ended:
+			return peak, err
+		case <-time.After(50 * time.Millisecond):
+			used, _ := proc.Read([]int{cmd.Process.Pid}) // it may just have ended
+			peak = max(peak, used.RSS)
+		}
+	}
+}
+
+// commentsFile writes n comments of 50,000 users, spread over two hours of video.
+func commentsFile(t *testing.T, n int) string {
+	t.Helper()
+	f, err := os.Create(filepath.Join(t.TempDir(), "comments.xml"))
+	succeed(t, err)
+	w := bufio.NewWriter(f)
+	fmt.Fprintln(w, "<i>")
+	for i := range n {
+		fmt.Fprintf(w, "<d p=\"%.3f,1,25,16777215,%d,0,%08x,%d\">前方高能 comment %09d</d>\n", float64(i*7919%7_200_000)/1000, 1_600_000_000+i, i*31%50_000, i+1, i)
+	}
+	fmt.Fprintln(w, "</i>")
+	succeed(t, w.Flush())
+	succeed(t, f.Close())
+	return f.Name()
+}
