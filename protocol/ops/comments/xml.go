@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -183,6 +184,9 @@ var (
 
 // unescape returns the text that XML stands for, and notes changes in e. An & or < that begins nothing known is text.
 func unescape(raw []byte, e *entry) string {
+	if !slices.ContainsFunc(raw, func(b byte) bool { return b < ' ' || b == '&' || b == '<' || b == 0xEF }) && utf8.Valid(raw) { // U+FFFE and U+FFFF begin with 0xEF
+		return string(raw)
+	}
 	text := make([]byte, 0, len(raw))
 	for inCDATA := false; len(raw) > 0; {
 		r, n := utf8.DecodeRune(raw)
