@@ -45,12 +45,16 @@ func TestFullTheRateOfAnImport(t *testing.T) {
 		a, err := send(t.Context(), http.MethodPost, "http://"+api+"/v1/rooms/video:0/comments", `{"comments":[]}`, "Authorization", "Bearer "+granted)
 		return err == nil && a.status == http.StatusOK
 	})
-	// Like an import, it has one batch in flight and receives nothing.
-	out, err := exec.CommandContext(t.Context(), barrage(t, ""), "bench", "publish", "--size", "30", "--warmup", "1s", "--duration", "5s",
-		"--outstanding", fmt.Sprint(comments.MaxBatch), "--read-back", "--server", "tcp://"+tcp, "--token-key", g.keyFile).Output()
-	succeed(t, err)
-	var published bench.Report
-	succeed(t, json.Unmarshal(out, &published))
+	publish := func(flags ...string) float64 {
+		args := []string{"bench", "publish", "--warmup", "1s", "--duration", "3s", "--server", "tcp://" + tcp, "--token-key", g.keyFile}
+		out, err := exec.CommandContext(t.Context(), barrage(t, ""), append(args, flags...)...).Output()
+		succeed(t, err)
+		var published bench.Report
+		succeed(t, json.Unmarshal(out, &published))
+		return published.AckedPerSecond
+	}
+	usual, alike := publish(), publish("--size", "30", "--outstanding", fmt.Sprint(comments.MaxBatch), "--read-back")
+	t.Logf("bench publish: %.0f a second with its defaults; %.0f with the size and the batch of the import, and no receivers", usual, alike)
 
 	for _, n := range []int{*importedComments / 10, *importedComments} {
 		cmd := exec.CommandContext(t.Context(), barrage(t, ""), "track", "import", fmt.Sprint("video:", n), commentsFile(t, n), "--server", "http://"+api, "--token", granted)
@@ -68,7 +72,7 @@ func TestFullTheRateOfAnImport(t *testing.T) {
 		core, _ := proc.Read(servers[:1])
 		edge, _ := proc.Read(servers[1:])
 		each := func(cpu time.Duration) float64 { return float64(cpu.Microseconds()) / float64(n) }
-		t.Logf("%d comments: %.0f a second, %.2f × the %.0f of bench publish (the bar is %v ×)", n, rate, rate/published.AckedPerSecond, published.AckedPerSecond, minImportShare)
+		t.Logf("%d comments: %.0f a second, %.2f × and %.2f × these (the bar is %v ×)", n, rate, rate/usual, rate/alike, minImportShare)
 		t.Logf("  CPU-µs a comment: command %.1f, edge and core %.1f", each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), each(after.CPU-before.CPU))
 		t.Logf("  memory: command at most %s; afterwards edge %s, core %s", human.Size(peak), human.Size(edge.RSS), human.Size(core.RSS))
 	}
