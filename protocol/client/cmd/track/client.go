@@ -104,8 +104,9 @@ func (r *refusal) Error() string {
 		return r.Message
 	case protocol.TokenInvalid:
 		return printable(r.Message) + `; pass a back end's token with --token-file; "barrage token sign" creates one`
+	default:
+		return r.Code.Name() + ": " + printable(r.Message)
 	}
-	return r.Code.Name() + ": " + printable(r.Message)
 }
 
 func (c *client) token() (string, error) {
