@@ -105,3 +105,11 @@ func TestBrowser(t *testing.T) {
 	}
 	script(t, node, args...)
 }
+
+// TestPlayers shows a track in the real DPlayer, ArtPlayer and danmaku, and in the SDK's flying layer, with the code of
+// docs/guide/recorded-video.md.
+func TestPlayers(t *testing.T) {
+	node := browser(t)
+	d := startDev(t)
+	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0])
+}

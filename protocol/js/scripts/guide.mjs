@@ -2,14 +2,14 @@
 import { readFileSync } from "node:fs";
 
 const pages = ["../../../docs/guide/javascript.md", "../README.md"];
-const text = pages.map((page) => readFileSync(new URL(page, import.meta.url), "utf8")).join("\n");
 
-/** All blocks, in order: their language, their name or "", and the code. */
-export const blocks = [...text.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(([, language, name, code]) => ({
-  language,
-  name,
-  code,
-}));
+/** The blocks of a page, in order: their language, their name or "", and the code. */
+export function blocksOf(page) {
+  const text = readFileSync(new URL(page, import.meta.url), "utf8");
+  return [...text.matchAll(/^```(\w+) ?(\S*)\n(.*?)^```$/gms)].map(([, language, name, code]) => ({ language, name, code }));
+}
+
+export const blocks = pages.flatMap(blocksOf);
 
 /** The code of one. */
 export function block(name) {

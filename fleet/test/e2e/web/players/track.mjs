@@ -1,0 +1,84 @@
+// The track object against a real server: what happens between the HTTP answers and the room's stream.
+import assert from "node:assert/strict";
+import { step } from "../harness.mjs";
+
+/** Waits until `read` returns `expected`. */
+async function becomes(read, expected) {
+  const deadline = Date.now() + 20_000;
+  while (JSON.stringify(read()) !== JSON.stringify(expected) && Date.now() < deadline) {
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
+  assert.deepEqual(read(), expected);
+}
+
+const texts = (track) => () => track.between(0, Infinity).map(({ text }) => text);
+
+export async function checkTracks({ edge, openTrack, clientOf }) {
+  const [ada, eve, mia] = await Promise.all([clientOf("ada"), clientOf("eve"), clientOf("mia", "moderator")]);
+  const say = (client, room, text, at) => client.room(room).publish({ text, danmaku: { at } });
+
+  await step("an answer from a cache is brought up to date, with nothing lost or doubled", async () => {
+    const room = "video:cached/é";
+    const retracted = await say(mia, room, "retracted", 1000);
+    await say(eve, room, "purged", 2000);
+    await say(mia, room, "kept", 0);
+    await say(eve, room, "purged, far ahead", 601_000);
+    await say(mia, room, "far ahead", 600_000);
+
+    // A cache that keeps its first answers.
+    const cache = new Map();
+    const realFetch = fetch;
+    globalThis.fetch = async (url, options) => {
+      if (!cache.has(url)) cache.set(url, await (await realFetch(url, options)).text());
+      return new Response(cache.get(url));
+    };
+    const guest = openTrack(room, { url: edge });
+    await guest.load(5000);
+    assert.deepEqual(texts(guest)(), ["kept", "retracted", "purged"]);
+    await guest.load(610_000);
+    await assert.rejects(guest.send({ text: "no", at: 0 }), { code: "forbidden" });
+
+    await say(mia, room, "missed", 3000);
+    await mia.room(room).retract(retracted.seq);
+    await mia.room(room).moderate({ action: "purge", user: "eve" });
+    await say(eve, room, "after the purge", 4000);
+    const track = openTrack(room, { url: edge, client: ada });
+    await track.load(7000);
+    await becomes(texts(track), ["kept", "missed", "after the purge"]);
+    await track.load(620_000);
+    assert.deepEqual(texts(track)(), ["kept", "missed", "after the purge", "far ahead"]);
+    assert.equal(cache.size, 2, "viewers at nearby positions ask for the same segments");
+    globalThis.fetch = realFetch;
+
+    const sent = await track.send({ text: "own", at: 4999.6, mode: "top", color: "#ff0000", size: 36 });
+    await say(mia, room, "last", 700_000);
+    await becomes(texts(track), ["kept", "missed", "after the purge", "own", "far ahead", "last"]);
+    assert.deepEqual(track.between(5000, 5000), [sent]);
+    assert.deepEqual([sent.mode, sent.color, sent.size, sent.own], ["top", "#ff0000", 36, true]);
+    track.close();
+  });
+
+  await step("a track that does not exist yet gets its first comment", async () => {
+    const track = openTrack("video:new", { url: edge, client: ada });
+    await track.load(0);
+    await say(eve, "video:new", "first", 0);
+    await becomes(texts(track), ["first"]);
+    track.close();
+  });
+
+  await step("the next segment is loaded ahead, and counts cover the whole video", async () => {
+    for (const at of [1000, 2000, 120_000, 240_000]) await say(eve, "video:long", `at ${at}`, at);
+    const track = openTrack("video:long", { url: edge });
+    await track.load(110_000);
+    assert.deepEqual(texts(track)(), ["at 1000", "at 2000", "at 120000"]);
+    assert.deepEqual(await track.counts(120_000), { counts: [2, 1, 1], step: 120_000, total: 4 });
+  });
+
+  await step("a room that is no track is reported with the server's words", async () => {
+    const track = openTrack("lobby", { url: edge });
+    const error = new Promise((resolve) => track.on("error", resolve));
+    await track.load(0);
+    assert.notEqual((await error).code, "not_barrage");
+    assert.match(`${(await error).message} ${(await error).hint}`, /track/);
+  });
+}
