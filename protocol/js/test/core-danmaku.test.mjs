@@ -1,0 +1,44 @@
+// The position of a comment in the main entry. fleet/test/e2e/web/players.mjs tests the entry /danmaku, with a real server.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { outcome, settle, setup, url } from "./core-help.mjs";
+
+test("a comment has its position for its writer and its readers", async (t) => {
+  const { client, pass } = setup(t);
+  const [writer, reader] = [client("ada").room("video:1"), client("eve").room("video:1")];
+  await pass(100);
+  const danmaku = { at: 1500, mode: "top", color: "#ff0000", size: 36 };
+  writer.publish({ text: "styled", danmaku: { ...danmaku, at: 1499.7 } });
+  await pass(100);
+  for (const room of [writer, reader]) assert.deepEqual(room.messages[0].danmaku, danmaku);
+});
+
+test("a comment keeps its position over a retry and a page reload", async (t) => {
+  const { server, client, pass } = setup(t);
+  const kept = new Map();
+  const storage = { getItem: (k) => kept.get(k), setItem: (k, v) => kept.set(k, v), removeItem: (k) => kept.delete(k) };
+  const before = client("ada", { storage });
+  const room = before.room("video:1");
+  await settle();
+  server.down(url);
+  room.publish({ text: "unsent", danmaku: { at: 7000, mode: "bottom" } }, { timeout: 100 });
+  await pass(300);
+  room.retry(room.messages.find(({ status }) => status === "failed"));
+  before.background(true);
+  const saved = [...kept];
+  before.close();
+  for (const [k, v] of saved) kept.set(k, v);
+  server.up(url);
+  const reader = client("eve").room("video:1");
+  client("ada", { storage });
+  await pass(500);
+  assert.deepEqual(reader.messages[0].danmaku, { at: 7000, mode: "bottom" });
+});
+
+test("a position that JSON would change is refused before it is sent", async (t) => {
+  const room = setup(t).client().room("video:1");
+  for (const danmaku of [{}, { at: NaN }, { at: -1 }, { at: "5" }, { at: Date.now() }, { time: 5 }, { at: 1, color: 255 }, 5]) {
+    const { code, outcome: sent } = await outcome(room.publish({ text: "x", danmaku }));
+    assert.deepEqual([code, sent], ["bad_argument", "not_sent"], JSON.stringify(danmaku));
+  }
+});
