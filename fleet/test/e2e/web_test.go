@@ -112,4 +112,6 @@ func TestPlayers(t *testing.T) {
 	node := browser(t)
 	d := startDev(t)
 	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0])
+	d.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "private:*", track: "on"}]`))
+	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0], "private")
 }

@@ -6,10 +6,10 @@ import { WebSocket } from "ws";
 import { createClient, openTrack } from "../../../../protocol/js/barrage.js";
 import { launch, passed, step } from "./harness.mjs";
 import { guideBlock, pageOf, startSite } from "./players/site.mjs";
-import { checkTracks } from "./players/track.mjs";
+import { checkPrivateTrack, checkTracks } from "./players/track.mjs";
 
 const [edge, only] = process.argv.slice(2);
-assert.ok(edge, "usage: node players.mjs http://HOST:PORT [PLAYER]");
+assert.ok(edge, "usage: node players.mjs http://HOST:PORT [PLAYER | track | private]");
 
 const markup = '<b class="injected">bold</b> &lt; & "more"';
 const ownMarkup = '<i class="injected">mine</i>';
@@ -44,7 +44,7 @@ const artplayer = {
 };
 const withoutInput = {
   ownVideo: true,
-  send: (page, text) => page.evaluate((text) => track.send({ text, at: video.currentTime * 1000 }), text),
+  send: (page, text) => page.evaluate((text) => window.track.send({ text, at: window.video.currentTime * 1000 }), text),
 };
 const danmaku = { ...withoutInput, script: ["danmaku/dist/danmaku.js"] };
 
@@ -87,9 +87,9 @@ function watchScreen(items) {
   window.onScreen = () => document.querySelector("canvas").texts ?? [];
 }
 
-const onScreen = (page) => page.evaluate(() => onScreen());
-const shows = (page, text, timeout) => page.waitForFunction((text) => onScreen().includes(text), text, { timeout });
-const hides = (page, text) => page.waitForFunction((text) => !onScreen().includes(text), text, { timeout: 3000 });
+const onScreen = (page) => page.evaluate(() => window.onScreen());
+const shows = (page, text, timeout) => page.waitForFunction((text) => window.onScreen().includes(text), text, { timeout });
+const hides = (page, text) => page.waitForFunction((text) => !window.onScreen().includes(text), text, { timeout: 3000 });
 const frames = (page) => page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
 
 /** Plays from just before `seconds` until `text` appears. ArtPlayer skips a comment if a frame is slow, so this tries again. */
@@ -98,7 +98,7 @@ async function playAt(page, seconds, text) {
     await page.evaluate(async (to) => {
       const video = document.querySelector("video");
       const seeked = new Promise((done) => video.addEventListener("seeked", done, { once: true }));
-      if (window.player?.danmaku) player.seek(to);
+      if (window.player?.danmaku) window.player.seek(to);
       else video.currentTime = to;
       await seeked;
       await video.play();
@@ -179,7 +179,7 @@ async function checkPlayer(name, player, { browser, site, moderator }) {
 const extras = {
   dplayer: (page) =>
     step("dplayer: shows a refusal, and not the comment", async () => {
-      await page.evaluate(() => player.danmaku.send({ text: "x".repeat(1001), color: 0xffffff, type: 0 }));
+      await page.evaluate(() => window.player.danmaku.send({ text: "x".repeat(1001), color: 0xffffff, type: 0 }));
       await page.locator(".dplayer-notice", { hasText: /1,?000/ }).waitFor();
       assert.ok(!(await onScreen(page)).some((text) => text.startsWith("xxx")));
     }),
@@ -188,8 +188,8 @@ const extras = {
       const points = await page.evaluate(
         () =>
           new Promise((resolve) => {
-            player.on("artplayerPluginDanmuku:points", resolve);
-            player.emit("resize");
+            window.player.on("artplayerPluginDanmuku:points", resolve);
+            window.player.emit("resize");
           }),
       );
       const [width, lowest] = [points.at(-1)[0], Math.min(...points.map(([, y]) => y))];
@@ -200,32 +200,34 @@ const extras = {
   canvas: (page) =>
     step("canvas: comments move with the video, and stop when it pauses", async () => {
       await playAt(page, 6, "skipped");
-      await page.evaluate(() => video.pause());
+      await page.evaluate(() => window.video.pause());
       const place = async () => {
         await frames(page);
-        return page.evaluate(() => [canvas.x, video.currentTime]);
+        return page.evaluate(() => [window.canvas.x, window.video.currentTime]);
       };
       await place();
       const [x, time] = await place();
       assert.deepEqual(await place(), [x, time]);
-      await page.evaluate(() => Object.assign(video, { playbackRate: 4 }).play());
-      await page.waitForFunction((time) => video.currentTime > time + 1 && (video.pause(), true), time);
+      await page.evaluate(() => Object.assign(window.video, { playbackRate: 4 }).play());
+      await page.waitForFunction((time) => window.video.currentTime > time + 1 && (window.video.pause(), true), time);
       const [laterX, laterTime] = await place();
       const speed = (x - laterX) / (laterTime - time);
       assert.ok(speed > 80 && speed < 100, `${speed} px for a second of video, which should cross 800 px in ten`);
     }),
 };
 
+const chosen = Object.entries(players).filter(([name]) => !only || only === name);
 const site = await startSite();
-const browser = await launch("--autoplay-policy=no-user-gesture-required");
+const browser = chosen.length > 0 ? await launch("--autoplay-policy=no-user-gesture-required") : undefined;
 try {
-  for (const [name, player] of Object.entries(players)) {
-    if (!only || only === name) await checkPlayer(name, player, { browser, site, moderator: await clientOf("mia", "moderator") });
+  for (const [name, player] of chosen) {
+    await checkPlayer(name, player, { browser, site, moderator: await clientOf("mia", "moderator") });
   }
+  if (only === "private") await checkPrivateTrack({ edge, openTrack, clientOf, tokenOf });
   if (!only || only === "track") await checkTracks({ edge, openTrack, clientOf });
   console.log(`${passed.length} passed, 0 failed`);
 } finally {
   for (const client of clients) client.close();
-  await browser.close();
+  await browser?.close();
   site.close();
 }

@@ -18,7 +18,7 @@ export async function checkTracks({ edge, openTrack, clientOf }) {
   const say = (client, room, text, at) => client.room(room).publish({ text, danmaku: { at } });
 
   await step("an answer from a cache is brought up to date, with nothing lost or doubled", async () => {
-    const room = "video:cached/é";
+    const room = "video:cached-é";
     const retracted = await say(mia, room, "retracted", 1000);
     await say(eve, room, "purged", 2000);
     await say(mia, room, "kept", 0);
@@ -80,5 +80,40 @@ export async function checkTracks({ edge, openTrack, clientOf }) {
     await track.load(0);
     assert.notEqual((await error).code, "not_barrage");
     assert.match(`${(await error).message} ${(await error).hint}`, /track/);
+  });
+}
+
+/** Needs a policy with `track: on` for `private:*`. */
+export async function checkPrivateTrack({ edge, openTrack, clientOf, tokenOf }) {
+  const room = (await clientOf("mia", "moderator")).room("private:1");
+  const deadline = Date.now() + 20_000;
+  // The edge refuses a position until it has the new policy.
+  const publish = () =>
+    room
+      .publish({ text: "secret", danmaku: { at: 0 } })
+      .catch((error) => (Date.now() < deadline ? publish() : Promise.reject(error)));
+  await publish();
+
+  await step("a track that is not public needs a token", async () => {
+    const guest = openTrack(room.name, { url: edge });
+    await assert.rejects(guest.counts(), { code: "token_invalid" });
+    const track = openTrack(room.name, { url: edge, token: () => tokenOf("ada") });
+    await track.load(0);
+    assert.deepEqual(texts(track)(), ["secret"]);
+  });
+
+  await step("a viewer who was banned catches up when the ban is lifted", async () => {
+    const track = openTrack(room.name, { url: edge, token: await tokenOf("eve"), client: await clientOf("eve") });
+    const errors = [];
+    track.on("error", ({ code }) => errors.push(code));
+    await Promise.all([track.load(0), track.room.join()]);
+    await room.moderate({ action: "ban", user: "eve" });
+    await becomes(() => errors, ["banned"]);
+    await room.publish({ text: "meanwhile", danmaku: { at: 1 } });
+    await room.moderate({ action: "unban", user: "eve" });
+    await track.room.join();
+    const playing = setInterval(() => track.load(0), 10);
+    await becomes(texts(track), ["secret", "meanwhile"]).finally(() => clearInterval(playing));
+    track.close();
   });
 }
