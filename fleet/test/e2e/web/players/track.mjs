@@ -11,6 +11,17 @@ async function becomes(read, expected) {
   assert.deepEqual(read(), expected);
 }
 
+/** Repeats a call that the edge refuses until it has learnt of a change. */
+async function retried(call, deadline = Date.now() + 20_000) {
+  try {
+    await call();
+  } catch (error) {
+    if (Date.now() > deadline) throw error;
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    await retried(call, deadline);
+  }
+}
+
 const texts = (track) => () => track.between(0, Infinity).map(({ text }) => text);
 
 export async function checkTracks({ edge, openTrack, clientOf }) {
@@ -86,13 +97,7 @@ export async function checkTracks({ edge, openTrack, clientOf }) {
 /** Needs a policy with `track: on` for `private:*`. */
 export async function checkPrivateTrack({ edge, openTrack, clientOf, tokenOf }) {
   const room = (await clientOf("mia", "moderator")).room("private:1");
-  const deadline = Date.now() + 20_000;
-  // The edge refuses a position until it has the new policy.
-  const publish = () =>
-    room
-      .publish({ text: "secret", danmaku: { at: 0 } })
-      .catch((error) => (Date.now() < deadline ? publish() : Promise.reject(error)));
-  await publish();
+  await retried(() => room.publish({ text: "secret", danmaku: { at: 0 } }));
 
   await step("a track that is not public needs a token", async () => {
     const guest = openTrack(room.name, { url: edge });
@@ -111,7 +116,7 @@ export async function checkPrivateTrack({ edge, openTrack, clientOf, tokenOf }) 
     await becomes(() => errors, ["banned"]);
     await room.publish({ text: "meanwhile", danmaku: { at: 1 } });
     await room.moderate({ action: "unban", user: "eve" });
-    await track.room.join();
+    await retried(() => track.room.join());
     const playing = setInterval(() => track.load(0), 10);
     await becomes(texts(track), ["secret", "meanwhile"]).finally(() => clearInterval(playing));
     track.close();
