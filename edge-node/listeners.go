@@ -198,7 +198,7 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
 	}
-	l.server = transport.NewHTTPServer(mux, tracks.DPlayerPath)
+	l.server = transport.NewHTTPServerWithPost(mux, tracks.DPlayerPath)
 	if opts.PageAPI {
 		l.server.Handler = besidePage(l.server.Handler, e.api)
 	}

@@ -20,8 +20,12 @@ const MaxHeader = 16 << 10
 // HTTP/1 requests without a body, and bounds headers and times. HTTP/2 is off because
 // WebSocket over extended CONNECT would allow many connections behind one limit. Bodies
 // are refused because a proxy and this server could disagree on where the next request
-// begins. The exception is a POST to one of postPaths; its connection ends with the answer.
-func NewHTTPServer(handler http.Handler, postPaths ...string) *http.Server {
+// begins.
+func NewHTTPServer(handler http.Handler) *http.Server { return NewHTTPServerWithPost(handler) }
+
+// NewHTTPServerWithPost is NewHTTPServer, but a POST to one of postPaths may have a body. Its connection ends with the
+// answer, so there is no next request. The handler must bound the body.
+func NewHTTPServerWithPost(handler http.Handler, postPaths ...string) *http.Server {
 	s := &http.Server{
 		Handler:           withoutBody(handler, postPaths),
 		ReadHeaderTimeout: 5 * time.Second,
@@ -37,7 +41,7 @@ func NewHTTPServer(handler http.Handler, postPaths ...string) *http.Server {
 }
 
 // withoutBody answers requests with a body, or with contradictory lengths, with 400 and
-// closes the connection.
+// closes the connection. It lets a POST to one of postPaths pass.
 func withoutBody(next http.Handler, postPaths []string) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if hasBody(r) {
