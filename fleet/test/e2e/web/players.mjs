@@ -35,6 +35,8 @@ const dplayer = {
 const artplayer = {
   script: ["artplayer/dist/artplayer.js", "artplayer-plugin-danmuku/dist/artplayer-plugin-danmuku.js"],
   items: ".art-danmuku > div",
+  // The plugin shows a comment again only after its flight, which takes 5 s.
+  endFlights: (page) => page.evaluate(() => void window.player.plugins.artplayerPluginDanmuku.reset()),
   async send(page, text) {
     await page.mouse.move(400, 400);
     await page.fill(".apd-input", text);
@@ -155,6 +157,7 @@ async function checkPlayer(name, player, { browser, site, moderator }) {
       await playAt(page, 3, "rude");
       await room.retract(seq);
       await hides(page, "rude");
+      await player.endFlights?.(page);
       await say("polite", 3200);
       await playAt(page, 3, "polite");
       assert.ok(!(await onScreen(page)).includes("rude"));
