@@ -120,7 +120,7 @@ func (s *Shard) checkRoom(r *room, store machine.Reader) error {
 	if r.keys.len() > s.limits.keys {
 		return fmt.Errorf("%d keys", r.keys.len())
 	}
-	if r.policy != nil && (r.head+1-r.first > uint64(r.policy.RetainMessages) || r.bytes > r.policy.RetainBytes) {
+	if r.policy != nil && !r.kept && (r.head+1-r.first > uint64(r.policy.RetainMessages) || r.bytes > r.policy.RetainBytes) {
 		return fmt.Errorf("retains %d messages, %d bytes", r.head+1-r.first, r.bytes)
 	}
 	var members, named uint64
