@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -68,7 +69,11 @@ func writeRoom(w io.Writer, r view.Room) error {
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
 	if p := r.Policy; p != nil {
 		row("policy", "%s", operator.Printable(p.Pattern))
-		row("  retention", "%s, %s, %s", human.Count(p.RetainMessages, "message", "messages"), human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
+		if messages, bytes := rpc.QuotaOf(p.Wire()); p.Keep == rpc.KeepForever && !protocol.IsFeed(r.Room) {
+			row("  retention", "forever, within a quota of %s and %s", human.Count(messages, "message", "messages"), human.Size(bytes))
+		} else {
+			row("  retention", "%s, %s, %s", human.Count(p.RetainMessages, "message", "messages"), human.Size(int64(p.RetainBytes)), milliseconds(p.RetainAgeMS))
+		}
 		row("  message size", "up to %s", human.Size(int64(p.MessageBytes)))
 		row("  room rate", "%d/s, burst %d", p.PublishRate, p.PublishBurst)
 		row("  user rate", "%d/s, burst %d, slow mode %s", p.UserRate, p.UserBurst, milliseconds(uint64(p.SlowModeMS)))
@@ -123,6 +128,9 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 	_, _ = fmt.Fprintln(t, "SEQ\tTIME\tSENDER\tKIND\tTEXT") // Flush returns any error
 	for _, m := range messages {
 		text := operator.Printable(m.Text)
+		if m.Danmaku != nil {
+			text = fmt.Sprintf("(at %s) %s", time.Duration(m.Danmaku.AtMS)*time.Millisecond, text)
+		}
 		if len(m.Data) > 0 {
 			text += fmt.Sprintf(" (+%s of data)", human.Size(len(m.Data)))
 		}
