@@ -107,7 +107,7 @@ func TestABackEndOnTwoRegions(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]func(application){
-		"retries": testRetries, "slow mode": testSlowMode, "ranks": testRanks, "taking out": testTakingOut, "services": testServices,
+		"comments": testComments, "retries": testRetries, "slow mode": testSlowMode, "ranks": testRanks, "taking out": testTakingOut, "services": testServices,
 		"retries over a connection": testRetriesOverAConnection, "retries of held messages": testHeldRetries, "sanctions in errors": testSanctionsInErrors,
 		"banned moderators": testBannedModerators, "spam": testSpamWave, "history by time": testHistoryByTime,
 		"settings over HTTP": testSettingsOverHTTP, "review over HTTP": testReviewOverHTTP,
