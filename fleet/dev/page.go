@@ -17,7 +17,7 @@ var files embed.FS
 
 // policy prevents the page from loading anything from other hosts and from running
 // inline scripts.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; media-src 'self'; " +
 	"connect-src 'self' ws: wss:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 
 // A page is the web page of a region. Its edge serves it beside WebSocket.

@@ -11,12 +11,17 @@ import (
 )
 
 // benchPolicy lets "barrage bench" show what the machine can do: its rooms have the
-// highest possible rates. All other rooms have the built-in policy.
+// highest possible rates.
 func benchPolicy() *rpc.Policy {
 	return &rpc.Policy{
 		Pattern: "bench-*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate,
 		UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate,
 	}
+}
+
+// videoPolicy gives the page, and a first try with a player, tracks that anyone may read.
+func videoPolicy() *rpc.Policy {
+	return &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic}
 }
 
 // setPolicies sets the policies of a new cluster. A cluster that already has some
@@ -36,7 +41,7 @@ func (f *federation) setPolicies(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: append([]*rpc.Policy{benchPolicy()}, homes...)})
+	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: append([]*rpc.Policy{benchPolicy(), videoPolicy()}, homes...)})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return fmt.Errorf("set policies: %w", err)
 	}
