@@ -33,7 +33,7 @@ var (
 		name: "counts", contentType: typeJSON, parameters: []string{"from_ms", "to_ms", "step_ms"}, step: defaultStepMS, encode: encodeCounts, refuse: refuseJSON,
 	}
 	commentsXML = &format{
-		name: "xml", contentType: "text/xml; charset=utf-8", parameters: commentsJSON.parameters, max: defaultMaxXML, encode: encodeXML, refuse: refuseJSON,
+		name: "xml", contentType: "text/xml; charset=utf-8", parameters: commentsJSON.parameters, max: defaultMax, encode: encodeXML, refuse: refuseJSON,
 	}
 	commentsDPlayer = &format{
 		name: "dplayer", contentType: typeJSON, parameters: []string{"id", "max"}, max: defaultMax, encode: encodeDPlayer, refuse: refuseDPlayer,

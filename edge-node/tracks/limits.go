@@ -38,7 +38,6 @@ const (
 // Defaults and limits of requests.
 const (
 	defaultMax    = 1000
-	defaultMaxXML = 6000 // as in Bilibili's segments
 	defaultStepMS = 10_000
 	// endMS is after the last position that a comment can have.
 	endMS = uint32(protocol.MaxPosition/time.Millisecond) + 1
