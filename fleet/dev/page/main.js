@@ -326,6 +326,8 @@ var Lines = class {
       entry.status === "gone" ? "retracted" : entry.text || (entry.kind ? `(${entry.kind})` : "")
     );
     text.dir = "auto";
+    const { danmaku } = entry;
+    if (danmaku) line.append(button(clockTime(danmaku.at), () => this.actions.seek(danmaku.at), "position"));
     line.append(author, " ", text);
     if (entry.seq) line.dataset.seq = String(entry.seq);
     if (entry.time) line.title = new Date(entry.time).toLocaleTimeString();
@@ -386,6 +388,10 @@ function openable(tools, label) {
   more.setAttribute("aria-label", label);
   more.setAttribute("aria-expanded", "false");
   return [more, tools];
+}
+function clockTime(at2) {
+  const seconds = Math.floor(at2 / 1e3);
+  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 }
 
 // reactions.ts
@@ -457,7 +463,7 @@ function remember(room2) {
 }
 var suggested = [];
 function suggest(rooms) {
-  suggested = rooms;
+  suggested.push(...rooms);
 }
 function roomDialog(enter2) {
   const dialog = at("rooms");
@@ -900,7 +906,7 @@ function stage() {
   let drawn = -1;
   const frame = (time) => {
     const now = time / 1e3;
-    if (!still && now - drawn >= 1 / 31) {
+    if (!still && !box.classList.contains("recorded") && now - drawn >= 1 / 31) {
       scene.draw(now + STILL);
       drawn = now;
     }
@@ -910,16 +916,42 @@ function stage() {
   return createFlyingLayer(at("flying"), { top: () => at("bar").offsetHeight + 10 });
 }
 
+// video.ts
+import { attachCanvas, openTrack } from "/sdk/barrage.js";
+var SAMPLE_ROOM = "video:sample";
+var isTrack = (room2) => room2.startsWith("video:");
+var video = at("video");
+var position = () => video.currentTime * 1e3;
+function seek(to) {
+  video.currentTime = to / 1e3;
+}
+function play(room2, client2) {
+  const track = openTrack(room2, { url: "/", client: client2 });
+  track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
+  const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
+  video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  video.src = "sample.webm";
+  at("stage").classList.add("recorded");
+  return () => {
+    detach();
+    track.close();
+    video.pause();
+    at("stage").classList.remove("recorded");
+  };
+}
+
 // main.ts
 var OWN_WINDOW = 12e3;
 var flying = stage();
 var client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
 var desk = new Desk(client);
 var room;
+var stopVideo;
 var lines = new Lines({
   retry: (entry) => sending(room.retry(entry)),
   discard: (entry) => room.discard(entry),
   moderate: (entry) => desk.tools(entry),
+  seek,
   older: () => room.older(),
   pause: (paused) => paused ? room.pause() : room.resume()
 });
@@ -933,7 +965,7 @@ var measure = (began) => () => {
 };
 var ownFlown = /* @__PURE__ */ new Set();
 function launch(message) {
-  if (!message.text) return;
+  if (!message.text || stopVideo) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
     ownFlown.add(message.seq);
@@ -951,6 +983,7 @@ function launch(message) {
 function enter(name) {
   desk.show(void 0);
   room?.leave();
+  stopVideo?.();
   flying.clear();
   ownFlown.clear();
   lines.clear();
@@ -969,6 +1002,7 @@ function enter(name) {
     lines.show(room.messages);
   });
   room.on("state", showState);
+  stopVideo = isTrack(name) ? play(name, client) : void 0;
   showReactions(room);
   showSample(room);
   lines.show(room.messages);
@@ -1028,7 +1062,7 @@ function connection(state) {
   );
 }
 function say(text) {
-  sending(room.publish(text));
+  sending(room.publish(stopVideo ? { text, danmaku: { at: position() } } : text));
 }
 function sending(outcome) {
   const here = room;
@@ -1092,6 +1126,7 @@ async function regions() {
 showVisitor();
 client.on("state", connection);
 connection(client.state);
+suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());
 regions().catch(ignore);

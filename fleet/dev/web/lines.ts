@@ -11,6 +11,8 @@ export interface LineActions {
   discard(entry: Entry): void;
   /** The moderation buttons for a message, or undefined if the user is not a moderator. */
   moderate(entry: Entry): HTMLElement | undefined;
+  /** Goes to the position of a comment. */
+  seek(at: number): void;
   /** Shows older messages; resolves to whether there are more. */
   older(): Promise<boolean>;
   /** The reader has scrolled up, or is back at the end. */
@@ -103,6 +105,8 @@ export class Lines {
       entry.status === "gone" ? "retracted" : entry.text || (entry.kind ? `(${entry.kind})` : ""),
     );
     text.dir = "auto";
+    const { danmaku } = entry;
+    if (danmaku) line.append(button(clockTime(danmaku.at), () => this.actions.seek(danmaku.at), "position"));
     line.append(author, " ", text);
     if (entry.seq) line.dataset.seq = String(entry.seq);
     if (entry.time) line.title = new Date(entry.time).toLocaleTimeString();
@@ -171,4 +175,10 @@ function openable(tools: HTMLElement, label: string): [HTMLButtonElement, HTMLEl
   more.setAttribute("aria-label", label);
   more.setAttribute("aria-expanded", "false");
   return [more, tools];
+}
+
+/** A position in the video as minutes and seconds. */
+function clockTime(at: number): string {
+  const seconds = Math.floor(at / 1000);
+  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
 }

@@ -9,6 +9,7 @@ import { remember, roomDialog, roomInUrl, suggest } from "./rooms.js";
 import { deliverRate, showSample } from "./sample.js";
 import { explain } from "./sanctions.js";
 import { stage } from "./stage.js";
+import { isTrack, play, position, SAMPLE_ROOM, seek } from "./video.js";
 import { request, randomName, token, visitor } from "./visitor.js";
 
 const OWN_WINDOW = 12_000; // ms between the ack of the visitor's own message and its arrival, at most
@@ -17,11 +18,14 @@ const flying = stage();
 const client = createClient({ endpoints: "/", token, app: "barrage-dev/1" });
 const desk = new Desk(client);
 let room: Room;
+/** Set while the room is a track. */
+let stopVideo: (() => void) | undefined;
 
 const lines = new Lines({
   retry: (entry) => sending(room.retry(entry)),
   discard: (entry) => room.discard(entry),
   moderate: (entry) => desk.tools(entry),
+  seek,
   older: () => room.older(),
   pause: (paused) => (paused ? room.pause() : room.resume()),
 });
@@ -41,7 +45,7 @@ const measure = (began: number) => () => {
 const ownFlown = new Set<number>();
 
 function launch(message: Pick<Message, "seq" | "sender" | "name" | "text">): void {
-  if (!message.text) return;
+  if (!message.text || stopVideo) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
     ownFlown.add(message.seq);
@@ -60,6 +64,7 @@ function launch(message: Pick<Message, "seq" | "sender" | "name" | "text">): voi
 function enter(name: string): void {
   desk.show(undefined);
   room?.leave();
+  stopVideo?.();
   flying.clear();
   ownFlown.clear();
   lines.clear();
@@ -79,6 +84,7 @@ function enter(name: string): void {
     lines.show(room.messages);
   });
   room.on("state", showState);
+  stopVideo = isTrack(name) ? play(name, client) : undefined;
   showReactions(room);
   showSample(room);
   lines.show(room.messages);
@@ -142,7 +148,7 @@ function connection(state: ConnectionState): void {
 }
 
 function say(text: string): void {
-  sending(room.publish(text));
+  sending(room.publish(stopVideo ? { text, danmaku: { at: position() } } : text));
 }
 
 function sending(outcome: Promise<Ack>): void {
@@ -219,6 +225,7 @@ async function regions(): Promise<void> {
 showVisitor();
 client.on("state", connection);
 connection(client.state);
+suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());
 regions().catch(ignore); // the page works without them

@@ -20,11 +20,11 @@ export function remember(room: string): void {
   memory.set("rooms", JSON.stringify([room, ...visited().filter((name) => name !== room)].slice(0, KEPT)));
 }
 
-let suggested: string[] = [];
+const suggested: string[] = [];
 
 /** Offers more rooms in the dialog. */
 export function suggest(rooms: string[]): void {
-  suggested = rooms;
+  suggested.push(...rooms);
 }
 
 /** Sets up the room picker dialog. */

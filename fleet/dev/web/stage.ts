@@ -25,7 +25,7 @@ export function stage(): FlyingLayer {
   let drawn = -1;
   const frame = (time: number) => {
     const now = time / 1000;
-    if (!still && now - drawn >= 1 / 31) {
+    if (!still && !box.classList.contains("recorded") && now - drawn >= 1 / 31) {
       scene.draw(now + STILL);
       drawn = now;
     }

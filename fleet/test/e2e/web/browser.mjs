@@ -171,6 +171,41 @@ try {
     assert.equal(await line(bob, "anybody here?").count(), 0);
     assert.ok((await bob.locator("#lines li").count()) >= before - 1);
   });
+  await step("a comment on the video stays at its position after a seek and a reload", async () => {
+    const page = await open("Viewer", {}, `video:${room}`);
+    // flyingAt is the number of comments on the screen after a seek, once the video has played to `until`.
+    const flyingAt = (from, until) =>
+      page.evaluate(
+        async ([from, until]) => {
+          const video = document.getElementById("video");
+          video.currentTime = from;
+          await video.play();
+          while (video.seeking || video.currentTime < until) await new Promise(requestAnimationFrame);
+          video.pause();
+          for (let frames = 0; frames < 3; frames++) await new Promise(requestAnimationFrame);
+          return Number(document.getElementById("flying").dataset.flying);
+        },
+        [from, until],
+      );
+    await page.locator("#video").evaluate(async (video) => {
+      await video.play();
+      video.pause();
+      video.currentTime = 12.5;
+    });
+    await say(page, "here comes the train");
+    await flying(page);
+    for (const reload of [false, true]) {
+      if (reload) await page.reload();
+      await line(page, "here comes the train").waitFor();
+      assert.equal(await flyingAt(3, 3.3), 0);
+      await line(page, "here comes the train").getByRole("button", { name: "0:12" }).click();
+      await flying(page);
+    }
+    await page.locator("#room").click();
+    await page.locator("#visited").getByRole("button", { name: "#lobby" }).click();
+    await page.locator("#video").waitFor({ state: "hidden" });
+    await page.context().close();
+  });
   await step("a room that cannot be says why", async () => {
     const lost = await open("Lost", {}, "no/room");
     await lost.locator("#notice", { hasText: "not in #no/room" }).waitFor();
