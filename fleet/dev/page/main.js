@@ -926,7 +926,7 @@ function seek(to) {
   video.currentTime = to / 1e3;
 }
 function play(room2, client2) {
-  const track = openTrack(room2, { url: "/", client: client2 });
+  const track = openTrack(room2, { url: "/", client: client2, roomOptions: { deliverRate } });
   track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
   const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
   video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;

@@ -1,6 +1,7 @@
 // In a track, the stage plays a video, and comments appear at their positions.
 import { attachCanvas, type Client, openTrack } from "/sdk/barrage.js";
 import { at, notice } from "./page.js";
+import { deliverRate } from "./sample.js";
 
 export const SAMPLE_ROOM = "video:sample";
 
@@ -19,7 +20,7 @@ export function seek(to: number): void {
 
 /** Plays the video with the comments of a track, until the returned function is called. */
 export function play(room: string, client: Client): () => void {
-  const track = openTrack(room, { url: "/", client });
+  const track = openTrack(room, { url: "/", client, roomOptions: { deliverRate } });
   track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
   const detach = attachCanvas(track, at<HTMLCanvasElement>("flying"), video, { top: () => at("bar").offsetHeight + 10 });
   video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;

@@ -141,6 +141,7 @@ func (p *process) said(t *testing.T) string {
 func (d *dev) moderator(t *testing.T) {
 	t.Helper()
 	d.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
+  - {pattern: "video:*", track: public}
   - {pattern: "*", moderators: [mia], publish_rate: 100000, publish_burst: 100000, user_rate: 100000, user_burst: 100000}
 `))
 	for i := range d.pages {

@@ -41,7 +41,7 @@ interface Segment {
 export function openTrack(name: string, options: TrackOptions): Track {
   checkString("name", name);
   checkString("url", options?.url);
-  const problem = unknownField("the track's options", options, ["url", "client", "token", "max"]);
+  const problem = unknownField("the track's options", options, ["url", "client", "roomOptions", "token", "max"]);
   if (problem) warn(new BarrageError("bad_argument", problem));
   const { max = defaultMax } = options;
   if (!Number.isInteger(max) || max < 1 || max > maxSegment) {
@@ -71,7 +71,7 @@ class OpenTrack implements Track {
     private readonly max: number,
   ) {
     this.routes = new TrackRoutes(name, options);
-    this.room = options.client?.room(name, { recent: 0 });
+    this.room = options.client?.room(name, options.roomOptions ?? { recent: 0 });
     let wasLost = false;
     this.room?.on("state", ({ phase }) => {
       if (phase === "joined" && wasLost) this.stopStream(0);

@@ -1,11 +1,13 @@
 // The public types of tracks.
-import type { BarrageError, Client, ClientOptions, Danmaku, Off, PublishOptions, Room } from "../types.js";
+import type { BarrageError, Client, ClientOptions, Danmaku, Off, PublishOptions, Room, RoomOptions } from "../types.js";
 
 export interface TrackOptions {
   /** The edge's URL, such as `https://chat.example.com`, or that of a CDN in front of it. `/` on a page that the edge serves. */
   url: string;
   /** With a client, the track can send, and gets new comments and retractions at once. */
   client?: Client;
+  /** How the client joins the room. If the page also calls `client.room` for it, pass the same options. Default `{ recent: 0 }`. */
+  roomOptions?: RoomOptions<undefined>;
   /** For a track that is not public: the user's token, or a function that is called before each request. */
   token?: ClientOptions["token"];
   /** How many comments to load for two minutes of video. The server thins out evenly. Default 1000, maximum 10,000. */
