@@ -20,10 +20,12 @@ func TestEveryFieldOfAMessageIsPassedOn(t *testing.T) {
 	m, want := (&wire.Message{}).ProtoReflect(), map[string]any{}
 	for i := range m.Descriptor().Fields().Len() {
 		field := m.Descriptor().Fields().Get(i)
-		if field.Name() == "profile" {
-			profile := &wire.Profile{Badges: []string{"vip"}, Color: "#ff0000", Avatar: "/a.png"}
-			m.Set(field, protoreflect.ValueOf(profile.ProtoReflect()))
-			want["profile"] = profile
+		if inner, ok := map[protoreflect.Name]proto.Message{
+			"profile": &wire.Profile{Badges: []string{"vip"}, Color: "#ff0000", Avatar: "/a.png"},
+			"danmaku": &wire.Danmaku{AtMs: 1500, Mode: "top", Color: "#00ff00", Size: 36, WrittenMs: 1, Id: "7"},
+		}[field.Name()]; ok {
+			m.Set(field, protoreflect.ValueOf(inner.ProtoReflect()))
+			want[string(field.Name())] = inner
 			continue
 		}
 		value, known := map[protoreflect.Kind]any{
