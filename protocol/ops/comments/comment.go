@@ -28,7 +28,7 @@ const (
 type Comment struct {
 	AtMS      uint32 `json:"at_ms" doc:"position in the video"`
 	Text      string `json:"text"`
-	Mode      string `json:"mode,omitempty" enum:"mode" doc:"without it: scroll"`
+	Mode      string `json:"mode,omitempty" enum:"comment_mode" doc:"without it: scroll"`
 	Color     string `json:"color,omitempty" doc:"#rrggbb; without it: white"`
 	Size      uint32 `json:"size,omitempty" doc:"of the font, 12 to 64 pixels; without it: 25"`
 	User      string `json:"user" doc:"id of the author"`

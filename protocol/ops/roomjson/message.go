@@ -15,7 +15,7 @@ func WithEnums(enums map[string][]string) map[string][]string {
 	enums["spam_action"] = []string{"pass", "flag", "mask", "shadow", "hold", "block"}
 	enums["review_state"] = []string{protocol.StateWaiting, protocol.StateApproved, protocol.StateDenied}
 	enums["review_source"] = []string{protocol.SourceHeld, protocol.SourceReport}
-	enums["mode"] = []string{protocol.ModeScroll, protocol.ModeTop, protocol.ModeBottom}
+	enums["comment_mode"] = []string{protocol.ModeScroll, protocol.ModeTop, protocol.ModeBottom}
 	return enums
 }
 
@@ -77,7 +77,7 @@ func (p *Profile) Wire() *wire.Profile {
 // Danmaku is a wire.Danmaku.
 type Danmaku struct {
 	AtMS      uint32 `json:"at_ms" doc:"position in the video"`
-	Mode      string `json:"mode,omitempty" enum:"mode" doc:"without it: scroll"`
+	Mode      string `json:"mode,omitempty" enum:"comment_mode" doc:"without it: scroll"`
 	Color     string `json:"color,omitempty" doc:"#rrggbb; without it: white"`
 	Size      uint32 `json:"size,omitempty" doc:"of the font, 12 to 64 pixels; without it: 25"`
 	WrittenMS int64  `json:"written_ms,omitempty" doc:"only from an import: when the comment was first written"`
