@@ -77,13 +77,21 @@ func (s *Shard) indexComment(r *room, seq uint64, p *rpc.PublishView) {
 
 // answerImported answers the import of a comment that the room has, even as a tombstone, and reports whether it does.
 // The keys know the recent comments, and the index those of cold blocks. Replicas differ in how much more of the index
-// is stored, so that part must not count.
-func (s *Shard) answerImported(r *room, h keyHash, c comment, res *rpc.Result) bool {
+// is stored, so that part must not count. A comment that retention has removed must wait until its key expires.
+func (s *Shard) answerImported(l *lane, r *room, h keyHash, c comment, res *rpc.Result) bool {
 	seq, _, ok := r.keys.find(&h)
-	if !ok && r.indexed && r.oldest != 0 && r.oldest < r.keys.first {
+	if ok && seq < r.first {
+		wait := r.timeOf(seq, s.time) + keyWindowMS + 1 - s.time
+		if wait > 0 {
+			res.Code, res.RetryAfterMs = uint32(protocol.KeysFull), uint64(wait)
+			s.hold(l, r.name)
+		}
+		return wait > 0
+	}
+	if !ok && r.indexed && r.oldest != 0 && r.first < r.keys.first {
 		key := c.appendKey(nil, r.path)
 		prefix := key[: len(key)-8 : len(key)-8]
-		s.fail(s.store.Scan(binary.BigEndian.AppendUint64(prefix, r.oldest), binary.BigEndian.AppendUint64(prefix, r.keys.first), false, func(k, _ []byte) bool {
+		s.fail(s.store.Scan(binary.BigEndian.AppendUint64(prefix, r.first), binary.BigEndian.AppendUint64(prefix, r.keys.first), false, func(k, _ []byte) bool {
 			seq, ok = binary.BigEndian.Uint64(k[len(prefix):]), true
 			return false
 		}))

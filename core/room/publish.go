@@ -86,7 +86,7 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 	if r != nil {
 		s.touch(r)
 		res.Epoch, res.SlowModeMs = r.epoch, r.mod.slow()
-		if len(place.ID) > 0 && s.answerImported(r, h, comment{Place: place, sender: p.User}, res) || s.answerRetry(r, h, bodyHash, res) {
+		if len(place.ID) > 0 && s.answerImported(l, r, h, comment{Place: place, sender: p.User}, res) || s.answerRetry(r, h, bodyHash, res) {
 			return
 		}
 	}

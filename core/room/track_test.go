@@ -200,6 +200,19 @@ func TestAnImportDoublesNothing(t *testing.T) {
 	}
 }
 
+func TestADeletedTrackCanBeImportedAgain(t *testing.T) {
+	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
+	place := &wire.Danmaku{AtMs: 8, Id: "1"}
+	s.comment(protocol.OK, "bob", "a mistake", place)
+	s.setPolicy(&rpc.Policy{Keep: rpc.KeepRetention, RetainAgeMs: 1})
+	s.wait(10_000)
+	s.setPolicy(&rpc.Policy{Track: rpc.TrackOn})
+	s.wait(int64(s.comment(protocol.KeysFull, "bob", "mended", place).RetryAfterMs))
+	if s.comment(protocol.OK, "bob", "mended", place); !slices.Equal(s.shown(), []string{"mended"}) {
+		t.Errorf("the track has %q", s.shown())
+	}
+}
+
 func TestAnApprovedCommentKeepsItsPosition(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	held := heldMessage("eve", "k", "see a.example")
