@@ -55,7 +55,11 @@ func (a *API) store(ctx context.Context, room string, list []comments.Comment) (
 			out.Stopped = refusalOf(o.Err)
 			return out, nil
 		case o.Err != nil:
-			out.Skipped.Add(comments.Cause{Name: o.Err.Code.Name(), Count: 1, First: uint64(out.Done), Message: o.Err.Message})
+			why := o.Err.Message
+			if o.Err.Code == protocol.Banned || o.Err.Code == protocol.Muted { // that message speaks to the author
+				why = "its author is " + o.Err.Code.Name() + " in the track"
+			}
+			out.Skipped.Add(comments.Cause{Name: o.Err.Code.Name(), Count: 1, First: uint64(out.Done), Message: why})
 		case o.Duplicate:
 			out.Duplicates++
 		default:

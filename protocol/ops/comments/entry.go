@@ -1,14 +1,15 @@
 package comments
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -25,6 +26,7 @@ var (
 	notAComment = &reason{"not_a_comment", "it is a gift, a paid message or another event"}
 	specialMode = &reason{"special_mode", "it is an animation or a script (modes 7 to 9)"}
 	badPosition = &reason{"bad_position", fmt.Sprintf("the position is missing, negative or beyond %.0f hours", protocol.MaxPosition.Hours())}
+	notUTF8     = &reason{"bad_encoding", "the text is not UTF-8; save the file as UTF-8, and import it again"}
 	noText      = &reason{"no_text", "the text is empty"}
 	longText    = &reason{"long_text", fmt.Sprintf("the text has more than %d bytes", protocol.MaxComment)}
 )
@@ -32,7 +34,7 @@ var (
 // How comments are changed.
 var (
 	fewFields     = &reason{"missing_fields", "missing fields have their defaults"}
-	unknownMember = &reason{"unknown_member", "a member of the object is ignored"}
+	unknownMember = &reason{"unknown_member", "members other than at_ms, text, mode, color, size, user, name, written_ms and id are ignored"}
 	badCharacters = &reason{"bad_characters", "control characters or invalid bytes are removed"}
 	unknownEntity = &reason{"unknown_entity", "an entity stays as it is written"}
 	otherMode     = &reason{"other_mode", "the mode is not supported, so the comment scrolls"}
@@ -59,13 +61,19 @@ func (e *entry) change(how *reason) {
 	}
 }
 
+// repair removes a few invalid bytes. Many mean another encoding. What is left of such a text would be nonsense, and would
+// keep a later import from storing the right one.
+func (e *entry) repair(text []byte) []byte {
+	if !textfile.MostlyUTF8(text) {
+		e.skip = notUTF8
+	}
+	e.change(badCharacters)
+	return bytes.ToValidUTF8(text, nil)
+}
+
 // comment converts an entry, or sets skip.
 func (e *entry) comment() Comment {
 	c := Comment{Text: e.text, Mode: e.readMode(), Size: e.readSize(), Color: e.readColor(), WrittenMS: e.readDate(), User: e.readUser(), ID: e.id}
-	if !utf8.ValidString(c.Text) {
-		c.Text = strings.ToValidUTF8(c.Text, "")
-		e.change(badCharacters)
-	}
 	at, ok := number(e.position)
 	switch at = math.Round(at * e.unitMS); {
 	case e.skip != nil:

@@ -73,8 +73,9 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	case f.midLine && len(piece) >= MaxEntry:
 		return entry{skip: hugeEntry}, true
 	case !utf8.Valid(text):
-		text = bytes.ToValidUTF8(text, nil)
-		e.change(badCharacters)
+		if text = e.repair(text); e.skip != nil {
+			return e, true
+		}
 	}
 	var l line
 	strict := json.NewDecoder(bytes.NewReader(text))

@@ -36,6 +36,7 @@ type Reader struct {
 	// Cut is set at the end if the file is not complete.
 	Cut bool
 
+	source   *limited
 	pieces   *bufio.Scanner
 	format   format
 	nextLine uint64
@@ -58,13 +59,14 @@ func NewReader(file io.Reader) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	decoded, _, err := textfile.NewReader(&limited{unpacked, MaxFile})
+	source := &limited{from: unpacked, left: MaxFile}
+	decoded, _, err := textfile.NewReader(source)
 	if err != nil {
 		return nil, err
 	}
 	text := bufio.NewReaderSize(decoded, sampleBytes)
 	sample, _ := text.Peek(sampleBytes) // textfile has read more than that, without an error
-	r := &Reader{pieces: bufio.NewScanner(text), nextLine: 1}
+	r := &Reader{source: source, pieces: bufio.NewScanner(text), nextLine: 1}
 	switch first := bytes.IndexAny(sample, "<{["); {
 	case len(bytes.TrimSpace(sample)) == 0, first >= 0 && sample[first] == '{':
 		r.format = &linesFormat{}
@@ -102,16 +104,20 @@ func unpack(file *bufio.Reader) (io.Reader, error) {
 	return file, nil
 }
 
-// limited enforces MaxFile where the size is not known in advance.
+// limited enforces MaxFile where the size is not known in advance. A compressed file that is cut ends like any other.
 type limited struct {
 	from io.Reader
 	left int64
+	cut  bool
 }
 
 func (l *limited) Read(p []byte) (int, error) {
 	n, err := l.from.Read(p)
 	if l.left -= int64(n); l.left < 0 {
 		return 0, ErrTooLarge
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		l.cut, err = true, io.EOF
 	}
 	return n, err
 }
@@ -139,7 +145,7 @@ func (r *Reader) Scan() bool {
 		}
 		return true
 	}
-	r.Cut = !r.format.complete()
+	r.Cut = r.source.cut || !r.format.complete()
 	return false
 }
 

@@ -56,6 +56,8 @@ func TestOneEntry(t *testing.T) {
 		{plain + "<![CDATA[</d>&amp;]]>&amp;</d>", text("</d>&amp;&"), ""},
 		{plain + "a\x08&#1;</d>", text("a"), "bad_characters:1@1"},
 		{plain + "你好你好\xff</d>", text("你好你好"), "bad_characters:1@1"},
+		{plain + "\xc7\xb0\xb7\xbd\xb8\xdf\xc4\xdc 666</d>", nil, "bad_encoding:1@1"}, // too little GBK to recognise it
+		{`{"at_ms":1,"text":"` + "\xc7\xb0\xb7\xbd" + `"}`, nil, "bad_encoding:1@1"},
 		{`<!DOCTYPE i [<!ENTITY e '` + plain + `b</d>'>]><!-- ` + plain + "c</d> -->\n" + plain + "&e;</d>", text("&e;"), "unknown_entity:1@2"},
 		{"<d\n user='A\"n>n' p = '1.4999,5,36,255,1600000000123,0,ann,7,11' raw=\"[1]\">a</d >x</d>", with(func(c *Comment) {
 			c.Mode, c.Size, c.Color, c.WrittenMS, c.Name, c.Text = "top", 36, "#0000ff", 1600000000123, `A"n>n`, "a</d >x"
@@ -109,8 +111,8 @@ func TestPackagingDoesNotMatter(t *testing.T) {
 			t.Errorf("%s: %d comments, %q, %v", name, len(list), causes, err)
 		}
 	}
-	if _, _, err := readAll(bytes.NewReader(zipped.Bytes()[:zipped.Len()-9])); !errors.Is(err, io.ErrUnexpectedEOF) {
-		t.Errorf("a part of a compressed file: %v", err)
+	if list, causes, err := readAll(bytes.NewReader(zipped.Bytes()[:zipped.Len()-40])); err != nil || len(list) == 0 || !strings.HasSuffix(causes, "cut") {
+		t.Errorf("a part of a compressed file: %d comments, %q, %v", len(list), causes, err)
 	}
 }
 
@@ -133,7 +135,7 @@ func TestFilesThatAreCutOrForeign(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", file, got, want)
 		}
 	}
-	if _, err := io.ReadAll(&limited{strings.NewReader("four"), 3}); !errors.Is(err, ErrTooLarge) {
+	if _, err := io.ReadAll(&limited{from: strings.NewReader("four"), left: 3}); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("a stream above the limit: %v", err)
 	}
 }

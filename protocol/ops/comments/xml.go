@@ -184,15 +184,16 @@ var (
 
 // unescape returns the text that XML stands for, and notes changes in e. An & or < that begins nothing known is text.
 func unescape(raw []byte, e *entry) string {
-	if !slices.ContainsFunc(raw, func(b byte) bool { return b < ' ' || b == '&' || b == '<' || b == 0xEF }) && utf8.Valid(raw) { // U+FFFE and U+FFFF begin with 0xEF
+	if !utf8.Valid(raw) {
+		raw = e.repair(raw)
+	}
+	if !slices.ContainsFunc(raw, func(b byte) bool { return b < ' ' || b == '&' || b == '<' || b == 0xEF }) { // U+FFFE and U+FFFF begin with 0xEF
 		return string(raw)
 	}
 	text := make([]byte, 0, len(raw))
 	for inCDATA := false; len(raw) > 0; {
 		r, n := utf8.DecodeRune(raw)
 		switch {
-		case r == utf8.RuneError && n == 1:
-			r = 0
 		case r == '\r':
 			if r = '\n'; begins(raw, "\r\n") {
 				n++

@@ -28,7 +28,7 @@ func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 	switch {
 	case decoders[kind] != nil:
 		text, name = decoders[kind].NewDecoder().Reader(raw), string(kind)
-	case kind == UTF8 || mostlyUTF8(sample):
+	case kind == UTF8 || MostlyUTF8(sample):
 		rest = bytes.TrimPrefix(sample, []byte("\ufeff"))
 	default:
 		lines := sample
@@ -46,8 +46,8 @@ func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 	return text, name, err
 }
 
-// mostlyUTF8 says whether a text is UTF-8 with a few damaged characters.
-func mostlyUTF8(raw []byte) bool {
+// MostlyUTF8 says whether a text is UTF-8 with a few damaged characters.
+func MostlyUTF8(raw []byte) bool {
 	valid, invalid := 0, 0
 	for _, r := range string(raw) {
 		if r == utf8.RuneError {

@@ -46,6 +46,9 @@ func (r *report) finish(c *cli.Call, failure error) error {
 	if err := c.Print(r, r.write); failure == nil {
 		return err
 	}
+	if r.Imported+r.Duplicates == 0 {
+		return failure
+	}
 	return fmt.Errorf("%w\nrun the command again to continue; it doubles nothing", failure)
 }
 
