@@ -926,12 +926,13 @@ function seek(to) {
   video.currentTime = to / 1e3;
 }
 function play(room2, client2) {
-  const track = openTrack(room2, { url: "/", client: client2, roomOptions: { deliverRate } });
+  const track = openTrack(room2, { url: "/", client: client2, token, roomOptions: { deliverRate } });
   track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
   const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
   video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
   video.src = "sample.webm";
   at("stage").classList.add("recorded");
+  notice("Send a comment. It stays at its position in the video.");
   return () => {
     detach();
     track.close();
@@ -1003,6 +1004,7 @@ function enter(name) {
   });
   room.on("state", showState);
   stopVideo = isTrack(name) ? play(name, client) : void 0;
+  connection(client.state);
   showReactions(room);
   showSample(room);
   lines.show(room.messages);
@@ -1032,7 +1034,7 @@ function connection(state) {
   at("phase").textContent = {
     idle: "connecting",
     connecting: "connecting",
-    online: "live",
+    online: stopVideo ? "online" : "live",
     waiting: "reconnecting",
     closed: "closed"
   }[state.phase];
@@ -1125,7 +1127,6 @@ async function regions() {
 }
 showVisitor();
 client.on("state", connection);
-connection(client.state);
 suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());

@@ -85,6 +85,7 @@ function enter(name: string): void {
   });
   room.on("state", showState);
   stopVideo = isTrack(name) ? play(name, client) : undefined;
+  connection(client.state);
   showReactions(room);
   showSample(room);
   lines.show(room.messages);
@@ -117,7 +118,7 @@ function connection(state: ConnectionState): void {
   at("phase").textContent = {
     idle: "connecting",
     connecting: "connecting",
-    online: "live",
+    online: stopVideo ? "online" : "live",
     waiting: "reconnecting",
     closed: "closed",
   }[state.phase];
@@ -224,7 +225,6 @@ async function regions(): Promise<void> {
 
 showVisitor();
 client.on("state", connection);
-connection(client.state);
 suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());

@@ -2,6 +2,7 @@
 import { attachCanvas, type Client, openTrack } from "/sdk/barrage.js";
 import { at, notice } from "./page.js";
 import { deliverRate } from "./sample.js";
+import { token } from "./visitor.js";
 
 export const SAMPLE_ROOM = "video:sample";
 
@@ -20,12 +21,13 @@ export function seek(to: number): void {
 
 /** Plays the video with the comments of a track, until the returned function is called. */
 export function play(room: string, client: Client): () => void {
-  const track = openTrack(room, { url: "/", client, roomOptions: { deliverRate } });
+  const track = openTrack(room, { url: "/", client, token, roomOptions: { deliverRate } });
   track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
   const detach = attachCanvas(track, at<HTMLCanvasElement>("flying"), video, { top: () => at("bar").offsetHeight + 10 });
   video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
   video.src = "sample.webm";
   at("stage").classList.add("recorded");
+  notice("Send a comment. It stays at its position in the video.");
   return () => {
     detach();
     track.close();

@@ -56,7 +56,8 @@ export class TrackRoutes {
     const body: (T & Refusal) | undefined = await response.json().catch(() => undefined);
     this.tokenRefused = status === 401;
     if (ok && body) return body;
-    const { name, message, hint } = body ?? ({} as Refusal);
+    const { name, message, hint: served } = body ?? ({} as Refusal);
+    const hint = status === 401 && !token ? "Pass the option token to openTrack()." : served;
     const isTemporary = status === 429 || status >= 500;
     if (name) throw new BarrageError(name, message, { temporary: isTemporary, ...(hint && { hint }) });
     throw new BarrageError("not_barrage", `${url} returned status ${status} without a track`, {
