@@ -1,0 +1,57 @@
+package dev
+
+import (
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/federation/cmd/placement"
+	"github.com/barrage-im/barrage/federation/cmd/room"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+func TestATrackMovesToAnotherRegionWithItsComments(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	dev := launch(t, "--data", dir, "--regions", "eu,us,ap", "--delay", "1ms")
+	keys, err := openGate(filepath.Join(dir, folderVisitors), "", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	i := importer{application: application{T: t, dev: dev, key: keys.key}}
+	i.shop = i.sign("shop", false, token.Grant{Pattern: "*", Verbs: token.ServerVerbs()})
+	read := func(edge int) string {
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+dev.hosts()[edge]+"/v1/tracks/video:a/comments?max=100", nil)
+		answer, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		body, _ := io.ReadAll(answer.Body)
+		return string(body)
+	}
+	await.True(t, "the edge has the dev server's policies", func() bool { return strings.Contains(read(0), `"total":0`) })
+	i.says(numbered(1200), "import video:a -", "imported 1200 comments")
+	var before string
+	await.True(t, "the edge shows the comments", func() bool {
+		before = read(0)
+		return strings.Contains(before, `"total":1200`)
+	})
+
+	i.operate(placement.Command(), "show", "ap", "--wait", "--timeout", "1m")
+	i.operate(room.Command(), "policy", "set", written(t, `policies:
+  - {pattern: "video:*", track: public, placement: ap}
+  - {pattern: "ap-*", placement: ap}
+  - {pattern: "eu-*", placement: eu}
+  - {pattern: "us-*", placement: us}
+`))
+	i.operate(placement.Command(), "show", "ap", "--wait", "--timeout", "1m")
+	if shown := i.operate(room.Command(), "show", "video:a"); !strings.Contains(strings.Join(strings.Fields(shown), " "), "placement ap home ap") {
+		t.Fatalf("the track has not moved:\n%s", shown)
+	}
+	await.True(t, "an edge without a cached answer shows the same comments", func() bool { return read(2) == before })
+	i.says(numbered(1201), "import video:a -", "imported 1 comment; the track already had 1200")
+}
