@@ -32,9 +32,8 @@ func (o operatorService) EraseUser(ctx context.Context, req *rpc.EraseUserReques
 	if len(pattern) > rpc.MaxPattern {
 		return &rpc.EraseUserResponse{Code: uint32(protocol.BadArgument), Message: fmt.Sprintf("the pattern of rooms has %d bytes; the limit is %d", len(pattern), rpc.MaxPattern)}, nil
 	}
-	// With a layout, each page may be read from other replicas.
-	fresh := req.GetCursor() == "" || s.shards.State().GetLayout() != nil
-	rooms, err := s.listRooms(ctx, &rpc.ShardQuery{Fresh: fresh, Query: &rpc.ShardQuery_Names{
+	// The replicas must have the purges of earlier pages, or a moderation feed would be found again.
+	rooms, err := s.listRooms(ctx, &rpc.ShardQuery{Fresh: true, Query: &rpc.ShardQuery_Names{
 		Names: &rpc.ListRoomsRequest{Pattern: pattern, Cursor: req.GetCursor(), Limit: maxRoomPage},
 	}})
 	out := &rpc.EraseUserResponse{Cursor: req.GetCursor()}
@@ -99,6 +98,7 @@ func (o operatorService) erasePage(ctx context.Context, req *rpc.EraseUserReques
 			refusal := refusals[name]
 			if found {
 				refusal = o.purge(ctx, name, req, out)
+				wrote[name] = false // a moderation feed may be on the page itself, and also come with its room
 			}
 			if refusal != nil {
 				return &rpc.Refusal{Code: refusal.GetCode(), Message: fmt.Sprintf("room %s: %s", name, refusal.GetMessage())}
