@@ -1,9 +1,11 @@
 package dev
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
+	roomcmd "github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -12,6 +14,12 @@ import (
 // testComments shows that a position passes through what other rooms have: keys, the filter, the review queue and pushes.
 func testComments(a application) {
 	const room, post, history = "video:film", "POST /rooms/video:film/messages", "GET /rooms/video:film/messages"
+	a.operate(roomcmd.Command(), "policy", "set", written(a.T, `policies: [{pattern: "video:*", track: "on"}]`))
+	for edge := range 2 {
+		await.True(a, "the edge has the policy", func() bool {
+			return a.once(edge, a.shop, http.MethodPost, "/rooms/video:film/comments", `{"comments":[]}`).Name == ""
+		})
+	}
 	ann, got := a.user("ann", protocol.RoleMember), make(chan client.Message, 9)
 	mia, err := a.connects(1, a.user("mia", protocol.RoleOwner)).Join(a.Context(), room, client.JoinOptions{}, client.Events{OnMessages: func(list []client.Message) {
 		for _, m := range list {
