@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// TestATrackOverTLS imports a file, sends a comment as DPlayer does, and reads both, all over HTTPS.
+func TestATrackOverTLS(t *testing.T) {
+	t.Parallel()
+	g := startTarget(t)
+	https, api := freeAddress(t), freeAddress(t)
+	cert, key := g.certificate(t)
+	g.edge(t, barrage(t, ""), "--listen-http", freeAddress(t), "--listen-tcp", freeAddress(t),
+		"--listen-https", https, "--listen-api", api, "--listen-cert", cert, "--listen-key", key)
+	launch(t, g.edges[2])
+	g.setPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic})
+	player := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: g.roots}}}
+	defer player.CloseIdleConnections()
+	ask := func(method, query, body string) string {
+		request, err := http.NewRequestWithContext(t.Context(), method, "https://"+https+"/v1/tracks/dplayer/v3/"+query, strings.NewReader(body))
+		succeed(t, err)
+		answer, err := player.Do(request)
+		succeed(t, err)
+		defer answer.Body.Close()
+		text, err := io.ReadAll(answer.Body)
+		succeed(t, err)
+		return string(text)
+	}
+	await.True(t, "the edge has the policy", func() bool { return strings.Contains(ask(http.MethodGet, "?id=video:1", ""), `"code":0`) })
+
+	out, err := exec.CommandContext(t.Context(), barrage(t, ""), "track", "import", "video:1", commentsFile(t, 3),
+		"--server", "https://"+api, "--ca", cert, "--token", g.serviceToken(t)).CombinedOutput()
+	if err != nil || string(out) != "imported 3 comments\n" {
+		t.Fatalf("%v: %s", err, out)
+	}
+	viewer, err := g.token("ann")
+	succeed(t, err)
+	if got := ask(http.MethodPost, "", fmt.Sprintf(`{"token":%q,"id":"video:1","time":1,"text":"from the player"}`, viewer)); !strings.Contains(got, `"seq":4`) {
+		t.Fatalf("the answer to a comment is %s", got)
+	}
+	await.True(t, "the player gets both", func() bool {
+		got := ask(http.MethodGet, "?id=video:1", "")
+		return strings.Contains(got, "comment 000000002") && strings.Contains(got, "from the player")
+	})
+}
