@@ -23,9 +23,6 @@ import (
 
 var importedComments = flag.Int("imported-comments", 1_000_000, "size of the file in TestFullTheRateOfAnImport")
 
-// minImportShare is the least rate of an import, as a share of that of "barrage bench publish".
-const minImportShare = 0.5
-
 // TestFullTheRateOfAnImport compares "barrage track import" with "barrage bench publish" on the same edge. It also imports
 // a tenth of the comments, to show that the command's memory does not depend on the file's size.
 func TestFullTheRateOfAnImport(t *testing.T) {
@@ -72,7 +69,7 @@ func TestFullTheRateOfAnImport(t *testing.T) {
 		core, _ := proc.Read(servers[:1])
 		edge, _ := proc.Read(servers[1:])
 		each := func(cpu time.Duration) float64 { return float64(cpu.Microseconds()) / float64(n) }
-		t.Logf("%d comments: %.0f a second, %.2f × and %.2f × these (the bar is %v ×)", n, rate, rate/usual, rate/alike, minImportShare)
+		t.Logf("%d comments: %.0f a second, %.2f × and %.2f × these", n, rate, rate/usual, rate/alike)
 		t.Logf("  CPU-µs a comment: command %.1f, edge and core %.1f", each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), each(after.CPU-before.CPU))
 		t.Logf("  memory: command at most %s; afterwards edge %s, core %s", human.Size(peak), human.Size(edge.RSS), human.Size(core.RSS))
 	}
