@@ -6,6 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/config"
@@ -15,6 +19,13 @@ import (
 // defaultReplayMS is how long the events of a new webhook can be replayed: long enough to
 // notice a broken release of a receiver, and to roll it back.
 const defaultReplayMS = uint64(time.Hour / time.Millisecond)
+
+const (
+	// replayPatience is how long a replay waits for a shard without a leader: longer than an election, and
+	// shorter than the timeout of a command.
+	replayPatience = 8 * time.Second
+	replayPause    = 250 * time.Millisecond
+)
 
 // Replay lets a webhook receive the events of the last lastMS milliseconds again, with the
 // same ids. It returns when all shards have stored that; the events follow.
@@ -33,35 +44,9 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 	if w.GetOff() != "" {
 		return nil, protocol.Errorf(protocol.BadArgument, "webhook %s is off; switch it on first", name)
 	}
-	since, complete := int64(0), true
-	asked := map[uint32]bool{0: true} // control has no rooms
-	for {
-		var shards []uint32
-		for _, shard := range state.View.Shards {
-			if !asked[shard.Shard] {
-				shards, asked[shard.Shard] = append(shards, shard.Shard), true
-			}
-		}
-		if len(shards) == 0 {
-			break
-		}
-		answers, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
-		var asking sync.WaitGroup
-		for i, shard := range shards {
-			asking.Go(func() {
-				answers[i], errs[i] = s.streams.Replay(ctx, &rpc.ReplayRequest{Webhook: name, Shard: shard, LastMs: lastMS})
-			})
-		}
-		asking.Wait()
-		for i, a := range answers {
-			if errs[i] != nil {
-				return nil, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may come already; it is safe to ask again", shards[i], rpc.Detail(errs[i]))
-			}
-			since, complete = max(since, a.GetSinceMs()), complete && a.GetComplete()
-		}
-		if state.State.GetLayout() != nil {
-			state = s.cluster.Refresh(ctx) // a shard may have been split before it was asked
-		}
+	since, complete, err := s.rewind(ctx, state, name, lastMS)
+	if err != nil {
+		return nil, err
 	}
 	if t := s.target(name); t != nil {
 		t.resume()
@@ -73,4 +58,58 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 			time.Duration(w.GetReplayMs())*time.Millisecond, config.Bytes(w.EventBytes()))
 	}
 	return out, nil
+}
+
+// rewind asks the leader of every shard for the replay. It returns the time from which all of them have the events, and
+// whether that is all that was asked for. A shard whose leader is changing is asked again.
+func (s *Service) rewind(ctx context.Context, state cluster.Status, name string, lastMS uint64) (sinceMS int64, complete bool, err error) {
+	began := time.Now()
+	complete = true
+	confirmed := map[uint32]bool{0: true} // control has no rooms
+	for {
+		var shards []uint32
+		for _, shard := range state.View.Shards {
+			if !confirmed[shard.Shard] {
+				shards = append(shards, shard.Shard)
+			}
+		}
+		if len(shards) == 0 {
+			return sinceMS, complete, nil
+		}
+		// A shard that is asked later goes back to the same moment.
+		backMS := min(lastMS+uint64(time.Since(began).Milliseconds()), rpc.MaxEventAgeMS)
+		answers, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
+		var asking sync.WaitGroup
+		for i, shard := range shards {
+			asking.Go(func() {
+				answers[i], errs[i] = s.streams.Replay(ctx, &rpc.ReplayRequest{Webhook: name, Shard: shard, LastMs: backMS})
+			})
+		}
+		asking.Wait()
+		again := false
+		for i, a := range answers {
+			switch {
+			case errs[i] == nil:
+				confirmed[shards[i]] = true
+				sinceMS, complete = max(sinceMS, a.GetSinceMs()), complete && a.GetComplete()
+			case anotherLeaderMayAnswer(errs[i]) && time.Since(began) < replayPatience && ctx.Err() == nil:
+				again = true
+			default:
+				return 0, false, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may come already; it is safe to ask again", shards[i], rpc.Detail(errs[i]))
+			}
+		}
+		if again {
+			sleep(ctx, replayPause)
+		}
+		if again || state.State.GetLayout() != nil { // a shard may have been split before it was asked
+			state = s.cluster.Refresh(ctx)
+		}
+	}
+}
+
+// anotherLeaderMayAnswer reports whether err is what a call gets while the leader of a shard changes. An error without
+// a code is from this process, which knows no leader.
+func anotherLeaderMayAnswer(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unknown || code == codes.Unavailable || code == codes.Aborted
 }

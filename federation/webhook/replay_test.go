@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -48,6 +49,24 @@ func TestReplaysThatAreRefused(t *testing.T) {
 			if _, err := s.Replay(t.Context(), c.name, c.last); err == nil || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("%+v: %v", c, err)
 			}
+		}
+	})
+}
+
+func TestAReplayWaitsForAnElection(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		core := newFakeCore(hook("shop", n.serve(t, "10.0.0.1", nil)))
+		core.away = errors.New("no leader")
+		s, _ := process(t, core, n)
+		time.AfterFunc(3*time.Second, func() {
+			core.mu.Lock()
+			defer core.mu.Unlock()
+			core.away = nil
+		})
+		want := time.Now().Add(-time.Minute)
+		r, err := s.Replay(t.Context(), "shop", 60_000)
+		if err != nil || !r.Complete || !r.Since.Equal(want) || core.replays.Load() != 1 {
+			t.Fatalf("%+v, %v after %d replays; want one since %v", r, err, core.replays.Load(), want)
 		}
 	})
 }
