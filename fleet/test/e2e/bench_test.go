@@ -34,7 +34,7 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 		t.Helper()
 		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.edges[0].said(t))
 		cmd := exec.CommandContext(t.Context(), barrage(t, ""), append(strings.Fields(
-			"bench fanout --members 40 --rate 50 --size 400 --warmup 0s --duration 2s --drain 1m "+flags),
+			"bench fanout --members 40 --rate 50 --size 2000 --warmup 0s --duration 2s --drain 1m "+flags),
 			"--server", server, "--token-key", c.keyFile)...)
 		var progress strings.Builder
 		cmd.Env, cmd.Stderr = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(web, "ca.crt")), &progress
@@ -51,7 +51,8 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 	fanout("https", "")
 	plain := fanout("wss", "--encoding json --resume-tls").BytesPerDelivery
 	compressed := fanout("wss", "--encoding json --compress").BytesPerDelivery
-	if plain < 400 || plain > 1000 || compressed < 100 || compressed >= plain {
-		t.Errorf("a text of 400 B takes %.0f B on the wire, and %.0f B with compression", plain, compressed)
+	// Each of these texts shrinks by a sixth or more, so the result does not depend on how they are batched.
+	if plain < 2000 || plain > 2600 || compressed < 500 || compressed > 0.9*plain {
+		t.Errorf("a text of 2,000 B takes %.0f B on the wire, and %.0f B with compression", plain, compressed)
 	}
 }
