@@ -23,8 +23,8 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // A page is the web page of a region. Its edge serves it beside WebSocket.
 type page struct {
 	region string
-	ports  func() []regionPort // read at every request, because it is empty until all regions are running
-	state  func() (*rpc.ControlState, <-chan struct{})
+	ports  func() []regionPort                         // read at every request, because it is empty until all regions are running
+	state  func() (*rpc.ControlState, <-chan struct{}) // nil: the page runs by itself
 	gate   *gate
 	words  *words // nil: visitors cannot hold messages for moderation
 }
@@ -54,7 +54,9 @@ func (p *page) handler() http.Handler {
 	mux.Handle("GET /", http.FileServerFS(static))
 	mux.HandleFunc("GET /dev/info", p.serveInfo)
 	mux.HandleFunc("GET /dev/token", forLocalPages(p.gate.guard(p.gate.serveToken)))
-	mux.HandleFunc("GET /dev/home", p.gate.guard(p.serveHome))
+	if p.state != nil {
+		mux.HandleFunc("GET /dev/home", p.gate.guard(p.serveHome))
+	}
 	if p.words != nil {
 		mux.HandleFunc("GET /dev/words", p.gate.guard(p.words.serveHeld))
 		mux.HandleFunc("POST /dev/words", p.gate.guard(p.words.serveHold))

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
@@ -24,10 +26,38 @@ func videoPolicy() *rpc.Policy {
 	return &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic}
 }
 
-// setPolicies sets the policies of a new cluster. A cluster that already has some
-// keeps them.
+// setPolicies sets the policies of the dev server.
 func (f *federation) setPolicies(ctx context.Context) error {
-	conn, err := operator.Options{Server: f.sites[0].address, TLS: f.operatorDir()}.Dial(io.Discard)
+	return setFirstPolicies(ctx, operator.Options{Server: f.sites[0].address, TLS: f.operatorDir()}, func(core rpc.OperatorClient) ([]*rpc.Policy, error) {
+		homes, err := f.addHomes(ctx, core)
+		return append([]*rpc.Policy{benchPolicy(), videoPolicy()}, homes...), err
+	})
+}
+
+// setVideoPolicy is for a page that runs by itself. Its cluster may still be starting, so it tries until ctx ends.
+func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) {
+	const pause, usualStart = time.Second, 30 * time.Second
+	began, warned := time.Now(), false
+	for {
+		err := setFirstPolicies(ctx, cluster, func(rpc.OperatorClient) ([]*rpc.Policy, error) { return []*rpc.Policy{videoPolicy()}, nil })
+		if err == nil {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		if !warned && time.Since(began) > usualStart {
+			c.Warnf("the rooms video:* are not tracks yet; retrying: %s", rpc.Detail(err))
+			warned = true
+		}
+	}
+}
+
+// setFirstPolicies sets the policies of a new cluster. A cluster that already has some keeps them.
+func setFirstPolicies(ctx context.Context, cluster operator.Options, first func(rpc.OperatorClient) ([]*rpc.Policy, error)) error {
+	conn, err := cluster.Dial(io.Discard)
 	if err != nil {
 		return err
 	}
@@ -37,11 +67,11 @@ func (f *federation) setPolicies(ctx context.Context) error {
 	if err != nil || now.GetVersion() > 0 {
 		return err
 	}
-	homes, err := f.addHomes(ctx, core)
+	policies, err := first(core)
 	if err != nil {
 		return err
 	}
-	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: append([]*rpc.Policy{benchPolicy(), videoPolicy()}, homes...)})
+	res, err := core.SetPolicies(ctx, &rpc.PutPolicies{Policies: policies})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return fmt.Errorf("set policies: %w", err)
 	}

@@ -8,8 +8,10 @@ import (
 	"net/url"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -41,7 +43,8 @@ func servePage(ctx context.Context, c *cli.Call, cfg *pageConfig) error {
 	if err != nil {
 		return err
 	}
-	own := &page{region: cfg.Region, ports: func() []regionPort { return nil }, gate: visitors, words: newWords(filepath.Join(cfg.Keys, folderOperator), cfg.Core)}
+	cluster := operator.Options{Server: cfg.Core, TLS: filepath.Join(cfg.Keys, folderOperator)}
+	own := &page{region: cfg.Region, ports: func() []regionPort { return nil }, gate: visitors, words: newWords(cluster.TLS, cluster.Server)}
 	server := transport.NewHTTPServer(own.handler())
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
@@ -49,6 +52,11 @@ func servePage(ctx context.Context, c *cli.Call, cfg *pageConfig) error {
 	if err := c.Printf(map[string]string{"url": address}, "\n  open      %s\n\n  Everyone who has this address can connect.\n", address); err != nil {
 		return errors.Join(err, listener.Close())
 	}
+	var setting sync.WaitGroup
+	defer setting.Wait()
+	serving, cancel := context.WithCancel(ctx)
+	defer cancel()
+	setting.Go(func() { setVideoPolicy(serving, c, cluster) })
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}

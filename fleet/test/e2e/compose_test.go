@@ -144,8 +144,8 @@ func TestCompose(t *testing.T) {
 			return fetch(ctx, base+"/dev/token?user="+user, "Authorization", "Bearer "+access)
 		}
 	}
-	await.Success(t, "the balancer passes on the page and the SDK", func() error {
-		for path, want := range map[string]string{"/": "main.js", "/sdk/barrage.js": "createClient"} {
+	await.Success(t, "the balancer passes on the page, the SDK and tracks", func() error {
+		for path, want := range map[string]string{"/": "main.js", "/sdk/barrage.js": "createClient", "/v1/tracks/video:1/comments": `"total":0`} {
 			body, err := fetch(t.Context(), base+path)
 			if err != nil {
 				return err
