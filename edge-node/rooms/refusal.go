@@ -21,7 +21,7 @@ var (
 		protocol.RateLimited:     "this room has reached its message rate limit; try again later",
 		protocol.SettingsChanged: "the room's settings have just changed; send the message again",
 		protocol.QueueFull:       "the message needs a moderator's approval, and too many are waiting for one; send it later",
-		protocol.RoomFull:        "the room has reached its quota; an operator can raise quota_messages and quota_bytes in its policy",
+		protocol.RoomFull:        "this room is full, and takes no more messages",
 		protocol.SlowMode:        "this room is in slow mode",
 		protocol.OutOfOrder:      "an earlier message was refused temporarily; send that one first",
 		protocol.KeysFull:        "the room has reached its limit of message keys; try again later",

@@ -104,6 +104,8 @@ func (r *refusal) Error() string {
 		return r.Message
 	case protocol.TokenInvalid:
 		return printable(r.Message) + `; pass a back end's token with --token-file; "barrage token sign" creates one`
+	case protocol.RoomFull:
+		return r.Code.Name() + ": " + printable(r.Message) + "; raise quota_messages or quota_bytes in its policy"
 	default:
 		return r.Code.Name() + ": " + printable(r.Message)
 	}
