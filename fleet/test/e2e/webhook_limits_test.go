@@ -102,18 +102,23 @@ func (s *hookSite) events(t *testing.T, name string) (events []webhook.Event) {
 func startNginx(t *testing.T, to string, directives ...string) string {
 	t.Helper()
 	address := freeAddress(t)
-	conf := file(t, "nginx.conf", fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
-http {
-  access_log off;
-  map $http_upgrade $connection_header { default upgrade; '' close; }
-  client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
+	runNginx(t, fmt.Sprintf(`map $http_upgrade $connection_header { default upgrade; '' close; }
   server { listen %s; location / {
     proxy_pass http://%s; %s
     proxy_http_version 1.1; proxy_set_header Host $http_host; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $connection_header;
-  } }
-}`, address, to, strings.Join(directives, " ")))
-	newProcess(t, "nginx", need.Program(t, "nginx"), "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").start(t)
+  } }`, address, to, strings.Join(directives, " ")))
 	return address
+}
+
+// runNginx starts nginx with these directives in its http block.
+func runNginx(t *testing.T, directives string) {
+	t.Helper()
+	conf := file(t, "nginx.conf", `daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+http {
+  access_log off;
+  client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
+  `+directives+"\n}")
+	newProcess(t, "nginx", need.Program(t, "nginx"), "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").start(t)
 }
 
 // TestWebhooksPassExpressAndNginx lets events pile up, so that the requests are as large as
