@@ -111,7 +111,7 @@ func TestBrowser(t *testing.T) {
 func TestPlayers(t *testing.T) {
 	node := browser(t)
 	d := startDev(t)
-	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0])
+	script(t, "env", "TOKEN="+d.backEndToken(t), node, "--no-warnings", "players.mjs", "http://"+d.pages[0])
 	d.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "private:*", track: "on"}]`))
 	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0], "private")
 }

@@ -1,6 +1,6 @@
 // Drives the real players in Chromium: load, seek, send, retract, and markup in a comment.
 //
-//   node players.mjs http://127.0.0.1:8080
+//   TOKEN=… node players.mjs http://127.0.0.1:8080
 import assert from "node:assert/strict";
 import { WebSocket } from "ws";
 import { createClient, openTrack } from "../../../../protocol/js/barrage.js";

@@ -24,6 +24,12 @@ async function retried(call, deadline = Date.now() + 20_000) {
 
 const texts = (track) => () => track.between(0, Infinity).map(({ text }) => text);
 
+/** Lets the SDK see a time at which every cached answer has expired. */
+function skipCacheTime() {
+  const before = Date.now;
+  Date.now = () => before() + 61_000;
+}
+
 export async function checkTracks({ edge, openTrack, clientOf }) {
   const [ada, eve, mia] = await Promise.all([clientOf("ada"), clientOf("eve"), clientOf("mia", "moderator")]);
   const say = (client, room, text, at) => client.room(room).publish({ text, danmaku: { at } });
@@ -91,6 +97,60 @@ export async function checkTracks({ edge, openTrack, clientOf }) {
     await track.load(0);
     assert.notEqual((await error).code, "not_barrage");
     assert.match(`${(await error).message} ${(await error).hint}`, /track/);
+  });
+
+  await step("a page that is open during an import reads segments instead, and then the stream again", async () => {
+    const room = "video:imported";
+    const track = openTrack(room, { url: edge, client: ada, max: 10_000 });
+    await say(eve, room, "before, in another segment", 400_000);
+    await track.load(0);
+    const count = () => track.between(0, Infinity).length;
+    let last = 0;
+    track.room.on("message", ({ seq }) => {
+      last = seq;
+    });
+    for (let batch = 0; batch < 11; batch++) {
+      const comments = Array.from({ length: 1000 }, (_, i) => ({
+        at_ms: batch * 12_000 + i,
+        text: `${batch} ${i}`,
+        user: "old",
+      }));
+      const answer = await fetch(`${edge}/v1/rooms/${room}/comments`, {
+        method: "POST",
+        headers: { Authorization: `Bearer ${process.env.TOKEN}` },
+        body: JSON.stringify({ comments }),
+      });
+      assert.equal((await answer.json()).imported, 1000);
+      await becomes(count, Math.min(batch + 1, 10) * 1000);
+    }
+    await becomes(() => last, 11_001);
+    assert.equal(count(), 10_000);
+    const segment = `${edge}/v1/tracks/${room}/comments?from_ms=0&to_ms=120000&max=10000`;
+    await retried(async () => assert.equal((await (await fetch(segment)).json()).head, last)); // the edge's cache does not skip time
+    skipCacheTime();
+    await track.load(110_000);
+    await becomes(count, 11_000);
+    await say(eve, room, "live again", 500_000);
+    await becomes(count, 11_001);
+    track.close();
+  });
+
+  await step("a track that was created again replaces the old one, whatever a cache still has", async () => {
+    const realFetch = fetch;
+    const track = openTrack("video:again", { url: edge });
+    const removed = [];
+    track.on("remove", ({ text }) => removed.push(text));
+    const loadEpoch = async (epoch, seq) => {
+      globalThis.fetch = async () => Response.json({ epoch, head: seq, comments: [{ seq, at_ms: 0, text: epoch, author: "0" }] });
+      skipCacheTime();
+      await track.load(0);
+      return texts(track)();
+    };
+    assert.deepEqual(await loadEpoch("old", 7), ["old"]);
+    assert.deepEqual(await loadEpoch("new", 1), ["new"]);
+    assert.deepEqual(await loadEpoch("old", 7), ["new"]);
+    assert.deepEqual(removed, ["old"]);
+    globalThis.fetch = realFetch;
   });
 }
 
