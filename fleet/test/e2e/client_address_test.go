@@ -37,7 +37,8 @@ func awaitPort(t *testing.T, address string) string {
 // come from loopback, which has no limits.
 func haproxyFor(t *testing.T, client, to, settings string) string {
 	t.Helper()
-	address := freeAddress(t)
+	// The test waits for a second port. A connection to the first would be passed on, and count as one of the client.
+	address, ready := freeAddress(t), freeAddress(t)
 	conf := file(t, "haproxy.cfg", fmt.Sprintf(`global
   maxconn 100
 listen clients
@@ -48,9 +49,13 @@ listen clients
   tcp-request connection set-src str(%s)
   %s
   server barrage %s
-`, address, client, settings, to))
+frontend ready
+  bind %s
+  timeout client 1s
+`, address, client, settings, to, ready))
 	newProcess(t, "haproxy", need.Program(t, "haproxy"), "", "-db", "-f", conf).start(t)
-	return awaitPort(t, address)
+	awaitPort(t, ready)
+	return address
 }
 
 // startNginxStream starts an nginx that accepts a PROXY header, and sends one of its own.
