@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"strings"
 	"time"
 )
@@ -49,6 +50,25 @@ func (c chartUser) changesCore() {
 		c.hasMembers("barrage-core-0", "")
 	})
 	c.sh("unset BARRAGE_CORE_SERVER; sed -i '/^core:/d' values.yaml")
+}
+
+// addsShard asks for a second shard, and three replicas of each, in a release of five core nodes.
+func (c chartUser) addsShard() {
+	core := localAddress.FindString(c.serve("barrage fleet connect --release barrage --namespace barrage --listen 127.0.0.1:0")())
+	c.sh("sed -i 's/^core: {/core: {placements: {default: {voters: 3, shards: 2}}, /' values.yaml")
+	c.talking(func() {
+		c.sh(c.command("helm template"))
+		c.sh("kubectl -n barrage wait job -l app.kubernetes.io/name=placements --for condition=complete --timeout 2m")
+		c.within(2*time.Minute, "two shards with three voters each", func() bool {
+			out, _ := c.try("barrage placement show default -o json --server " + core)
+			var p struct {
+				Steps  []string
+				Shards []struct{ Voters []any } `json:"shard_details"`
+			}
+			return json.Unmarshal([]byte(out), &p) == nil && len(p.Steps) == 0 && len(p.Shards) == 2 && len(p.Shards[0].Voters) == 3 && len(p.Shards[1].Voters) == 3
+		})
+	})
+	c.says(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
 }
 
 // indented returns the commands in a message of the chart.

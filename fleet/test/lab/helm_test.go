@@ -58,6 +58,7 @@ func TestHelm(t *testing.T) {
 		c.says(refusal, `"barrage-core" is invalid`)
 	})
 	c.step("an expired certificate is renewed, and an operator uses it", c.renews)
+	c.step("a placement spreads two shards over the nodes, under load", c.addsShard)
 	c.step("runs at the same time replace no key", c.races)
 	c.step("the predictor serves the load, and may annotate only edges", func() {
 		c.within(2*time.Minute, "the load", func() bool {
