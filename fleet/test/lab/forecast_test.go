@@ -72,6 +72,7 @@ func (f *fleet) foresees() {
 	f.kubectl("us", "", "-n", "barrage", "patch", "configmap", "predictor", "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
 	f.kubectl("us", "", "-n", "barrage", "rollout", "restart", "deployment/predictor")
 	f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
+	defer f.explainForecast() // before Flux replaces these predictors
 	f.scalesBy("barrage_predicted_load")
 	began := time.Now()
 	f.within(3*time.Minute, "there are more edges before the crowd", func() bool { return f.edges("us") > fewest })
@@ -79,6 +80,19 @@ func (f *fleet) foresees() {
 		f.read("us", "/apis/autoscaling/v2/namespaces/barrage/horizontalpodautoscalers/edge", "{.status.currentMetrics}"))
 	f.scalesBy("barrage_load")
 	f.shrinks()
+}
+
+// explainForecast shows what the predictors and the autoscaler of us have seen, if the test has failed.
+func (f *fleet) explainForecast() {
+	if !f.t.Failed() {
+		return
+	}
+	for _, command := range []string{
+		"describe horizontalpodautoscaler edge", "get configmap predictor -o yaml", "logs --prefix --tail 50 -l app.kubernetes.io/name=predictor",
+		"get --raw /apis/external.metrics.k8s.io/v1beta1/namespaces/barrage/barrage_predicted_load",
+	} {
+		_, _ = f.try("kubectl --context us-1 --request-timeout=10s -n barrage " + command) // try logs the output
+	}
 }
 
 // announces an event, as the guide does. The autoscaler must add an edge, just as it was rendered.
