@@ -48,7 +48,7 @@ func (f *fleet) foresees() {
 	}
 	f.sh("promtool tsdb create-blocks-from openmetrics " + history + " " + dir + "/data > /dev/null")
 	address := plan.WorldIP + ":9090"
-	server := f.background("prometheus --log.level=error --config.file=" + dir + "/prometheus.yml --storage.tsdb.path=" + dir + "/data --web.listen-address=" + address)
+	server := f.background("prometheus --config.file=" + dir + "/prometheus.yml --storage.tsdb.path=" + dir + "/data --web.listen-address=" + address)
 	defer server.stop()
 
 	// At the end, Flux undoes the restart below by another one. The next section must not see that.
@@ -93,6 +93,7 @@ func (f *fleet) explainForecast() {
 	} {
 		_, _ = f.try("kubectl --context us-1 --request-timeout=10s -n barrage " + command) // try logs the output
 	}
+	_, _ = f.try("ss -ltnp") // whether Prometheus listens
 }
 
 // announces an event, as the guide does. The autoscaler must add an edge, just as it was rendered.
