@@ -54,7 +54,7 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "page", Group: compose, Summary: "Serve only the dev server's web page",
-				About:    "A load balancer must send requests for /v1/ws, /v1/tracks and /sdk to the edges.\nIn a cluster without policies, the rooms video:* become public tracks.",
+				About:    "A load balancer must send requests for /v1/ws, /v1/tracks and /sdk to the edges.\nThe rooms video:* become public tracks, unless the cluster has policies or such rooms.",
 				Examples: "barrage dev page --keys keys --core 127.0.0.1:7000",
 				Action: cli.Do(func() pageConfig {
 					return pageConfig{HTTP: "127.0.0.1:8080", URL: "http://localhost:8080", Region: "local"}

@@ -3,6 +3,7 @@ package dev
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -39,7 +40,13 @@ func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) 
 	const pause, usualStart = time.Second, 30 * time.Second
 	began, warned := time.Now(), false
 	for {
-		err := setFirstPolicies(ctx, cluster, func(rpc.OperatorClient) ([]*rpc.Policy, error) { return []*rpc.Policy{videoPolicy()}, nil })
+		err := setFirstPolicies(ctx, cluster, func(core rpc.OperatorClient) ([]*rpc.Policy, error) {
+			return []*rpc.Policy{videoPolicy()}, checkNoVideoRooms(ctx, core)
+		})
+		if errors.Is(err, errVideoRooms) {
+			c.Warnf("%v", err)
+			return
+		}
 		if err == nil {
 			return
 		}
@@ -51,6 +58,22 @@ func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) 
 		if !warned && time.Since(began) > usualStart {
 			c.Warnf("the rooms video:* are not tracks yet; retrying: %s", rpc.Detail(err))
 			warned = true
+		}
+	}
+}
+
+var errVideoRooms = errors.New("the cluster has chat rooms video:*, so they were not made tracks, and the sample video has no comments; " +
+	"to change that, set a policy with track: public for video:sample")
+
+// checkNoVideoRooms keeps videoPolicy from rooms that exist. As tracks they would refuse their clients' messages, and be kept forever.
+func checkNoVideoRooms(ctx context.Context, core rpc.OperatorClient) error {
+	for cursor := ""; ; {
+		page, err := core.ListRooms(ctx, &rpc.ListRoomsRequest{Pattern: videoPolicy().Pattern, Cursor: cursor, Limit: 1})
+		if len(page.GetRooms()) > 0 {
+			return errVideoRooms
+		}
+		if cursor = page.GetCursor(); cursor == "" {
+			return err
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -17,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 const composeDir = "../../compose"
@@ -211,5 +213,25 @@ func TestCompose(t *testing.T) {
 		case <-time.After(settle):
 			t.Fatal("messages are missing")
 		}
+	}
+}
+
+// TestThePageLeavesChatRoomsAlone starts the page of compose.yaml in a cluster that uses a name of its tracks for a chat.
+func TestThePageLeavesChatRoomsAlone(t *testing.T) {
+	t.Parallel()
+	g, keys := startTarget(t), t.TempDir()
+	_, dir := g.issue(t, pki.Operator, "page")
+	succeed(t, os.CopyFS(filepath.Join(keys, "operator"), os.DirFS(dir)))
+	granted := g.serviceToken(t)
+	say := func() bool {
+		a, err := send(t.Context(), http.MethodPost, "http://"+g.api+"/v1/rooms/video:chat/messages", `{"text":"hello"}`, "Authorization", "Bearer "+granted)
+		return err == nil && a.status == http.StatusOK
+	}
+	await.True(t, "the room exists", say)
+	page := newProcess(t, "page", barrage(t, ""), "", "dev", "page", "--http", freeAddress(t), "--keys", keys, "--core", g.addresses[0])
+	page.start(t)
+	await.True(t, "the page warns", func() bool { return strings.Contains(page.said(t), "were not made tracks") })
+	if !say() {
+		t.Error("the room refuses a message without a position")
 	}
 }
