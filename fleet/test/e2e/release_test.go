@@ -18,11 +18,13 @@ type release struct {
 	name   string
 	commit string
 	level  uint32 // the highest that it supports
+	sdk    string // the bundle of its JavaScript SDK
 
 	// No test here needs the libraries of Kubernetes and Flux, which take two thirds of the
-	// build time. main is a package that builds without them, once the matches of unused
-	// are cut from its main.go.
+	// build time. main is a package that builds without them, with the build tags in tags, once
+	// the matches of unused are cut from its main.go.
 	main   string
+	tags   string
 	unused *regexp.Regexp // nil: nothing is cut
 
 	own string // the text of a main package that is built in place of the release's; empty: none
@@ -32,12 +34,13 @@ type release struct {
 // tree.
 var releases = []release{
 	{
-		name: "0.1.0", commit: "6c01972d2a9ade00b62781fd376422923d839fd5", level: 1, main: ".",
+		name: "0.1.0", commit: "6c01972d2a9ade00b62781fd376422923d839fd5", level: 1, sdk: "federation/dev/page/barrage.js", main: ".",
 		unused: regexp.MustCompile(
 			`(?m)^\t(\w+ )?"github.com/barrage-im/barrage/(fleet|predictor|predictor/cmd|protocol/canary)"\n` +
 				`|^\t\{"(fleet|predictor)", .*\n|^\t"predictor": .*\n|^// canaries are (.*\n)*?}\n`),
 	},
-	{name: "0.2.0", commit: "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6", level: 2, main: "./federation/dev/trial"},
+	{name: "0.2.0", commit: "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6", level: 2, sdk: "protocol/js/barrage.js", main: "./federation/dev/trial"},
+	{name: "0.3.0", commit: "8ff0775b33f4ed45df21f73f73944e739902db0c", level: 3, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
 }
 
 func (r release) String() string { return r.name }
@@ -115,7 +118,7 @@ func (r release) build() (string, error) {
 	}
 	// Build under another name, so that an interrupted build leaves no program behind.
 	built := filepath.Join(source, ".barrage")
-	cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", "grpcnotrace", "-o", built, r.main) //nolint:noctx // shared by all tests
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-tags", "grpcnotrace,"+r.tags, "-o", built, r.main) //nolint:noctx // shared by all tests
 	cmd.Dir = source
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build it: %w\n%s", err, out)

@@ -29,8 +29,8 @@ func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
 		}
 	}
 	want := append([]string{"paid", "blocked", "held"}, lines...)
-	for i, r := range releases {
-		sdk := file(t, "sdk.mjs", r.source(t, []string{"federation/dev/page/barrage.js", "protocol/js/barrage.js"}[i]))
+	for _, r := range releases {
+		sdk := file(t, "sdk.mjs", r.source(t, r.sdk))
 		for language, command := range map[string][]string{
 			"go": {r.withSDK(t, string(program))},
 			"js": {need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "testdata/released_client.mjs", sdk},
