@@ -1,5 +1,5 @@
-// Package need skips a test on a machine that cannot run it, and says why. make lists the
-// skipped tests at the end; in CI a skip is a failure.
+// Package need skips a test whose tier is not selected, or that this machine cannot run, and
+// says why. make lists the second kind at the end, and in CI they are failures.
 package need
 
 import (
