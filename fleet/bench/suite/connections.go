@@ -69,7 +69,9 @@ func (s *suite) quic(ctx context.Context) {
 	test := func(name string, flags ...string) *trial {
 		return &trial{name: name, run: func(ctx context.Context) (result, error) {
 			args := append([]string{"test", "./protocol/transport", "-vet=off", "-count=1", "-v"}, flags...)
-			text, err := exec.CommandContext(ctx, "go", args...).CombinedOutput()
+			cmd := exec.CommandContext(ctx, "go", args...)
+			cmd.Env = append(cmd.Environ(), "BARRAGE_TIERS=all")
+			text, err := cmd.CombinedOutput()
 			if err != nil {
 				return result{}, fmt.Errorf("go test (run the suite from the top of the tree): %w\n%s", err, text)
 			}

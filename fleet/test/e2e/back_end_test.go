@@ -10,16 +10,19 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A receiver of webhooks and readers of Server-Sent Events read along, and visitors come and
 // go, while processes are killed. What they saw proves C1 to C4 (docs/internals/fault-search.md).
 func TestBackEndsMissNothingUnderKills(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	proveBackEnds(t, 1, loadOptions{rooms: 4, perRoom: 2, pause: 200 * time.Millisecond})
 }
 
 func TestFullBackEndsMissNothingUnderKills(t *testing.T) {
+	need.Tier(t, need.Full)
 	proveBackEnds(t, 3, loadOptions{rooms: 12, perRoom: 3, pause: 200 * time.Millisecond})
 }
 
@@ -33,9 +36,6 @@ type backEndProof struct {
 }
 
 func proveBackEnds(t *testing.T, rounds int, o loadOptions) {
-	if testing.Short() {
-		t.Skip("starts and kills processes for half a minute")
-	}
 	o.seed = seed(t)
 	// agree reads the members of all rooms again and again, faster than a user may.
 	c := startCluster(t, clusterOptions{edge: []string{"--lease", "5s", "--limits-read-rate", "1000", "--limits-read-burst", "1000"}})

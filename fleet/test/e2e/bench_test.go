@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 func TestBenchUsesTheEncryptedTransports(t *testing.T) {
+	need.Tier(t, need.Slow)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux takes the authority from SSL_CERT_FILE, and counts the bytes of a connection")
 	}

@@ -15,6 +15,7 @@ import (
 
 // TestExternalChecks lets real edges call the hooks in docs/examples/moderation-hook, one each.
 func TestExternalChecks(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	// The edges are restarted below, so they have this policy before their first client comes.

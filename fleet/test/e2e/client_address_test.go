@@ -176,6 +176,7 @@ func (s *proxiedSite) tellsApart(t *testing.T, front func(client, to string) str
 }
 
 func TestClientAddressesFromTheProxyProtocol(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	s := startProxiedSite(t, "--proxy-trusted=127.0.0.0/8", "--proxy-protocol")
 	for name, settings := range map[string]string{
@@ -198,6 +199,7 @@ func TestClientAddressesFromTheProxyProtocol(t *testing.T) {
 }
 
 func TestClientAddressesFromForwardedFor(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	s := startProxiedSite(t, "--proxy-trusted=127.0.0.0/8")
 	const forward = "mode http\n  option forwardfor"
@@ -208,6 +210,7 @@ func TestClientAddressesFromForwardedFor(t *testing.T) {
 }
 
 func TestClientAddressesThatNobodyExpectsAreLogged(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	s := startProxiedSite(t)
 	for scheme, port := range s.ports {

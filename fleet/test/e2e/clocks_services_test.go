@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -120,15 +121,14 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 // A predictor with a wrong clock keeps forecasting, even after a restart, because it uses the
 // edges' time. TestFullPredictorClocks runs all cases.
 func TestPredictorClocks(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("runs a process for some seconds")
-	}
 	p, _ := startPredictorClocks(t)
 	p.withClocks(t, []wrongClock{{ahead: -time.Hour}, {ahead: 25 * time.Hour, permanent: true}})
 }
 
 func TestFullPredictorClocks(t *testing.T) {
+	need.Tier(t, need.Full)
 	p, keda := startPredictorClocks(t)
 	p.withClocks(t, allWrong())
 	p.linkOutlivesClocks(t, keda)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -44,10 +45,8 @@ func (w wrongClock) String() string {
 // of its time, bans last as long as specified, and no link between two processes ends.
 // TestFullClocks runs all cases.
 func TestClocks(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("runs a cluster for most of a minute")
-	}
 	c, l := startClocks(t, 1)
 	c.linksOutliveClocks(t, l)
 	for i, w := range []wrongClock{
@@ -64,6 +63,7 @@ func TestClocks(t *testing.T) {
 
 // Covers every process and every offset, in both directions, briefly and permanently.
 func TestFullClocks(t *testing.T) {
+	need.Tier(t, need.Full)
 	c, l := startClocks(t, edgeCount)
 	tried := 0
 	for _, who := range []string{"leader", "follower", "majority", "edge"} {

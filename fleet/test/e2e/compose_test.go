@@ -117,10 +117,8 @@ func (c *composition) balance(t *testing.T) {
 
 // TestCompose runs the commands of compose.yaml, and connects to the address that they print.
 func TestCompose(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("SKIPPED: seven processes")
-	}
 	c := readComposition(t)
 	if keys := c.start(t, "keys"); !keys.wait(30*time.Second) || keys.err != nil {
 		t.Fatalf("keys ended with %v:\n%s", keys.err, keys.tail(10))
@@ -218,6 +216,7 @@ func TestCompose(t *testing.T) {
 
 // TestThePageLeavesChatRoomsAlone starts the page of compose.yaml in a cluster that uses a name of its tracks for a chat.
 func TestThePageLeavesChatRoomsAlone(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g, keys := startTarget(t), t.TempDir()
 	_, dir := g.issue(t, pki.Operator, "page")

@@ -1,9 +1,14 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
 
 // TestCompressionWithRealClients runs Chromium and the package ws through nginx.
 func TestCompressionWithRealClients(t *testing.T) {
+	need.Tier(t, need.Slow)
 	node := browser(t)
 	d := startDev(t)
 	d.moderator(t)

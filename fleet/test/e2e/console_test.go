@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -44,6 +45,7 @@ func (r *consoleRig) token(t *testing.T, role string) string {
 }
 
 func TestConsole(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := browser(t)
 	r := startConsoleRig(t, "--regions", "eu,us,ap")
@@ -55,6 +57,7 @@ func TestConsole(t *testing.T) {
 // TestConsoleForModerators signs in at a real identity provider, which has a private certificate
 // authority. Requests take turns between two federation processes. It also works in a room.
 func TestConsoleForModerators(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := browser(t)
 	r := startConsoleRig(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A talker keeps publishing to a room, whether it has joined or not, and records the outcome of
@@ -108,10 +109,8 @@ func (k *talker) more(t *testing.T, outcome string, n int) {
 // messages is accepted before, during or after the election, whatever the edge knows about the
 // room.
 func TestSanctionsOutliveTheLeader(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("kills a leader")
-	}
 	const room = "square"
 	c := startCluster(t, clusterOptions{})
 	// Only the first edge has members of the room, and is notified of sanctions. The other asks

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // seed returns the random seed for the faults of a run: BARRAGE_SEED, or the clock. It
@@ -48,10 +50,8 @@ func (l *load) progress(t *testing.T, n int64) time.Duration {
 // follower, an edge and then all cores at once are killed and started again.
 // What the clients saw proves C1 and C2 (docs/internals/fault-search.md).
 func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
+	need.Tier(t, need.Smoke)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts and kills processes for a minute")
-	}
 	s := seed(t)
 	source := rand.New(rand.NewPCG(s, 1))
 	c := startCluster(t, clusterOptions{shards: 8})

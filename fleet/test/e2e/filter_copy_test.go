@@ -10,11 +10,13 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // An edge that starts while no core node is reachable uses the rules that it had when it
 // stopped. They apply from the first message after core is back.
 func TestRulesOutliveCoreAndEdge(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	keys, rules := t.TempDir(), filepath.Join(t.TempDir(), "rules")

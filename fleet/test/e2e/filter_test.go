@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -210,9 +211,7 @@ func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 // When a list is changed from the command line, every edge in three regions applies it,
 // while clients keep publishing.
 func TestRulesReachEveryRegion(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three regions for some seconds")
-	}
+	need.Tier(t, need.Slow)
 	d := startDev(t, "--regions", "eu,us,ap", "--log-level", "info")
 	d.moderator(t)
 	const clean, first, second = "all is well", "zounds", "gadzooks"

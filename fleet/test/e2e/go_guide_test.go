@@ -17,10 +17,8 @@ import (
 // TestGoGuide runs the program of docs/guide/go.md and the example bot against a dev server. The
 // bot is muted and banned for a moment, and must be right afterwards.
 func TestGoGuide(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	goTool := func(args ...string) {
 		t.Helper()
 		if out, err := exec.CommandContext(t.Context(), need.Program(t, "go"), args...).CombinedOutput(); err != nil {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -25,6 +26,7 @@ import (
 var growthRooms = flag.Int("growth-rooms", 900_000, "rooms for TestFullGrowthNineNodes")
 
 func TestFullGrowthNearHome(t *testing.T) {
+	need.Tier(t, need.Full)
 	c := startCluster(t, clusterOptions{regions: []string{"eu", "eu", "eu"}, noEdges: true})
 	c.addEdge(t, 0, barrage(t, ""), "--region", "eu")
 	launch(t, c.edges...)
@@ -62,6 +64,7 @@ func TestFullGrowthNearHome(t *testing.T) {
 }
 
 func TestFullGrowthNineNodes(t *testing.T) {
+	need.Tier(t, need.Full)
 	for _, nodes := range []int{3, 9} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			c := startCluster(t, clusterOptions{})
@@ -87,6 +90,7 @@ func TestFullGrowthNineNodes(t *testing.T) {
 }
 
 func TestFullGrowthSplit(t *testing.T) {
+	need.Tier(t, need.Full)
 	c := startCluster(t, clusterOptions{})
 	o := c.command(t, 0)
 	o.atLevel(t, rpc.LevelPlacements)
@@ -115,6 +119,7 @@ func TestFullGrowthSplit(t *testing.T) {
 }
 
 func TestFullGrowthIdleShards(t *testing.T) {
+	need.Tier(t, need.Full)
 	const added, measured = 32, 30 * time.Second
 	c := startCluster(t, clusterOptions{})
 	idle := func() (percent []float64) {

@@ -13,12 +13,14 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Shards are split, and rooms move to a new placement on other nodes and back, under load and while leaders are killed.
 // The webhook's receiver is dead during the first splits. Clients and back ends may notice only pauses.
 func TestLongGrowthUnderKills(t *testing.T) {
+	need.Tier(t, need.Long)
 	s := seed(t)
 	c := startCluster(t, clusterOptions{
 		shards: 2, regions: []string{"eu", "eu", "eu"}, edge: []string{"--limits-read-rate", "1000", "--limits-read-burst", "1000"},

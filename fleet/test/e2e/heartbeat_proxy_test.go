@@ -32,10 +32,8 @@ listen edges
 // Hidden pages learn the limit of a real proxy, and again when it has fallen to less than half. Pages
 // with the SDK of 0.2.0, which does not report an early cut, learn it too.
 func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
+	need.Tier(t, need.Long)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes a minute and a half of silence")
-	}
 	const floor, high, low = 2 * time.Second, 11 * time.Second, 4 * time.Second
 	node := need.Program(t, "node")
 	installed(t, webDir)

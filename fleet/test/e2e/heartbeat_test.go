@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -104,10 +105,8 @@ func (s *shares) exchange(t *testing.T, tell []*rpc.HeartbeatClass) (classes int
 // region when it starts or restarts. Only changes are sent, for a bounded number of networks at
 // a time.
 func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
+	need.Tier(t, need.Long)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("takes two minutes, in which core nodes tell each other")
-	}
 	const longest, network = 3 * time.Second, "AS64500"
 	c, scout := twoRegions(t, "--heartbeat-floor", "1s", "--heartbeat-cap", longest.String(), "--heartbeat-networks", "127.0.0.0/8="+network)
 	launch(t, c.edges[0])

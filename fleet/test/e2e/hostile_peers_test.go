@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -26,6 +27,7 @@ const alpnRaft = "barrage-raft/2"
 // A core node refuses and counts peers that do not authenticate, or that make calls which their
 // role does not allow. The room keeps working.
 func TestHostilePeers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	generous(t, g)

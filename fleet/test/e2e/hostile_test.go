@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -182,6 +183,7 @@ var quickAttacks = []attack{
 // Every abuse of a connection by a stranger ends with a code, stays within the limits and is
 // counted. Other clients do not notice it.
 func TestHostileConnections(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	generous(t, g)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -123,6 +124,7 @@ func refusedAs(name string) string {
 // Users who exceed their rights or limits get an answer that says what is wrong. Other users do
 // not notice.
 func TestHostileUsers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	g.setPolicies(t,

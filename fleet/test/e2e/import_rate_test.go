@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/comments"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -26,6 +27,7 @@ var importedComments = flag.Int("imported-comments", 1_000_000, "size of the fil
 // TestFullTheRateOfAnImport compares "barrage track import" with "barrage bench publish" on the same edge. It also imports
 // a tenth of the comments, to show that the command's memory does not depend on the file's size.
 func TestFullTheRateOfAnImport(t *testing.T) {
+	need.Tier(t, need.Full)
 	g := startTarget(t)
 	// An edge's default limits would slow the publishers down, and so flatter the import.
 	tcp, api := freeAddress(t), freeAddress(t)

@@ -14,6 +14,7 @@ import (
 
 // TestLongInstallFromAClone follows the README, and the lines for the Go SDK.
 func TestLongInstallFromAClone(t *testing.T) {
+	need.Tier(t, need.Long)
 	p := newReaderProject(t)
 	p.sh(p.block("README.md", "clone"))
 	reader := p.hello()
@@ -25,6 +26,7 @@ func TestLongInstallFromAClone(t *testing.T) {
 
 // TestLongInstallFromARelease follows docs/guide/install.md with nothing but the files of a release.
 func TestLongInstallFromARelease(t *testing.T) {
+	need.Tier(t, need.Long)
 	need.Program(t, "shasum")
 	p := newReaderProject(t)
 	p.sh(`git clone "$URL" barrage

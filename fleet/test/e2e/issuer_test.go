@@ -4,9 +4,12 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestBenchSignsForAnIssuerAndAnAudience(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	run := func(args ...string) {
 		t.Helper()

@@ -14,9 +14,7 @@ import (
 // TestPagesAgreeWithTheModel runs a few of the sequences that web/model draws; make test-model runs
 // more. The script starts its own dev server, and bounds each of its waits.
 func TestPagesAgreeWithTheModel(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts a server, and waits for sanctions to run out")
-	}
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "model/main.mjs")
 	cmd.Dir = webDir

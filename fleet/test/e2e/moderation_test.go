@@ -11,15 +11,14 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // Filter verdicts and moderators' actions have the same effect in all three regions. The
 // moderator is mia.
 func TestModerationAcrossRegions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("three regions for some seconds")
-	}
 	d := startDev(t, "--regions", "eu,us,ap")
 	d.moderator(t)
 	t.Run("verdicts", func(t *testing.T) { testVerdicts(t, d) })

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -49,9 +50,7 @@ var plantedBugs = []struct {
 // This tests the checker itself. With the same binary and faults, it must pass if no bug is
 // planted, and name the broken guarantee if one is.
 func TestLongPlantedBugsAreCaught(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts six clusters")
-	}
+	need.Tier(t, need.Long)
 	t.Run("none", func(t *testing.T) {
 		c := plantedCluster(t, "")
 		for _, script := range []faultScript{steady, cuts, isolated, restart} {
@@ -85,6 +84,7 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 // The bugs of shards that move show only in a short moment or after several steps, which tests of core provoke. Each of
 // these must pass in the same build without its bug.
 func TestFullPlantedBugsOfGrowthAreCaught(t *testing.T) {
+	need.Tier(t, need.Full)
 	for _, bug := range []struct{ name, pkg, test, says string }{
 		{"second-group", "core/replica", "TestOnlyTheFirstShardsAreBootstrapped", "a group of its own"},
 		{"forget-votes", "core/replica", "TestAReplicaThatComesBackElectsNoStalePeer", "lacks an acknowledged entry was elected"},
@@ -93,7 +93,7 @@ func TestFullPlantedBugsOfGrowthAreCaught(t *testing.T) {
 		t.Run(bug.name, func(t *testing.T) {
 			run := func(plant string) (string, error) {
 				cmd := exec.CommandContext(t.Context(), "go", "test", "-C", "../../..", "-vet=off", "-count=1", "-v", "-tags", "grpcnotrace,plantedbugs", "-run", "^"+bug.test+"$", "./"+bug.pkg)
-				cmd.Env = append(os.Environ(), "BARRAGE_PLANT="+plant)
+				cmd.Env = append(os.Environ(), "BARRAGE_PLANT="+plant, need.TiersVariable+"=all")
 				out, err := cmd.CombinedOutput()
 				return string(out), err
 			}

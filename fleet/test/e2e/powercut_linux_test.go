@@ -126,6 +126,7 @@ func cutPower(volumes []*volume, processes ...*process) error {
 // A synced file survives the cut and an unsynced one does not: without this
 // the power-cut test would prove nothing.
 func TestVolumeLosesWhatWasNotSynced(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	v := newVolume(t, "probe", 32)
 	synced, unsynced := filepath.Join(v.dir, "synced"), filepath.Join(v.dir, "unsynced")
@@ -172,6 +173,7 @@ const (
 // Everything that a process has reported as synced survives the cut. Without this the power-cut
 // test would blame the log for what the file system did.
 func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	if name := os.Getenv(syncerFile); name != "" {
 		countAndSync(t, name)
@@ -260,21 +262,20 @@ func countAndSync(t *testing.T, name string) {
 // All cores lose power at once, again and again, on file systems that keep
 // only what was synced: every acknowledged message is there afterwards (C4).
 func TestPowerCutLosesNothingAcknowledged(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	cutPowerUnderLoad(t, 3)
 }
 
 // The same test, with each power cut at a different moment of the load.
 func TestLongPowerCutsLoseNothingAcknowledged(t *testing.T) {
+	need.Tier(t, need.Long)
 	t.Parallel()
 	cutPowerUnderLoad(t, 20)
 }
 
 func cutPowerUnderLoad(t *testing.T, cuts int) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("cuts the power, every four seconds")
-	}
 	s := seed(t)
 	source := rand.New(rand.NewPCG(s, 2))
 	var volumes []*volume

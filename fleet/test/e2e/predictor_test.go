@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	o := operator{bin: barrage(t, "")}
 	dir := t.TempDir()
@@ -51,6 +53,7 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 }
 
 func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "barrage_edge_connections 42")

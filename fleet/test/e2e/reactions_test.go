@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 const (
@@ -52,18 +53,19 @@ func (f *fan) cheer(ctx context.Context, from time.Time, n int) error {
 }
 
 func TestReactionsOfACrowd(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	reactionsOfACrowd(t, 50, 20)
 }
 
-func TestFullSizeReactionsOfACrowd(t *testing.T) { reactionsOfACrowd(t, 1000, 40) }
+func TestFullSizeReactionsOfACrowd(t *testing.T) {
+	need.Tier(t, need.Full)
+	reactionsOfACrowd(t, 1000, 40)
+}
 
 // Members on two edges send ten reactions a second each: first in a healthy cluster, then while the
 // shard's leader is killed. A busy machine lowers the rate, but none of the bounds depends on it.
 func reactionsOfACrowd(t *testing.T, members, each int) {
-	if testing.Short() {
-		t.Skip("five processes")
-	}
 	c := startCluster(t, clusterOptions{regions: []string{"eu", "us", "ap"}})
 	ctx, cancel := context.WithTimeout(t.Context(), 4*settle)
 	defer cancel()

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -23,9 +24,7 @@ import (
 
 // Clients on both SDKs publish while two edges become four behind a random balancer.
 func TestClientsSpreadOverNewEdges(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes and a browser")
-	}
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	r := startBalancedRegion(t)
 	op := r.command(t, 0)
@@ -67,6 +66,7 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 
 // Two edges with 10,000 clients become five, with the default settings.
 func TestFullRebalancing(t *testing.T) {
+	need.Tier(t, need.Full)
 	const clients, mean, necessary = 10_000, 2000, 6000
 	r := startBalancedRegion(t)
 	r.addEdges(t, 2)

@@ -69,6 +69,7 @@ func killAtStep(t *testing.T, n int, args ...string) (killed bool) {
 
 // After a kill a node finds nothing, everything, or is told to run the command again, which then works.
 func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
+	need.Tier(t, need.Long)
 	o, c := operator{bin: barrage(t, "")}, newCluster(t, time.Now())
 	_, tls := c.issue(t, pki.Core, "n1")
 	dir := filepath.Join(c.dir, "data")
@@ -104,6 +105,7 @@ func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 }
 
 func TestAFullDiskStopsABackupAndARestore(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	need.Root(t, "to mount a file system")
 	disk := t.TempDir()

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -28,6 +29,7 @@ const (
 
 // TestFullBackupFigures prints what a backup and a restore cost. It fails if data is missing, not because of a figure.
 func TestFullBackupFigures(t *testing.T) {
+	need.Tier(t, need.Full)
 	c := startCluster(t, clusterOptions{})
 	c.fillRooms(t, *backupMessages)
 	c.latencies(t, func() { time.Sleep(150 * time.Second) }) // the messages become history: their keys expire, and the stores are compacted

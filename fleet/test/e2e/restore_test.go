@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // goesOn waits for further acknowledgements.
@@ -69,6 +70,7 @@ func (c *cluster) loseCores(t *testing.T, survivors ...int) (dirs []string) {
 
 // The edges and their clients keep running, and know of things that the backup does not have.
 func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	keys, backups := t.TempDir(), t.TempDir()
 	operator{bin: barrage(t, "")}.tool(t, "filter", "key", "--out", keys)
@@ -123,6 +125,7 @@ func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
 // One cluster is restored from each survivor in turn. A single directory has what had reached it, which is at least what
 // the replicas have compared. Two directories have everything that was acknowledged.
 func TestLongEachSurvivorBringsTheClusterBack(t *testing.T) {
+	need.Tier(t, need.Long)
 	c := startCluster(t, clusterOptions{shards: 2})
 	o := c.command(t, 0)
 	for round, survivors := range [][]int{{0}, {1}, {2}, {0, 1}} {

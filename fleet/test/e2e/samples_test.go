@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -91,9 +92,7 @@ func (s *show) perform(t *testing.T, ctx context.Context, rate int) showCost {
 
 // The bounds compare with the rate of the policy, so a busy machine cannot break them.
 func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("five processes and 500 clients")
-	}
+	need.Tier(t, need.Full)
 	s := &show{cluster: startCluster(t, clusterOptions{edge: pinned})}
 	s.setPolicies(t, &rpc.Policy{
 		Pattern: "*", DeliverRate: audienceRate, RetainMessages: 100_000, RetainBytes: 1 << 30,

@@ -19,6 +19,7 @@ const sdkDir = "../../../protocol/js"
 
 // TestSDKGuide follows docs/guide/javascript.md from an empty folder to two browsers that chat.
 func TestSDKGuide(t *testing.T) {
+	need.Tier(t, need.Slow)
 	node := browser(t)
 	need.Program(t, "npm")
 	d := startDev(t)
@@ -28,6 +29,7 @@ func TestSDKGuide(t *testing.T) {
 // TestLongSDKInTheLifeOfAPage drives what happens to pages: background, sleep, back and
 // forward, a refresh, several tabs.
 func TestLongSDKInTheLifeOfAPage(t *testing.T) {
+	need.Tier(t, need.Long)
 	node := browser(t)
 	buildSDK(t)
 	d := startDev(t)
@@ -36,6 +38,7 @@ func TestLongSDKInTheLifeOfAPage(t *testing.T) {
 
 // TestLongSDKInABusyRoom checks that a page keeps up, and counts how much it draws.
 func TestLongSDKInABusyRoom(t *testing.T) {
+	need.Tier(t, need.Long)
 	node := browser(t)
 	buildSDK(t)
 	script(t, node, "--no-warnings", "../"+sdkDir+"/test/browser/busy.mjs", "4")
@@ -87,6 +90,7 @@ func exampleProgram(t *testing.T, folder, name string) string {
 // TestTokensOfBackEnds lets a real edge judge the tokens that the guide's Node, Python and
 // PHP make with a key of "barrage token new-key".
 func TestTokensOfBackEnds(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	dir := t.TempDir()

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -215,17 +216,18 @@ func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
 // TestSDKKeepsPromises kills an edge and a leader and drains a region under clients on
 // the JavaScript SDK.
 func TestSDKKeepsPromises(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	provePromises(t, 1, 0)
 }
 
 // TestFullSDKKeepsPromises does so until 10,000 messages were sent.
-func TestFullSDKKeepsPromises(t *testing.T) { provePromises(t, 3, 10_000) }
+func TestFullSDKKeepsPromises(t *testing.T) {
+	need.Tier(t, need.Full)
+	provePromises(t, 3, 10_000)
+}
 
 func provePromises(t *testing.T, rounds, messages int) {
-	if testing.Short() {
-		t.Skip("starts processes and a browser, and kills some")
-	}
 	const perKind = 12 // clients in Node, and as many in the page
 	c := startCluster(t, clusterOptions{
 		edge: []string{"--listen-origins", "loopback"}, regions: []string{"eu", "us", "ap"},

@@ -28,6 +28,7 @@ import (
 // TestSearchForFaults is "make test-faults" (docs/internals/fault-search.md). It runs each seed in a process and a network
 // namespace of its own, and skips the seeds that have passed before.
 func TestSearchForFaults(t *testing.T) {
+	need.Tier(t, need.Faults)
 	if program := os.Getenv("BARRAGE_SEARCH_PROGRAM"); program != "" {
 		builds.Store("", func() (string, error) { return program, nil })
 		runSeed(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -35,6 +36,7 @@ const (
 // HTTP, and in batches over HTTP. The methods take turns, so that other load on the machine
 // affects all of them.
 func TestFullTheCostOfTheServerAPI(t *testing.T) {
+	need.Tier(t, need.Full)
 	const rounds, each = 3, 300
 	g := startTarget(t)
 	g.setPolicies(t, &rpc.Policy{Pattern: "*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate})
@@ -83,6 +85,7 @@ func TestFullTheCostOfTheServerAPI(t *testing.T) {
 // TestFullOneMessageToAThousandRooms prints how long a back end waits for the answer, with
 // three core nodes. Every second request creates its rooms.
 func TestFullOneMessageToAThousandRooms(t *testing.T) {
+	need.Tier(t, need.Full)
 	const rooms, rounds = 1000, 20
 	g := &target{cluster: startCluster(t, clusterOptions{edge: pinned}), api: freeAddress(t)}
 	edge := g.edges[0]

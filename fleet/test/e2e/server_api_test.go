@@ -23,6 +23,7 @@ func (d *dev) backEndToken(t *testing.T) string {
 }
 
 func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := need.Program(t, "node")
 	installed(t, webDir)
@@ -33,6 +34,7 @@ func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
 }
 
 func TestTheGuidesWallSurvivesAProxysErrors(t *testing.T) {
+	need.Tier(t, need.Slow)
 	node := browser(t)
 	d, relay := startDev(t), freeAddress(t)
 	sample := file(t, "wall.js", guideFile(t, "guide/edges.md", "wall.js"))
@@ -42,10 +44,8 @@ func TestTheGuidesWallSurvivesAProxysErrors(t *testing.T) {
 // TestServerAPIGuide runs the programs in docs/examples/server-api unchanged, each against its
 // own dev server, with the token that the server prints.
 func TestServerAPIGuide(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
 	for _, c := range []struct {
 		file string
 		run  []string

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -156,6 +157,7 @@ func (s *streamingSite) request(t *testing.T, bearer string, status int, method,
 var backEndGrants = []token.Grant{{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}}
 
 func TestAStreamingSite(t *testing.T) {
+	need.Tier(t, need.Smoke)
 	t.Parallel()
 	s := startStreamingSite(t)
 	t.Run("settings", s.testSettings)

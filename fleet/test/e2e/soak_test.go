@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -33,6 +34,7 @@ const (
 // TestSoak is make test-soak. Users and rooms come and go all the time, and one of three edges is replaced again and
 // again. The processes that stay must not keep growing.
 func TestSoak(t *testing.T) {
+	need.Tier(t, need.Soak)
 	if *soakMinutes == "" {
 		t.Skip("runs in make test-soak")
 	}

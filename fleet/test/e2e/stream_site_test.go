@@ -1,10 +1,15 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
 
 // TestStreamSite starts docs/examples/stream-site with its one command, and drives it and the console in Chromium
 // through a raid. If BARRAGE_SITE_SCREENSHOTS names a folder by its absolute path, it writes pictures there.
 func TestStreamSite(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := browser(t)
 	installed(t, sdkDir)

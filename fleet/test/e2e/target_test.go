@@ -47,9 +47,6 @@ const (
 
 func startTarget(t *testing.T) *target {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts three processes")
-	}
 	bin, g := barrage(t, ""), &target{cluster: newCluster(t, time.Now())}
 	var err error
 	if g.publicKey, err = os.ReadFile(g.publicFile); err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/ops/trace/tracetest"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -69,6 +70,7 @@ func ofMessage(parts []trace.Part, seq uint64) []trace.Part {
 // other region and a delivery for each edge. The trace does not reveal the sender, the text or
 // the room.
 func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us,ap", "--tracing-share", "1", "--tracing-rate", "1000")
 	d.operator.atLevel(t, 2)
@@ -127,6 +129,7 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 
 // With tracing off, no spans are exported, whatever clients ask for.
 func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
+	need.Tier(t, need.Slow)
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us")
 	d.operator.atLevel(t, 2)
@@ -233,9 +236,7 @@ func (k *speaker) isolate(t *testing.T, c *cluster, leader *process, then func()
 // leader records nothing, but the publish span shows that the message was sent again. Logs and
 // the latency histogram refer to these traces.
 func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("freezes and kills leaders")
-	}
+	need.Tier(t, need.Slow)
 	r := collector(t)
 	c := startCluster(t, clusterOptions{edge: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
 	c.command(t, 0).atLevel(t, 2)

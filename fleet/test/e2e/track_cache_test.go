@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // TestTracksBehindACache puts nginx, as docs/reference/tracks.md configures it, between viewers and an edge.
 func TestTracksBehindACache(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	d, cache := startDev(t), freeAddress(t)
 	runNginx(t, strings.NewReplacer("listen 8000", "listen "+cache, "edge.example.com:8080", d.pages[0]).Replace(guideFile(t, "reference/tracks.md", "cache.conf")))

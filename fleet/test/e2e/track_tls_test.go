@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // TestATrackOverTLS imports a file, sends a comment as DPlayer does, and reads both, all over HTTPS.
 func TestATrackOverTLS(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
 	https, api := freeAddress(t), freeAddress(t)

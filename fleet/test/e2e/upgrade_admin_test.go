@@ -11,11 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // A federation process may be upgraded before core. It then says what core lacks.
 func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
+	need.Tier(t, need.Upgrade)
 	old := operator{bin: releases[1].program(t)} // the last one without these operations
 	c := startCluster(t, clusterOptions{program: old.bin, noEdges: true})
 	_, api := startOffice(t, "office", c.addresses, c.officeDir, c.publicFile)

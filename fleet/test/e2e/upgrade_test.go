@@ -17,23 +17,27 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A cluster of the last release is upgraded to the working tree process by process, rolled back
 // and upgraded again, while clients of both versions publish.
 func TestUpgradeUnderLoad(t *testing.T) {
+	need.Tier(t, need.Upgrade)
 	newUpgrade(t, releases[len(releases)-1]).roll(t, 1)
 }
 
 // The same test with several rollbacks.
 func TestFullUpgradesAndRollbacks(t *testing.T) {
+	need.Tier(t, need.Full)
 	newUpgrade(t, releases[len(releases)-1]).roll(t, 3)
 }
 
 // The working tree opens the data of earlier releases, and serves their clients. All nodes are
 // stopped first, so that none can get from another one what it could not read itself.
 func TestUpgradeOfOlderData(t *testing.T) {
+	need.Tier(t, need.Upgrade)
 	for _, r := range releases[:len(releases)-1] {
 		t.Run(r.name, func(t *testing.T) {
 			u := newUpgrade(t, r)
@@ -61,6 +65,7 @@ func TestUpgradeOfOlderData(t *testing.T) {
 
 // Every room stays in the shard in which a release has stored it, before and after the cluster gets routes.
 func TestFullUpgradeKeepsTheRoutes(t *testing.T) {
+	need.Tier(t, need.Full)
 	for _, r := range releases {
 		for _, shards := range []int{1, 8} {
 			t.Run(fmt.Sprint(r, " with ", shards), func(t *testing.T) {
@@ -92,6 +97,7 @@ func TestFullUpgradeKeepsTheRoutes(t *testing.T) {
 
 // In a copy of the repository without its history, the error says what is missing.
 func TestUpgradeWithoutHistory(t *testing.T) {
+	need.Tier(t, need.Upgrade)
 	_, err := release{name: "lost", commit: strings.Repeat("0", 40)}.build()
 	if err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("got %v", err)

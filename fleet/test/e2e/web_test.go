@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -43,6 +44,7 @@ func scriptWithin(t *testing.T, limit time.Duration, command string, args ...str
 }
 
 func TestIndependentClient(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := need.Program(t, "node")
 	d := startDev(t)
@@ -68,9 +70,6 @@ var chromium = sync.OnceValue(func() string {
 // browser finds node, Chromium and its driver, and returns the path of node.
 func browser(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: starts a browser several times")
-	}
 	node := need.Program(t, "node")
 	if chromium() == "" {
 		t.Skip("needs the program chromium, which is not in PATH; CHROMIUM may name it, or Chrome")
@@ -83,13 +82,21 @@ func browser(t *testing.T) string {
 func installed(t *testing.T, dir string) {
 	t.Helper()
 	if _, err := os.Stat(dir + "/node_modules/.package-lock.json"); err != nil {
-		t.Skipf("needs the npm packages of %s; make test installs them if npm is in PATH", dir)
+		t.Skipf("needs npm packages; run: npm ci --prefix %s", filepath.Join("fleet/test/e2e", dir))
 	}
+}
+
+func TestPageDeliversAMessage(t *testing.T) {
+	need.Tier(t, need.Smoke)
+	t.Parallel()
+	node := browser(t)
+	script(t, node, "page.mjs", "http://"+startDev(t).pages[0]+"/")
 }
 
 // TestBrowser drives the page with Chromium, and the SDK over WebTransport. With BARRAGE_SCREENSHOT it also
 // writes the README's picture there.
 func TestBrowser(t *testing.T) {
+	need.Tier(t, need.Slow)
 	node := browser(t)
 	installed(t, sdkDir)
 	d := startDev(t, "--quic", "127.0.0.1:0")
@@ -109,6 +116,7 @@ func TestBrowser(t *testing.T) {
 // TestPlayers shows a track in the real DPlayer, ArtPlayer and danmaku, and in the SDK's flying layer, with the code of
 // docs/guide/recorded-video.md.
 func TestPlayers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	node := browser(t)
 	d := startDev(t)
 	script(t, "env", "TOKEN="+d.backEndToken(t), node, "--no-warnings", "players.mjs", "http://"+d.pages[0])

@@ -124,6 +124,7 @@ http {
 // TestWebhooksPassExpressAndNginx lets events pile up, so that the requests are as large as
 // they can be. Express takes 100 KB, and nginx 1 MiB.
 func TestWebhooksPassExpressAndNginx(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	s := startHookSite(t)
 	nginx := startNginx(t, s.address)
@@ -198,6 +199,7 @@ func TestWebhooksPassExpressAndNginx(t *testing.T) {
 }
 
 func TestAWebhookShowsNoSecrets(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	s := startHookSite(t)
 	s.add(t, "shop", "http://"+s.address+"/default/shop?code=opensesame")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -32,6 +33,7 @@ const (
 // takes 20 ms, and what publishing costs while that receiver is down. It fails if an event is
 // missing or out of order, not because of a figure.
 func TestFullWebhookRate(t *testing.T) {
+	need.Tier(t, need.Full)
 	c := startCluster(t, clusterOptions{edge: pinned})
 	c.command(t, 0).atLevel(t, rpc.LevelWebhooks)
 	webhook, publish := c.webhookCommand(t), c.shardPublishers(t)

@@ -46,6 +46,7 @@ func receivers() []webhookReceiver {
 // TestWebhookReceivers delivers events of a real room to the receivers in
 // docs/examples/webhooks. Their archives fail at first.
 func TestWebhookReceivers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	d := startDev(t)
 	d.operator.atLevel(t, rpc.LevelWebhookHeaders) // a moment after the start
 	t.Setenv("BARRAGE_OPERATOR_TLS", d.operator.dir)
@@ -116,6 +117,7 @@ func TestWebhookReceivers(t *testing.T) {
 
 // The official library needs only the webhook's name to verify a request, and no secret.
 func TestTheOfficialLibraryVerifiesPublicKeys(t *testing.T) {
+	need.Tier(t, need.Slow)
 	pair := signature.Pair{Webhook: "shop", Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
 	header, body := http.Header{}, `{"text":"hé"}`
 	signature.Sign(header, "msg_1", time.Now(), []byte(body), pair)
