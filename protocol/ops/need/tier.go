@@ -2,6 +2,7 @@ package need
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -18,34 +19,43 @@ const (
 	Smoke   TierName = "smoke"   // the few tests on real processes that every change waits for
 	Slow    TierName = "slow"    // takes seconds, or needs root or a program that make test does not install
 	Long    TierName = "long"    // takes too long for the race detector
+	Lint    TierName = "lint"    // analyses the source of all packages and their dependencies
 	Upgrade TierName = "upgrade" // builds earlier releases from the Git history
 	Faults  TierName = "faults"  // the fault search
 	Series  TierName = "series"  // reads public time series, which are not in the repository
 	Texts   TierName = "texts"   // reads public word lists and chat, which are not in the repository
 	Full    TierName = "full"    // takes too long for CI
+	History TierName = "history" // stores ten million messages
 	Soak    TierName = "soak"    // runs for as long as it is told to
 )
 
-var tiers = []TierName{Quick, Smoke, Slow, Long, Upgrade, Faults, Series, Texts, Full, Soak}
+var tiers = []TierName{Quick, Smoke, Slow, Long, Lint, Upgrade, Faults, Series, Texts, Full, History, Soak}
 
 // TiersVariable is the environment variable that selects tiers. See ParseTiers for its format.
 const TiersVariable = "BARRAGE_TIERS"
 
-// Tier skips the test unless its tier is selected. By default that is only Smoke, and with
-// -short none. The call must be the first statement of a Test function, where make looks for it.
-func Tier(t *testing.T, tier TierName) {
+// Tier skips the test unless its tier is selected. The call must be the first statement of a
+// Test function, where make looks for it.
+func Tier(t testing.TB, tier TierName) {
 	t.Helper()
-	byDefault := Smoke
-	if testing.Short() {
-		byDefault = Quick
-	}
-	selected, err := ParseTiers(cmp.Or(os.Getenv(TiersVariable), string(byDefault)))
+	selected, err := ParseTiers(cmp.Or(os.Getenv(TiersVariable), defaultTiers()))
 	if err != nil {
 		t.Fatalf("%s: %v", TiersVariable, err)
 	}
-	if !slices.Contains(selected, tier) {
+	if tier != Quick && !slices.Contains(selected, tier) {
 		t.Skipf("needs %s=%s", TiersVariable, tier)
 	}
+}
+
+// defaultTiers applies when TiersVariable is not set.
+func defaultTiers() string {
+	switch {
+	case testing.Short():
+		return string(Quick)
+	case flag.Lookup("test.run").Value.String() != "": // a test that is requested by name always runs
+		return "all"
+	}
+	return string(Smoke)
 }
 
 // ParseTiers parses a comma-separated list of tiers, or the word "all".
