@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/peer/delay"
 )
 
 // BenchmarkFar measures the latency of a publish, with a hundred publishes per second and a round trip of 80 ms to
@@ -18,6 +19,8 @@ func BenchmarkFar(b *testing.B) {
 		there = 40 * time.Millisecond
 		every = 10 * time.Millisecond
 	)
+	link := &delay.Link{Send: there, Receive: there}
+	b.Cleanup(link.Close)
 	c := three(b, func(cfg *Config) {
 		cfg.Heartbeat = patient
 		cfg.Machine = func(uint32) machine.Machine { return &tally{} }
@@ -27,7 +30,7 @@ func BenchmarkFar(b *testing.B) {
 			if err != nil {
 				return nil, err
 			}
-			return distant(conn, there), nil
+			return link.Wrap(conn), nil
 		}
 	})
 	s := c.leader(1).Shard(1)
@@ -61,43 +64,5 @@ func BenchmarkFar(b *testing.B) {
 	slices.Sort(all)
 	for _, share := range []int{50, 90, 99} {
 		b.ReportMetric(float64(all[len(all)*share/100].Microseconds())/1e3, fmt.Sprintf("p%d-ms", share))
-	}
-}
-
-// distant returns a connection to conn that delays all bytes in both directions. Closing either end stops its
-// goroutines.
-func distant(conn net.Conn, there time.Duration) net.Conn {
-	near, far := net.Pipe()
-	go carry(far, conn, there)
-	go carry(conn, far, there)
-	return near
-}
-
-func carry(from, to net.Conn, there time.Duration) {
-	type packet struct {
-		bytes []byte
-		due   time.Time
-	}
-	road := make(chan packet, 1<<10)
-	go func() {
-		defer close(road)
-		for {
-			b := make([]byte, 64<<10)
-			n, err := from.Read(b)
-			road <- packet{b[:n], time.Now().Add(there)}
-			if err != nil {
-				return
-			}
-		}
-	}()
-	for p := range road {
-		time.Sleep(time.Until(p.due))
-		if _, err := to.Write(p.bytes); err != nil {
-			break
-		}
-	}
-	_ = to.Close()
-	_ = from.Close()
-	for range road { // until its reader has noticed the end
 	}
 }

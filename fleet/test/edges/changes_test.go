@@ -93,7 +93,7 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	viewer := e.connect("viewer")
 	viewer.join(&wire.Join{Room: "lobby"})
 	cheap := func(what string, f func()) {
-		all, beyondIdle := e.link.cost(f)
+		all, beyondIdle := e.cost(f)
 		if t.Logf("%s: %d bytes to an edge", what, all); beyondIdle > changeBytes {
 			t.Errorf("%s costs an edge %d bytes, want at most %d", what, beyondIdle, changeBytes)
 		}
@@ -147,7 +147,7 @@ func manySanctions(t *testing.T, n int) {
 		t.Errorf("the first join is of the user on the last page, and gets %v", f)
 	}
 	viewer := e.connect("viewer")
-	all, _ := e.link.cost(func() {
+	all, _ := e.cost(func() {
 		viewer.join(&wire.Join{Room: "lobby"})
 		links := e.metric("core_handovers_total")
 		await.True(t, "the edge has renewed its link twice", func() bool { return e.metric("core_handovers_total") >= links+2 })

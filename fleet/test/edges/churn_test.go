@@ -75,7 +75,7 @@ func TestARoomThatCoreHasDroppedCausesNoTraffic(t *testing.T) {
 	ann.join(&wire.Join{Room: "lobby"})
 	_ = ann.Close()
 	await.True(t, "core has dropped the room", func() bool { _, rooms := c.totals(); return rooms == 0 })
-	if all, beyondIdle := e.link.cost(func() { <-time.After(time.Second) }); beyondIdle > 1000 {
+	if all, beyondIdle := e.cost(func() { <-time.After(time.Second) }); beyondIdle > 1000 {
 		t.Errorf("the edge has received %d bytes", all)
 	}
 	bob := e.connect("bob") // the edge still follows the name

@@ -12,6 +12,7 @@ import (
 
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/fleet/test/rig/link"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -33,7 +34,7 @@ func (c *cluster) startLight(n int, roundTrip time.Duration) *lightEdge {
 	name := fmt.Sprint("light-", n)
 	client := must(upstream.Start(upstream.Config{
 		Nodes: []string{c.addresses[n%len(c.addresses)]}, Edge: name, Region: "local", Endpoints: []string{"wss://" + name + ".example.com/v1/ws"},
-		Credentials: credentials.NewTLS(c.credentials(pki.Edge, name).ClientConfig(pki.Core, "h2")), Dial: (&link{roundTrip: roundTrip}).dial, Hold: time.Minute,
+		Credentials: credentials.NewTLS(c.credentials(pki.Edge, name).ClientConfig(pki.Core, "h2")), Dial: link.New(roundTrip).Dial, Hold: time.Minute,
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry()))(c.t)
 	c.t.Cleanup(client.Close)
 	return &lightEdge{Client: client, cluster: c}
@@ -104,7 +105,7 @@ func (f *countingFeed) Block(b *rpc.Block) {
 type edge struct {
 	*edgenode.Edge
 	cluster  *cluster
-	link     *link
+	link     *link.Link
 	registry *prometheus.Registry
 }
 
@@ -118,8 +119,8 @@ func (c *cluster) startEdge(roundTrip time.Duration, change ...func(*edgenode.Co
 	for _, f := range change {
 		f(&cfg)
 	}
-	e := &edge{cluster: c, link: &link{roundTrip: roundTrip}, registry: prometheus.NewRegistry()}
-	e.Edge = must(edgenode.Start(c.t.Context(), cfg, edgenode.Options{Credentials: c.credentials(pki.Edge, "edge"), Dial: e.link.dial, Registry: e.registry}))(c.t)
+	e := &edge{cluster: c, link: link.New(roundTrip), registry: prometheus.NewRegistry()}
+	e.Edge = must(edgenode.Start(c.t.Context(), cfg, edgenode.Options{Credentials: c.credentials(pki.Edge, "edge"), Dial: e.link.Dial, Registry: e.registry}))(c.t)
 	c.t.Cleanup(e.Close)
 	await.True(c.t, "the edge is ready", func() bool { return e.Ready() == nil })
 	return e

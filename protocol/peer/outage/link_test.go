@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/delay"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -82,17 +83,17 @@ func TestADrillOfALinkAffectsOnlyThatLink(t *testing.T) {
 
 // The bubble fails if a goroutine is left.
 func TestCloseEndsDelayedWrites(t *testing.T) {
-	const delay = time.Second
-	for _, closeAfter := range []time.Duration{0, 2 * delay} { // before the first write is due, and while it blocks
+	const latency = time.Second
+	for _, closeAfter := range []time.Duration{0, 2 * latency} { // before the first write is due, and while it blocks
 		synctest.Test(t, func(t *testing.T) {
 			var s Switch
-			s.link.Store(&linkFault{addresses: map[string]bool{"us:1": true}, delay: delay})
+			s.link.Store(&linkFault{addresses: map[string]bool{"us:1": true}, delay: latency})
 			near, _ := net.Pipe() // nobody reads
 			c := s.conn(near, "us:1")
 			failed := make(chan error, 1)
 			go func() {
 				var err error
-				for i := 0; err == nil && i < 2*maxDelayed; i++ {
+				for i := 0; err == nil && i < 2*delay.MaxQueued; i++ {
 					_, err = c.Write([]byte("x"))
 				}
 				failed <- err

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/delay"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -208,7 +209,7 @@ type conn struct {
 	earlier uint64      // number of outages before it was opened
 	to      string      // the address that was dialled; "": it was accepted
 	severed atomic.Bool // its link was cut while it was open
-	later   delayLine
+	later   delay.Line
 }
 
 func (c *conn) cut() bool {
@@ -230,17 +231,17 @@ func (c *conn) Write(p []byte) (int, error) {
 		return len(p), nil
 	}
 	if f := c.s.faultOf(c.to); f != nil {
-		return c.later.write(c.Conn, p, f.delay)
+		return c.later.Write(c.Conn, p, f.delay)
 	}
-	if c.later.pending.Load() > 0 {
-		return c.later.write(c.Conn, p, 0)
+	if c.later.Pending() {
+		return c.later.Write(c.Conn, p, 0)
 	}
 	return c.Conn.Write(p)
 }
 
 // Close discards delayed writes. During an outage it hides the end from the peer, as a
 // loss of power would.
-func (c *conn) Close() error { return c.later.stop(c.end) }
+func (c *conn) Close() error { return c.later.Stop(c.end) }
 
 func (c *conn) end() error {
 	c.s.mu.Lock()
