@@ -22,15 +22,43 @@ func TestAnOlderBundleKeepsItsMeaning(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkActions(t, b, map[string]filter.Action{"he'll": filter.Mask, "ばか": filter.Mask, "oh he'll": filter.Pass})
+}
+
+func checkActions(t *testing.T, b *bundle.Bundle, actions map[string]filter.Action) {
+	t.Helper()
 	f, err := filter.Compile(b.Entries(), filter.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]filter.Action{"he'll": filter.Mask, "ばか": filter.Mask, "oh he'll": filter.Pass} {
+	for text, want := range actions {
 		if got := f.Judge([]byte(text), 0).Action; got != want {
 			t.Errorf("%q: %v, want %v", text, got, want)
 		}
 	}
+}
+
+// Release 0.3.0 compiled and signed the file, in format 2: hell is normal, バカ loose and zounds exact.
+func TestBundleOfFormat2KeepsItsMeaning(t *testing.T) {
+	data, err := os.ReadFile("testdata/0.3.0.bundle")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pem, err := os.ReadFile("testdata/0.3.0.pub")
+	if err != nil {
+		t.Fatal(err)
+	}
+	keys, err := bundle.ParsePublicKeys(pem)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := bundle.Open(data, keys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkActions(t, b, map[string]filter.Action{
+		"h3ll": filter.Mask, "he'll": filter.Pass, "ばか": filter.Mask, "zounds": filter.Block, "z0unds": filter.Pass,
+	})
 }
 
 // Edges of 0.2.0 accept format 1 only, and refuse a list with an option that they do not know.

@@ -31,12 +31,14 @@ func Check(t *testing.T, p Program, write bool) {
 	candidates := structs(t)
 	written := map[string][]string{}
 	for name, ask := range map[string]func(*testing.T) []string{
+		"chart":         chartValues,
 		"commands":      p.commands,
 		"configuration": func(t *testing.T) []string { return inYAML.shapes(read(t, "configuration"), candidates) },
 		"disk":          p.disk,
 		"go":            goAPI,
 		"http":          p.routes,
 		"json":          func(t *testing.T) []string { return inJSON.shapes(read(t, "json"), candidates) },
+		"levels":        levels,
 		"metrics":       p.metrics,
 		"output":        p.outputs,
 		"source":        inSource,
