@@ -13,7 +13,6 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -145,9 +144,3 @@ func (o *options) Validate() error {
 
 // maxID is the longest id of a message, in bytes.
 const maxID = 40
-
-// identity returns the message's id, with which its text begins.
-func identity(m client.Message) string {
-	id, _, _ := strings.Cut(m.Text, " ")
-	return id
-}

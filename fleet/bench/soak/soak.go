@@ -6,10 +6,8 @@ package soak
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
+	"github.com/barrage-im/barrage/fleet/bench/checked"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
@@ -73,13 +72,10 @@ type Region struct {
 type run struct {
 	opt    options
 	stderr io.Writer
-	begin  time.Time
-	record *history.Recorder
+	group  *checked.Group
+	homes  []*home
 
-	members []*member
-	homes   []*home
-
-	sent, acked, delivered, reconnects, moves atomic.Int64
+	reconnects, moves atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	errors  []string
@@ -96,32 +92,20 @@ type home struct {
 	silence time.Duration
 }
 
-// A member is one client in one room: it reads and publishes.
-type member struct {
-	run  *run
-	home *home
-	name string
-	room string
-	conn *client.Client
-	in   *client.Room
-	sent int
-}
-
 // maxErrors is how many errors the report contains in full.
 const maxErrors = 20
 
 // account runs the clients until the time is over or ctx ends, and reports.
 func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error) {
-	r := &run{opt: opt, stderr: stderr, begin: time.Now()}
-	r.record = history.NewRecorder(func() int64 { return int64(time.Since(r.begin)) })
-	defer r.close()
+	r := &run{opt: opt, stderr: stderr, group: checked.NewGroup(checked.Options{Padding: opt.filler})}
+	defer r.group.Close()
 	for _, urls := range opt.Regions.urls {
 		r.homes = append(r.homes, &home{server: urls[0], times: hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)})
 	}
 	if err := r.enter(ctx); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), len(r.members), opt.Rooms, len(opt.Regions.urls))
+	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), len(r.group.Members), opt.Rooms, len(opt.Regions.urls))
 	if opt.beside != nil {
 		var beside sync.WaitGroup
 		beside.Go(opt.beside)
@@ -136,93 +120,58 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 	r.finish(end)
 	report := r.report(elapsed)
 	if opt.History != "" {
-		if err := r.save(opt.History); err != nil {
+		if err := checked.Save(opt.History, r.group.History.Events()); err != nil {
 			return report, err
 		}
 	}
 	return report, nil
 }
 
-func (r *run) age() float64 { return time.Since(r.begin).Seconds() }
-
-func (r *run) close() {
-	var all sync.WaitGroup
-	for _, m := range r.members {
-		if m != nil {
-			all.Go(func() { _ = m.conn.Close() }) // the report is complete
-		}
-	}
-	all.Wait()
-}
+func (r *run) age() float64 { return time.Since(r.group.Begin).Seconds() }
 
 // enter connects every client and joins it to its room.
 func (r *run) enter(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.opt.Patience)
 	defer cancel()
-	r.members = make([]*member, r.opt.Clients)
-	errs := make([]error, r.opt.Clients)
-	gate := make(chan struct{}, 16)
-	var all sync.WaitGroup
-	for i := range r.members {
-		all.Go(func() {
-			gate <- struct{}{}
-			defer func() { <-gate }()
-			r.members[i], errs[i] = r.member(ctx, i)
-		})
+	members := make([]checked.MemberConfig, r.opt.Clients)
+	for i := range members {
+		members[i] = r.memberConfig(i)
 	}
-	all.Wait()
-	return errors.Join(errs...)
+	return r.group.Join(ctx, members...)
 }
 
-func (r *run) member(ctx context.Context, i int) (*member, error) {
+func (r *run) memberConfig(i int) checked.MemberConfig {
 	n := len(r.opt.Regions.urls)
-	m := &member{run: r, home: r.homes[i%n], name: fmt.Sprintf("soak-%d", i), room: fmt.Sprintf("%s%d", r.opt.Prefix, i/n%r.opt.Rooms)}
+	name, room := fmt.Sprintf("soak-%d", i), fmt.Sprintf("%s%d", r.opt.Prefix, i/n%r.opt.Rooms)
 	endpoints := slices.Concat(r.opt.Regions.urls[i%n:], r.opt.Regions.urls[:i%n])
-	conn, err := client.Dial(ctx, client.Config{
-		Endpoints: slices.Concat(endpoints...), TLS: r.opt.tls, PublishTimeout: protocol.MaxPublishTimeout,
-		Token:   func(context.Context) (string, error) { return r.opt.issuer.Issue(m.name) },
-		OnState: m.state,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", m.name, err)
+	return checked.MemberConfig{
+		Name: name, Room: room,
+		Client: client.Config{
+			Endpoints: slices.Concat(endpoints...), TLS: r.opt.tls, PublishTimeout: protocol.MaxPublishTimeout,
+			Token:   func(context.Context) (string, error) { return r.opt.issuer.Issue(name) },
+			OnState: r.countState,
+		},
+		OnResult: func(result checked.Result) {
+			if result.Err != nil {
+				r.noteError("%s was not acknowledged after %.1f s: %v", result.ID, time.Since(result.Began).Seconds(), result.Err)
+				return
+			}
+			r.homes[i%n].acknowledged(result.Began)
+		},
+		OnGap: func(g client.Gap) {
+			r.noteError("%s has a gap of %d messages in %s: %s", name, g.Count(), room, g.Reason)
+		},
+		OnRoomLost: func(err error) { r.noteError("%s can no longer stay in %s: %v", name, room, err) },
 	}
-	m.conn = conn
-	r.record.Add(history.Event{Kind: history.Join, Client: m.name, Room: m.room})
-	m.in, err = conn.Join(ctx, m.room, client.JoinOptions{}, client.Events{OnMessages: m.receive, OnGap: m.gap, OnState: m.roomState})
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("join %s to %s: %w", m.name, m.room, err), conn.Close())
-	}
-	return m, nil
 }
 
-func (m *member) state(s client.State) {
+func (r *run) countState(s client.State) {
 	switch {
 	case s.Phase == client.Connected && s.Moved:
-		m.run.moves.Add(1)
+		r.moves.Add(1)
 	case s.Phase == client.Waiting:
-		m.run.reconnects.Add(1)
+		r.reconnects.Add(1)
 	}
-}
-
-func (m *member) roomState(s client.RoomState) {
-	if s.Joined {
-		m.run.record.Add(history.Event{Kind: history.Reconnect, Client: m.name, Room: m.room})
-	}
-	if s.Err != nil {
-		m.run.noteError("%s can no longer stay in %s: %v", m.name, m.room, s.Err)
-	}
-}
-
-func (m *member) receive(list []client.Message) {
-	m.run.delivered.Add(int64(len(list)))
-	for _, msg := range list {
-		m.run.record.Add(history.Event{Kind: history.Deliver, Client: m.name, Room: m.room, Epoch: msg.Epoch, Seq: msg.Seq, ID: identity(msg)})
-	}
-}
-
-func (m *member) gap(g client.Gap) {
-	m.run.noteError("%s has a gap of %d messages in %s: %s", m.name, g.Count(), m.room, g.Reason)
-	m.run.record.Add(history.Event{Kind: history.Gap, Client: m.name, Room: m.room, Epoch: g.Epoch, First: g.First, Last: g.Last, Reason: g.Reason})
 }
 
 // noteError records an error that an application would have noticed.
@@ -253,50 +202,14 @@ func (r *run) talk(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-progress.C:
-			fmt.Fprintf(r.stderr, "%6.1fs  %d sent, %d acknowledged, %d delivered\n", r.age(), r.sent.Load(), r.acked.Load(), r.delivered.Load())
+			fmt.Fprintf(r.stderr, "%6.1fs  %d sent, %d acknowledged, %d delivered\n", r.age(), r.group.Sent.Load(), r.group.Acked.Load(), r.group.Delivered.Load())
 		case <-ticks.C:
-			if r.sent.Load() < maxSent {
-				r.members[i%len(r.members)].publish()
+			if r.group.Sent.Load() < maxSent {
+				r.group.Members[i%len(r.group.Members)].Publish(ctx)
 				i++
 			}
 		}
 	}
-}
-
-// nextMessage makes the member's next message and records it as sent. Its key is its id.
-func (m *member) nextMessage() client.Message {
-	m.sent++
-	id := fmt.Sprintf("%s/%d", m.name, m.sent)
-	m.run.record.Add(history.Event{Kind: history.Send, Client: m.name, Room: m.room, User: m.name, Key: id, ID: id})
-	m.run.sent.Add(1)
-	return client.Message{Key: id, Kind: "chat", Text: id + m.run.opt.filler}
-}
-
-// publish sends one message. The SDK retries it under its key until it has a result.
-func (m *member) publish() {
-	msg := m.nextMessage()
-	began := time.Now()
-	err := m.in.PublishAsync(msg, func(ack client.Ack, err error) { m.settle(msg.Key, began, ack, err) })
-	if err != nil {
-		m.settle(msg.Key, began, client.Ack{}, err)
-	}
-}
-
-func (m *member) settle(id string, began time.Time, ack client.Ack, err error) {
-	r := m.run
-	if err == nil {
-		r.acked.Add(1)
-		m.home.acknowledged(began)
-		r.record.Add(history.Event{Kind: history.Ack, Client: m.name, Room: m.room, User: m.name, Key: id, ID: id, Seq: ack.Seq, Epoch: ack.Epoch})
-		return
-	}
-	r.noteError("%s was not acknowledged after %.1f s: %v", id, time.Since(began).Seconds(), err)
-	kind := history.Unknown
-	var refused *protocol.Error
-	if !errors.Is(err, client.ErrOutcomeUnknown) && (errors.As(err, &refused) || errors.Is(err, client.ErrNotSent) || errors.Is(err, client.ErrFull)) {
-		kind = history.Refused
-	}
-	r.record.Add(history.Event{Kind: kind, Client: m.name, Room: m.room, ID: id})
 }
 
 func (h *home) acknowledged(began time.Time) {
@@ -308,93 +221,23 @@ func (h *home) acknowledged(began time.Time) {
 	_ = h.times.RecordValue(max(now.Sub(began).Microseconds(), 1)) // values above an hour are dropped
 }
 
-// open returns how many publishes have no result yet.
-func (r *run) open() int64 {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.sent.Load() - r.acked.Load() - int64(len(r.errors)) - int64(r.omitted)
-}
-
 // finish waits for pending results, lets all clients catch up, and reads the logs.
 func (r *run) finish(ctx context.Context) {
-	poll(ctx, func() bool { return r.open() <= 0 })
-	heads := map[string]uint64{}
-	first := map[string]*member{}
-	for _, m := range r.members {
-		if first[m.room] == nil {
-			first[m.room] = m
-		}
+	r.group.Wait(ctx)
+	heads, _ := r.group.PublishLast(ctx) // OnResult has noted the errors
+	for _, m := range r.group.CatchUp(ctx, heads, catchUp) {
+		r.noteError("%s has only received messages up to %d of %d in %s, %s after the end", m.Name, m.Joined.Position().Seq, heads[m.Room], m.Room, catchUp)
 	}
-	for _, m := range first {
-		m.publishLast(ctx, heads)
+	for _, err := range r.group.ReadLogs(ctx, heads) {
+		r.noteError("%v", err)
 	}
-	catching, cancel := context.WithTimeout(ctx, catchUp)
-	defer cancel()
-	for _, m := range r.members {
-		if !poll(catching, func() bool { return m.in.Position().Seq >= heads[m.room] }) {
-			r.noteError("%s has only received messages up to %d of %d in %s, %s after the end", m.name, m.in.Position().Seq, heads[m.room], m.room, catchUp)
-		}
-		r.record.Add(history.Event{Kind: history.End, Client: m.name, Room: m.room})
-	}
-	for room, m := range first {
-		if err := r.readLog(ctx, m.conn, room, heads[room]); err != nil {
-			r.noteError("read the log of %s: %v", room, err)
-		}
-	}
-}
-
-// publishLast publishes one more message, whose seq is the head of the log. Replicas may
-// lag, so they cannot be asked for it.
-func (m *member) publishLast(ctx context.Context, heads map[string]uint64) {
-	msg := m.nextMessage()
-	began := time.Now()
-	ack, err := m.in.Publish(ctx, msg)
-	m.settle(msg.Key, began, ack, err)
-	heads[m.room] = ack.Seq
-}
-
-// readLog reads the history of a room from a replica that has reached head.
-func (r *run) readLog(ctx context.Context, conn *client.Client, room string, head uint64) error {
-	for from := uint64(0); ; { // 0 is the oldest
-		var page client.Page
-		var err error
-		read := poll(ctx, func() bool {
-			page, err = conn.History(ctx, room, client.HistoryOptions{From: from, Limit: protocol.MaxHistory})
-			return err == nil && page.Head >= head
-		})
-		if !read {
-			return fmt.Errorf("from %d: %w", from, errors.Join(err, ctx.Err()))
-		}
-		if from == 0 {
-			r.record.Add(history.Event{Kind: history.Log, Room: room, Epoch: page.Epoch, First: page.First, Last: page.Head})
-		}
-		for _, m := range page.Messages {
-			r.record.Add(history.Event{Kind: history.Final, Room: room, Epoch: page.Epoch, Seq: m.Seq, ID: identity(m)})
-			from = m.Seq + 1
-		}
-		if !page.More || len(page.Messages) == 0 {
-			return nil
-		}
-	}
-}
-
-// poll calls done repeatedly until it returns true or ctx ends.
-func poll(ctx context.Context, done func() bool) bool {
-	for !done() {
-		select {
-		case <-ctx.Done():
-			return done()
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-	return true
 }
 
 func (r *run) report(elapsed time.Duration) *Report {
-	checked := history.Check(r.record.Events())
+	verdict := history.Check(r.group.History.Events())
 	rep := &Report{
-		Seconds: elapsed.Seconds(), Clients: len(r.members), Rooms: r.opt.Rooms,
-		Sent: r.sent.Load(), Acknowledged: r.acked.Load(), Delivered: r.delivered.Load(),
+		Seconds: elapsed.Seconds(), Clients: len(r.group.Members), Rooms: r.opt.Rooms,
+		Sent: r.group.Sent.Load(), Acknowledged: r.group.Acked.Load(), Delivered: r.group.Delivered.Load(),
 		Reconnects: r.reconnects.Load(), Moves: r.moves.Load(), Errors: []string{}, Broken: []string{},
 	}
 	r.mu.Lock()
@@ -403,8 +246,8 @@ func (r *run) report(elapsed time.Duration) *Report {
 		rep.Errors = append(rep.Errors, fmt.Sprintf("and %d more", r.omitted))
 	}
 	r.mu.Unlock()
-	if !checked.OK() {
-		rep.Broken = append(rep.Broken, checked.String())
+	if !verdict.OK() {
+		rep.Broken = append(rep.Broken, verdict.String())
 	}
 	all := hdrhistogram.New(1, int64(time.Hour/time.Microsecond), 3)
 	for i, h := range r.homes {
@@ -412,8 +255,8 @@ func (r *run) report(elapsed time.Duration) *Report {
 		all.Merge(h.times)
 		reg := Region{Server: h.server, Acknowledged: h.times.TotalCount(), P50: ms(h.times, 50), P99: ms(h.times, 99), Silence: float64(h.silence.Microseconds()) / 1e3}
 		h.mu.Unlock()
-		for j, m := range r.members {
-			if e := m.conn.State().Endpoint; j%len(r.homes) == i && !slices.Contains(reg.Ends, e) {
+		for j, m := range r.group.Members {
+			if e := m.Client.State().Endpoint; j%len(r.homes) == i && !slices.Contains(reg.Ends, e) {
 				reg.Ends = append(reg.Ends, e)
 			}
 		}
@@ -426,14 +269,6 @@ func (r *run) report(elapsed time.Duration) *Report {
 
 func ms(h *hdrhistogram.Histogram, q float64) float64 {
 	return float64(h.ValueAtPercentile(q)) / 1e3
-}
-
-func (r *run) save(path string) error {
-	f, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(history.Encode(f, r.record.Events()), f.Close())
 }
 
 // print writes the summary.
