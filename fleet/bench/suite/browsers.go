@@ -11,7 +11,7 @@ import (
 const asBrowsers = " --encoding json --compress --publish-only"
 
 // overTLS connects to the edge of the leaders' region with wss, and measures it alone.
-func overTLS(c *cluster) []string { return c.flags(c.wss[:1], c.edges[:1]) }
+func overTLS(c *cluster) []string { return c.flags(c.wss[:1], c.Edges[:1]) }
 
 // secure makes a trial of a peer with TLS.
 func (s *suite) secure(name, load string) *trial { return s.peer(name, 0, load, "--tls", s.webTLS()) }
@@ -83,7 +83,7 @@ func (s *suite) udp(ctx context.Context) {
 	const load = "--members 300 --rate 10"
 	over := func(name string, urls func(*cluster) []string) *trial {
 		return s.own("Barrage, "+name, usual, "fanout --publish-only --room "+roomsWithWindow("off")+" "+load, func(c *cluster) []string {
-			return c.flags(urls(c)[:1], c.edges[:1])
+			return c.flags(urls(c)[:1], c.Edges[:1])
 		})
 	}
 	trials := []*trial{

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 const (
@@ -16,8 +18,12 @@ const (
 func (o *options) buildPrograms(ctx context.Context, work string) error {
 	var steps [][]string
 	if o.barrage == "" {
-		o.barrage = filepath.Join(work, "barrage")
-		steps = append(steps, []string{"go", "build", "-o", o.barrage, "."})
+		built, err := rig.Build()
+		if err != nil {
+			return err
+		}
+		o.barrage = filepath.Join(work, "barrage") // a copy, because a test may build another version meanwhile
+		steps = append(steps, []string{"cp", built, o.barrage})
 	}
 	if o.peers == "" {
 		o.peers = filepath.Join(work, "peers")

@@ -24,7 +24,7 @@ func (s *suite) join(ctx context.Context) {
 		return sum
 	}}
 	on := func(urls func(*cluster) []string) func(*cluster) []string {
-		return func(c *cluster) []string { return c.flags(urls(c)[:1], slices.Concat(c.edges[:1], c.cores)) }
+		return func(c *cluster) []string { return c.flags(urls(c)[:1], slices.Concat(c.Edges[:1], c.Cores)) }
 	}
 	secure, plain := on(func(c *cluster) []string { return c.wss }), on(func(c *cluster) []string { return c.ws })
 	clients := min(s.idle, 2000) // handshakes are slow

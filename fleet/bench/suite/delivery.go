@@ -10,7 +10,7 @@ import (
 const afterFirstPing = "--warmup 2500ms"
 
 // toEdge connects to the edge of the leaders' region, and measures it alone.
-func toEdge(c *cluster) []string { return c.flags(c.ws[:1], c.edges[:1]) }
+func toEdge(c *cluster) []string { return c.flags(c.ws[:1], c.Edges[:1]) }
 
 // webPeers makes the trials of two WebSocket servers without TLS.
 func (s *suite) webPeers(load string) []*trial {
@@ -36,7 +36,7 @@ func (s *suite) scale(ctx context.Context) {
 	on := func(edges int, detail, flags string) *trial {
 		return s.own("Barrage, "+count(edges, "edge")+", "+count(edges*each, "room")+detail, setup{shards: 1, edges: edges, fresh: true},
 			fmt.Sprintf("fanout --rooms %d --connections %d --members 20 --rate 5 --publish-only --parallel 256 %s", edges*each, edges, flags),
-			func(c *cluster) []string { return c.flags(c.ws, c.edges) })
+			func(c *cluster) []string { return c.flags(c.ws, c.Edges) })
 	}
 	nats := func(servers int, detail, flags string) *trial {
 		return s.peer("nats-server, "+count(servers, "server")+", "+count(servers*each, "room")+detail, 0,

@@ -4,34 +4,24 @@ import (
 	"context"
 	"fmt"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func (c *cluster) dial(node int) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+c.address[node], grpc.WithNoProxy(),
-		grpc.WithTransportCredentials(credentials.NewTLS(c.operator.ClientConfig(pki.Core, "h2"))))
-}
-
 func (c *cluster) shardsOf(ctx context.Context, node int) ([]*rpc.ShardStatus, error) {
-	conn, err := c.dial(node)
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	status, err := rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
+	var status *rpc.ClusterStatusResponse
+	err := c.CallNode(ctx, node, func(ctx context.Context, op rpc.OperatorClient) (err error) {
+		status, err = op.ClusterStatus(ctx, &rpc.StatusRequest{})
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	for _, n := range status.GetNodes() {
-		if n.GetNode().GetAddress() == c.address[node] {
+		if n.GetNode().GetAddress() == c.Addresses[node] {
 			return n.GetShards(), nil
 		}
 	}
-	return nil, fmt.Errorf("the core node at %s reports no status", c.address[node])
+	return nil, fmt.Errorf("the core node at %s reports no status", c.Addresses[node])
 }
 
 // formed returns an error until the first node leads all shards and all nodes vote. With
@@ -64,19 +54,9 @@ func (c *cluster) hasRooms(ctx context.Context, node, want int) error {
 // roomsWithWindow is the prefix of the rooms whose policy has this flush_window.
 func roomsWithWindow(window string) string { return "window-" + window + "-" }
 
-// openRates raises the limits that a benchmark would reach. All other settings are the
+// policies raise the limits that a benchmark would reach. All other settings are the
 // defaults.
-func (c *cluster) openRates(ctx context.Context) error {
-	conn, err := c.dial(0)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	operator := rpc.NewOperatorClient(conn)
-	now, err := operator.GetPolicies(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return err
-	}
+func (s setup) policies() []*rpc.Policy {
 	open := func(prefix, window string) *rpc.Policy {
 		return &rpc.Policy{
 			Pattern: prefix + "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000, FlushWindow: window,
@@ -84,12 +64,8 @@ func (c *cluster) openRates(ctx context.Context) error {
 		}
 	}
 	policies := []*rpc.Policy{open("bench-", "")}
-	if !c.setup.released {
+	if !s.released {
 		policies = append(policies, open(roomsWithWindow("off"), "off"), open(roomsWithWindow("short"), "short"))
 	}
-	result, err := operator.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies})
-	if err == nil && result.GetCode() != 0 {
-		err = fmt.Errorf("set policies: code %d: %s", result.GetCode(), result.GetMessage())
-	}
-	return err
+	return policies
 }

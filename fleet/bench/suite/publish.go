@@ -15,7 +15,7 @@ const saturateSeconds = 7
 const saturated = "128 B, 256 outstanding in all, on disk on a majority of three before the acknowledgement; CPU time of the three servers together."
 
 // toCores sends through the edge of the leaders' region, and measures the core nodes.
-func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.cores) }
+func toCores(c *cluster) []string { return c.flags(c.tcp[:1], c.Cores) }
 
 // connections is the same for any number of rooms, so that rows differ only in their
 // rooms. 5,000 rooms need this many, because a connection may publish to 256.

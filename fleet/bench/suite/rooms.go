@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -29,17 +30,17 @@ func (s *suite) fillAndKill(ctx context.Context) (r result, err error) {
 	if err != nil {
 		return r, err
 	}
-	empty, err := proc.Read([]int{c.cores[node].Process.Pid})
+	empty, err := proc.Read([]int{c.Cores[node].PID()})
 	if err != nil {
 		return r, err
 	}
 	// perRoom waits until the node has every room. A room exists only once its message
 	// has arrived.
 	perRoom := func() (float64, error) {
-		if err := retry(ctx, func() error { return c.hasRooms(ctx, node, s.rooms) }); err != nil {
+		if err := rig.Retry(ctx, func() error { return c.hasRooms(ctx, node, s.rooms) }); err != nil {
 			return 0, err
 		}
-		used, err := proc.Read([]int{c.cores[node].Process.Pid})
+		used, err := proc.Read([]int{c.Cores[node].PID()})
 		return (float64(used.RSS) - float64(empty.RSS)) / 1e3 / float64(s.rooms), err
 	}
 	if err := fill(ctx, c.tcp[0], s.rooms); err != nil {

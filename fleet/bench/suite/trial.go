@@ -135,7 +135,7 @@ func (s *suite) measure(ctx context.Context, processors int, program string, arg
 	fmt.Fprintf(s.stderr, "\n$ %s %s\n", filepath.Base(program), strings.Join(args, " "))
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = append(environment(processors), "SSL_CERT_FILE="+filepath.Join(s.webTLS(), "ca.crt"))
+	cmd.Env = slices.Concat(cmd.Environ(), limitCPUs(processors), []string{"SSL_CERT_FILE=" + filepath.Join(s.webTLS(), "ca.crt")})
 	cmd.Stdout, cmd.Stderr = &out, s.stderr
 	if err := cmd.Run(); err != nil {
 		return result{}, fmt.Errorf("%s %s: %w", filepath.Base(program), args[0], err)

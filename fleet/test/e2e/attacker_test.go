@@ -56,7 +56,7 @@ func (s *socket) connect(g *target, user string) {
 
 func connectFrame(t *testing.T, g *target, user string) *wire.ClientFrame {
 	t.Helper()
-	raw, err := g.token(user)
+	raw, err := g.Token(user)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -205,7 +205,7 @@ func dialCaller(t *testing.T, endpoint string, first *wire.ClientFrame) (*caller
 
 func (g *target) caller(t *testing.T, endpoint int, user string) *caller {
 	t.Helper()
-	c, f := dialCaller(t, g.endpoints[endpoint], connectFrame(t, g, user))
+	c, f := dialCaller(t, g.Endpoints[endpoint], connectFrame(t, g, user))
 	if f.GetConnected() == nil {
 		t.Fatalf("not connected: %v", f)
 	}

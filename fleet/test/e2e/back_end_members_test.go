@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -17,7 +18,7 @@ import (
 
 // A visitor is a client that enters and leaves one room. One goroutine uses it at a time.
 type visitor struct {
-	load             *load
+	load             *rig.Load
 	name, user, room string
 	endpoints        []string
 	conn             *client.Client // nil while it is outside
@@ -25,14 +26,14 @@ type visitor struct {
 }
 
 func (v *visitor) enter(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, settle)
+	ctx, cancel := context.WithTimeout(ctx, rig.Timeout)
 	defer cancel()
-	conn, err := v.load.cluster.dialAs(ctx, v.user, v.endpoints...)
+	conn, err := v.load.Cluster.Dial(ctx, v.user, v.endpoints...)
 	if err != nil {
 		return err
 	}
 	v.conn = conn
-	v.load.record.Add(history.Event{Kind: history.Enter, Client: v.name, User: v.user, Room: v.room})
+	v.load.History.Add(history.Event{Kind: history.Enter, Client: v.name, User: v.user, Room: v.room})
 	_, err = conn.Join(ctx, v.room, client.JoinOptions{}, client.Events{
 		OnPresence: func(p client.Presence) { v.count.Store(p.Members) },
 		OnState:    func(s client.RoomState) { v.count.Store(s.Members) },
@@ -47,19 +48,19 @@ func (v *visitor) exit() {
 	if v.conn != nil {
 		_ = v.conn.Close() // its edge may be dead
 		v.conn = nil
-		v.load.record.Add(history.Event{Kind: history.Exit, Client: v.name, Room: v.room})
+		v.load.History.Add(history.Event{Kind: history.Exit, Client: v.name, Room: v.room})
 	}
 }
 
 // visitors has three visitors for each room of a load. Two of the three are the same user.
 type visitors struct {
-	load *load
+	load *rig.Load
 	all  []*visitor
 }
 
-func newVisitors(t *testing.T, l *load) *visitors {
-	s, endpoints := &visitors{load: l}, l.cluster.endpoints
-	for _, room := range l.rooms {
+func newVisitors(t *testing.T, l *rig.Load) *visitors {
+	s, endpoints := &visitors{load: l}, l.Cluster.Endpoints
+	for _, room := range l.Rooms {
 		for i, user := range []string{"ann", "bob", "ann"} {
 			v := &visitor{load: l, name: fmt.Sprint(user, "/", i), user: user + "-" + room, room: room, endpoints: slices.Concat(endpoints[i:], endpoints[:i])}
 			t.Cleanup(v.exit)
@@ -95,8 +96,8 @@ func (s *visitors) roam(ctx context.Context, seed uint64) (rest func()) {
 // pin brings a user into every room through one edge.
 func (s *visitors) pin(t *testing.T, edge int, user string) (list []*visitor) {
 	t.Helper()
-	for _, room := range s.load.rooms {
-		v := &visitor{load: s.load, name: user, user: user + "-" + room, room: room, endpoints: []string{s.load.cluster.endpoints[2*edge]}}
+	for _, room := range s.load.Rooms {
+		v := &visitor{load: s.load, name: user, user: user + "-" + room, room: room, endpoints: []string{s.load.Cluster.Endpoints[2*edge]}}
 		t.Cleanup(v.exit)
 		if err := v.enter(t.Context()); err != nil {
 			t.Fatal(err)
@@ -110,7 +111,7 @@ func (s *visitors) pin(t *testing.T, edge int, user string) (list []*visitor) {
 // each edge that runs.
 func (p *backEndProof) views(ctx context.Context) (views []history.Event, _ error) {
 	if p.hook != nil {
-		for _, room := range p.rooms {
+		for _, room := range p.Rooms {
 			views = append(views, history.Event{Kind: history.Settled, Client: hookName, Room: room})
 		}
 	}
@@ -122,15 +123,15 @@ func (p *backEndProof) views(ctx context.Context) (views []history.Event, _ erro
 			views = append(views, history.Event{Kind: history.Counted, Client: v.name, Room: v.room, Count: v.count.Load()})
 		}
 	}
-	for i := range p.cluster.cores {
+	for i := range p.Cluster.Cores {
 		lists, err := p.listsOfCore(ctx, i)
 		if err != nil {
 			return nil, err
 		}
 		views = append(views, lists...)
 	}
-	for i, edge := range p.cluster.edges {
-		if !edge.running() {
+	for i, edge := range p.Cluster.Edges {
+		if !edge.Running() {
 			continue
 		}
 		lists, err := p.listsOfEdge(ctx, i)
@@ -144,10 +145,9 @@ func (p *backEndProof) views(ctx context.Context) (views []history.Event, _ erro
 
 // listsOfCore reads the members from one node's own replicas.
 func (p *backEndProof) listsOfCore(ctx context.Context, i int) (lists []history.Event, _ error) {
-	name := p.cluster.cores[i].name
-	node := cluster{addresses: p.cluster.addresses[i : i+1], operator: p.cluster.operator}
-	err := node.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-		for _, room := range p.rooms {
+	name := p.Cluster.Cores[i].Name
+	err := p.Cluster.CallNode(ctx, i, func(ctx context.Context, op rpc.OperatorClient) error {
+		for _, room := range p.Rooms {
 			page, err := op.RoomMembers(ctx, &rpc.MembersRequest{Room: room})
 			if err != nil {
 				return err
@@ -163,13 +163,13 @@ func (p *backEndProof) listsOfCore(ctx context.Context, i int) (lists []history.
 }
 
 func (p *backEndProof) listsOfEdge(ctx context.Context, i int) (lists []history.Event, _ error) {
-	name := p.cluster.edges[i].name
-	conn, err := p.cluster.dialAs(ctx, "inspector", p.cluster.endpoints[2*i])
+	name := p.Cluster.Edges[i].Name
+	conn, err := p.Cluster.Dial(ctx, "inspector", p.Cluster.Endpoints[2*i])
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	for _, room := range p.rooms {
+	for _, room := range p.Rooms {
 		page, err := conn.Members(ctx, room, "", 0)
 		if err != nil {
 			return nil, err

@@ -13,25 +13,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
 )
 
 // An sseReader reads a room as a browser's EventSource behind a load balancer does: when the
 // stream ends, it sends the id of its last event to the next edge. It keeps duplicates.
 type sseReader struct {
-	load       *load
+	load       *rig.Load
 	name, room string
 	lastID     string        // owned by the reader's goroutine
 	seq, count atomic.Uint64 // its last message, and the last reported number of the room's sessions
 }
 
-func startSSEReader(t *testing.T, l *load, room string, edge int) *sseReader {
+func startSSEReader(t *testing.T, l *rig.Load, room string, edge int) *sseReader {
 	r := &sseReader{load: l, name: fmt.Sprint("wall-", edge, "-", room), room: room}
-	l.record.Add(history.Event{Kind: history.Enter, Client: r.name, User: r.name, Room: room})
+	l.History.Add(history.Event{Kind: history.Enter, Client: r.name, User: r.name, Room: room})
 	var reading sync.WaitGroup
 	t.Cleanup(reading.Wait)
 	reading.Go(func() {
-		for ; t.Context().Err() == nil; edge = (edge + 1) % edgeCount {
+		for ; t.Context().Err() == nil; edge = (edge + 1) % rig.EdgeCount {
 			if err := r.follow(t.Context(), edge); err != nil {
 				t.Errorf("%s: %v", r.name, err)
 				return
@@ -44,8 +45,8 @@ func startSSEReader(t *testing.T, l *load, room string, edge int) *sseReader {
 
 // follow reads one stream. A dead edge is not an error.
 func (r *sseReader) follow(ctx context.Context, edge int) error {
-	base := "http" + strings.TrimSuffix(strings.TrimPrefix(r.load.cluster.endpoints[2*edge], "ws"), "/ws")
-	pass, err := r.load.cluster.token(r.name)
+	base := "http" + strings.TrimSuffix(strings.TrimPrefix(r.load.Cluster.Endpoints[2*edge], "ws"), "/ws")
+	pass, err := r.load.Cluster.Token(r.name)
 	if err != nil {
 		return err
 	}
@@ -98,10 +99,10 @@ func (r *sseReader) take(fields map[string]string) error {
 	epoch, _, _ := strings.Cut(r.lastID, ".")
 	switch fields["event"] {
 	case "":
-		r.load.record.Add(history.Event{Kind: history.Deliver, Client: r.name, Room: r.room, Epoch: epoch, Seq: data.Seq, ID: data.Text})
+		r.load.History.Add(history.Event{Kind: history.Deliver, Client: r.name, Room: r.room, Epoch: epoch, Seq: data.Seq, ID: data.Text})
 		r.seq.Store(data.Seq)
 	case "gap":
-		r.load.record.Add(history.Event{Kind: history.Gap, Client: r.name, Room: r.room, Epoch: epoch, First: data.First, Last: data.Last, Reason: data.Reason})
+		r.load.History.Add(history.Event{Kind: history.Gap, Client: r.name, Room: r.room, Epoch: epoch, First: data.First, Last: data.Last, Reason: data.Reason})
 	case "joined", "presence":
 		r.count.Store(data.Members)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
@@ -18,54 +19,54 @@ import (
 func TestBackEndsMissNothingUnderKills(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	proveBackEnds(t, 1, loadOptions{rooms: 4, perRoom: 2, pause: 200 * time.Millisecond})
+	proveBackEnds(t, 1, rig.LoadOptions{Rooms: 4, PerRoom: 2, Interval: 200 * time.Millisecond})
 }
 
 func TestFullBackEndsMissNothingUnderKills(t *testing.T) {
 	need.Tier(t, need.Full)
-	proveBackEnds(t, 3, loadOptions{rooms: 12, perRoom: 3, pause: 200 * time.Millisecond})
+	proveBackEnds(t, 3, rig.LoadOptions{Rooms: 12, PerRoom: 3, Interval: 200 * time.Millisecond})
 }
 
 // A backEndProof is a cluster under load with all of its observers.
 type backEndProof struct {
-	*load
+	*rig.Load
 	source     *rand.Rand
 	hook       *hookReader // nil: there is none
 	sseReaders []*sseReader
 	visitors   *visitors
 }
 
-func proveBackEnds(t *testing.T, rounds int, o loadOptions) {
-	o.seed = seed(t)
+func proveBackEnds(t *testing.T, rounds int, o rig.LoadOptions) {
+	o.Seed = seed(t)
 	// agree reads the members of all rooms again and again, faster than a user may.
-	c := startCluster(t, clusterOptions{edge: []string{"--lease", "5s", "--limits-read-rate", "1000", "--limits-read-burst", "1000"}})
-	p := &backEndProof{source: rand.New(rand.NewPCG(o.seed, 1)), hook: startHookReader(t, c)}
-	p.load = startLoad(t, c, o)
-	for _, m := range p.members {
-		p.record.Add(history.Event{Kind: history.Enter, Client: m.name, User: m.name, Room: m.room})
+	c := rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: []string{"--lease", "5s", "--limits-read-rate", "1000", "--limits-read-burst", "1000"}})
+	p := &backEndProof{source: rand.New(rand.NewPCG(o.Seed, 1)), hook: startHookReader(t, c)}
+	p.Load = rig.StartLoad(t, c, o)
+	for _, m := range p.Members {
+		p.History.Add(history.Event{Kind: history.Enter, Client: m.Name, User: m.Name, Room: m.Room})
 	}
-	for _, room := range p.rooms {
-		for edge := range c.edges {
-			p.sseReaders = append(p.sseReaders, startSSEReader(t, p.load, room, edge))
+	for _, room := range p.Rooms {
+		for edge := range c.Edges {
+			p.sseReaders = append(p.sseReaders, startSSEReader(t, p.Load, room, edge))
 		}
 	}
-	p.visitors = newVisitors(t, p.load)
+	p.visitors = newVisitors(t, p.Load)
 	for round := range rounds {
 		p.round(t, round)
 	}
 
 	p.readToTheEnd(t)
-	report := history.Check(p.record.Events())
+	report := history.Check(p.History.Events())
 	t.Log(report)
-	if !report.OK() || report.Gaps > 0 || len(p.behind) > 0 {
-		p.keep(t, p.record.Events())
-		t.Errorf("promises were broken, or there is a gap although the rooms keep everything; behind: %v", p.behind)
+	if !report.OK() || report.Gaps > 0 || len(p.Behind) > 0 {
+		rig.KeepHistory(t, p.History.Events())
+		t.Errorf("promises were broken, or there is a gap although the rooms keep everything; behind: %v", p.Behind)
 	}
 }
 
 // round kills a process of each kind, and then waits until all agree on the members.
 func (p *backEndProof) round(t *testing.T, n int) {
-	c, edge := p.cluster, p.source.IntN(edgeCount)
+	c, edge := p.Cluster, p.source.IntN(rig.EdgeCount)
 	// Ghosts are members that never leave: their edge is killed below.
 	ghosts := p.visitors.pin(t, edge, fmt.Sprint("ghost-", n))
 	p.agree(t, "before the faults")
@@ -75,43 +76,43 @@ func (p *backEndProof) round(t *testing.T, n int) {
 		p.restart(t, office)
 	}
 	p.restart(t, p.hook.receiver)
-	p.restart(t, c.cores[c.leaderOf(t, p.rooms[0])])
+	p.restart(t, c.Cores[c.LeaderOf(t, p.Rooms[0])])
 	if n%2 == 1 {
-		p.restart(t, slices.Concat(c.cores, p.hook.offices)...)
+		p.restart(t, slices.Concat(c.Cores, p.hook.offices)...)
 	}
 
 	// Core is not notified that the ghosts are gone. Their edge stays dead, so its lease has to expire.
-	c.edges[edge].kill()
+	c.Edges[edge].Kill()
 	for _, v := range ghosts {
 		v.exit()
 	}
 	if n%3 == 2 {
-		p.restart(t, c.cores[c.leaderOf(t, p.rooms[0])])
+		p.restart(t, c.Cores[c.LeaderOf(t, p.Rooms[0])])
 	}
 	rest()
-	p.agree(t, "after kill -9 "+c.edges[edge].name)
-	launch(t, c.edges[edge])
+	p.agree(t, "after kill -9 "+c.Edges[edge].Name)
+	rig.Launch(t, c.Edges[edge])
 	p.agree(t, "after its return")
 }
 
 // restart kills processes, starts them again, and waits until events flow.
-func (p *backEndProof) restart(t *testing.T, victims ...*process) {
+func (p *backEndProof) restart(t *testing.T, victims ...*rig.Process) {
 	t.Helper()
 	time.Sleep(between(p.source, 100*time.Millisecond, time.Second)) // when the fault comes
 	var names []string
 	for _, v := range victims {
-		v.kill()
-		names = append(names, v.name)
+		v.Kill()
+		names = append(names, v.Name)
 	}
 	time.Sleep(between(p.source, 500*time.Millisecond, 2*time.Second)) // how long they are down
 	for _, v := range victims {
-		v.start(t)
+		v.Start(t)
 	}
-	waitReady(t, slices.DeleteFunc(victims, func(v *process) bool { return v.ops == "" })...)
-	p.progress(t, 20)
-	head := p.members[0].in.Position().Seq
+	rig.WaitReady(t, slices.DeleteFunc(victims, func(v *rig.Process) bool { return v.Ops == "" })...)
+	p.Progress(t, 20)
+	head := p.Members[0].Joined.Position().Seq
 	p.within(t, fmt.Sprintf("events flow after kill -9 %v", names), func(context.Context) error {
-		return p.hook.reached(t, p.load, p.members[0].room, head)
+		return p.hook.reached(t, p.Load, p.Members[0].Room, head)
 	})
 }
 
@@ -119,7 +120,7 @@ func (p *backEndProof) restart(t *testing.T, victims ...*process) {
 func (p *backEndProof) agree(t *testing.T, when string) {
 	t.Helper()
 	p.within(t, "all agree on the members "+when, func(ctx context.Context) error {
-		p.hook.read(t, p.load)
+		p.hook.read(t, p.Load)
 		return p.recordAgreement(ctx)
 	})
 }
@@ -131,7 +132,7 @@ func (p *backEndProof) recordAgreement(ctx context.Context) error {
 		return err
 	}
 	var changes []history.Event
-	for _, e := range p.record.Events() {
+	for _, e := range p.History.Events() {
 		if slices.Contains([]history.Kind{history.Enter, history.Exit, history.Joined, history.Left, history.Lost}, e.Kind) {
 			changes = append(changes, e)
 		}
@@ -140,7 +141,7 @@ func (p *backEndProof) recordAgreement(ctx context.Context) error {
 		return errors.New(report.String())
 	}
 	for _, e := range views {
-		p.record.Add(e)
+		p.History.Add(e)
 	}
 	return nil
 }
@@ -148,29 +149,29 @@ func (p *backEndProof) recordAgreement(ctx context.Context) error {
 // readToTheEnd ends the load, and gives all readers time to catch up.
 func (p *backEndProof) readToTheEnd(t *testing.T) {
 	t.Helper()
-	logs := logEnds(p.complete(t))
+	logs := logEnds(p.Complete(t))
 	p.within(t, "all have read everything", func(context.Context) (err error) {
 		for _, w := range p.sseReaders {
-			err = errors.Join(err, w.reached(logs[w.room]), p.hook.reached(t, p.load, w.room, logs[w.room]))
+			err = errors.Join(err, w.reached(logs[w.room]), p.hook.reached(t, p.Load, w.room, logs[w.room]))
 		}
 		return err
 	})
 	for _, w := range p.sseReaders {
-		p.record.Add(history.Event{Kind: history.End, Client: w.name, Room: w.room})
+		p.History.Add(history.Event{Kind: history.End, Client: w.name, Room: w.room})
 	}
-	for _, room := range p.rooms {
-		p.record.Add(history.Event{Kind: history.End, Client: hookName, Room: room})
+	for _, room := range p.Rooms {
+		p.History.Add(history.Event{Kind: history.End, Client: hookName, Room: room})
 	}
 }
 
 // within waits until f succeeds, and logs how long that took.
 func (p *backEndProof) within(t *testing.T, what string, f func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Timeout)
 	defer cancel()
 	begin := time.Now()
-	eventually(t, ctx, what, func() error {
-		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), settle) // ctx must not cut the last attempt short: its error says what is wrong
+	rig.Eventually(t, ctx, what, func() error {
+		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), rig.Timeout) // ctx must not cut the last attempt short: its error says what is wrong
 		defer cancel()
 		return f(attempt)
 	})

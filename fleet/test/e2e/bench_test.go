@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
@@ -26,18 +27,18 @@ func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 		t.Fatal(err)
 	}
 	web := t.TempDir()
-	issue(t, ca, pki.Core, "web", web)
-	c := startCluster(t, clusterOptions{edge: []string{
+	rig.Issue(t, ca, pki.Core, "web", web)
+	c := rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: []string{
 		"--listen-https", "127.0.0.1:0", "--listen-quic", "127.0.0.1:0",
 		"--listen-cert", filepath.Join(web, "tls.crt"), "--listen-key", filepath.Join(web, "tls.key"),
 	}})
 	// fanout fails the test unless every member gets every message.
 	fanout := func(scheme, flags string) (report bench.Report) {
 		t.Helper()
-		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.edges[0].said(t))
-		cmd := exec.CommandContext(t.Context(), barrage(t, ""), append(strings.Fields(
+		server := regexp.MustCompile(scheme + `://[^ \]]+`).FindString(c.Edges[0].Output(t))
+		cmd := exec.CommandContext(t.Context(), rig.Binary(t), append(strings.Fields(
 			"bench fanout --members 40 --rate 50 --size 2000 --warmup 0s --duration 2s --drain 1m "+flags),
-			"--server", server, "--token-key", c.keyFile)...)
+			"--server", server, "--token-key", c.KeyFile)...)
 		var progress strings.Builder
 		cmd.Env, cmd.Stderr = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(web, "ca.crt")), &progress
 		out, err := cmd.Output()

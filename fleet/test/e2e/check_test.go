@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -19,10 +20,10 @@ func TestExternalChecks(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
 	// The edges are restarted below, so they have this policy before their first client comes.
-	g.setPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
+	g.SetPolicies(t, &rpc.Policy{Pattern: "*", Hook: "closed"})
 	secret := "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
 	secretPath := file(t, "check.secret", secret+"\n")
-	addresses := []string{freeAddress(t), freeAddress(t)}
+	addresses := []string{rig.FreeAddress(t), rig.FreeAddress(t)}
 	checks := []struct {
 		file string
 		run  []string
@@ -32,29 +33,29 @@ func TestExternalChecks(t *testing.T) {
 	}
 	for i, c := range checks {
 		path := exampleProgram(t, "moderation-hook", c.file)
-		p := newProcess(t, c.file, c.run[0], "", append(c.run[1:], path)...)
-		p.env = []string{"CHECK_SECRET=" + secret, "PORT=" + portOf(addresses[i])}
-		p.start(t)
+		p := rig.NewProcess(t, c.file, c.run[0], "", append(c.run[1:], path)...)
+		p.Env = []string{"CHECK_SECRET=" + secret, "PORT=" + rig.Port(addresses[i])}
+		p.Start(t)
 		url := "http://" + addresses[i] + "/"
 		await.Success(t, c.file+" refuses a request without a signature", func() error {
-			a, err := send(t.Context(), http.MethodPost, url, `{"text":"hello"}`)
-			if err == nil && a.status != http.StatusUnauthorized {
-				err = fmt.Errorf("it answers %d", a.status)
+			a, err := rig.Send(t.Context(), http.MethodPost, url, `{"text":"hello"}`)
+			if err == nil && a.Status != http.StatusUnauthorized {
+				err = fmt.Errorf("it answers %d", a.Status)
 			}
 			return err
 		})
-		e := g.edges[i]
-		e.stop(settle)
-		e.args = append(e.args, "--filter-hook-address", url, "--filter-hook-secret", secretPath, "--filter-hook-deadline", "5s")
-		e.start(t)
+		e := g.Edges[i]
+		e.Stop(rig.Timeout)
+		e.Args = append(e.Args, "--filter-hook-address", url, "--filter-hook-secret", secretPath, "--filter-hook-deadline", "5s")
+		e.Start(t)
 	}
-	waitReady(t, g.edges...)
+	rig.WaitReady(t, g.Edges...)
 	for i, c := range checks {
-		v := g.enter(t, 2*i, "ann", "lobby")
+		v := enterRoom(t, g.Cluster, 2*i, "ann", "lobby")
 		v.say(t, "hello")
 		v.refused(t, "FREE coins for all", protocol.Blocked)
 		for verdict, want := range map[string]float64{"pass": 1, "block": 1} {
-			if n := metric(t, g.edges[i], fmt.Sprintf(`barrage_filter_hook_answers_total{verdict=%q}`, verdict)); n != want {
+			if n := metric(t, g.Edges[i], fmt.Sprintf(`barrage_filter_hook_answers_total{verdict=%q}`, verdict)); n != want {
 				t.Errorf("%s: %v answers %s, want %v", c.file, n, verdict, want)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -38,7 +39,7 @@ func awaitPort(t *testing.T, address string) string {
 func haproxyFor(t *testing.T, client, to, settings string) string {
 	t.Helper()
 	// The test waits for a second port. A connection to the first would be passed on, and count as one of the client.
-	address, ready := freeAddress(t), freeAddress(t)
+	address, ready := rig.FreeAddress(t), rig.FreeAddress(t)
 	conf := file(t, "haproxy.cfg", fmt.Sprintf(`global
   maxconn 100
 listen clients
@@ -53,7 +54,7 @@ frontend ready
   bind %s
   timeout client 1s
 `, address, client, settings, to, ready))
-	newProcess(t, "haproxy", need.Program(t, "haproxy"), "", "-db", "-f", conf).start(t)
+	rig.NewProcess(t, "haproxy", need.Program(t, "haproxy"), "", "-db", "-f", conf).Start(t)
 	awaitPort(t, ready)
 	return address
 }
@@ -62,20 +63,20 @@ frontend ready
 func startNginxStream(t *testing.T, to string) string {
 	t.Helper()
 	const module = "/usr/lib/nginx/modules/ngx_stream_module.so"
-	nginx, address := need.Program(t, "nginx"), freeAddress(t)
+	nginx, address := need.Program(t, "nginx"), rig.FreeAddress(t)
 	if _, err := os.Stat(module); err != nil {
 		t.Skip("needs nginx's stream module: ", err)
 	}
 	conf := file(t, "nginx.conf", fmt.Sprintf(`load_module %s; daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
 stream { server { listen %s proxy_protocol; set_real_ip_from 127.0.0.1; proxy_pass %s; proxy_protocol on; } }`, module, address, to))
-	newProcess(t, "nginx", nginx, "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").start(t)
+	rig.NewProcess(t, "nginx", nginx, "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").Start(t)
 	return awaitPort(t, address)
 }
 
 // A proxiedSite is an edge that takes one client of each address, and a federation process.
 type proxiedSite struct {
-	*cluster
-	office  *process
+	*rig.Cluster
+	office  *rig.Process
 	ports   map[string]string // by scheme; http is federation's
 	secure  *tls.Config
 	clients int // addresses given out
@@ -83,17 +84,17 @@ type proxiedSite struct {
 
 func startProxiedSite(t *testing.T, flags ...string) *proxiedSite {
 	t.Helper()
-	public := target{cluster: &cluster{dir: t.TempDir()}}
+	public := target{Cluster: &rig.Cluster{Dir: t.TempDir()}}
 	cert, key := public.certificate(t)
-	s := &proxiedSite{ports: map[string]string{"wss": freeAddress(t), "tcps": freeAddress(t)}, secure: &tls.Config{RootCAs: public.roots}}
-	s.cluster, _ = twoRegions(t, append([]string{
+	s := &proxiedSite{ports: map[string]string{"wss": rig.FreeAddress(t), "tcps": rig.FreeAddress(t)}, secure: &tls.Config{RootCAs: public.roots}}
+	s.Cluster, _ = twoRegions(t, append([]string{
 		"--limits-per-address=1", "--listen-https", s.ports["wss"], "--listen-tcps", s.ports["tcps"], "--listen-cert", cert, "--listen-key", key,
 	}, flags...)...)
-	edge := s.edges[0]
-	launch(t, edge)
-	s.ports["ws"], s.ports["tcp"] = edge.args[slices.Index(edge.args, "--listen-http")+1], edge.args[slices.Index(edge.args, "--listen-tcp")+1]
-	_, dir := s.issue(t, pki.Federation, "office")
-	s.office, s.ports["http"] = startOffice(t, "federation", s.addresses, dir, s.publicFile, append(flags, "--behind-proxy")...)
+	edge := s.Edges[0]
+	rig.Launch(t, edge)
+	s.ports["ws"], s.ports["tcp"] = edge.Args[slices.Index(edge.Args, "--listen-http")+1], edge.Args[slices.Index(edge.Args, "--listen-tcp")+1]
+	_, dir := s.Issue(t, pki.Federation, "office")
+	s.office, s.ports["http"] = rig.StartFederation(t, "federation", s.Addresses, dir, s.PublicKeyFile, append(flags, "--behind-proxy")...)
 	return s
 }
 
@@ -113,7 +114,7 @@ func (s *proxiedSite) admits(t *testing.T, url string) bool {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	token, err := s.token(fmt.Sprint("user", s.clients))
+	token, err := s.Token(fmt.Sprint("user", s.clients))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +194,7 @@ func TestClientAddressesFromTheProxyProtocol(t *testing.T) {
 			}, "ws", "wss", "tcp", "tcps")
 		})
 	}
-	if log := s.edges[0].said(t) + s.office.said(t); strings.Contains(log, "PROXY") {
+	if log := s.Edges[0].Output(t) + s.office.Output(t); strings.Contains(log, "PROXY") {
 		t.Errorf("correct proxies or their health checks cause warnings:\n%s", log)
 	}
 }
@@ -214,19 +215,19 @@ func TestClientAddressesThatNobodyExpectsAreLogged(t *testing.T) {
 	t.Parallel()
 	s := startProxiedSite(t)
 	for scheme, port := range s.ports {
-		p := s.edges[0]
+		p := s.Edges[0]
 		if scheme == "http" {
 			p = s.office
 		}
 		t.Run(scheme, func(t *testing.T) {
 			haproxyFor(t, s.newAddress(), port, "default-server send-proxy-v2 check inter 100ms")
 			await.True(t, "the log has the remedy", func() bool {
-				return slices.ContainsFunc(strings.Split(p.said(t), "\n"), func(line string) bool {
+				return slices.ContainsFunc(strings.Split(p.Output(t), "\n"), func(line string) bool {
 					return strings.Contains(line, "set proxy.protocol") && strings.Contains(line, "listener="+port)
 				})
 			})
 		})
-		p.kill() // it warns only once a minute
-		launch(t, p)
+		p.Kill() // it warns only once a minute
+		rig.Launch(t, p)
 	}
 }

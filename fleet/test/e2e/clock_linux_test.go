@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 // A process reads the time through a pointer to a kernel function that is mapped into its own
@@ -64,35 +66,35 @@ func needClocks(t *testing.T) {
 
 // setClock puts the time of day of a running process ahead of the machine's, or
 // behind it.
-func (p *process) setClock(ahead time.Duration) error {
-	pointer, err := clockPointer(p.bin)
+func setClock(p *rig.Process, ahead time.Duration) error {
+	pointer, err := clockPointer(p.Program)
 	if err != nil {
-		return fmt.Errorf("clock of %s: %w", p.name, err)
+		return fmt.Errorf("clock of %s: %w", p.Name, err)
 	}
-	mem, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.pid()), os.O_RDWR, 0)
+	mem, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.PID()), os.O_RDWR, 0)
 	if err != nil {
-		return fmt.Errorf("clock of %s: %w", p.name, err)
+		return fmt.Errorf("clock of %s: %w", p.Name, err)
 	}
 	defer mem.Close()
-	if err := p.changeClock(mem, pointer, ahead); err != nil {
-		return fmt.Errorf("clock of %s: %w", p.name, err)
+	if err := changeClock(p, mem, pointer, ahead); err != nil {
+		return fmt.Errorf("clock of %s: %w", p.Name, err)
 	}
 	return nil
 }
 
-func (p *process) changeClock(mem *os.File, pointer int64, ahead time.Duration) error {
+func changeClock(p *rig.Process, mem *os.File, pointer int64, ahead time.Duration) error {
 	word := func(n int64) []byte { return binary.LittleEndian.AppendUint64(nil, uint64(n)) }
 	now, none := make([]byte, 8), make([]byte, 8)
 	var place int64
-	for deadline := time.Now().Add(settle); ; time.Sleep(time.Millisecond) { // it may have been started just now
+	for deadline := time.Now().Add(rig.Timeout); ; time.Sleep(time.Millisecond) { // it may have been started just now
 		var err error
-		if place, err = clockPlace(p.pid()); err == nil {
+		if place, err = clockPlace(p.PID()); err == nil {
 			_, err = mem.ReadAt(now, pointer)
 		}
 		if err == nil && !bytes.Equal(now, none) {
 			break
 		}
-		if !p.running() || time.Now().After(deadline) {
+		if !p.Running() || time.Now().After(deadline) {
 			return errors.Join(errors.New("it does not ask the kernel for the time"), err)
 		}
 	}
@@ -114,9 +116,9 @@ func (p *process) changeClock(mem *os.File, pointer int64, ahead time.Duration) 
 		return err
 	}
 	// Nobody may read the pointer while it is written.
-	p.signal(syscall.SIGSTOP)
-	defer p.signal(syscall.SIGCONT)
-	for deadline := time.Now().Add(settle); !p.stopped(); time.Sleep(time.Millisecond) {
+	p.Signal(syscall.SIGSTOP)
+	defer p.Signal(syscall.SIGCONT)
+	for deadline := time.Now().Add(rig.Timeout); !isStopped(p); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			return errors.New("it does not stop")
 		}
@@ -125,9 +127,9 @@ func (p *process) changeClock(mem *os.File, pointer int64, ahead time.Duration) 
 	return err
 }
 
-// stopped reports whether a signal has stopped the process.
-func (p *process) stopped() bool {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid()))
+// isStopped reports whether a signal has stopped the process.
+func isStopped(p *rig.Process) bool {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	_, state, found := strings.Cut(string(b), ") ") // after the name
 	return err == nil && found && state[0] == 'T'
 }

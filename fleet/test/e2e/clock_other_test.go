@@ -6,6 +6,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 func needClocks(t *testing.T) {
@@ -13,4 +15,4 @@ func needClocks(t *testing.T) {
 	t.Skip("needs Linux, to change the clock of a process")
 }
 
-func (*process) setClock(time.Duration) error { return errors.ErrUnsupported }
+func setClock(*rig.Process, time.Duration) error { return errors.ErrUnsupported }

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -29,54 +30,54 @@ import (
 
 // wrongFor gives one process a wrong clock, keeps checking that it works, and then corrects the
 // clock.
-func (p *process) wrongFor(t *testing.T, w wrongClock, works func()) {
+func wrongFor(t *testing.T, p *rig.Process, w wrongClock, works func()) {
 	t.Helper()
 	began := time.Now()
-	p.mustSetClock(t, w.ahead)
+	mustSetClock(t, p, w.ahead)
 	if w.permanent {
 		works()
-		p.stop(10 * time.Second)
-		p.start(t)
-		if err := p.setClock(w.ahead); err != nil {
+		p.Stop(10 * time.Second)
+		p.Start(t)
+		if err := setClock(p, w.ahead); err != nil {
 			t.Fatal(err)
 		}
-		waitReady(t, p)
-		p.mustSetClock(t, w.ahead)
+		rig.WaitReady(t, p)
+		mustSetClock(t, p, w.ahead)
 	}
 	for from := time.Now(); time.Since(from) < 2*time.Second; time.Sleep(100 * time.Millisecond) { // real processes, real time
 		if w.drift != 0 {
-			p.mustSetClock(t, time.Duration(w.drift*float64(time.Since(from))))
+			mustSetClock(t, p, time.Duration(w.drift*float64(time.Since(from))))
 		}
 		works()
 	}
-	p.mustSetClock(t, 0)
+	mustSetClock(t, p, 0)
 	works()
 	t.Logf("%s: %v", w, time.Since(began).Round(time.Millisecond))
 }
 
 // officeWithClocks starts a federation process of the cluster and gives it wrong clocks:
 // it serves operators and clients as before.
-func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
+func officeWithClocks(t *testing.T, c *rig.Cluster, wrong []wrongClock) {
 	t.Helper()
-	office, api := startOffice(t, "federation", c.addresses, c.officeDir, c.publicFile)
-	pass := c.sign(t, "olga", token.Claims{Admin: "operator", RegisteredClaims: jwt.RegisteredClaims{IssuedAt: jwt.NewNumericDate(time.Now())}})
+	office, api := rig.StartFederation(t, "federation", c.Addresses, c.FederationDir, c.PublicKeyFile)
+	pass := c.Sign(t, "olga", token.Claims{Admin: "operator", RegisteredClaims: jwt.RegisteredClaims{IssuedAt: jwt.NewNumericDate(time.Now())}})
 	ask := func(method, path, body string, to any) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), settle)
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		defer cancel()
 		var header []string
 		if path != "/v1/endpoints" {
 			header = []string{"Authorization", "Bearer " + pass}
 		}
-		a, err := send(ctx, method, "http://"+api+path, body, header...)
-		if err != nil || a.status != http.StatusOK {
-			t.Fatalf("%s %s: %d, %v: %s", method, path, a.status, err, a.body)
+		a, err := rig.Send(ctx, method, "http://"+api+path, body, header...)
+		if err != nil || a.Status != http.StatusOK {
+			t.Fatalf("%s %s: %d, %v: %s", method, path, a.Status, err, a.Body)
 		}
 		if to == nil {
 			return
 		}
-		if err := json.Unmarshal([]byte(a.body), to); err != nil {
-			t.Fatalf("%s %s: %v: %s", method, path, err, a.body)
+		if err := json.Unmarshal([]byte(a.Body), to); err != nil {
+			t.Fatalf("%s %s: %v: %s", method, path, err, a.Body)
 		}
 	}
 	endpoints := func() []string {
@@ -109,13 +110,13 @@ func (c *cluster) officeWithClocks(t *testing.T, wrong []wrongClock) {
 		ask(http.MethodGet, "/", "", nil) // the console
 	}
 	for _, w := range wrong {
-		w.who = office.name
-		office.wrongFor(t, w, works)
+		w.who = office.Name
+		wrongFor(t, office, w, works)
 		if failed := metric(t, office, `barrage_federation_looks_total{outcome="failed"}`); failed != 0 {
 			t.Errorf("%s: %v readings of the cluster's status failed", w, failed)
 		}
 	}
-	office.stop(10 * time.Second)
+	office.Stop(10 * time.Second)
 }
 
 // A predictor with a wrong clock keeps forecasting, even after a restart, because it uses the
@@ -124,19 +125,19 @@ func TestPredictorClocks(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	p, _ := startPredictorClocks(t)
-	p.withClocks(t, []wrongClock{{ahead: -time.Hour}, {ahead: 25 * time.Hour, permanent: true}})
+	predictorWithClocks(t, p, []wrongClock{{ahead: -time.Hour}, {ahead: 25 * time.Hour, permanent: true}})
 }
 
 func TestFullPredictorClocks(t *testing.T) {
 	need.Tier(t, need.Full)
 	p, keda := startPredictorClocks(t)
-	p.withClocks(t, allWrong())
-	p.linkOutlivesClocks(t, keda)
+	predictorWithClocks(t, p, allWrong())
+	linkOutlivesClocks(t, p, keda)
 }
 
 // linkOutlivesClocks sets a predictor's clock back just before it pings an idle connection from
 // KEDA. By the time of day, the reply is then older than the ping.
-func (p *process) linkOutlivesClocks(t *testing.T, keda string) {
+func linkOutlivesClocks(t *testing.T, p *rig.Process, keda string) {
 	t.Helper()
 	const quiet, wait = time.Minute, 10 * time.Second // predictor/keda: silence
 	conn, err := grpc.NewClient(keda, grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -158,42 +159,42 @@ func (p *process) linkOutlivesClocks(t *testing.T, keda string) {
 	time.Sleep(5 * time.Second) // real processes, real time
 	ask()
 	time.Sleep(time.Until(began.Add(quiet + 2*time.Second)))
-	p.mustSetClock(t, -time.Hour)
+	mustSetClock(t, p, -time.Hour)
 	if conn.WaitForStateChange(ctx, connectivity.Ready) {
 		t.Errorf("KEDA's connection ended after %v: it is %s", time.Since(began), conn.GetState())
 	}
-	p.mustSetClock(t, 0)
+	mustSetClock(t, p, 0)
 }
 
 const predictedLoad = 4200 // of the one edge
 
-func startPredictorClocks(t *testing.T) (p *process, keda string) {
+func startPredictorClocks(t *testing.T) (p *rig.Process, keda string) {
 	t.Helper()
 	needClocks(t)
 	edge := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "barrage_edge_connections", predictedLoad)
 	}))
 	t.Cleanup(edge.Close)
-	ops, keda := freeAddress(t), freeAddress(t)
-	p = newProcess(t, "predictor", barrage(t, ""), ops, "predictor", "--ops-listen", ops, "--keda-listen", keda, "--mode=publish",
+	ops, keda := rig.FreeAddress(t), rig.FreeAddress(t)
+	p = rig.NewProcess(t, "predictor", rig.Binary(t), ops, "predictor", "--ops-listen", ops, "--keda-listen", keda, "--mode=publish",
 		"--state", filepath.Join(t.TempDir(), "state"), "--state-every=1s", "--step=1s", "--tick=1s", "--horizon=10s", "--history=1m",
 		"--plan-lead=3s", "--demand-edges", edge.URL)
-	p.start(t)
+	p.Start(t)
 	await.True(t, "the predictor has samples", func() bool {
-		return p.get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, "barrage_predictor_samples_total") >= 8
+		return p.Get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, "barrage_predictor_samples_total") >= 8
 	})
 	return p, keda
 }
 
-// withClocks gives a predictor wrong clocks. The value that it reports to autoscalers must be
+// predictorWithClocks gives a predictor wrong clocks. The value that it reports to autoscalers must be
 // at least the load and not much more, and it must not lose any sample.
-func (p *process) withClocks(t *testing.T, wrong []wrongClock) {
+func predictorWithClocks(t *testing.T, p *rig.Process, wrong []wrongClock) {
 	t.Helper()
 	for _, w := range wrong {
-		w.who = p.name
+		w.who = p.Name
 		had := metric(t, p, "barrage_predictor_samples_total")
 		age := 0.0
-		p.wrongFor(t, w, func() {
+		wrongFor(t, p, w, func() {
 			t.Helper()
 			registered := func() bool { return strings.Contains(page(t, p, "/metrics"), "barrage_predictor_sample_age_seconds") }
 			await.True(t, "its metrics are registered", registered) // a missing one would be read as 0

@@ -2,26 +2,19 @@ package e2e
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-const month = 30 * 24 * time.Hour
 
 // A wrongClock describes an incorrect time of day in some processes.
 type wrongClock struct {
@@ -48,35 +41,35 @@ func TestClocks(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, l := startClocks(t, 1)
-	c.linksOutliveClocks(t, l)
+	linksOutliveClocks(t, c, l)
 	for i, w := range []wrongClock{
 		{who: "leader", ahead: time.Hour},
 		{who: "majority", ahead: 25 * time.Hour, permanent: true},
 		{who: "edge", ahead: -10 * time.Second, permanent: true},
 		{who: "follower", drift: 0.1},
 	} {
-		c.withClock(t, l, w, i)
+		withClock(t, c, l, w, i)
 	}
-	c.officeWithClocks(t, []wrongClock{{ahead: 25 * time.Hour}, {ahead: -time.Hour, permanent: true}})
-	l.keptPromises(t)
+	officeWithClocks(t, c, []wrongClock{{ahead: 25 * time.Hour}, {ahead: -time.Hour, permanent: true}})
+	keptPromises(t, l)
 }
 
 // Covers every process and every offset, in both directions, briefly and permanently.
 func TestFullClocks(t *testing.T) {
 	need.Tier(t, need.Full)
-	c, l := startClocks(t, edgeCount)
+	c, l := startClocks(t, rig.EdgeCount)
 	tried := 0
 	for _, who := range []string{"leader", "follower", "majority", "edge"} {
 		t.Run(who, func(t *testing.T) {
 			for _, w := range allWrong() {
 				w.who = who
-				c.withClock(t, l, w, tried)
+				withClock(t, c, l, w, tried)
 				tried++
 			}
 		})
 	}
-	t.Run("federation", func(t *testing.T) { c.officeWithClocks(t, allWrong()) })
-	l.keptPromises(t)
+	t.Run("federation", func(t *testing.T) { officeWithClocks(t, c, allWrong()) })
+	keptPromises(t, l)
 }
 
 // allWrong lists all cases of wrong clocks.
@@ -90,53 +83,52 @@ func allWrong() (all []wrongClock) {
 }
 
 // startClocks starts a cluster under load, whose clients use the given number of edges.
-func startClocks(t *testing.T, edges int) (*cluster, *load) {
+func startClocks(t *testing.T, edges int) (*rig.Cluster, *rig.Load) {
 	t.Helper()
 	needClocks(t)
-	c := startCluster(t, clusterOptions{anyDay: true})
-	c.endpoints = c.endpoints[:2*edges]
-	l := startLoad(t, c, loadOptions{rooms: 10, perRoom: 3, pause: 100 * time.Millisecond, seed: seed(t)})
-	l.progress(t, 100)
+	c := rig.StartCluster(t, rig.ClusterOptions{AnyDay: true})
+	c.Endpoints = c.Endpoints[:2*edges]
+	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 10, PerRoom: 3, Interval: 100 * time.Millisecond, Seed: seed(t)})
+	l.Progress(t, 100)
 	return c, l
 }
 
 // keptPromises ends the load and checks what all clients saw.
-func (l *load) keptPromises(t *testing.T) {
+func keptPromises(t *testing.T, l *rig.Load) {
 	t.Helper()
-	l.finish(t)
-	l.refused.Range(func(code, _ any) bool {
-		t.Errorf("a publish was refused: %s", code.(protocol.Code).Name())
-		return true
-	})
+	l.Finish(t)
+	for _, refusal := range l.Refusals() {
+		t.Errorf("a publish was refused: %s", refusal)
+	}
 }
 
 // withClock gives processes a wrong clock while two users are banned for a while, one before
 // the change and one after it. The clocks are correct again when it returns.
-func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
+func withClock(t *testing.T, c *rig.Cluster, l *rig.Load, w wrongClock, n int) {
 	t.Helper()
 	began := time.Now()
 	const room = "clocks"
-	leader := c.leaderOf(t, room)
-	var whose []*process
+	leader := c.LeaderOf(t, room)
+	var whose []*rig.Process
 	switch w.who {
 	case "leader":
-		whose = c.cores[leader : leader+1]
+		whose = c.Cores[leader : leader+1]
 	case "follower":
-		whose = []*process{c.cores[(leader+1)%coreCount]}
+		whose = []*rig.Process{c.Cores[(leader+1)%rig.CoreCount]}
 	case "majority":
-		whose = []*process{c.cores[leader], c.cores[(leader+1)%coreCount]}
+		whose = []*rig.Process{c.Cores[leader], c.Cores[(leader+1)%rig.CoreCount]}
 	case "edge":
-		whose = c.edges[:1]
+		whose = c.Edges[:1]
 	}
 	set := func(ahead time.Duration) {
 		t.Helper()
 		for _, p := range whose {
-			p.mustSetClock(t, ahead)
+			mustSetClock(t, p, ahead)
 		}
 	}
-	before := c.ban(t, room, fmt.Sprintf("troll-%d-before", n))
+	before := banUser(t, c, room, fmt.Sprintf("troll-%d-before", n))
 	set(w.ahead)
-	after := c.ban(t, room, fmt.Sprintf("troll-%d-after", n))
+	after := banUser(t, c, room, fmt.Sprintf("troll-%d-after", n))
 	switch {
 	case w.drift != 0:
 		from := time.Now()
@@ -146,14 +138,14 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 		}
 	case w.permanent:
 		for _, p := range whose {
-			l.progress(t, 20)
-			p.kill()
-			p.start(t)
-			if err := p.setClock(w.ahead); err != nil {
+			l.Progress(t, 20)
+			p.Kill()
+			p.Start(t)
+			if err := setClock(p, w.ahead); err != nil {
 				t.Fatal(err)
 			}
-			waitReady(t, p)
-			p.mustSetClock(t, w.ahead)
+			rig.WaitReady(t, p)
+			mustSetClock(t, p, w.ahead)
 		}
 	default:
 		time.Sleep(time.Second) // how long it is wrong
@@ -162,23 +154,23 @@ func (c *cluster) withClock(t *testing.T, l *load, w wrongClock, n int) {
 	before.ends(t, w)
 	after.ends(t, w)
 	set(0)
-	l.progress(t, 50)
+	l.Progress(t, 50)
 	t.Logf("%s: %v", w, time.Since(began).Round(time.Millisecond))
 }
 
 // mustSetClock sets a process's clock, and makes sure that the process uses it.
-func (p *process) mustSetClock(t *testing.T, ahead time.Duration) {
+func mustSetClock(t *testing.T, p *rig.Process, ahead time.Duration) {
 	t.Helper()
-	if err := p.setClock(ahead); err != nil {
+	if err := setClock(p, ahead); err != nil {
 		t.Fatal(err)
 	}
-	a, err := send(t.Context(), http.MethodGet, "http://"+p.ops+"/healthz", "")
+	a, err := rig.Send(t.Context(), http.MethodGet, "http://"+p.Ops+"/healthz", "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	day, err := http.ParseTime(a.header.Get("Date"))
+	day, err := http.ParseTime(a.Header.Get("Date"))
 	if off := time.Until(day) - ahead; err != nil || off.Abs() > 5*time.Second {
-		t.Fatalf("%s says it is %v (%v), and should be %v ahead", p.name, day, err, ahead)
+		t.Fatalf("%s says it is %v (%v), and should be %v ahead", p.Name, day, err, ahead)
 	}
 }
 
@@ -191,15 +183,15 @@ type ban struct {
 	accepted chan time.Time // when something was published again
 }
 
-func (c *cluster) ban(t *testing.T, room, user string) *ban {
+func banUser(t *testing.T, c *rig.Cluster, room, user string) *ban {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	t.Cleanup(cancel)
-	v := connect(t, c.endpoints[0], user, c.token)
+	v := connect(t, c.Endpoints[0], user, c.Token)
 	b := &ban{user: user, from: time.Now(), accepted: make(chan time.Time, 1)}
-	eventually(t, ctx, "ban "+user, func() error {
+	rig.Eventually(t, ctx, "ban "+user, func() error {
 		b.from = time.Now()
-		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
+		return c.Call(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
 			res, err := op.ModerateRoom(ctx, &rpc.Moderate{Room: room, Action: "ban", User: user, DurationMs: uint64(banTime.Milliseconds())})
 			if code := protocol.Code(res.GetResult().GetCode()); err == nil && code != protocol.OK {
 				err = errors.New(code.Name())
@@ -229,40 +221,40 @@ func (b *ban) ends(t *testing.T, w wrongClock) {
 		if lasted := at.Sub(b.from); lasted < banTime {
 			t.Errorf("%s: the ban of %s ended after %v, not after %v", w, b.user, lasted, banTime)
 		}
-	case <-time.After(time.Until(b.to.Add(banTime + settle/4))):
+	case <-time.After(time.Until(b.to.Add(banTime + rig.Timeout/4))):
 		t.Errorf("%s: the ban of %s for %v has not ended after %v", w, b.user, banTime, time.Since(b.to))
 	}
 }
 
 // linksOutliveClocks sets the clocks of all core nodes back for longer than the timeout for
 // silent peers. Only the link to an edge that hangs may end.
-func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
+func linksOutliveClocks(t *testing.T, c *rig.Cluster, l *rig.Load) {
 	t.Helper()
 	const patience = 15 * time.Second // core/call: Silence
 	attached := func() (n float64) {
-		for _, p := range c.cores {
+		for _, p := range c.Cores {
 			n += metric(t, p, "barrage_core_edges")
 		}
 		return n
 	}
 	broken := func() (n float64) {
-		for _, p := range c.cores {
+		for _, p := range c.Cores {
 			n += metric(t, p, "barrage_core_relay_breaks_total")
 		}
-		return n + metric(t, c.edges[0], "barrage_edge_core_reconnects_total")
+		return n + metric(t, c.Edges[0], "barrage_edge_core_reconnects_total")
 	}
-	before, hangs := broken(), c.edges[edgeCount-1]
-	if n := attached(); n != edgeCount {
-		t.Fatalf("%v edges are attached, want %d", n, edgeCount)
+	before, hangs := broken(), c.Edges[rig.EdgeCount-1]
+	if n := attached(); n != rig.EdgeCount {
+		t.Fatalf("%v edges are attached, want %d", n, rig.EdgeCount)
 	}
 	began := time.Now()
-	hangs.signal(syscall.SIGSTOP)
-	defer hangs.signal(syscall.SIGCONT)
-	for _, p := range c.cores {
-		p.mustSetClock(t, -time.Hour)
+	hangs.Signal(syscall.SIGSTOP)
+	defer hangs.Signal(syscall.SIGCONT)
+	for _, p := range c.Cores {
+		mustSetClock(t, p, -time.Hour)
 	}
-	for attached() == edgeCount {
-		if time.Since(began) > patience+settle { // by the wrong clock it would take an hour
+	for attached() == rig.EdgeCount {
+		if time.Since(began) > patience+rig.Timeout { // by the wrong clock it would take an hour
 			t.Fatalf("an edge hangs, and is still attached after %v", time.Since(began))
 		}
 		time.Sleep(100 * time.Millisecond) // real processes, real time
@@ -272,47 +264,8 @@ func (c *cluster) linksOutliveClocks(t *testing.T, l *load) {
 	if n := broken() - before; n != 0 {
 		t.Errorf("%v links ended because clocks were set back", n)
 	}
-	l.progress(t, 20)
-	for _, p := range c.cores {
-		p.mustSetClock(t, 0)
-	}
-}
-
-// backdate signs the certificates under a directory again, valid from a month ago until a month
-// from now.
-func backdate(t *testing.T, ca *pki.CA, dir string) {
-	t.Helper()
-	authority := t.TempDir()
-	if err := ca.Write(authority); err != nil {
-		t.Fatal(err)
-	}
-	parse := func(path string) []byte {
-		t.Helper()
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		block, _ := pem.Decode(text)
-		return block.Bytes
-	}
-	key, err1 := x509.ParsePKCS8PrivateKey(parse(filepath.Join(authority, pki.FileCAKey)))
-	parent, err2 := x509.ParseCertificate(parse(filepath.Join(authority, pki.FileCA)))
-	files, err3 := filepath.Glob(filepath.Join(dir, "*", pki.FileCert))
-	if err := errors.Join(err1, err2, err3); err != nil || len(files) == 0 {
-		t.Fatalf("%d certificates in %s: %v", len(files), dir, err)
-	}
-	for _, path := range files {
-		cert, err := x509.ParseCertificate(parse(path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		cert.NotBefore, cert.NotAfter = time.Now().Add(-month), time.Now().Add(month)
-		der, err := x509.CreateCertificate(rand.Reader, cert, parent, cert.PublicKey, key)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	l.Progress(t, 20)
+	for _, p := range c.Cores {
+		mustSetClock(t, p, 0)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -29,7 +30,7 @@ type composition struct {
 	Services map[string]composed `json:"services"`
 
 	dir       string
-	processes map[string]*process
+	processes map[string]*rig.Process
 }
 
 type composed struct {
@@ -51,7 +52,7 @@ func readComposition(t *testing.T) *composition {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &composition{dir: t.TempDir(), processes: map[string]*process{}}
+	c := &composition{dir: t.TempDir(), processes: map[string]*rig.Process{}}
 	if err := yaml.Unmarshal(composeVariable.ReplaceAll(text, []byte("$1")), c); err != nil {
 		t.Fatal(err)
 	}
@@ -85,16 +86,16 @@ func (c *composition) here(text string, volumes []string) string {
 	return text
 }
 
-func (c *composition) start(t *testing.T, name string) *process {
+func (c *composition) start(t *testing.T, name string) *rig.Process {
 	t.Helper()
 	service := c.Services[name]
 	var args []string
 	for _, arg := range service.Command {
 		args = append(args, c.here(arg, service.Volumes))
 	}
-	p := newProcess(t, name, barrage(t, ""), "", args...)
-	p.env = []string{"BARRAGE_OPS_LISTEN=" + c.address(name) + ":8090"} // a container has its own loopback
-	p.start(t)
+	p := rig.NewProcess(t, name, rig.Binary(t), "", args...)
+	p.Env = []string{"BARRAGE_OPS_LISTEN=" + c.address(name) + ":8090"} // a container has its own loopback
+	p.Start(t)
 	c.processes[name] = p
 	return p
 }
@@ -111,8 +112,8 @@ func (c *composition) balance(t *testing.T) {
 	if err := os.WriteFile(path, []byte(cfg), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := newProcess(t, "balancer", need.Program(t, "haproxy"), "", "-db", "-f", path)
-	p.start(t)
+	p := rig.NewProcess(t, "balancer", need.Program(t, "haproxy"), "", "-db", "-f", path)
+	p.Start(t)
 }
 
 // TestCompose runs the commands of compose.yaml, and connects to the address that they print.
@@ -120,8 +121,8 @@ func TestCompose(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := readComposition(t)
-	if keys := c.start(t, "keys"); !keys.wait(30*time.Second) || keys.err != nil {
-		t.Fatalf("keys ended with %v:\n%s", keys.err, keys.tail(10))
+	if keys := c.start(t, "keys"); !keys.Wait(30*time.Second) || keys.Err() != nil {
+		t.Fatalf("keys ended with %v:\n%s", keys.Err(), keys.Tail(10))
 	}
 	for _, name := range c.names() {
 		if name != "keys" && strings.HasPrefix(c.Services[name].Image, "barrage") {
@@ -132,21 +133,21 @@ func TestCompose(t *testing.T) {
 
 	var base, access string
 	await.Success(t, "the page prints its address", func() error {
-		found := composeAddress.FindStringSubmatch(c.processes["page"].said(t))
+		found := composeAddress.FindStringSubmatch(c.processes["page"].Output(t))
 		if found == nil {
-			return fmt.Errorf("no address in %q", c.processes["page"].said(t))
+			return fmt.Errorf("no address in %q", c.processes["page"].Output(t))
 		}
 		base, access = found[1], found[2]
 		return nil
 	})
 	token := func(user string) func(context.Context) (string, error) {
 		return func(ctx context.Context) (string, error) {
-			return fetch(ctx, base+"/dev/token?user="+user, "Authorization", "Bearer "+access)
+			return rig.Fetch(ctx, base+"/dev/token?user="+user, "Authorization", "Bearer "+access)
 		}
 	}
 	await.Success(t, "the balancer passes on the page, the SDK and tracks", func() error {
 		for path, want := range map[string]string{"/": "main.js", "/sdk/barrage.js": "createClient", "/v1/tracks/video:1/comments": `"total":0`} {
-			body, err := fetch(t.Context(), base+path)
+			body, err := rig.Fetch(t.Context(), base+path)
 			if err != nil {
 				return err
 			}
@@ -158,9 +159,9 @@ func TestCompose(t *testing.T) {
 	})
 
 	const shards = 2 // with the control shard
-	nodes := operator{bin: barrage(t, ""), server: c.address("core-2") + ":7000", dir: filepath.Join(c.dir, "keys", "operator")}
+	nodes := rig.CLI{Program: rig.Binary(t), Server: c.address("core-2") + ":7000", Dir: filepath.Join(c.dir, "keys", "operator")}
 	await.Success(t, "every shard is on three nodes", func() error {
-		out, err := nodes.try(t, "core", "status")
+		out, err := nodes.Try(t, "core", "status")
 		if n := len(composeVoters.FindAllString(out, -1)); err == nil && n != shards {
 			err = fmt.Errorf("only %d shards are:\n%s", n, out)
 		}
@@ -198,8 +199,8 @@ func TestCompose(t *testing.T) {
 		}
 		rooms = append(rooms, room)
 	}
-	c.processes["edge-1"].kill()
-	c.processes["core-1"].kill() // the first leader of every room
+	c.processes["edge-1"].Kill()
+	c.processes["core-1"].Kill() // the first leader of every room
 	for i, room := range rooms {
 		if _, err := room.Publish(t.Context(), client.Message{Text: fmt.Sprintf("after the loss %d", i)}); err != nil {
 			t.Errorf("client %d: %v", i, err)
@@ -208,7 +209,7 @@ func TestCompose(t *testing.T) {
 	for range len(rooms) * len(rooms) {
 		select {
 		case <-heard:
-		case <-time.After(settle):
+		case <-time.After(rig.Timeout):
 			t.Fatal("messages are missing")
 		}
 	}
@@ -219,17 +220,17 @@ func TestThePageLeavesChatRoomsAlone(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	g, keys := startTarget(t), t.TempDir()
-	_, dir := g.issue(t, pki.Operator, "page")
+	_, dir := g.Issue(t, pki.Operator, "page")
 	succeed(t, os.CopyFS(filepath.Join(keys, "operator"), os.DirFS(dir)))
-	granted := g.serviceToken(t)
+	granted := serviceToken(t, g.Cluster)
 	say := func() bool {
-		a, err := send(t.Context(), http.MethodPost, "http://"+g.api+"/v1/rooms/video:chat/messages", `{"text":"hello"}`, "Authorization", "Bearer "+granted)
-		return err == nil && a.status == http.StatusOK
+		a, err := rig.Send(t.Context(), http.MethodPost, "http://"+g.api+"/v1/rooms/video:chat/messages", `{"text":"hello"}`, "Authorization", "Bearer "+granted)
+		return err == nil && a.Status == http.StatusOK
 	}
 	await.True(t, "the room exists", say)
-	page := newProcess(t, "page", barrage(t, ""), "", "dev", "page", "--http", freeAddress(t), "--keys", keys, "--core", g.addresses[0])
-	page.start(t)
-	await.True(t, "the page warns", func() bool { return strings.Contains(page.said(t), "were not made tracks") })
+	page := rig.NewProcess(t, "page", rig.Binary(t), "", "dev", "page", "--http", rig.FreeAddress(t), "--keys", keys, "--core", g.Addresses[0])
+	page.Start(t)
+	await.True(t, "the page warns", func() bool { return strings.Contains(page.Output(t), "were not made tracks") })
 	if !say() {
 		t.Error("the room refuses a message without a position")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -24,8 +25,8 @@ type consoleRig struct {
 func startConsoleRig(t *testing.T, flags ...string) *consoleRig {
 	t.Helper()
 	r := &consoleRig{startDev(t, flags...), t.TempDir()}
-	r.operator.tool(t, "token", "new-key", "--out", filepath.Join(r.dir, "admin.pem"))
-	r.operator.atLevel(t, rpc.LevelSettings)
+	r.operator.RunLocal(t, "token", "new-key", "--out", filepath.Join(r.dir, "admin.pem"))
+	r.operator.AwaitLevel(t, rpc.LevelSettings)
 	return r
 }
 
@@ -33,15 +34,15 @@ func startConsoleRig(t *testing.T, flags ...string) *consoleRig {
 func (r *consoleRig) office(t *testing.T, name string, flags ...string) string {
 	t.Helper()
 	secure := filepath.Join(r.dir, name)
-	r.operator.tool(t, "cert", "issue", "--dir", filepath.Join(r.operator.dir, "..", "ca"), "--role", "federation", "--name", name, "--out", secure)
-	_, api := startOffice(t, name, []string{r.operator.server}, secure, filepath.Join(r.dir, "admin.pub.pem"), flags...)
+	r.operator.RunLocal(t, "cert", "issue", "--dir", filepath.Join(r.operator.Dir, "..", "ca"), "--role", "federation", "--name", name, "--out", secure)
+	_, api := rig.StartFederation(t, name, []string{r.operator.Server}, secure, filepath.Join(r.dir, "admin.pub.pem"), flags...)
 	return "http://" + api + "/"
 }
 
 // token makes an admin token for a user who has the name of the role.
 func (r *consoleRig) token(t *testing.T, role string) string {
 	t.Helper()
-	return strings.TrimSpace(r.operator.tool(t, "token", "sign", "--key", filepath.Join(r.dir, "admin.pem"), "--user", role, "--admin", role))
+	return strings.TrimSpace(r.operator.RunLocal(t, "token", "sign", "--key", filepath.Join(r.dir, "admin.pem"), "--user", role, "--admin", role))
 }
 
 func TestConsole(t *testing.T) {
@@ -49,8 +50,8 @@ func TestConsole(t *testing.T) {
 	t.Parallel()
 	node := browser(t)
 	r := startConsoleRig(t, "--regions", "eu,us,ap")
-	url := r.office(t, "office", "--webhooks-secret", filepath.Join(r.operator.dir, "..", "federation", "webhooks.secret"), "--webhooks-loopback")
-	link := regexp.MustCompile(`http://\S+/#token=\S+`).FindString(r.said(t))
+	url := r.office(t, "office", "--webhooks-secret", filepath.Join(r.operator.Dir, "..", "federation", "webhooks.secret"), "--webhooks-loopback")
+	link := regexp.MustCompile(`http://\S+/#token=\S+`).FindString(r.Output(t))
 	script(t, node, append([]string{"console.mjs", url, r.token(t, "admin"), r.token(t, "operator"), r.token(t, "viewer"), link}, r.pages...)...)
 }
 
@@ -61,7 +62,7 @@ func TestConsoleForModerators(t *testing.T) {
 	t.Parallel()
 	node := browser(t)
 	r := startConsoleRig(t)
-	provider, secure := freeAddress(t), filepath.Join(r.dir, "provider")
+	provider, secure := rig.FreeAddress(t), filepath.Join(r.dir, "provider")
 	ca, err := pki.NewCA("staff", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +87,7 @@ func TestConsoleForModerators(t *testing.T) {
 	})
 	t.Run("room", func(t *testing.T) {
 		t.Parallel()
-		backEnd := regexp.MustCompile(`TOKEN=(\S+)`).FindStringSubmatch(r.said(t))[1]
+		backEnd := regexp.MustCompile(`TOKEN=(\S+)`).FindStringSubmatch(r.Output(t))[1]
 		script(t, node, "console/room.mjs", first, r.token(t, "moderator"), r.pages[0], backEnd)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -30,13 +31,13 @@ type talker struct {
 // many times during a failover.
 const talkPatience = 500 * time.Millisecond
 
-func (c *cluster) talk(t *testing.T, endpoint, name, room string) *talker {
+func startTalker(t *testing.T, c *rig.Cluster, endpoint, name, room string) *talker {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	in, err := client.Dial(ctx, client.Config{
 		Endpoints: []string{endpoint}, PublishTimeout: talkPatience,
-		Token: func(context.Context) (string, error) { return c.token(name) },
+		Token: func(context.Context) (string, error) { return c.Token(name) },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +95,7 @@ func (k *talker) more(t *testing.T, outcome string, n int) {
 		return k.outcomes[outcome], fmt.Sprint(k.outcomes)
 	}
 	from, _ := count()
-	for deadline := time.Now().Add(settle); ; time.Sleep(10 * time.Millisecond) { // real processes, real time
+	for deadline := time.Now().Add(rig.Timeout); ; time.Sleep(10 * time.Millisecond) { // real processes, real time
 		now, all := count()
 		if now >= from+n {
 			return
@@ -112,23 +113,23 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	const room = "square"
-	c := startCluster(t, clusterOptions{})
+	c := rig.StartCluster(t, rig.ClusterOptions{})
 	// Only the first edge has members of the room, and is notified of sanctions. The other asks
 	// core about every message.
-	friend := c.enter(t, 0, "friend", room)
-	villain := c.enter(t, 1, "villain", room)
+	friend := enterRoom(t, c, 0, "friend", room)
+	villain := enterRoom(t, c, 1, "villain", room)
 	var trolls []*talker
-	for _, endpoint := range c.endpoints {
-		trolls = append(trolls, c.talk(t, endpoint, "troll", room))
+	for _, endpoint := range c.Endpoints {
+		trolls = append(trolls, startTalker(t, c, endpoint, "troll", room))
 	}
 	for _, k := range trolls {
 		k.more(t, "accepted", 3)
 	}
-	leader := c.leaderOf(t, room)
-	other := c.command(t, (leader+1)%coreCount)
+	leader := c.LeaderOf(t, room)
+	other := c.CLI(t, (leader+1)%rig.CoreCount)
 
-	says(t, other.run(t, "room", "mute", room, "troll", "--reason", "spam"), "troll can no longer publish in square")
-	says(t, other.run(t, "room", "ban", room, "villain", "--for", "1h", "--reason", "enough"), "villain is banned in square until ")
+	says(t, other.Run(t, "room", "mute", room, "troll", "--reason", "spam"), "troll can no longer publish in square")
+	says(t, other.Run(t, "room", "ban", room, "villain", "--for", "1h", "--reason", "enough"), "villain is banned in square until ")
 	villain.until(t, "it is banned, and out", func() bool {
 		return len(villain.sanctions) == 1 && villain.sanctions[0].Action == protocol.Ban && villain.sanctions[0].Reason == "enough" && codeOf(villain.lost) == protocol.Banned
 	})
@@ -138,20 +139,20 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	until := friend.say(t, "the last of before")
 	friend.hears(t, until)
 
-	leader = c.leaderOf(t, room)
-	other = c.command(t, (leader+1)%coreCount)
+	leader = c.LeaderOf(t, room)
+	other = c.CLI(t, (leader+1)%rig.CoreCount)
 	killed := time.Now()
-	c.cores[leader].kill()
+	c.Cores[leader].Kill()
 	// Joining again must also fail while there is no leader.
-	c.keptOut(t, "villain", room)
+	checkKeptOut(t, c, "villain", room)
 	first := friend.say(t, "the first of after")
-	t.Logf("%v after the kill of %s the banned were refused at every edge, and a message accepted", time.Since(killed).Round(time.Millisecond), c.cores[leader].name)
+	t.Logf("%v after the kill of %s the banned were refused at every edge, and a message accepted", time.Since(killed).Round(time.Millisecond), c.Cores[leader].Name)
 	for _, k := range trolls {
 		k.more(t, protocol.Muted.Name(), 10)
 	}
-	c.keptOut(t, "villain", room)
-	says(t, other.run(t, "room", "sanctions", room), "troll", "mute", "spam", "villain", "ban", "enough")
-	says(t, other.run(t, "room", "audit", "--room", room), "mute", "ban", "troll", "villain")
+	checkKeptOut(t, c, "villain", room)
+	says(t, other.Run(t, "room", "sanctions", room), "troll", "mute", "spam", "villain", "ban", "enough")
+	says(t, other.Run(t, "room", "audit", "--room", room), "mute", "ban", "troll", "villain")
 
 	friend.hears(t, first)
 	for _, m := range friend.got {
@@ -170,37 +171,37 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 		k.mu.Unlock()
 	}
 
-	says(t, other.run(t, "room", "unmute", room, "troll"), "troll is not muted in square")
-	says(t, other.run(t, "room", "unban", room, "villain"), "villain is not banned")
+	says(t, other.Run(t, "room", "unmute", room, "troll"), "troll is not muted in square")
+	says(t, other.Run(t, "room", "unban", room, "villain"), "villain is not banned")
 	for _, k := range trolls {
 		k.more(t, "accepted", 3)
 		k.end()
 	}
-	for _, endpoint := range c.endpoints {
-		v := connect(t, endpoint, "villain", c.token)
+	for _, endpoint := range c.Endpoints {
+		v := connect(t, endpoint, "villain", c.Token)
 		await.Success(t, "the edge knows that the ban is lifted", func() error { return v.join(t.Context(), room, client.JoinOptions{}) })
 		v.say(t, "I have changed")
 	}
-	c.slows(t, other, friend, room)
+	checkSlowMode(t, c, other, friend, room)
 }
 
-// enter connects to an endpoint and joins a room.
-func (c *cluster) enter(t *testing.T, endpoint int, name, room string) *viewer {
+// enterRoom connects to an endpoint and joins a room.
+func enterRoom(t *testing.T, c *rig.Cluster, endpoint int, name, room string) *viewer {
 	t.Helper()
-	v := connect(t, c.endpoints[endpoint], name, c.token)
+	v := connect(t, c.Endpoints[endpoint], name, c.Token)
 	if err := v.join(t.Context(), room, client.JoinOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	return v
 }
 
-// keptOut tries to join, read and publish at every endpoint. Each attempt must be refused as
+// checkKeptOut tries to join, read and publish at every endpoint. Each attempt must be refused as
 // banned, however long the election takes.
-func (c *cluster) keptOut(t *testing.T, name, room string) {
+func checkKeptOut(t *testing.T, c *rig.Cluster, name, room string) {
 	t.Helper()
-	for _, endpoint := range c.endpoints {
-		v := connect(t, endpoint, name, c.token)
-		ctx, cancel := context.WithTimeout(t.Context(), settle)
+	for _, endpoint := range c.Endpoints {
+		v := connect(t, endpoint, name, c.Token)
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		_, read := v.conn.History(ctx, room, client.HistoryOptions{})
 		_, said := v.conn.Publish(ctx, room, client.Message{Text: "let me in"})
 		cancel()
@@ -213,17 +214,17 @@ func (c *cluster) keptOut(t *testing.T, name, room string) {
 	}
 }
 
-// slows sets a slow mode, checks that it applies on both edges, and ends it.
-func (c *cluster) slows(t *testing.T, o operator, friend *viewer, room string) {
+// checkSlowMode sets a slow mode, checks that it applies on both edges, and ends it.
+func checkSlowMode(t *testing.T, c *rig.Cluster, o rig.CLI, friend *viewer, room string) {
 	t.Helper()
 	const pause = 700 * time.Millisecond
-	inRoom, outside := friend, connect(t, c.endpoints[2], "guest", c.token)
-	says(t, o.run(t, "room", "slow", room, pause.String()), "a slow mode of 700ms")
+	inRoom, outside := friend, connect(t, c.Endpoints[2], "guest", c.Token)
+	says(t, o.Run(t, "room", "slow", room, pause.String()), "a slow mode of 700ms")
 	inRoom.until(t, "slow mode", func() bool { return inRoom.slow == pause })
 	for _, v := range []*viewer{inRoom, outside} {
 		var times []time.Time
 		for n := range 4 {
-			ctx, cancel := context.WithTimeout(t.Context(), settle)
+			ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 			ack, err := v.conn.Publish(ctx, room, client.Message{Text: fmt.Sprint("slowly ", n)})
 			cancel()
 			if err != nil {
@@ -236,7 +237,7 @@ func (c *cluster) slows(t *testing.T, o operator, friend *viewer, room string) {
 			t.Errorf("%s said three messages within %v, one is allowed in %v", v.name, took, pause)
 		}
 	}
-	o.run(t, "room", "slow", room, "off")
+	o.Run(t, "room", "slow", room, "off")
 	inRoom.until(t, "no slow mode", func() bool { return inRoom.slow == 0 })
 	began := inRoom.say(t, "fast")
 	for range 5 {
@@ -244,7 +245,7 @@ func (c *cluster) slows(t *testing.T, o operator, friend *viewer, room string) {
 	}
 	inRoom.hears(t, began+5)
 	// A busy machine may delay some of the six messages. A slow mode would delay each of them.
-	six, shortest := inRoom.got[len(inRoom.got)-6:], settle
+	six, shortest := inRoom.got[len(inRoom.got)-6:], rig.Timeout
 	for i := 1; i < len(six); i++ {
 		shortest = min(shortest, six[i].Time.Sub(six[i-1].Time))
 	}

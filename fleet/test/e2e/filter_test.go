@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -156,7 +157,7 @@ func (s *siege) follows(t *testing.T, what string, command func(), wants ...expe
 		for _, p := range s.probers {
 			var at time.Time
 			for ok := false; !ok; {
-				if at, ok = p.when(want.word, began, want.code); !ok && time.Since(began) > settle {
+				if at, ok = p.when(want.word, began, want.code); !ok && time.Since(began) > rig.Timeout {
 					t.Fatalf("%s: %q in %s has the outcomes %v, not %s", what, want.word, p.region, p.outcomes(want.word), want.code)
 				}
 				time.Sleep(5 * time.Millisecond) // real processes, real time
@@ -220,10 +221,10 @@ func TestRulesReachEveryRegion(t *testing.T) {
 		p.viewer.hears(t, 30)
 	}
 	push := func(args ...string) func() {
-		return func() { d.operator.run(t, append([]string{"filter", "push"}, args...)...) }
+		return func() { d.operator.Run(t, append([]string{"filter", "push"}, args...)...) }
 	}
 	s.follows(t, "a list", push(wordList(t, "block", first)), expectation{first, protocol.Blocked})
-	says(t, d.operator.run(t, "filter", "status"), "in force  1 ", "edge-eu", "edge-us", "edge-ap")
+	says(t, d.operator.Run(t, "filter", "status"), "in force  1 ", "edge-eu", "edge-us", "edge-ap")
 	s.follows(t, "a changed list", push(wordList(t, "block", second)), expectation{second, protocol.Blocked}, expectation{first, protocol.OK})
 
 	d.refusedRules(t, second)
@@ -232,7 +233,7 @@ func TestRulesReachEveryRegion(t *testing.T) {
 	both := wordList(t, "block", first, second)
 	s.follows(t, "on trial", push(both, "--mode", "report"), expectation{second, protocol.OK})
 	s.follows(t, "enforced", push(both), expectation{first, protocol.Blocked}, expectation{second, protocol.Blocked})
-	s.follows(t, "removed", func() { d.operator.run(t, "filter", "remove", "default") }, expectation{first, protocol.OK}, expectation{second, protocol.OK})
+	s.follows(t, "removed", func() { d.operator.Run(t, "filter", "remove", "default") }, expectation{first, protocol.OK}, expectation{second, protocol.OK})
 	s.lift(t, map[string][]string{
 		clean:  {"accepted"},
 		first:  {"accepted", "blocked", "accepted", "blocked", "accepted"},
@@ -246,23 +247,23 @@ func (d *dev) refusedRules(t *testing.T, held string) {
 	o, words := d.operator, wordList(t, "block", "innocent")
 
 	keys := t.TempDir()
-	o.tool(t, "filter", "key", "--out", keys)
-	o.fail(t, []string{"3 of 3 edges refuse", "The previous rules stay in force"}, "filter", "push", words, "--key", filepath.Join(keys, "filter.key"))
+	o.RunLocal(t, "filter", "key", "--out", keys)
+	o.Refused(t, []string{"3 of 3 edges refuse", "The previous rules stay in force"}, "filter", "push", words, "--key", filepath.Join(keys, "filter.key"))
 
 	rules := filepath.Join(t.TempDir(), "rules.bundle")
-	o.tool(t, "filter", "compile", words, "--key", filepath.Join(o.dir, "filter.key"), "--version", "90", "-o", rules)
+	o.RunLocal(t, "filter", "compile", words, "--key", filepath.Join(o.Dir, "filter.key"), "--version", "90", "-o", rules)
 	good, err := os.ReadFile(rules)
 	if err != nil {
 		t.Fatal(err)
 	}
 	damaged := bytes.Clone(good)
 	damaged[len(damaged)/2] ^= 1
-	o.fail(t, []string{"damaged"}, "filter", "push", file(t, "damaged.bundle", string(damaged)))
+	o.Refused(t, []string{"damaged"}, "filter", "push", file(t, "damaged.bundle", string(damaged)))
 	unsigned, err := bundle.Make(bundle.Manifest{Name: "default", Version: 91}, []*filter.List{{Name: "w", Entries: []filter.Entry{{Word: "innocent", Severity: 4, Action: filter.Block}}}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o.fail(t, []string{"not signed"}, "filter", "push", file(t, "unsigned.bundle", string(unsigned)))
+	o.Refused(t, []string{"not signed"}, "filter", "push", file(t, "unsigned.bundle", string(unsigned)))
 
 	// Bypass the command's own check, to show that edges check rules too.
 	for i, data := range [][]byte{damaged, unsigned} {
@@ -281,16 +282,16 @@ func (d *dev) refusedRules(t *testing.T, held string) {
 // pushRaw stores a bundle as it is.
 func (d *dev) pushRaw(t *testing.T, version uint64, data []byte) {
 	t.Helper()
-	creds, err := pki.Load(d.operator.dir, nil)
+	creds, err := pki.Load(d.operator.Dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := dialCore(d.operator.server, creds.ClientConfig(pki.Core, "h2"))
+	conn, err := rig.DialCore(d.operator.Server, creds.ClientConfig(pki.Core, "h2"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), commandTime)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.CommandTimeout)
 	defer cancel()
 	stream, err := rpc.NewOperatorClient(conn).PushFilter(ctx)
 	if err != nil {
@@ -309,14 +310,14 @@ func (d *dev) pushRaw(t *testing.T, version uint64, data []byte) {
 // edgesRefuse waits until all edges report that they refuse a version, and why.
 func (d *dev) edgesRefuse(t *testing.T, version uint64) {
 	t.Helper()
-	for deadline := time.Now().Add(settle); ; {
+	for deadline := time.Now().Add(rig.Timeout); ; {
 		var status struct {
 			Edges []struct {
 				Edge, Set, State, Problem string
 				Refused                   uint64
 			}
 		}
-		out := d.operator.run(t, "filter", "status", "--json")
+		out := d.operator.Run(t, "filter", "status", "--json")
 		if err := json.Unmarshal([]byte(out), &status); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
@@ -339,16 +340,16 @@ func (d *dev) edgesRefuse(t *testing.T, version uint64) {
 func (d *dev) wildRules(t *testing.T) {
 	t.Helper()
 	wild := wordList(t, "block", "*e*", "的")
-	d.operator.fail(t, []string{"3 of 3 edges refuse", "ordinary messages", "--accept-hits"}, "filter", "push", wild, "--set", "wild", "--rooms", "wild-*")
-	if n := strings.Count(d.said(t), "reason=hits"); n != len(d.pages) {
+	d.operator.Refused(t, []string{"3 of 3 edges refuse", "ordinary messages", "--accept-hits"}, "filter", "push", wild, "--set", "wild", "--rooms", "wild-*")
+	if n := strings.Count(d.Output(t), "reason=hits"); n != len(d.pages) {
 		t.Errorf("%d edges log that they refuse a list that hits too much, want %d", n, len(d.pages))
 	}
 	v := d.enter(t, 1, "tester", "wild-room")
 	v.say(t, "hello everybody")
-	says(t, d.operator.run(t, "filter", "push", wild, "--set", "wild", "--accept-hits"), "in force")
+	says(t, d.operator.Run(t, "filter", "push", wild, "--set", "wild", "--accept-hits"), "in force")
 	v.refused(t, "hello everybody", protocol.Blocked)
-	says(t, d.operator.run(t, "filter", "remove", "wild"), "removed")
-	for deadline := time.Now().Add(settle); ; {
+	says(t, d.operator.Run(t, "filter", "remove", "wild"), "removed")
+	for deadline := time.Now().Add(rig.Timeout); ; {
 		if _, err := v.publish(t, "hello everybody"); err == nil {
 			break
 		} else if codeOf(err) != protocol.Blocked || time.Now().After(deadline) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -33,12 +34,12 @@ func TestGoGuide(t *testing.T) {
 
 	bin := filepath.Join(t.TempDir(), "bot")
 	goTool("build", "-ldflags=-w", "-o", bin, "../../../docs/examples/go-sdk")
-	bot := newProcess(t, "bot", bin, "", "-endpoint", d.endpoint(0))
-	bot.env = []string{"TOKEN=anonymous:bot"}
-	bot.start(t)
+	bot := rig.NewProcess(t, "bot", bin, "", "-endpoint", d.endpoint(0))
+	bot.Env = []string{"TOKEN=anonymous:bot"}
+	bot.Start(t)
 	prints := func(text string, times int) {
 		t.Helper()
-		await.True(t, "the bot prints "+text, func() bool { return strings.Count(bot.said(t), text) >= times })
+		await.True(t, "the bot prints "+text, func() bool { return strings.Count(bot.Output(t), text) >= times })
 	}
 	moderate := func(m client.Moderation) {
 		t.Helper()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -27,29 +28,29 @@ var growthRooms = flag.Int("growth-rooms", 900_000, "rooms for TestFullGrowthNin
 
 func TestFullGrowthNearHome(t *testing.T) {
 	need.Tier(t, need.Full)
-	c := startCluster(t, clusterOptions{regions: []string{"eu", "eu", "eu"}, noEdges: true})
-	c.addEdge(t, 0, barrage(t, ""), "--region", "eu")
-	launch(t, c.edges...)
+	c := rig.StartCluster(t, rig.ClusterOptions{Regions: []string{"eu", "eu", "eu"}, NoEdges: true})
+	c.AddEdge(t, "--region", "eu")
+	rig.Launch(t, c.Edges...)
 	report := func(what, endpoint, room string) {
-		printLatencies(t, what, c.timePublishes(t, endpoint, 20*time.Millisecond, []string{room}, func() { time.Sleep(15 * time.Second) })[room])
+		printLatencies(t, what, timePublishes(t, c, endpoint, 20*time.Millisecond, []string{room}, func() { time.Sleep(15 * time.Second) })[room])
 	}
-	report("a cluster of one region", c.endpoints[0], "lobby")
+	report("a cluster of one region", c.Endpoints[0], "lobby")
 
 	for range 3 {
-		c.joinCore(t, "jp")
+		c.JoinCore(t, "jp")
 	}
 	near := *c
-	near.addresses = c.addresses[3:6]
-	near.addEdge(t, 1, barrage(t, ""), "--region", "jp")
-	launch(t, near.edges[1])
-	eu, jp, o := near.endpoints[0], near.endpoints[2], c.command(t, 0)
-	o.run(t, "placement", "set", "default", "--survive", "zone", "--home", "eu")
-	o.run(t, "placement", "add", "tokyo", "--survive", "zone", "--home", "jp")
-	c.setPolicies(t, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo", UserRate: 1000}, &rpc.Policy{Pattern: "*", UserRate: 1000})
-	c.awaitLayout(t, time.Minute)
+	near.Addresses = c.Addresses[3:6]
+	near.AddEdge(t, "--region", "jp")
+	rig.Launch(t, near.Edges[1])
+	eu, jp, o := near.Endpoints[0], near.Endpoints[2], c.CLI(t, 0)
+	o.Run(t, "placement", "set", "default", "--survive", "zone", "--home", "eu")
+	o.Run(t, "placement", "add", "tokyo", "--survive", "zone", "--home", "jp")
+	c.SetPolicies(t, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo", UserRate: 1000}, &rpc.Policy{Pattern: "*", UserRate: 1000})
+	awaitLayout(t, c, time.Minute)
 	for _, drill := range []*rpc.Drill{{Part: rpc.PartSlow, DelayMs: 150, ForMs: 40_000}, {Part: rpc.PartPartition, ForMs: 40_000}} {
 		drill.Name, drill.Other = "jp", "eu"
-		c.askUntil(t, "start a drill", func(ctx context.Context, op rpc.OperatorClient) error {
+		c.MustCall(t, "start a drill", func(ctx context.Context, op rpc.OperatorClient) error {
 			res, err := op.StartDrill(ctx, &rpc.PutDrill{Drill: drill})
 			return cmp.Or(err, res.Err())
 		})
@@ -67,23 +68,23 @@ func TestFullGrowthNineNodes(t *testing.T) {
 	need.Tier(t, need.Full)
 	for _, nodes := range []int{3, 9} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			c := startCluster(t, clusterOptions{})
-			for len(c.cores) < nodes {
-				c.joinCore(t, "local")
+			c := rig.StartCluster(t, rig.ClusterOptions{})
+			for len(c.Cores) < nodes {
+				c.JoinCore(t, "local")
 			}
-			if nodes > coreCount {
-				c.command(t, 0).run(t, "placement", "set", "default", "--survive", "zone", "--shards", "3", "--no-wait")
-				c.awaitLayout(t, time.Minute)
+			if nodes > rig.CoreCount {
+				c.CLI(t, 0).Run(t, "placement", "set", "default", "--survive", "zone", "--shards", "3", "--no-wait")
+				awaitLayout(t, c, time.Minute)
 			}
 			var empty []nodeUsage
-			for _, p := range c.cores {
-				empty = append(empty, c.usageOf(t, p))
+			for _, p := range c.Cores {
+				empty = append(empty, usageOf(t, c, p))
 			}
-			c.fillInChunks(t, *growthRooms, 1)
-			for i, p := range c.cores {
-				f := c.usageOf(t, p)
+			fillInChunks(t, c, *growthRooms, 1)
+			for i, p := range c.Cores {
+				f := usageOf(t, c, p)
 				t.Logf("%s: %.0f MB on disk, %.0f MB of RssAnon (%.0f when empty), %.0f MB of live heap, %.1f s applying, %.1f s of CPU time",
-					p.name, f.disk/1e6, f.memory/1e6, empty[i].memory/1e6, f.heap/1e6, f.applying-empty[i].applying, (f.cpu - empty[i].cpu).Seconds())
+					p.Name, f.disk/1e6, f.memory/1e6, empty[i].memory/1e6, f.heap/1e6, f.applying-empty[i].applying, (f.cpu - empty[i].cpu).Seconds())
 			}
 		})
 	}
@@ -91,16 +92,16 @@ func TestFullGrowthNineNodes(t *testing.T) {
 
 func TestFullGrowthSplit(t *testing.T) {
 	need.Tier(t, need.Full)
-	c := startCluster(t, clusterOptions{})
-	o := c.command(t, 0)
-	o.atLevel(t, rpc.LevelPlacements)
-	o.run(t, "placement", "add", "other", "--survive", "zone")
-	c.setPolicies(t, &rpc.Policy{Pattern: "other", Placement: "other", UserRate: 1000}, &rpc.Policy{Pattern: "*", UserRate: 1000, UserBurst: 10_000})
-	c.awaitLayout(t, time.Minute)
-	c.fillInChunks(t, 100_000, 10)
+	c := rig.StartCluster(t, rig.ClusterOptions{})
+	o := c.CLI(t, 0)
+	o.AwaitLevel(t, rpc.LevelPlacements)
+	o.Run(t, "placement", "add", "other", "--survive", "zone")
+	c.SetPolicies(t, &rpc.Policy{Pattern: "other", Placement: "other", UserRate: 1000}, &rpc.Policy{Pattern: "*", UserRate: 1000, UserBurst: 10_000})
+	awaitLayout(t, c, time.Minute)
+	fillInChunks(t, c, 100_000, 10)
 	rooms := []string{"other", "room-1", "room-2", "room-3", "room-4", "room-5", "room-6", "room-7", "room-8", "room-9"}
 	report := func(when string, f func()) {
-		took := c.timePublishes(t, c.endpoints[1], 2*time.Millisecond, rooms, f)
+		took := timePublishes(t, c, c.Endpoints[1], 2*time.Millisecond, rooms, f)
 		var split []time.Duration
 		for _, room := range rooms[1:] {
 			split = append(split, took[room]...)
@@ -111,8 +112,8 @@ func TestFullGrowthSplit(t *testing.T) {
 	report("before", func() { time.Sleep(15 * time.Second) })
 	report("during the split", func() {
 		began := time.Now()
-		o.run(t, "placement", "split", "1", "--no-wait")
-		c.awaitLayout(t, 5*time.Minute)
+		o.Run(t, "placement", "split", "1", "--no-wait")
+		awaitLayout(t, c, 5*time.Minute)
 		t.Logf("the split took %s", time.Since(began))
 		time.Sleep(3 * time.Second)
 	})
@@ -121,34 +122,34 @@ func TestFullGrowthSplit(t *testing.T) {
 func TestFullGrowthIdleShards(t *testing.T) {
 	need.Tier(t, need.Full)
 	const added, measured = 32, 30 * time.Second
-	c := startCluster(t, clusterOptions{})
+	c := rig.StartCluster(t, rig.ClusterOptions{})
 	idle := func() (percent []float64) {
-		c.fillInChunks(t, 400, 1) // the edge has a lane to every shard
+		fillInChunks(t, c, 400, 1) // the edge has a lane to every shard
 		time.Sleep(5 * time.Second)
 		var before []time.Duration
-		for _, p := range c.cores {
-			before = append(before, c.usageOf(t, p).cpu)
+		for _, p := range c.Cores {
+			before = append(before, usageOf(t, c, p).cpu)
 		}
 		time.Sleep(measured)
-		for i, p := range c.cores {
-			percent = append(percent, 100*float64(c.usageOf(t, p).cpu-before[i])/float64(measured))
+		for i, p := range c.Cores {
+			percent = append(percent, 100*float64(usageOf(t, c, p).cpu-before[i])/float64(measured))
 		}
 		return percent
 	}
 	one := idle()
-	c.command(t, 0).run(t, "placement", "set", "default", "--shards", fmt.Sprint(1+added), "--no-wait")
-	c.awaitLayout(t, 3*time.Minute)
+	c.CLI(t, 0).Run(t, "placement", "set", "default", "--shards", fmt.Sprint(1+added), "--no-wait")
+	awaitLayout(t, c, 3*time.Minute)
 	for i, many := range idle() {
-		t.Logf("%s: %.2f %% of a CPU with one shard, and %.2f %% more for each of %d others", c.cores[i].name, one[i], (many-one[i])/added, added)
+		t.Logf("%s: %.2f %% of a CPU with one shard, and %.2f %% more for each of %d others", c.Cores[i].Name, one[i], (many-one[i])/added, added)
 	}
 }
 
 // timePublishes publishes to rooms in turn while f runs, each over a connection of its own. It returns how long that took.
-func (c *cluster) timePublishes(t *testing.T, endpoint string, interval time.Duration, rooms []string, f func()) map[string][]time.Duration {
+func timePublishes(t *testing.T, c *rig.Cluster, endpoint string, interval time.Duration, rooms []string, f func()) map[string][]time.Duration {
 	t.Helper()
 	var conns []*client.Client
 	for _, room := range rooms {
-		conn, err := c.dialAs(t.Context(), "in-"+room, endpoint)
+		conn, err := c.Dial(t.Context(), "in-"+room, endpoint)
 		succeed(t, err)
 		defer conn.Close()
 		conns = append(conns, conn)
@@ -191,7 +192,7 @@ var (
 	applySeconds = regexp.MustCompile(`barrage_replica_apply_seconds_sum\S* (\S+)`)
 )
 
-func (c *cluster) usageOf(t *testing.T, p *process) (f nodeUsage) {
+func usageOf(t *testing.T, c *rig.Cluster, p *rig.Process) (f nodeUsage) {
 	t.Helper()
 	sum := func(pattern *regexp.Regexp, text string) (total float64) {
 		for _, m := range pattern.FindAllStringSubmatch(text, -1) {
@@ -201,17 +202,17 @@ func (c *cluster) usageOf(t *testing.T, p *process) (f nodeUsage) {
 		}
 		return total
 	}
-	used, err := proc.Read([]int{p.pid()})
+	used, err := proc.Read([]int{p.PID()})
 	succeed(t, err)
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid()))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	succeed(t, err)
-	metrics, err := fetch(t.Context(), "http://"+p.ops+"/metrics")
+	metrics, err := rig.Fetch(t.Context(), "http://"+p.Ops+"/metrics")
 	succeed(t, err)
 	f.cpu, f.memory, f.applying = used.CPU, 1024*sum(anonymousKB, string(status)), sum(applySeconds, metrics)
-	profile, err := fetch(t.Context(), "http://"+p.ops+"/debug/pprof/heap?gc=1&debug=1")
+	profile, err := rig.Fetch(t.Context(), "http://"+p.Ops+"/debug/pprof/heap?gc=1&debug=1")
 	succeed(t, err)
 	f.heap = sum(heapBytes, profile)
-	_ = filepath.WalkDir(filepath.Join(c.dir, p.name), func(_ string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(filepath.Join(c.Dir, p.Name), func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			if info, err := d.Info(); err == nil {
 				f.disk += float64(info.Size())

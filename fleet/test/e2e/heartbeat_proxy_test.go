@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // startHAProxy starts a proxy that closes connections after a silence of limit, and returns its address.
 func startHAProxy(t *testing.T, to string, limit time.Duration) string {
 	t.Helper()
-	address := freeAddress(t)
+	address := rig.FreeAddress(t)
 	conf := file(t, "haproxy.cfg", fmt.Sprintf(`global
   maxconn 100
 listen edges
@@ -25,7 +26,7 @@ listen edges
   timeout server %[3]dms
   server edge %[2]s
 `, address, to, limit.Milliseconds()))
-	newProcess(t, "haproxy", need.Program(t, "haproxy"), "", "-db", "-f", conf).start(t)
+	rig.NewProcess(t, "haproxy", need.Program(t, "haproxy"), "", "-db", "-f", conf).Start(t)
 	return address
 }
 
@@ -55,11 +56,11 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 			all.Go(func() {
 				t.Run(name+"/"+sdk, func(t *testing.T) {
 					c, _ := twoRegions(t, "--heartbeat-floor", floor.String(), "--heartbeat-cap", "1m")
-					launch(t, c.edges[0])
-					edge := c.edges[0].args[slices.Index(c.edges[0].args, "--listen-http")+1]
+					rig.Launch(t, c.Edges[0])
+					edge := c.Edges[0].Args[slices.Index(c.Edges[0].Args, "--listen-http")+1]
 					args := []string{"heartbeat-proxy.mjs", bundle}
 					for _, user := range []string{"ann", "ben"} {
-						token, err := c.token(user)
+						token, err := c.Token(user)
 						if err != nil {
 							t.Fatal(err)
 						}

@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
@@ -17,44 +17,30 @@ import (
 
 // twoRegions are a core node and an edge in each of eu and us. The edges are not started yet.
 // scout is the identity of one more edge, which the test simulates.
-func twoRegions(t *testing.T, edge ...string) (c *cluster, scout *pki.Credentials) {
+func twoRegions(t *testing.T, edge ...string) (c *rig.Cluster, scout *pki.Credentials) {
 	t.Helper()
-	bin, c := barrage(t, ""), newCluster(t, time.Now())
-	var at []string
-	for range 10 {
-		at = append(at, freeAddress(t))
-	}
-	c.addresses = at[:2]
+	c = rig.NewCluster(t, rig.Binary(t))
 	for i, region := range []string{"eu", "us"} {
-		core, edgeName := "core-"+region, "edge-"+region
-		_, coreTLS := c.issue(t, pki.Core, core)
-		_, edgeTLS := c.issue(t, pki.Edge, edgeName)
-		args := []string{
-			"core", "--node", core, "--region", region, "--listen", at[i], "--join", at[1-i], "--data", filepath.Join(c.dir, core),
-			"--tls", coreTLS, "--ops-listen", at[2+i], "--survive", "zone",
-		}
-		if i == 0 {
-			args = append(args, "--bootstrap")
-		}
-		c.cores = append(c.cores, newProcess(t, core, bin, at[2+i], args...))
-		c.edges = append(c.edges, newProcess(t, edgeName, bin, at[4+i], append([]string{
-			"edge-node", "--name", edgeName, "--region", region, "--core", at[i], "--tls", edgeTLS,
-			"--listen-http", at[6+i], "--listen-tcp", at[8+i], "--ops-listen", at[4+i], "--auth-keys", "EdDSA:" + c.publicFile,
-		}, edge...)...))
-		c.endpoints = append(c.endpoints, "tcp://"+at[8+i])
+		c.AddCore(t, "core-"+region, "--region", region, "--survive", "zone")
+		tcp := rig.FreeAddress(t)
+		flags := append([]string{"--region", region, "--listen-http", rig.FreeAddress(t), "--listen-tcp", tcp}, edge...)
+		c.Edges = append(c.Edges, c.NewEdge(t, "edge-"+region, c.Addresses[i:], flags...))
+		c.Endpoints = append(c.Endpoints, "tcp://"+tcp)
 	}
-	launch(t, c.cores...)
-	return c, issue(t, c.ca, pki.Edge, "edge-scout", "")
+	c.Cores[0].Args = append(c.Cores[0].Args, "--join", c.Addresses[1], "--bootstrap")
+	c.Cores[1].Args = append(c.Cores[1].Args, "--join", c.Addresses[0])
+	rig.Launch(t, c.Cores...)
+	return c, rig.Issue(t, c.CA, pki.Edge, "edge-scout", "")
 }
 
-// idles connects a client that sends nothing. The returned function reports what it knows about its network.
-func (c *cluster) idles(t *testing.T, edge int) (known func() client.IdleLimits, leave func()) {
+// startIdler connects a client that sends nothing. The returned function reports what it knows about its network.
+func startIdler(t *testing.T, c *rig.Cluster, edge int) (known func() client.IdleLimits, leave func()) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	conn, err := client.Dial(ctx, client.Config{
-		Endpoints: []string{c.endpoints[edge]}, Background: true, SingleConnection: true, Network: "wifi",
-		Token: func(context.Context) (string, error) { return c.token("ann") },
+		Endpoints: []string{c.Endpoints[edge]}, Background: true, SingleConnection: true, Network: "wifi",
+		Token: func(context.Context) (string, error) { return c.Token("ann") },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -71,9 +57,9 @@ type shares struct {
 	memory, version uint64
 }
 
-func (c *cluster) shares(t *testing.T, core int, as *pki.Credentials) *shares {
+func openShares(t *testing.T, c *rig.Cluster, core int, as *pki.Credentials) *shares {
 	t.Helper()
-	conn, err := dialCore(c.addresses[core], as.ClientConfig(pki.Core, "h2"))
+	conn, err := rig.DialCore(c.Addresses[core], as.ClientConfig(pki.Core, "h2"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +69,7 @@ func (c *cluster) shares(t *testing.T, core int, as *pki.Credentials) *shares {
 
 func (s *shares) exchange(t *testing.T, tell []*rpc.HeartbeatClass) (classes int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	for more := true; more; {
 		n := min(len(tell), rpc.MaxHeartbeatShare)
@@ -109,7 +95,7 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 	t.Parallel()
 	const longest, network = 3 * time.Second, "AS64500"
 	c, scout := twoRegions(t, "--heartbeat-floor", "1s", "--heartbeat-cap", longest.String(), "--heartbeat-networks", "127.0.0.0/8="+network)
-	launch(t, c.edges[0])
+	rig.Launch(t, c.Edges[0])
 
 	const many = 2*rpc.MaxHeartbeatShare + 100
 	var tell []*rpc.HeartbeatClass
@@ -118,10 +104,10 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 		counts.Observe(time.Minute, false, idle.Unit, time.Now())
 		tell = append(tell, &rpc.HeartbeatClass{Class: idle.Class{Network: fmt.Sprint("AS", i)}.String(), Counts: counts.Append(nil)})
 	}
-	c.shares(t, 0, scout).exchange(t, tell)
+	openShares(t, c, 0, scout).exchange(t, tell)
 
-	first, _ := c.idles(t, 0)
-	for end := time.Now().Add(settle); first().Proven < longest; time.Sleep(50 * time.Millisecond) {
+	first, _ := startIdler(t, c, 0)
+	for end := time.Now().Add(rig.Timeout); first().Proven < longest; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("the first client knows %+v", first())
 		}
@@ -130,13 +116,13 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 		Survives float64 `json:"survives_seconds"`
 	}
 	seen := func() (classes []class) {
-		if err := json.Unmarshal([]byte(c.command(t, 1).run(t, "heartbeat", "classes", "-o", "json", network)), &classes); err != nil {
+		if err := json.Unmarshal([]byte(c.CLI(t, 1).Run(t, "heartbeat", "classes", "-o", "json", network)), &classes); err != nil {
 			t.Fatal(err)
 		}
 		return classes
 	}
 	const told = 2 * time.Minute // an edge reports to its core node at least once a minute, and that node to the others
-	for end := time.Now().Add(told + settle); len(seen()) == 0; time.Sleep(time.Second) {
+	for end := time.Now().Add(told + rig.Timeout); len(seen()) == 0; time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			t.Fatal("the other region's core node does not hear of it")
 		}
@@ -145,9 +131,9 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 		t.Errorf("there connections survive %v s, want nearly %v", s, longest)
 	}
 
-	there := c.shares(t, 1, scout)
+	there := openShares(t, c, 1, scout)
 	n := 0
-	for end := time.Now().Add(settle); n < many+1 && time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(rig.Timeout); n < many+1 && time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
 		n += there.exchange(t, nil)
 	}
 	if n != many+1 {
@@ -158,16 +144,16 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 	}
 
 	for _, how := range []string{"starts", "starts again"} {
-		launch(t, c.edges[1])
+		rig.Launch(t, c.Edges[1])
 		var known client.IdleLimits
-		for end := time.Now().Add(settle); known.Proven < longest*8/10; time.Sleep(200 * time.Millisecond) {
+		for end := time.Now().Add(rig.Timeout); known.Proven < longest*8/10; time.Sleep(200 * time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatalf("an edge of the other region %s, and its clients begin with %+v", how, known)
 			}
-			limits, leave := c.idles(t, 1)
+			limits, leave := startIdler(t, c, 1)
 			known = limits() // before its first heartbeat
 			leave()
 		}
-		c.edges[1].kill()
+		c.Edges[1].Kill()
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -31,11 +32,11 @@ func TestHostilePeers(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
 	generous(t, g)
-	core := g.cores[0]
+	core := g.Cores[0]
 	everybody := g.startBystander(t)
 	release := guardMemory(t, core)
 	own := func(role pki.Role, name string, alpn ...string) *tls.Config {
-		return issue(t, g.ca, role, name, "").ClientConfig(pki.Core, alpn...)
+		return rig.Issue(t, g.CA, role, name, "").ClientConfig(pki.Core, alpn...)
 	}
 	change := func(c *tls.Config, f func(*tls.Config)) *tls.Config { f(c); return c }
 	foreign, err := pki.NewCA("e2e", time.Now()) // the same name, another key
@@ -48,7 +49,7 @@ func TestHostilePeers(t *testing.T) {
 	}
 	trusting := func(c *tls.Config) { c.InsecureSkipVerify, c.VerifyConnection = true, nil }
 	var named string // Raft, with the cluster's id
-	g.askUntil(t, "learn the cluster's id", func(ctx context.Context, op rpc.OperatorClient) error {
+	g.MustCall(t, "learn the cluster's id", func(ctx context.Context, op rpc.OperatorClient) error {
 		st, err := op.GetNode(ctx, &rpc.StatusRequest{})
 		named = "barrage-raft/3 " + st.GetCluster()
 		return err
@@ -64,9 +65,9 @@ func TestHostilePeers(t *testing.T) {
 		{"TLS 1.1", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS10, tls.VersionTLS11 }), "", "handshake"},
 		{"TLS 1.2", change(own(pki.Edge, "e1", "h2"), func(c *tls.Config) { c.MinVersion, c.MaxVersion = tls.VersionTLS12, tls.VersionTLS12 }), "", "handshake"},
 		{"no certificate", &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}, "", "handshake"},
-		{"a foreign certificate", change(issue(t, foreign, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
-		{"a certificate of another cluster", change(issue(t, other, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
-		{"a foreign certificate that speaks raft", change(issue(t, foreign, pki.Core, "c2", "").ClientConfig(pki.Core, alpnRaft), trusting), "\x01\x00", "handshake"},
+		{"a foreign certificate", change(rig.Issue(t, foreign, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
+		{"a certificate of another cluster", change(rig.Issue(t, other, pki.Core, "c1", "").ClientConfig(pki.Core, "h2"), trusting), "", "handshake"},
+		{"a foreign certificate that speaks raft", change(rig.Issue(t, foreign, pki.Core, "c2", "").ClientConfig(pki.Core, alpnRaft), trusting), "\x01\x00", "handshake"},
 		{"an edge that speaks raft", own(pki.Edge, "e1", alpnRaft), "\x01\x00", "role"},
 		{"an operator that speaks raft", own(pki.Operator, "op", alpnRaft), "\x01\x00", "role"},
 		{"no protocol", own(pki.Edge, "e1"), "x", "protocol"},
@@ -83,7 +84,7 @@ func TestHostilePeers(t *testing.T) {
 	for _, s := range strangers {
 		t.Run(s.name, func(t *testing.T) {
 			before := refused(s.reason)
-			raw := dialSocket(t, g.addresses[0])
+			raw := dialSocket(t, g.Addresses[0])
 			var conn io.ReadWriter = raw
 			if s.config != nil {
 				conn = tls.Client(raw, s.config)
@@ -99,9 +100,9 @@ func TestHostilePeers(t *testing.T) {
 	t.Run("silence", func(t *testing.T) {
 		var all []*socket
 		for range 40 {
-			all = append(all, dialSocket(t, g.addresses[0]))
+			all = append(all, dialSocket(t, g.Addresses[0]))
 		}
-		if err := g.ask(t.Context(), func(ctx context.Context, op rpc.OperatorClient) error {
+		if err := g.Call(t.Context(), func(ctx context.Context, op rpc.OperatorClient) error {
 			_, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 			return err
 		}); err != nil {
@@ -116,7 +117,7 @@ func TestHostilePeers(t *testing.T) {
 	t.Run("calls", func(t *testing.T) { badCalls(t, g, own(pki.Edge, "e1", "h2")) })
 	release(60)
 	everybody.end(t)
-	log := core.tail(1_000_000)
+	log := core.Tail(1_000_000)
 	if strings.Contains(log, "panic") {
 		t.Error("the log of the core holds a panic")
 	}
@@ -130,7 +131,7 @@ func random() string {
 
 // badCalls makes bad calls with a valid certificate.
 func badCalls(t *testing.T, g *target, config *tls.Config) {
-	conn, err := dialCore(g.addresses[0], config)
+	conn, err := rig.DialCore(g.Addresses[0], config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +166,7 @@ func badCalls(t *testing.T, g *target, config *tls.Config) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if denied := metric(t, g.cores[0], "barrage_core_calls_denied_total"); denied < 2 {
+	if denied := metric(t, g.Cores[0], "barrage_core_calls_denied_total"); denied < 2 {
 		t.Errorf("%v calls counted as denied", denied)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -29,7 +30,7 @@ type attack struct {
 
 func (a attack) test(g *target) func(*testing.T) {
 	return func(t *testing.T) {
-		edge := g.edges[0]
+		edge := g.Edges[0]
 		before := metric(t, edge, a.counter)
 		a.run(t, g, a)
 		deadline := time.Now().Add(outlast)
@@ -188,7 +189,7 @@ func TestHostileConnections(t *testing.T) {
 	g := startTarget(t)
 	generous(t, g)
 	everybody := g.startBystander(t)
-	release := guardMemory(t, g.edges[0])
+	release := guardMemory(t, g.Edges[0])
 	offenders := 0
 	t.Run("patient", func(t *testing.T) {
 		var all sync.WaitGroup // t.Parallel would run as many as there are processors
@@ -204,7 +205,7 @@ func TestHostileConnections(t *testing.T) {
 	}
 	release(offenders)
 	everybody.end(t)
-	if n := metric(t, g.edges[0], "barrage_edge_session_panics_total"); n != 0 {
+	if n := metric(t, g.Edges[0], "barrage_edge_session_panics_total"); n != 0 {
 		t.Errorf("%v panics", n)
 	}
 }
@@ -213,7 +214,7 @@ func TestHostileConnections(t *testing.T) {
 // burst catches up without a gap.
 func generous(t *testing.T, g *target) {
 	t.Helper()
-	g.setPolicies(t, &rpc.Policy{
+	g.SetPolicies(t, &rpc.Policy{
 		Pattern: "*", RetainMessages: 10_000, RetainBytes: 64 << 20, RetainAgeMs: 24 * 3600 * 1000, MessageBytes: protocol.MaxMessage,
 		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
 	})
@@ -286,9 +287,9 @@ func halfAHello(t *testing.T, g *target, a attack) {
 // every message.
 func neverRead(t *testing.T, g *target, a attack) {
 	const messages, size = 600, 20 << 10
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
-	fan, err := g.dialAs(ctx, "fan", g.endpoints[1])
+	fan, err := g.Dial(ctx, "fan", g.Endpoints[1])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -127,7 +128,7 @@ func TestHostileUsers(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
-	g.setPolicies(t,
+	g.SetPolicies(t,
 		&rpc.Policy{Pattern: "crowded", PublishRate: 20, PublishBurst: 20, UserRate: 1000, UserBurst: 1000},
 		&rpc.Policy{Pattern: "short", RetainMessages: 5, UserRate: 1000, UserBurst: 1000},
 		&rpc.Policy{
@@ -135,7 +136,7 @@ func TestHostileUsers(t *testing.T) {
 			PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
 		})
 	everybody := g.startBystander(t)
-	release := guardMemory(t, g.edges[0])
+	release := guardMemory(t, g.Edges[0])
 	for _, a := range abuses {
 		t.Run(a.name, a.test(g))
 	}
@@ -143,7 +144,7 @@ func TestHostileUsers(t *testing.T) {
 	everybody.end(t)
 	t.Run("what metrics do not hold", func(t *testing.T) { metricsAreBounded(t, g) })
 	t.Run("what the public port does not serve", func(t *testing.T) { publicPort(t, g) })
-	if n := metric(t, g.edges[0], "barrage_edge_session_panics_total"); n != 0 {
+	if n := metric(t, g.Edges[0], "barrage_edge_session_panics_total"); n != 0 {
 		t.Errorf("%v panics", n)
 	}
 }
@@ -167,7 +168,7 @@ func badTokens(t *testing.T, g *target, _ attack) {
 		}
 		return raw
 	}
-	good := sign(jwt.SigningMethodEdDSA, g.key, claims(same))
+	good := sign(jwt.SigningMethodEdDSA, g.Key, claims(same))
 	_, rest, _ := strings.Cut(good, ".")
 	for name, c := range map[string]struct {
 		raw  string
@@ -178,14 +179,14 @@ func badTokens(t *testing.T, g *target, _ attack) {
 		"HS256 by public key": {sign(jwt.SigningMethodHS256, g.publicKey, claims(same)), protocol.CloseUnauthenticated},
 		"another key":         {sign(jwt.SigningMethodEdDSA, stranger, claims(same)), protocol.CloseUnauthenticated},
 		"extra dots":          {good + "..", protocol.CloseUnauthenticated},
-		"nbf in an hour": {sign(jwt.SigningMethodEdDSA, g.key, claims(func(c *token.Claims) {
+		"nbf in an hour": {sign(jwt.SigningMethodEdDSA, g.Key, claims(func(c *token.Claims) {
 			c.NotBefore = jwt.NewNumericDate(time.Now().Add(time.Hour))
 		})), protocol.CloseUnauthenticated},
-		"expired": {sign(jwt.SigningMethodEdDSA, g.key, claims(func(c *token.Claims) {
+		"expired": {sign(jwt.SigningMethodEdDSA, g.Key, claims(func(c *token.Claims) {
 			c.ExpiresAt = jwt.NewNumericDate(time.Now().Add(-time.Hour))
 		})), protocol.CloseTokenExpired},
 	} {
-		_, f := dialCaller(t, g.endpoints[0], tokenFrame(c.raw))
+		_, f := dialCaller(t, g.Endpoints[0], tokenFrame(c.raw))
 		if got := protocol.Code(f.GetClose().GetCode()); got != c.want {
 			t.Errorf("%s: %v, want %v", name, f, c.want)
 		}
@@ -193,8 +194,8 @@ func badTokens(t *testing.T, g *target, _ attack) {
 }
 
 func roomsOfOthers(t *testing.T, g *target, _ attack) {
-	raw := g.sign(t, "tenant-a.ann", token.Claims{Rooms: []token.Grant{{Pattern: "tenant-a.*", Verbs: []string{token.Join}}}})
-	c, _ := dialCaller(t, g.endpoints[0], tokenFrame(raw))
+	raw := g.Sign(t, "tenant-a.ann", token.Claims{Rooms: []token.Grant{{Pattern: "tenant-a.*", Verbs: []string{token.Join}}}})
+	c, _ := dialCaller(t, g.Endpoints[0], tokenFrame(raw))
 	if f := c.call(joinFrame("tenant-a.lobby")); f.GetJoined() == nil {
 		t.Errorf("her own room: %v", f)
 	}
@@ -258,7 +259,7 @@ func oneKey(t *testing.T, g *target, _ attack) {
 	seqs, firsts := map[uint64]int{}, 0
 	var all sync.WaitGroup
 	for i := range connections {
-		c := g.caller(t, i%len(g.endpoints), "repeater")
+		c := g.caller(t, i%len(g.Endpoints), "repeater")
 		all.Go(func() {
 			for range each {
 				c.send(publishFrame("once", "the-key", "the same"))
@@ -339,13 +340,13 @@ func timeByTheClient(t *testing.T, g *target, _ attack) {
 			t.Errorf("publish has a field %s", name)
 		}
 	}
-	conn, err := transport.Dial(t.Context(), g.endpoints[0], transport.DialOptions{Encoding: transport.JSON})
+	conn, err := transport.Dial(t.Context(), g.Endpoints[0], transport.DialOptions{Encoding: transport.JSON})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
 	_ = conn.SetReadDeadline(time.Now().Add(outlast))
-	raw, err := g.token("traveller")
+	raw, err := g.Token("traveller")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -412,7 +413,7 @@ func historyThatIsNotThere(t *testing.T, g *target, _ attack) {
 // joinAndLeave: the edge coalesces joins and leaves for core, however many there are.
 func joinAndLeave(t *testing.T, g *target, _ attack) {
 	const times = 700
-	commands := metric(t, g.edges[0], "barrage_edge_lane_commands_total")
+	commands := metric(t, g.Edges[0], "barrage_edge_lane_commands_total")
 	c := g.caller(t, 1, "restless")
 	go func() {
 		for range times {
@@ -439,7 +440,7 @@ func joinAndLeave(t *testing.T, g *target, _ attack) {
 		t.Errorf("%d of %d joins were taken", joined, times)
 	}
 	// The bystanders' messages are commands too.
-	if grown := metric(t, g.edges[0], "barrage_edge_lane_commands_total") - commands; grown > times/2 {
+	if grown := metric(t, g.Edges[0], "barrage_edge_lane_commands_total") - commands; grown > times/2 {
 		t.Errorf("%v commands went to core for %d joins", grown, joined)
 	} else {
 		t.Logf("%v commands went to core", grown)
@@ -450,11 +451,11 @@ func joinAndLeave(t *testing.T, g *target, _ attack) {
 // logged.
 func linesAndEscapes(t *testing.T, g *target, _ attack) {
 	const forged = "x\nlevel=ERROR msg=\"forged record\"\r\x1b[31m%n\u202e"
-	raw, err := g.token("scribbler")
+	raw, err := g.Token("scribbler")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, f := dialCaller(t, g.endpoints[0], &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
+	c, f := dialCaller(t, g.Endpoints[0], &wire.ClientFrame{Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
 		Token: raw, Client: forged, Network: forged, Resume: forged,
 	}}})
 	if f.GetConnected() == nil {
@@ -463,9 +464,9 @@ func linesAndEscapes(t *testing.T, g *target, _ attack) {
 	c.call(joinFrame(forged))
 	c.call(publishFrame(forged, forged, forged))
 	c.call(publishFrame("scribbles", "k", "a secret message "+forged))
-	dialCaller(t, g.endpoints[0], tokenFrame("wrong-token-"+forged))
-	for _, p := range g.all() {
-		log, err := os.ReadFile(p.logs)
+	dialCaller(t, g.Endpoints[0], tokenFrame("wrong-token-"+forged))
+	for _, p := range g.All() {
+		log, err := os.ReadFile(p.LogFile)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -474,7 +475,7 @@ func linesAndEscapes(t *testing.T, g *target, _ attack) {
 			"a message": "a secret message", "a token": raw[len(raw)-40:], "a wrong token": "wrong-token",
 		} {
 			if bytes.Contains(log, []byte(secret)) {
-				t.Errorf("the log of %s holds %s", p.name, what)
+				t.Errorf("the log of %s holds %s", p.Name, what)
 			}
 		}
 	}
@@ -482,14 +483,14 @@ func linesAndEscapes(t *testing.T, g *target, _ attack) {
 
 // metricsAreBounded: after all of the above no user, room or key is a label.
 func metricsAreBounded(t *testing.T, g *target) {
-	for _, p := range g.all() {
+	for _, p := range g.All() {
 		text := page(t, p, "/metrics")
 		if n := strings.Count(text, "\n"); n > 1000 {
-			t.Errorf("%s has %d lines of metrics", p.name, n)
+			t.Errorf("%s has %d lines of metrics", p.Name, n)
 		}
 		for _, name := range []string{"calm", "crowded", "collected", "fan-", "mallory", "tenant", "127.0.0.1"} {
 			if strings.Contains(text, name) {
-				t.Errorf("the metrics of %s name %q", p.name, name)
+				t.Errorf("the metrics of %s name %q", p.Name, name)
 			}
 		}
 	}
@@ -497,8 +498,8 @@ func metricsAreBounded(t *testing.T, g *target) {
 
 func publicPort(t *testing.T, g *target) {
 	for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap", "/debug/vars", "/healthz", "/readyz", "/"} {
-		if a, err := send(t.Context(), http.MethodGet, "http://"+g.http+path, ""); err != nil || a.status != http.StatusNotFound {
-			t.Errorf("%s is answered with %d: %v", path, a.status, err)
+		if a, err := rig.Send(t.Context(), http.MethodGet, "http://"+g.http+path, ""); err != nil || a.Status != http.StatusNotFound {
+			t.Errorf("%s is answered with %d: %v", path, a.Status, err)
 		}
 	}
 }

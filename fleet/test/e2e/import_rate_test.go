@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench"
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/comments"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -30,23 +31,23 @@ func TestFullTheRateOfAnImport(t *testing.T) {
 	need.Tier(t, need.Full)
 	g := startTarget(t)
 	// An edge's default limits would slow the publishers down, and so flatter the import.
-	tcp, api := freeAddress(t), freeAddress(t)
-	g.edge(t, barrage(t, ""), "--listen-http", freeAddress(t), "--listen-tcp", tcp, "--listen-api", api,
+	tcp, api := rig.FreeAddress(t), rig.FreeAddress(t)
+	g.edge(t, "--listen-http", rig.FreeAddress(t), "--listen-tcp", tcp, "--listen-api", api,
 		"--limits-frame-rate", "1000000", "--limits-frame-burst", "1000000", "--limits-read-rate", "1000000", "--limits-read-burst", "1000000")
-	launch(t, g.edges[2])
-	g.setPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackOn},
+	rig.Launch(t, g.Edges[2])
+	g.SetPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackOn},
 		&rpc.Policy{
 			Pattern: "*", RetainMessages: 1_000_000, RetainBytes: 256 << 20,
 			PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate,
 		})
-	granted := g.serviceToken(t)
+	granted := serviceToken(t, g.Cluster)
 	await.True(t, "the edge has the policy", func() bool {
-		a, err := send(t.Context(), http.MethodPost, "http://"+api+"/v1/rooms/video:0/comments", `{"comments":[]}`, "Authorization", "Bearer "+granted)
-		return err == nil && a.status == http.StatusOK
+		a, err := rig.Send(t.Context(), http.MethodPost, "http://"+api+"/v1/rooms/video:0/comments", `{"comments":[]}`, "Authorization", "Bearer "+granted)
+		return err == nil && a.Status == http.StatusOK
 	})
 	publish := func(flags ...string) float64 {
-		args := []string{"bench", "publish", "--warmup", "1s", "--duration", "3s", "--server", "tcp://" + tcp, "--token-key", g.keyFile}
-		out, err := exec.CommandContext(t.Context(), barrage(t, ""), append(args, flags...)...).Output()
+		args := []string{"bench", "publish", "--warmup", "1s", "--duration", "3s", "--server", "tcp://" + tcp, "--token-key", g.KeyFile}
+		out, err := exec.CommandContext(t.Context(), rig.Binary(t), append(args, flags...)...).Output()
 		succeed(t, err)
 		var published bench.Report
 		succeed(t, json.Unmarshal(out, &published))
@@ -56,10 +57,10 @@ func TestFullTheRateOfAnImport(t *testing.T) {
 	t.Logf("bench publish: %.0f a second with its defaults; %.0f with the size and the batch of the import, and no receivers", usual, alike)
 
 	for _, n := range []int{*importedComments / 10, *importedComments} {
-		cmd := exec.CommandContext(t.Context(), barrage(t, ""), "track", "import", fmt.Sprint("video:", n), commentsFile(t, n), "--server", "http://"+api, "--token", granted)
+		cmd := exec.CommandContext(t.Context(), rig.Binary(t), "track", "import", fmt.Sprint("video:", n), commentsFile(t, n), "--server", "http://"+api, "--token", granted)
 		var said bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &said, &said
-		servers := []int{g.cores[0].pid(), g.edges[2].pid()}
+		servers := []int{g.Cores[0].PID(), g.Edges[2].PID()}
 		before, _ := proc.Read(servers) // zero where there is no /proc
 		begin := time.Now()
 		peak, err := runWatched(cmd)

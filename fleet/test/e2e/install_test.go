@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
@@ -119,26 +120,26 @@ func (p *readerProject) sh(lines string, args ...string) string {
 }
 
 // terminal starts a line that runs until the test ends.
-func (p *readerProject) terminal(name, line string) *process {
+func (p *readerProject) terminal(name, line string) *rig.Process {
 	p.t.Helper()
-	running := newProcess(p.t, name, "sh", "", "-ec", `cd "$1"; exec `+line, "sh", p.dir)
-	running.env = p.env
-	running.start(p.t)
+	running := rig.NewProcess(p.t, name, "sh", "", "-ec", `cd "$1"; exec `+line, "sh", p.dir)
+	running.Env = p.env
+	running.Start(p.t)
 	return running
 }
 
-func (p *readerProject) awaitOutput(of *process, text string) {
+func (p *readerProject) awaitOutput(of *rig.Process, text string) {
 	p.t.Helper()
-	for deadline := time.Now().Add(settle); !strings.Contains(of.said(p.t), text); time.Sleep(20 * time.Millisecond) { // real processes, real time
-		if !of.running() || time.Now().After(deadline) {
-			p.t.Fatalf("%s has not printed %q", of.name, text)
+	for deadline := time.Now().Add(rig.Timeout); !strings.Contains(of.Output(p.t), text); time.Sleep(20 * time.Millisecond) { // real processes, real time
+		if !of.Running() || time.Now().After(deadline) {
+			p.t.Fatalf("%s has not printed %q", of.Name, text)
 		}
 	}
 }
 
 // hello starts the server and the script of the README. It returns the script once that
 // has published its message, and has received one from another client.
-func (p *readerProject) hello() *process {
+func (p *readerProject) hello() *rig.Process {
 	p.t.Helper()
 	p.sh(`test "$(command -v barrage)" = "$PREFIX/bin/barrage"`)
 	lines := strings.Split(strings.TrimSpace(p.block("README.md", "start")), "\n")
@@ -147,7 +148,7 @@ func (p *readerProject) hello() *process {
 	}
 	server := p.terminal("server", lines[0])
 	p.awaitOutput(server, "Ctrl-C")
-	page := devPage.FindStringSubmatch(server.said(p.t))
+	page := devPage.FindStringSubmatch(server.Output(p.t))
 	if page == nil {
 		p.t.Fatal("the server has printed no address")
 	}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
@@ -13,13 +14,13 @@ func TestBenchSignsForAnIssuerAndAnAudience(t *testing.T) {
 	t.Parallel()
 	run := func(args ...string) {
 		t.Helper()
-		if out, err := exec.CommandContext(t.Context(), barrage(t, ""), args...).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(t.Context(), rig.Binary(t), args...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
 	}
 	key := filepath.Join(t.TempDir(), "login")
 	run("token", "new-key", "--out", key+".pem")
 	c, _ := twoRegions(t, "--config", file(t, "edge.yaml", `auth: {issuers: [{issuer: login, audience: [chat], keys: ["EdDSA:`+key+`.pub.pem"]}]}`))
-	launch(t, c.edges[0])
-	run("bench", "soak", "--server", c.endpoints[0], "--duration=1s", "--token-key", key+".pem", "--token-issuer=login", "--token-audience=chat")
+	rig.Launch(t, c.Edges[0])
+	run("bench", "soak", "--server", c.Endpoints[0], "--duration=1s", "--token-key", key+".pem", "--token-issuer=login", "--token-audience=chat")
 }

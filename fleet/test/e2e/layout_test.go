@@ -4,56 +4,32 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// joinCore adds a core node to a running cluster.
-func (c *cluster) joinCore(t *testing.T, region string) {
-	t.Helper()
-	name, address, ops := fmt.Sprint("c", len(c.cores)+1), freeAddress(t), freeAddress(t)
-	_, tlsDir := c.issue(t, pki.Core, name)
-	p := newProcess(t, name, barrage(t, ""), ops, "core", "--node", name, "--region", region, "--listen", address,
-		"--data", filepath.Join(c.dir, name), "--tls", tlsDir, "--ops-listen", ops, "--join", strings.Join(c.addresses, ","))
-	c.cores, c.addresses = append(c.cores, p), append(c.addresses, address)
-	launch(t, p)
-}
-
 // awaitLayout waits until all placements are as they were set.
-func (c *cluster) awaitLayout(t *testing.T, most time.Duration) {
+func awaitLayout(t *testing.T, c *rig.Cluster, most time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), most)
 	defer cancel()
-	eventually(t, ctx, "the placements", func() error {
-		return c.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
-			s, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
-			for _, p := range s.GetState().GetPlacements() {
-				if work := rpc.Work(s.GetState(), p.GetName()); work != nil {
-					return fmt.Errorf("%v", work)
-				}
-			}
-			return err
-		})
-	})
+	rig.Eventually(t, ctx, "the placements", func() error { return c.CheckLayout(ctx) })
 }
 
 // fillInChunks publishes 100 B to each of many rooms, some times over. A connection may publish to 256 rooms.
-func (c *cluster) fillInChunks(t *testing.T, rooms, times int) {
+func fillInChunks(t *testing.T, c *rig.Cluster, rooms, times int) {
 	t.Helper()
 	const chunk = 200
 	var running errgroup.Group
 	running.SetLimit(10)
 	for first := 0; first < rooms*times; first += chunk {
 		running.Go(func() error {
-			conn, err := c.dialAs(t.Context(), fmt.Sprint("user-", first), c.endpoints[1])
+			conn, err := c.Dial(t.Context(), fmt.Sprint("user-", first), c.Endpoints[1])
 			if err != nil {
 				return err
 			}

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
@@ -19,7 +20,7 @@ func TestPagesAgreeWithTheModel(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), need.Program(t, "node"), "--no-warnings", "--experimental-websocket", "model/main.mjs")
 	cmd.Dir = webDir
 	// Without seeds, the script takes its own few.
-	cmd.Env = append(os.Environ(), "BARRAGE="+barrage(t, ""), "BARRAGE_SEEDS=")
+	cmd.Env = append(os.Environ(), "BARRAGE="+rig.Binary(t), "BARRAGE_SEEDS=")
 	cmd.SysProcAttr = proc.Child(syscall.SIGTERM)
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
@@ -38,7 +39,7 @@ func (v *viewer) same(t *testing.T, last uint64, want ...string) {
 // reads compares the room's history, once the viewer's edge has it up to last.
 func (v *viewer) reads(t *testing.T, last uint64, want ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	for {
 		page, err := v.room.History(ctx, client.HistoryOptions{From: 1, Limit: 100})
@@ -58,7 +59,7 @@ func (v *viewer) reads(t *testing.T, last uint64, want ...string) {
 func testVerdicts(t *testing.T, d *dev) {
 	words := file(t, "verdicts.txt", "%list 1\n%default severity=3\n"+
 		"flagword\taction=flag\nmaskword\taction=mask\nshadowword\taction=shadow\nholdword\taction=hold\nblockword\taction=block\n")
-	d.operator.run(t, "filter", "push", words, "--set", "verdicts", "--rooms", "quiet*")
+	d.operator.Run(t, "filter", "push", words, "--set", "verdicts", "--rooms", "quiet*")
 	const eu, us, ap = 0, 1, 2
 	eve, again := d.enter(t, eu, "eve", "quiet"), d.enter(t, us, "eve", "quiet")
 	bob, far := d.enter(t, eu, "bob", "quiet"), d.enter(t, ap, "ann", "quiet")
@@ -86,7 +87,7 @@ func testVerdicts(t *testing.T, d *dev) {
 		}
 	}
 	for range 2 { // once is enough; twice changes nothing
-		ctx, cancel := context.WithTimeout(t.Context(), settle)
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		seq, err := mia.room.Approve(ctx, held.Seq)
 		cancel()
 		if err != nil || seq != 5 {
@@ -152,8 +153,8 @@ func testRetraction(t *testing.T, d *dev) {
 	position := away.room.Position()
 	away.leave()
 
-	says(t, d.operator.run(t, "room", "retract", room, "1", "--reason", "off topic"), "message 1 of theatre was retracted by message 4")
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	says(t, d.operator.Run(t, "room", "retract", room, "1", "--reason", "off topic"), "message 1 of theatre was retracted by message 4")
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	if seq, err := mia.room.Retract(ctx, 2, "too"); err != nil || seq != 5 {
 		t.Errorf("retracted by %d, %v", seq, err)
@@ -186,10 +187,10 @@ func testRetraction(t *testing.T, d *dev) {
 		back.same(t, last, behind...)
 		back.leave()
 	}
-	if out := d.operator.run(t, "room", "history", room); strings.Contains(out, secret) {
+	if out := d.operator.Run(t, "room", "history", room); strings.Contains(out, secret) {
 		t.Errorf("an operator still reads it:\n%s", out)
 	}
-	says(t, d.operator.run(t, "room", "audit", "--room", room), "retract", "off topic")
+	says(t, d.operator.Run(t, "room", "audit", "--room", room), "retract", "off topic")
 }
 
 // operatorName is the name of a moderator who uses the command line, as a viewer sees it.

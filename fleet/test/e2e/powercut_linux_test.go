@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
@@ -89,7 +90,7 @@ func (v *volume) unmount() error {
 // progress when the file system is shut down may succeed, although data in preallocated blocks,
 // such as a log's, will read as zeros (Linux 6.18: in 13 of 100 cuts). A killed process cannot
 // pass that result on, just like a machine without power.
-func cutPower(volumes []*volume, processes ...*process) error {
+func cutPower(volumes []*volume, processes ...*rig.Process) error {
 	// A process that another test starts meanwhile would hold the descriptors for a moment, and keep a volume busy.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -107,7 +108,7 @@ func cutPower(volumes []*volume, processes ...*process) error {
 		fds = append(fds, fd)
 	}
 	for _, p := range processes {
-		p.signal(unix.SIGKILL)
+		p.Signal(unix.SIGKILL)
 	}
 	for i, fd := range fds {
 		flags := noLogFlush
@@ -116,8 +117,8 @@ func cutPower(volumes []*volume, processes ...*process) error {
 		}
 	}
 	for _, p := range processes {
-		if !p.wait(settle) {
-			return fmt.Errorf("%s does not end", p.name)
+		if !p.Wait(rig.Timeout) {
+			return fmt.Errorf("%s does not end", p.Name)
 		}
 	}
 	return nil
@@ -188,13 +189,13 @@ func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 		if err := preallocate(name); err != nil {
 			t.Fatal(err)
 		}
-		p := &process{
-			name: "syncer", bin: os.Args[0], args: []string{"-test.run=^TestVolumeKeepsEverySyncThatWasReported$"},
-			env: []string{syncerFile + "=" + name}, logs: filepath.Join(t.TempDir(), "syncer"),
+		p := &rig.Process{
+			Name: "syncer", Program: os.Args[0], Args: []string{"-test.run=^TestVolumeKeepsEverySyncThatWasReported$"},
+			Env: []string{syncerFile + "=" + name}, LogFile: filepath.Join(t.TempDir(), "syncer"),
 		}
-		p.start(t)
+		p.Start(t)
 		for begun := time.Now(); time.Since(begun) < 10*time.Second; { // a busy machine is slow to start it
-			if st, err := os.Stat(p.logs); err == nil && st.Size() > 0 {
+			if st, err := os.Stat(p.LogFile); err == nil && st.Size() > 0 {
 				break
 			}
 			time.Sleep(time.Millisecond)
@@ -206,7 +207,7 @@ func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 		if err := errors.Join(v.unmount(), v.mount()); err != nil {
 			t.Fatal(err)
 		}
-		told, err := os.ReadFile(p.logs)
+		told, err := os.ReadFile(p.LogFile)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -280,16 +281,16 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 	source := rand.New(rand.NewPCG(s, 2))
 	var volumes []*volume
 	var dirs []string
-	for i := range coreCount {
+	for i := range rig.CoreCount {
 		v := newVolume(t, "c"+strconv.Itoa(i+1), 1500)
 		volumes, dirs = append(volumes, v), append(dirs, v.dir)
 	}
-	c := startCluster(t, clusterOptions{data: dirs, shards: 3})
-	l := startLoad(t, c, loadOptions{rooms: 20, perRoom: 2, pause: 20 * time.Millisecond, seed: s})
+	c := rig.StartCluster(t, rig.ClusterOptions{DataDirs: dirs, Shards: 3})
+	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 20, PerRoom: 2, Interval: 20 * time.Millisecond, Seed: s})
 	for cut := range cuts {
-		l.progress(t, 300)
+		l.Progress(t, 300)
 		time.Sleep(between(source, 0, time.Second)) // when the power is cut
-		if err := cutPower(volumes, c.cores...); err != nil {
+		if err := cutPower(volumes, c.Cores...); err != nil {
 			t.Fatal(err)
 		}
 		for _, v := range volumes {
@@ -300,8 +301,8 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 				t.Fatal(err)
 			}
 		}
-		launch(t, c.cores...)
-		t.Logf("cut %d of %d: %d acknowledged so far", cut+1, cuts, l.acked.Load())
+		rig.Launch(t, c.Cores...)
+		t.Logf("cut %d of %d: %d acknowledged so far", cut+1, cuts, l.Acked.Load())
 	}
-	l.finish(t)
+	l.Finish(t)
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
@@ -20,7 +21,7 @@ import (
 func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	o := operator{bin: barrage(t, "")}
+	o := rig.CLI{Program: rig.Binary(t)}
 	dir := t.TempDir()
 	const source = "--demand-edges=http://127.0.0.1:1/metrics"
 	taken := httptest.NewServer(http.NotFoundHandler())
@@ -43,7 +44,7 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 		"the port is taken": {[]string{source, "--ops-listen", strings.TrimPrefix(taken.URL, "http://")}, 1, "address already in use"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			out, err := o.local(t, append([]string{"predictor"}, c.args...)...)
+			out, err := o.TryLocal(t, append([]string{"predictor"}, c.args...)...)
 			var exit *exec.ExitError
 			if !errors.As(err, &exit) || exit.ExitCode() != c.code || !strings.Contains(out, c.says) || strings.Contains(out, "goroutine ") {
 				t.Errorf("%v, want exit code %d and %q:\n%s", err, c.code, c.says, out)
@@ -60,22 +61,22 @@ func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
 	}))
 	defer page.Close()
 	state := filepath.Join(t.TempDir(), "state")
-	ops := freeAddress(t)
-	p := newProcess(t, "predictor", barrage(t, ""), ops, "predictor", "--ops-listen", ops, "--state", state, "--state-every=24h",
+	ops := rig.FreeAddress(t)
+	p := rig.NewProcess(t, "predictor", rig.Binary(t), ops, "predictor", "--ops-listen", ops, "--state", state, "--state-every=24h",
 		"--step=1s", "--tick=1s", "--horizon=10s", "--history=1m", "--plan-lead=3s", "--demand-edges", page.URL)
 	for _, said := range []string{`msg="no stored state yet"`, `msg="stored state"`} {
-		p.start(t)
+		p.Start(t)
 		await.True(t, "the predictor has a sample", func() bool {
-			return p.get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, `barrage_predictor_samples_total{region="local"}`) > 0
+			return p.Get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, `barrage_predictor_samples_total{region="local"}`) > 0
 		})
-		p.stop(10 * time.Second)
-		if p.err != nil {
-			t.Errorf("ended with %v", p.err)
+		p.Stop(10 * time.Second)
+		if p.Err() != nil {
+			t.Errorf("ended with %v", p.Err())
 		}
 		if st, err := os.Stat(state); err != nil || st.Size() == 0 {
 			t.Errorf("the state was not stored: %v", err)
 		}
-		if log := p.tail(50); !strings.Contains(log, said) {
+		if log := p.Tail(50); !strings.Contains(log, said) {
 			t.Errorf("the log does not say %s:\n%s", said, log)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 )
@@ -24,7 +25,7 @@ func testPurge(t *testing.T, d *dev) {
 	clicked := eve.say(t, "again "+secret)
 	mia.hears(t, clicked)
 	bob.hears(t, clicked) // if his edge were behind the purge, he would get tombstones instead
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	done, err := mia.conn.Moderate(ctx, room, client.Moderation{Action: protocol.Ban, User: "eve", Seq: clicked, Reason: "enough", Purge: true})
 	if err != nil || done.Seq != 4 {
@@ -34,7 +35,7 @@ func testPurge(t *testing.T, d *dev) {
 	bob.same(t, 4, "1 eve: "+secret, "2 bob: who is that?", "3 eve: again "+secret, "4 mia: enough (retracts 3)")
 	bob.until(t, "whose messages are gone", func() bool { return bob.got[3].Purge == "eve" })
 
-	says(t, d.operator.run(t, "room", "purge", room, "bob", "--reason", "on request"), "everything that bob wrote in arcade was retracted by message 5")
+	says(t, d.operator.Run(t, "room", "purge", room, "bob", "--reason", "on request"), "everything that bob wrote in arcade was retracted by message 5")
 	last := bob.say(t, "the end")
 	told := "5 " + bob.sender(t, 5) + ": on request (retracts 5)"
 	after := []string{"1 eve: retracted", "2 bob: retracted", "3 eve: retracted", "4 mia: enough (retracts 3)", told, "6 bob: the end"}
@@ -56,10 +57,10 @@ func testPurge(t *testing.T, d *dev) {
 			v.leave()
 		}
 	}
-	if out := d.operator.run(t, "room", "history", room); strings.Contains(out, secret) {
+	if out := d.operator.Run(t, "room", "history", room); strings.Contains(out, secret) {
 		t.Errorf("an operator still reads it:\n%s", out)
 	}
-	says(t, d.operator.run(t, "room", "audit", "--room", room), "purge", "user eve", "on request")
+	says(t, d.operator.Run(t, "room", "audit", "--room", room), "purge", "user eve", "on request")
 }
 
 // sender returns the sender of a message that the viewer has.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
@@ -26,8 +27,8 @@ type fan struct {
 	total, pushes atomic.Uint64
 }
 
-func (f *fan) enter(t *testing.T, ctx context.Context, c *cluster, i int) error {
-	conn, err := c.dialAs(ctx, fmt.Sprint("fan", i), c.endpoints[i%len(c.endpoints)])
+func (f *fan) enter(t *testing.T, ctx context.Context, c *rig.Cluster, i int) error {
+	conn, err := c.Dial(ctx, fmt.Sprint("fan", i), c.Endpoints[i%len(c.Endpoints)])
 	if err != nil {
 		return err
 	}
@@ -66,8 +67,8 @@ func TestFullSizeReactionsOfACrowd(t *testing.T) {
 // Members on two edges send ten reactions a second each: first in a healthy cluster, then while the
 // shard's leader is killed. A busy machine lowers the rate, but none of the bounds depends on it.
 func reactionsOfACrowd(t *testing.T, members, each int) {
-	c := startCluster(t, clusterOptions{regions: []string{"eu", "us", "ap"}})
-	ctx, cancel := context.WithTimeout(t.Context(), 4*settle)
+	c := rig.StartCluster(t, rig.ClusterOptions{Regions: []string{"eu", "us", "ap"}})
+	ctx, cancel := context.WithTimeout(t.Context(), 4*rig.Timeout)
 	defer cancel()
 	fans := make([]fan, members)
 	var entering errgroup.Group
@@ -89,16 +90,16 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 		}
 		return nil
 	}
-	for i := range c.endpoints {
-		eventually(t, ctx, "the edges know the cluster's level", func() error { return fans[i].room.React(ctx, "heart", 1) })
+	for i := range c.Endpoints {
+		rig.Eventually(t, ctx, "the edges know the cluster's level", func() error { return fans[i].room.React(ctx, "heart", 1) })
 		sent++
 	}
-	eventually(t, ctx, "the first totals", allHaveTheTotal)
+	rig.Eventually(t, ctx, "the first totals", allHaveTheTotal)
 
 	for _, kill := range []bool{false, true} {
-		leader := c.leaderOf(t, stadium)
+		leader := c.LeaderOf(t, stadium)
 		logged := func() float64 {
-			return metric(t, c.cores[(leader+1)%coreCount], "barrage_core_reaction_commands_total")
+			return metric(t, c.Cores[(leader+1)%rig.CoreCount], "barrage_core_reaction_commands_total")
 		}
 		before, earlier, began := logged(), sent, time.Now()
 		var cheering errgroup.Group
@@ -109,28 +110,28 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 			})
 		}
 		if kill {
-			eventually(t, ctx, "sums are under way", func() error {
+			rig.Eventually(t, ctx, "sums are under way", func() error {
 				if fans[0].total.Load() == earlier {
 					return errors.New("no total has changed")
 				}
 				return nil
 			})
-			c.cores[leader].kill()
+			c.Cores[leader].Kill()
 		}
 		if err := cheering.Wait(); err != nil {
 			t.Fatal(err)
 		}
 		sent += uint64(members * each)
 		sending := time.Since(began)
-		eventually(t, ctx, "exact totals", allHaveTheTotal)
+		rig.Eventually(t, ctx, "exact totals", allHaveTheTotal)
 		commands, pushes, took := uint64(logged()-before), uint64(0), time.Since(began)
 		for i := range fans {
 			pushes = max(pushes, fans[i].pushes.Load())
 		}
 		t.Logf("leader killed: %v; %d reactions at %.0f a second; all totals exact after %.1f s; at most %d pushes to a member; %d commands of %d edges",
-			kill, members*each, float64(members*each)/sending.Seconds(), took.Seconds(), pushes, commands, edgeCount)
+			kill, members*each, float64(members*each)/sending.Seconds(), took.Seconds(), pushes, commands, rig.EdgeCount)
 		most := uint64(2*took.Seconds()) + 1
-		if pushes > most || commands == 0 || commands > edgeCount*(most+1) { // a lane reset may repeat one
+		if pushes > most || commands == 0 || commands > rig.EdgeCount*(most+1) { // a lane reset may repeat one
 			t.Errorf("want at most %d pushes, and as many commands of each edge", most)
 		}
 	}

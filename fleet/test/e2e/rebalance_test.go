@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -27,17 +27,17 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	r := startBalancedRegion(t)
-	op := r.command(t, 0)
-	says(t, op.run(t, "region", "rebalance", "local", "pause", "--reason", "cup final"), "is paused")
-	op.fail(t, []string{"unknown region"}, "region", "rebalance", "mars", "pause")
-	op.fail(t, []string{"pause or resume"}, "region", "rebalance", "pause", "local")
+	op := r.CLI(t, 0)
+	says(t, op.Run(t, "region", "rebalance", "local", "pause", "--reason", "cup final"), "is paused")
+	op.Refused(t, []string{"unknown region"}, "region", "rebalance", "mars", "pause")
+	op.Refused(t, []string{"pause or resume"}, "region", "rebalance", "pause", "local")
 	r.addEdges(t, 2, "--lease", "1m") // the numbers must not wait for its renewals
-	l := r.startLoad(t, loadOptions{rooms: 20, perRoom: 10, pause: 4 * time.Second}, nil)
-	r.endpoints = []string{r.ws.url}
+	l := r.startLoad(t, rig.LoadOptions{Rooms: 20, PerRoom: 10, Interval: 4 * time.Second}, nil)
+	r.Endpoints = []string{r.ws.url}
 	web := startWebCrowd(t, l, 24, time.Second)
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute) // a page opens its sockets one at a time
 	defer cancel()
-	eventually(t, ctx, "all are connected", func() error {
+	rig.Eventually(t, ctx, "all are connected", func() error {
 		time.Sleep(time.Second / 2) // reading metrics takes CPU time from the browser
 		if n := r.total(t, "barrage_edge_connections"); n < 248 {
 			return fmt.Errorf("%d of 248", n)
@@ -45,10 +45,10 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 		return nil
 	})
 	r.addEdges(t, 2, "--lease", "1m")
-	await.True(t, "the pause is shown", func() bool { return strings.Contains(op.run(t, "region", "show", "local"), "paused") })
-	op.run(t, "region", "rebalance", "local", "resume")
+	await.True(t, "the pause is shown", func() bool { return strings.Contains(op.Run(t, "region", "show", "local"), "paused") })
+	op.Run(t, "region", "rebalance", "local", "resume")
 
-	eventually(t, ctx, "the clients spread", func() error {
+	rig.Eventually(t, ctx, "the clients spread", func() error {
 		time.Sleep(time.Second / 2) // real processes, real time
 		all, pages := r.each(t, "barrage_edge_connections"), r.each(t, `barrage_edge_sessions{transport="ws"}`)
 		if slices.Max(all) > 95 || pages[2]+pages[3] == 0 {
@@ -70,7 +70,7 @@ func TestFullRebalancing(t *testing.T) {
 	const clients, mean, necessary = 10_000, 2000, 6000
 	r := startBalancedRegion(t)
 	r.addEdges(t, 2)
-	l := r.startLoad(t, loadOptions{rooms: clients / 20, perRoom: 20, pause: 2 * time.Minute}, r.tcp)
+	l := r.startLoad(t, rig.LoadOptions{Rooms: clients / 20, PerRoom: 20, Interval: 2 * time.Minute}, r.tcp)
 	began := time.Now()
 	r.addEdges(t, 3)
 	var evenAfter time.Duration
@@ -92,17 +92,17 @@ func TestFullRebalancing(t *testing.T) {
 	if evenAfter == 0 || asked > 2*necessary || r.breaks.Load() > 0 || r.leaves.Load() > 0 {
 		t.Errorf("want an even region, at most %d asked, no breaks and no leaves", 2*necessary)
 	}
-	for _, m := range l.members[:len(l.rooms)] {
-		if page, err := m.in.Members(t.Context(), "", 1); err != nil || page.Total != 20 {
-			t.Fatalf("%s has %d members, want 20: %v", m.room, page.Total, err)
+	for _, m := range l.Members[:len(l.Rooms)] {
+		if page, err := m.Joined.Members(t.Context(), "", 1); err != nil || page.Total != 20 {
+			t.Fatalf("%s has %d members, want 20: %v", m.Room, page.Total, err)
 		}
 	}
-	l.finish(t)
+	l.Finish(t)
 }
 
 // A balancedRegion is a cluster whose edges are behind balancers.
 type balancedRegion struct {
-	*cluster
+	*rig.Cluster
 	tcp, ws *randomBalancer
 
 	moves, repeats, breaks, leaves atomic.Int64 // as the Go clients see them
@@ -110,10 +110,10 @@ type balancedRegion struct {
 
 func startBalancedRegion(t *testing.T) *balancedRegion {
 	t.Helper()
-	r := &balancedRegion{cluster: startCluster(t, clusterOptions{noEdges: true}), tcp: startBalancer(t, "tcp"), ws: startBalancer(t, "ws")}
-	r.setPolicies(t, &rpc.Policy{Pattern: "*", RetainMessages: 1_000_000, UserRate: 1000, UserBurst: 1000, PresenceEvents: true})
+	r := &balancedRegion{Cluster: rig.StartCluster(t, rig.ClusterOptions{NoEdges: true}), tcp: startBalancer(t, "tcp"), ws: startBalancer(t, "ws")}
+	r.SetPolicies(t, &rpc.Policy{Pattern: "*", RetainMessages: 1_000_000, UserRate: 1000, UserBurst: 1000, PresenceEvents: true})
 	await.True(t, "the cluster's level allows rebalancing", func() bool {
-		_, err := r.command(t, 0).try(t, "region", "rebalance", "local", "resume")
+		_, err := r.CLI(t, 0).Try(t, "region", "rebalance", "local", "resume")
 		return err == nil
 	})
 	return r
@@ -122,27 +122,23 @@ func startBalancedRegion(t *testing.T) *balancedRegion {
 func (r *balancedRegion) addEdges(t *testing.T, n int, flags ...string) {
 	t.Helper()
 	for range n {
-		name, http, tcp, ops := fmt.Sprint("e", len(r.edges)+1), freeAddress(t), freeAddress(t), freeAddress(t)
-		_, tlsDir := r.issue(t, pki.Edge, name)
-		p := newProcess(t, name, barrage(t, ""), ops, append([]string{
-			"edge-node", "--name", name, "--core", r.addresses[len(r.edges)%coreCount], "--tls", tlsDir, "--ops-listen", ops,
+		core, http, tcp := r.Addresses[len(r.Edges)%rig.CoreCount], rig.FreeAddress(t), rig.FreeAddress(t)
+		p := r.NewEdge(t, fmt.Sprint("e", len(r.Edges)+1), []string{core}, append([]string{
 			"--listen-http", http, "--listen-tcp", tcp, "--advertise", r.ws.url + "," + r.tcp.url, "--listen-origins", "loopback",
-			"--auth-keys", "EdDSA:" + r.publicFile,
 		}, flags...)...)
-		t.Cleanup(p.kill) // a drain would take long
-		launch(t, p)
-		r.edges = append(r.edges, p)
+		rig.Launch(t, p)
+		r.Edges = append(r.Edges, p)
 		r.tcp.add(tcp)
 		r.ws.add(http)
 	}
 }
 
 // startLoad connects Go clients over TCP.
-func (r *balancedRegion) startLoad(t *testing.T, o loadOptions, dialer client.Dialer) *load {
+func (r *balancedRegion) startLoad(t *testing.T, o rig.LoadOptions, dialer client.Dialer) *rig.Load {
 	t.Helper()
-	r.endpoints = []string{r.tcp.url}
-	o.onPresence = func(p client.Presence) { r.leaves.Add(int64(len(p.Left))) }
-	o.configure = func(cfg *client.Config) {
+	r.Endpoints = []string{r.tcp.url}
+	o.OnPresence = func(p client.Presence) { r.leaves.Add(int64(len(p.Left))) }
+	o.Configure = func(cfg *client.Config) {
 		moves, connected := 0, false
 		cfg.Dialer = dialer
 		cfg.OnState = func(s client.State) {
@@ -158,13 +154,13 @@ func (r *balancedRegion) startLoad(t *testing.T, o loadOptions, dialer client.Di
 			connected = s.Phase == client.Connected
 		}
 	}
-	return startLoad(t, r.cluster, o)
+	return rig.StartLoad(t, r.Cluster, o)
 }
 
 // each returns a metric of every edge.
 func (r *balancedRegion) each(t *testing.T, name string) (values []int) {
 	t.Helper()
-	for _, p := range r.edges {
+	for _, p := range r.Edges {
 		values = append(values, int(metric(t, p, name)))
 	}
 	return values

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
@@ -13,27 +14,25 @@ import (
 func TestRegionFailoverLosesNothing(t *testing.T) {
 	need.Tier(t, need.Smoke)
 	t.Parallel()
-	c := startCluster(t, clusterOptions{
-		shards: 1, regions: []string{"eu", "us", "ap"}, core: []string{"--home", "eu", "--survive", "region"},
+	c := rig.StartCluster(t, rig.ClusterOptions{
+		Shards: 1, Regions: []string{"eu", "us", "ap"}, CoreFlags: []string{"--home", "eu", "--survive", "region"},
 	})
-	l := startLoad(t, c, loadOptions{rooms: 3, perRoom: 4, pause: 100 * time.Millisecond, seed: seed(t)})
-	lost := c.endpoints[:2]
-	for i, room := range l.rooms {
-		reader, err := l.enter(t.Context(), "reader-"+room, room, i%len(lost))
-		succeed(t, err)
-		l.members = append(l.members, reader)
-		if at := reader.conn.State().Endpoint; !slices.Contains(lost, at) {
-			t.Fatalf("%s is connected to %s, want one of %v", reader.name, at, lost)
+	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 3, PerRoom: 4, Interval: 100 * time.Millisecond, Seed: seed(t)})
+	lost := c.Endpoints[:2]
+	for i, room := range l.Rooms {
+		reader := l.AddMember(t, "reader-"+room, room, i%len(lost))
+		if at := reader.Client.State().Endpoint; !slices.Contains(lost, at) {
+			t.Fatalf("%s is connected to %s, want one of %v", reader.Name, at, lost)
 		}
 	}
-	c.lead(t, c.cores[0])
-	l.progress(t, 100)
+	c.MoveLeaders(t, c.Cores[0])
+	l.Progress(t, 100)
 
-	c.cores[0].kill()
-	c.edges[0].kill()
-	l.progress(t, 100)
+	c.Cores[0].Kill()
+	c.Edges[0].Kill()
+	l.Progress(t, 100)
 
-	if report := l.judge(t, l.complete(t)); report.Gaps > 0 || report.Acks != report.Sends {
+	if report := l.Finish(t); report.Gaps > 0 || report.Acks != report.Sends {
 		t.Errorf("got %d gaps and %d acknowledgements, want 0 and %d", report.Gaps, report.Acks, report.Sends)
 	}
 }

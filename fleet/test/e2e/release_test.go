@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"testing/fstest"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 // A release is a published version. The working tree must open its data and serve its clients.
@@ -59,6 +61,13 @@ func (r release) program(t *testing.T) string {
 		t.Fatalf("release %q: %v", r.name, err)
 	}
 	return path
+}
+
+// startCluster starts a cluster of the release.
+func (r release) startCluster(t *testing.T, o rig.ClusterOptions) *rig.Cluster {
+	t.Helper()
+	o.Program, o.FirstAlone = r.program(t), r.level < 3
+	return rig.StartCluster(t, o)
 }
 
 // withSDK builds a program that uses the release's Go SDK.

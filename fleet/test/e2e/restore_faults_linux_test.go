@@ -12,10 +12,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
@@ -70,31 +70,31 @@ func killAtStep(t *testing.T, n int, args ...string) (killed bool) {
 // After a kill a node finds nothing, everything, or is told to run the command again, which then works.
 func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 	need.Tier(t, need.Long)
-	o, c := operator{bin: barrage(t, "")}, newCluster(t, time.Now())
-	_, tls := c.issue(t, pki.Core, "n1")
-	dir := filepath.Join(c.dir, "data")
+	o, c := rig.CLI{Program: rig.Binary(t)}, rig.NewCluster(t, rig.Binary(t))
+	_, tls := c.Issue(t, pki.Core, "n1")
+	dir := filepath.Join(c.Dir, "data")
 	restore := []string{"core", "restore", "--from", frozenBackup, "--data", dir, "--yes"}
 	setAside := []string{"core", "set-aside", "--data", dir, "--name", "old"}
 	whole := func(dir string) bool {
-		out, err := o.local(t, "core", "inspect", dir)
+		out, err := o.TryLocal(t, "core", "inspect", dir)
 		return err == nil && strings.Contains(out, frozenHolds)
 	}
 	for result, command := range map[string][]string{dir: restore, filepath.Join(dir, "set-aside-old"): setAside} {
 		refusals, step := 0, 1
 		for killed := true; killed; step++ {
 			if succeed(t, os.RemoveAll(dir)); result != dir {
-				o.tool(t, restore...)
+				o.RunLocal(t, restore...)
 			}
-			if killed = killAtStep(t, step, append([]string{o.bin}, command...)...); whole(result) || killed && whole(dir) {
+			if killed = killAtStep(t, step, append([]string{o.Program}, command...)...); whole(result) || killed && whole(dir) {
 				continue
 			}
-			switch out, _ := o.local(t, "core", "--node", "n1", "--data", dir, "--tls", tls, "--listen", "127.0.0.1:0", "--ops-listen", "off"); {
+			switch out, _ := o.TryLocal(t, "core", "--node", "n1", "--data", dir, "--tls", tls, "--listen", "127.0.0.1:0", "--ops-listen", "off"); {
 			case strings.Contains(out, "has not finished"):
 				refusals++
 			case !strings.Contains(out, "this node has no data"):
 				t.Fatalf("%s, killed at step %d: the node says\n%s", command[1], step, out)
 			}
-			if o.tool(t, command...); !whole(result) {
+			if o.RunLocal(t, command...); !whole(result) {
 				t.Fatalf("%s, killed at step %d and run again: the data is not whole", command[1], step)
 			}
 		}
@@ -117,20 +117,20 @@ func TestAFullDiskStopsABackupAndARestore(t *testing.T) {
 		succeed(t, unix.Mount("tmpfs", disk, "tmpfs", unix.MS_REMOUNT, fmt.Sprint("size=", int64(fs.Blocks-fs.Bfree)*fs.Bsize+bytes)))
 	}
 	o := startDev(t).operator
-	o.run(t, "core", "backup", "--out", disk, "--keep", "1")
+	o.Run(t, "core", "backup", "--out", disk, "--keep", "1")
 	leave(0)
-	o.fail(t, []string{"the disk is full"}, "core", "backup", "--out", disk, "--keep", "1")
+	o.Refused(t, []string{"the disk is full"}, "core", "backup", "--out", disk, "--keep", "1")
 	for room := int64(0); ; room = 2*room + 4096 {
 		if left, _ := os.ReadDir(disk); len(left) != 1 {
 			t.Fatalf("the disk has %v, want only the first backup", left)
 		}
 		leave(room)
-		out, err := o.local(t, "core", "restore", "--from", disk, "--data", filepath.Join(disk, "data"), "--yes")
+		out, err := o.TryLocal(t, "core", "restore", "--from", disk, "--data", filepath.Join(disk, "data"), "--yes")
 		if err == nil {
 			break
 		} else if !strings.Contains(out, "the disk is full") {
 			t.Fatalf("with %d bytes: %v\n%s", room, err, out)
 		}
 	}
-	o.tool(t, "core", "inspect", filepath.Join(disk, "data"))
+	o.RunLocal(t, "core", "inspect", filepath.Join(disk, "data"))
 }

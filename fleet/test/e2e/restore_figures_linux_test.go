@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -30,21 +31,21 @@ const (
 // TestFullBackupFigures prints what a backup and a restore cost. It fails if data is missing, not because of a figure.
 func TestFullBackupFigures(t *testing.T) {
 	need.Tier(t, need.Full)
-	c := startCluster(t, clusterOptions{})
-	c.fillRooms(t, *backupMessages)
-	c.latencies(t, func() { time.Sleep(150 * time.Second) }) // the messages become history: their keys expire, and the stores are compacted
-	follower := (c.leader(t) + 1) % coreCount
-	o, folder := c.command(t, follower), t.TempDir()
+	c := rig.StartCluster(t, rig.ClusterOptions{})
+	fillRooms(t, c, *backupMessages)
+	latencies(t, c, func() { time.Sleep(150 * time.Second) }) // the messages become history: their keys expire, and the stores are compacted
+	follower := (c.Leader(t) + 1) % rig.CoreCount
+	o, folder := c.CLI(t, follower), t.TempDir()
 	var with, without []time.Duration
 	for spent := time.Duration(0); spent < backupMeasured; {
 		var took time.Duration
-		with = append(with, c.latencies(t, func() {
-			before, most := memoryDuring(c.cores[follower].pid(), func() {
-				took, _ = measure(t, o.bin, "core", "backup", "--out", folder, "--server", o.server, "--tls", o.dir)
+		with = append(with, latencies(t, c, func() {
+			before, most := memoryDuring(c.Cores[follower].PID(), func() {
+				took, _ = measure(t, o.Program, "core", "backup", "--out", folder, "--server", o.Server, "--tls", o.Dir)
 			})
 			t.Logf("the node had %d MB before, and at most %d MB", before, most)
 		})...)
-		without = append(without, c.latencies(t, func() { time.Sleep(min(took, backupMeasured)) })...)
+		without = append(without, latencies(t, c, func() { time.Sleep(min(took, backupMeasured)) })...)
 		spent += took
 	}
 	for what, list := range map[string][]time.Duration{"during backups": with, "between them": without} {
@@ -52,13 +53,13 @@ func TestFullBackupFigures(t *testing.T) {
 		t.Logf("%d publishes %s: median %s, 99th percentile %s", len(list), what, list[len(list)/2], list[len(list)*99/100])
 	}
 
-	c.loseCores(t)
+	loseCores(t, c)
 	began := time.Now()
-	_, out := measure(t, o.bin, "core", "restore", "--from", folder, "--data", filepath.Join(c.dir, "c1"), "--node", "c1", "--yes")
+	_, out := measure(t, o.Program, "core", "restore", "--from", folder, "--data", filepath.Join(c.Dir, "c1"), "--node", "c1", "--yes")
 	says(t, out, fmt.Sprint(backupRooms+1, " rooms"))
-	launch(t, c.cores[0])
-	waitReady(t, c.edges...)
-	conn, err := c.dialAs(t.Context(), "ann", c.endpoints[1])
+	rig.Launch(t, c.Cores[0])
+	rig.WaitReady(t, c.Edges...)
+	conn, err := c.Dial(t.Context(), "ann", c.Endpoints[1])
 	succeed(t, err)
 	defer conn.Close()
 	if ack, err := conn.Publish(t.Context(), "room-7", client.Message{Text: "hello"}); err != nil || ack.Seq != uint64(*backupMessages/backupRooms+1) {
@@ -68,12 +69,12 @@ func TestFullBackupFigures(t *testing.T) {
 }
 
 // fillRooms publishes to one room after the other, so that every message is stored by itself, as in quiet rooms.
-func (c *cluster) fillRooms(t *testing.T, messages int) {
+func fillRooms(t *testing.T, c *rig.Cluster, messages int) {
 	t.Helper()
 	const users, window = 500, 4 // a connection may publish to 256 rooms
 	var running errgroup.Group
 	for user := range users {
-		conn, err := c.dialAs(t.Context(), fmt.Sprint("user-", user), c.endpoints[1])
+		conn, err := c.Dial(t.Context(), fmt.Sprint("user-", user), c.Endpoints[1])
 		succeed(t, err)
 		defer conn.Close()
 		for i := range window {
@@ -90,9 +91,9 @@ func (c *cluster) fillRooms(t *testing.T, messages int) {
 }
 
 // latencies publishes 500 messages a second while f runs, and returns how long each one took.
-func (c *cluster) latencies(t *testing.T, f func()) (list []time.Duration) {
+func latencies(t *testing.T, c *rig.Cluster, f func()) (list []time.Duration) {
 	t.Helper()
-	conn, err := c.dialAs(t.Context(), "ann", c.endpoints[1])
+	conn, err := c.Dial(t.Context(), "ann", c.Endpoints[1])
 	succeed(t, err)
 	defer conn.Close()
 	var mu sync.Mutex // guards list

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
@@ -18,17 +19,17 @@ import (
 )
 
 // goesOn waits for further acknowledgements.
-func (l *load) goesOn(t *testing.T) {
+func goesOn(t *testing.T, l *rig.Load) {
 	t.Helper()
-	want := l.acked.Load() + 100
-	await.True(t, "further acknowledgements", func() bool { return l.acked.Load() >= want })
+	want := l.Acked.Load() + 100
+	await.True(t, "further acknowledgements", func() bool { return l.Acked.Load() >= want })
 }
 
 // judgeRestored checks a load that has outlived a restore. What was acknowledged before the time safe must be in the new
 // log at the same seq. Every reader must have been told of the new epoch, and must have followed it exactly.
-func (l *load) judgeRestored(t *testing.T, safe time.Duration) {
+func judgeRestored(t *testing.T, l *rig.Load, safe time.Duration) {
 	t.Helper()
-	events, epochs, told := l.complete(t), map[string]string{}, map[string]bool{}
+	events, epochs, told := l.Complete(t), map[string]string{}, map[string]bool{}
 	for _, e := range events {
 		if e.Kind == history.Log {
 			epochs[e.Room] = e.Epoch
@@ -46,21 +47,21 @@ func (l *load) judgeRestored(t *testing.T, safe time.Duration) {
 			kept = append(kept, e)
 		}
 	}
-	if l.judge(t, kept); len(told) != len(l.members) {
-		t.Errorf("of %d clients, only these got a gap: %v", len(l.members), told)
+	if l.Check(t, kept); len(told) != len(l.Members) {
+		t.Errorf("of %d clients, only these got a gap: %v", len(l.Members), told)
 	}
 }
 
 // loseCores kills all core nodes, and removes the data of those that are not named. It returns where the others' data is now.
-func (c *cluster) loseCores(t *testing.T, survivors ...int) (dirs []string) {
+func loseCores(t *testing.T, c *rig.Cluster, survivors ...int) (dirs []string) {
 	t.Helper()
-	for _, p := range c.cores {
-		p.kill()
+	for _, p := range c.Cores {
+		p.Kill()
 	}
-	for i, p := range c.cores {
-		dir := filepath.Join(c.dir, p.name)
+	for i, p := range c.Cores {
+		dir := filepath.Join(c.Dir, p.Name)
 		if slices.Contains(survivors, i) {
-			dirs = append(dirs, filepath.Join(t.TempDir(), p.name))
+			dirs = append(dirs, filepath.Join(t.TempDir(), p.Name))
 			succeed(t, os.Rename(dir, dirs[len(dirs)-1]))
 		}
 		succeed(t, os.RemoveAll(dir))
@@ -73,42 +74,42 @@ func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	keys, backups := t.TempDir(), t.TempDir()
-	operator{bin: barrage(t, "")}.tool(t, "filter", "key", "--out", keys)
-	c := startCluster(t, clusterOptions{shards: 2, edge: []string{"--filter-keys", filepath.Join(keys, "filter.pub")}})
-	o := c.command(t, 2)
+	rig.CLI{Program: rig.Binary(t)}.RunLocal(t, "filter", "key", "--out", keys)
+	c := rig.StartCluster(t, rig.ClusterOptions{Shards: 2, EdgeFlags: []string{"--filter-keys", filepath.Join(keys, "filter.pub")}})
+	o := c.CLI(t, 2)
 	block := func(word string) {
-		o.run(t, "filter", "push", wordList(t, "block", word), "--key", filepath.Join(keys, "filter.key"))
+		o.Run(t, "filter", "push", wordList(t, "block", word), "--key", filepath.Join(keys, "filter.key"))
 	}
 	enter := func(name string) *viewer {
-		v := connect(t, c.endpoints[0], name, c.token)
+		v := connect(t, c.Endpoints[0], name, c.Token)
 		succeed(t, v.join(t.Context(), "lobby", client.JoinOptions{}))
 		return v
 	}
 	leaves, troll := enter("leaves"), enter("troll")
 	block("zounds")
-	o.run(t, "room", "mute", "lobby", "troll")
-	l := startLoad(t, c, loadOptions{rooms: 4, perRoom: 3, pause: 20 * time.Millisecond})
-	l.goesOn(t)
-	safe := time.Since(l.begin)
-	o.run(t, "core", "backup", "--out", backups)
+	o.Run(t, "room", "mute", "lobby", "troll")
+	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 4, PerRoom: 3, Interval: 20 * time.Millisecond})
+	goesOn(t, l)
+	safe := time.Since(l.Begin)
+	o.Run(t, "core", "backup", "--out", backups)
 	leaves.leave()
 	comes := enter("comes")
 	block("gadzooks")
-	l.goesOn(t)
-	l.quiesce(t)
+	goesOn(t, l)
+	l.Pause(t)
 
-	c.loseCores(t)
-	says(t, o.tool(t, "core", "restore", "--from", backups, "--data", filepath.Join(c.dir, "c2"), "--node", "c2", "--yes"), "even if they were acknowledged")
-	launch(t, c.cores...)
-	waitReady(t, c.edges...)
-	l.resume()
-	l.goesOn(t)
-	l.judgeRestored(t, safe)
+	loseCores(t, c)
+	says(t, o.RunLocal(t, "core", "restore", "--from", backups, "--data", filepath.Join(c.Dir, "c2"), "--node", "c2", "--yes"), "even if they were acknowledged")
+	rig.Launch(t, c.Cores...)
+	rig.WaitReady(t, c.Edges...)
+	l.Resume(t)
+	goesOn(t, l)
+	judgeRestored(t, l, safe)
 
 	troll.refused(t, "hello", protocol.Muted)
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
-	eventually(t, ctx, "today's members and the restored word list", func() error {
+	rig.Eventually(t, ctx, "today's members and the restored word list", func() error {
 		page, err := comes.conn.Members(ctx, "lobby", "", 10)
 		if list := fmt.Sprint(page); err != nil || strings.Contains(list, "leaves") || !strings.Contains(list, "comes") || !strings.Contains(list, "troll") {
 			return fmt.Errorf("the members are %s: %w", list, err)
@@ -119,37 +120,35 @@ func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
 	comes.refused(t, "zounds", protocol.Blocked)
 	block("egad") // it has the version of the list that was lost
 	comes.refused(t, "egad", protocol.Blocked)
-	o.run(t, "core", "compare")
+	o.Run(t, "core", "compare")
 }
 
 // One cluster is restored from each survivor in turn. A single directory has what had reached it, which is at least what
 // the replicas have compared. Two directories have everything that was acknowledged.
 func TestLongEachSurvivorBringsTheClusterBack(t *testing.T) {
 	need.Tier(t, need.Long)
-	c := startCluster(t, clusterOptions{shards: 2})
-	o := c.command(t, 0)
+	c := rig.StartCluster(t, rig.ClusterOptions{Shards: 2})
+	o := c.CLI(t, 0)
 	for round, survivors := range [][]int{{0}, {1}, {2}, {0, 1}} {
-		l := startLoad(t, c, loadOptions{rooms: 4, perRoom: 2, pause: 20 * time.Millisecond, prefix: fmt.Sprint("r", round)})
-		l.goesOn(t)
-		safe := time.Since(l.begin)
+		l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 4, PerRoom: 2, Interval: 20 * time.Millisecond, Prefix: fmt.Sprint("r", round)})
+		goesOn(t, l)
+		safe := time.Since(l.Begin)
 		if len(survivors) == 1 {
-			o.run(t, "core", "compare")
+			o.Run(t, "core", "compare")
 		} else {
-			c.cores[0].kill() // so that its directory is the worse one
+			c.Cores[0].Kill() // so that its directory is the worse one
 		}
-		l.goesOn(t)
-		if l.quiesce(t); len(survivors) > 1 {
-			safe = time.Since(l.begin)
+		goesOn(t, l)
+		if l.Pause(t); len(survivors) > 1 {
+			safe = time.Since(l.Begin)
 		}
-		dirs, first := c.loseCores(t, survivors...), c.cores[survivors[0]].name
-		o.tool(t, "core", "restore", "--from", strings.Join(dirs, ","), "--data", filepath.Join(c.dir, first), "--node", first, "--yes")
-		launch(t, c.cores...)
-		waitReady(t, c.edges...)
-		l.resume()
-		l.goesOn(t)
-		l.judgeRestored(t, safe)
-		for _, m := range l.members {
-			_ = m.conn.Close()
-		}
+		dirs, first := loseCores(t, c, survivors...), c.Cores[survivors[0]].Name
+		o.RunLocal(t, "core", "restore", "--from", strings.Join(dirs, ","), "--data", filepath.Join(c.Dir, first), "--node", first, "--yes")
+		rig.Launch(t, c.Cores...)
+		rig.WaitReady(t, c.Edges...)
+		l.Resume(t)
+		goesOn(t, l)
+		judgeRestored(t, l, safe)
+		l.Close()
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -24,7 +25,7 @@ const (
 
 // A show is a room with its audience on the first edge, and publishers on the second.
 type show struct {
-	*cluster
+	*rig.Cluster
 	publishers []*client.Room // several, because a connection may send 1,000 frames a second
 	published  uint64
 	accounted  [audienceSize]atomic.Uint64 // messages that a member received, or that were reported as omitted
@@ -32,8 +33,8 @@ type show struct {
 
 func (s *show) attend(t *testing.T, ctx context.Context, edge int, user string, events client.Events) (*client.Room, error) {
 	conn, err := client.Dial(ctx, client.Config{
-		Endpoints: []string{s.endpoints[2*edge]}, MaxPending: 100_000, // each edge has WebSocket, then TCP
-		Token: func(context.Context) (string, error) { return s.token(user) },
+		Endpoints: []string{s.Endpoints[2*edge]}, MaxPending: 100_000, // each edge has WebSocket, then TCP
+		Token: func(context.Context) (string, error) { return s.Token(user) },
 	})
 	if err != nil {
 		return nil, err
@@ -46,11 +47,11 @@ func (s *show) attend(t *testing.T, ctx context.Context, edge int, user string, 
 type showCost struct{ messages, bytes, writes, edgeMS float64 }
 
 func (s *show) spent(t *testing.T) showCost {
-	usage, err := proc.Read([]int{s.edges[0].pid()})
+	usage, err := proc.Read([]int{s.Edges[0].PID()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	each := func(name string) float64 { return metric(t, s.edges[0], "barrage_edge_"+name+"_total") / audienceSize }
+	each := func(name string) float64 { return metric(t, s.Edges[0], "barrage_edge_"+name+"_total") / audienceSize }
 	return showCost{each("deliveries"), each("sent_bytes"), each("writes"), usage.CPU.Seconds() * 1000}
 }
 
@@ -71,7 +72,7 @@ func (s *show) perform(t *testing.T, ctx context.Context, rate int) showCost {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, ctx, "every message is accounted for", func() error {
+	rig.Eventually(t, ctx, "every message is accounted for", func() error {
 		for i := range s.accounted {
 			if got := s.accounted[i].Load(); got != s.published {
 				return fmt.Errorf("member %d knows of %d of %d", i, got, s.published)
@@ -93,12 +94,12 @@ func (s *show) perform(t *testing.T, ctx context.Context, rate int) showCost {
 // The bounds compare with the rate of the policy, so a busy machine cannot break them.
 func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
 	need.Tier(t, need.Full)
-	s := &show{cluster: startCluster(t, clusterOptions{edge: pinned})}
-	s.setPolicies(t, &rpc.Policy{
+	s := &show{Cluster: rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: pinned})}
+	s.SetPolicies(t, &rpc.Policy{
 		Pattern: "*", DeliverRate: audienceRate, RetainMessages: 100_000, RetainBytes: 1 << 30,
 		PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000,
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 3*settle)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*rig.Timeout)
 	defer cancel()
 	for i := range 1 + showPublishers {
 		edge := min(i, 1)
@@ -106,7 +107,7 @@ func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, ctx, "the edge knows the cluster's level", func() error { return room.React(ctx, "heart", 1) })
+		rig.Eventually(t, ctx, "the edge knows the cluster's level", func() error { return room.React(ctx, "heart", 1) })
 		if err := room.Leave(ctx); err != nil {
 			t.Fatal(err)
 		}

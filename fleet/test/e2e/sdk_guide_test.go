@@ -94,7 +94,7 @@ func TestTokensOfBackEnds(t *testing.T) {
 	t.Parallel()
 	g := startTarget(t)
 	dir := t.TempDir()
-	key, err := os.ReadFile(g.keyFile)
+	key, err := os.ReadFile(g.KeyFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestTokensOfBackEnds(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%v\n%s", err, diagnostics.String())
 			}
-			enterWith(t, g.endpoints[0], strings.TrimSpace(string(out)), name)
+			enterWith(t, g.Endpoints[0], strings.TrimSpace(string(out)), name)
 		})
 	}
 }

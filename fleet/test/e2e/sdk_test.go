@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -48,22 +49,22 @@ type webCrowdMember struct {
 
 // startWebCrowd lets n clients in Node and n in a page join the rooms of l, whose clock
 // they share.
-func startWebCrowd(t *testing.T, l *load, n int, pause time.Duration) *webCrowd {
+func startWebCrowd(t *testing.T, l *rig.Load, n int, pause time.Duration) *webCrowd {
 	t.Helper()
 	node := browser(t)
 	members := func(kind string) (all []webCrowdMember) {
 		for i := range n {
 			name := fmt.Sprintf("%s-%d", kind, i)
-			token, err := l.cluster.token(name)
+			token, err := l.Cluster.Token(name)
 			if err != nil {
 				t.Fatal(err)
 			}
-			all = append(all, webCrowdMember{Name: name, Room: l.rooms[i%len(l.rooms)], Token: token})
+			all = append(all, webCrowdMember{Name: name, Room: l.Rooms[i%len(l.Rooms)], Token: token})
 		}
 		return all
 	}
 	var endpoints []string
-	for _, e := range l.cluster.endpoints {
+	for _, e := range l.Cluster.Endpoints {
 		if strings.HasPrefix(e, "ws") {
 			endpoints = append(endpoints, e)
 		}
@@ -98,8 +99,8 @@ func startWebCrowd(t *testing.T, l *load, n int, pause time.Duration) *webCrowd 
 	})
 	c.tell(t, map[string]any{
 		"endpoints": endpoints, "module": "http" + strings.TrimSuffix(endpoints[0][len("ws"):], "/v1/ws") + "/sdk/barrage.js",
-		"members": members("node"), "pages": members("page"), "pause": pause.Milliseconds(), "seed": uint32(l.options.seed),
-		"begin": l.beginOf(t),
+		"members": members("node"), "pages": members("page"), "pause": pause.Milliseconds(), "seed": uint32(l.Options.Seed),
+		"begin": beginOf(t, l),
 	})
 	return c
 }
@@ -107,16 +108,16 @@ func startWebCrowd(t *testing.T, l *load, n int, pause time.Duration) *webCrowd 
 // beginOf returns the earliest and the latest possible start of l by Node's hrtime, in
 // nanoseconds. Other processes may run between the readings of the two clocks, so it uses the
 // fastest of several attempts.
-func (l *load) beginOf(t *testing.T) (between [2]string) {
+func beginOf(t *testing.T, l *rig.Load) (between [2]string) {
 	t.Helper()
 	best := int64(math.MaxInt64)
 	for range 100 {
 		var now unix.Timespec
-		before := int64(time.Since(l.begin))
+		before := int64(time.Since(l.Begin))
 		if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &now); err != nil {
 			t.Fatal(err)
 		}
-		after := int64(time.Since(l.begin))
+		after := int64(time.Since(l.Begin))
 		if after-before < best {
 			best, between = after-before, [2]string{fmt.Sprint(now.Nano() - after), fmt.Sprint(now.Nano() - before)}
 		}
@@ -173,7 +174,7 @@ func (c *webCrowd) now() webCrowdLine {
 func (c *webCrowd) progress(t *testing.T, n int) {
 	t.Helper()
 	from := c.now()
-	for end := time.Now().Add(settle); ; time.Sleep(50 * time.Millisecond) { // real processes, real time
+	for end := time.Now().Add(rig.Timeout); ; time.Sleep(50 * time.Millisecond) { // real processes, real time
 		now := c.now()
 		if now.Node >= from.Node+n && now.Page >= from.Page+n {
 			return
@@ -186,20 +187,14 @@ func (c *webCrowd) progress(t *testing.T, n int) {
 
 // finish lets all clients read to the end, and checks the guarantees against what they have
 // seen, including the Go clients of l.
-func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
+func (c *webCrowd) finish(t *testing.T, l *rig.Load) *history.Report {
 	t.Helper()
 	c.tell(t, map[string]bool{"quiet": true})
 	c.answer(t)
-	l.quiesce(t)
-	ctx := t.Context()
-	heads := l.publishLast(t, ctx)
-	l.catchUp(t, heads)
+	heads := logEnds(l.Complete(t))
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	c.tell(t, map[string]any{"heads": heads, "file": path})
-	l.behind = append(l.behind, c.answer(t).Behind...)
-	for i, room := range l.rooms {
-		l.readLog(t, ctx, l.members[i].conn, room, heads[room])
-	}
+	l.Behind = append(l.Behind, c.answer(t).Behind...)
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -210,7 +205,7 @@ func (c *webCrowd) finish(t *testing.T, l *load) *history.Report {
 		t.Fatal(err)
 	}
 	t.Logf("the JavaScript clients: %+v", c.now())
-	return l.judge(t, slices.Concat(l.record.Events(), theirs))
+	return l.Check(t, slices.Concat(l.History.Events(), theirs))
 }
 
 // TestSDKKeepsPromises kills an edge and a leader and drains a region under clients on
@@ -229,29 +224,29 @@ func TestFullSDKKeepsPromises(t *testing.T) {
 
 func provePromises(t *testing.T, rounds, messages int) {
 	const perKind = 12 // clients in Node, and as many in the page
-	c := startCluster(t, clusterOptions{
-		edge: []string{"--listen-origins", "loopback"}, regions: []string{"eu", "us", "ap"},
+	c := rig.StartCluster(t, rig.ClusterOptions{
+		EdgeFlags: []string{"--listen-origins", "loopback"}, Regions: []string{"eu", "us", "ap"},
 	})
-	l := startLoad(t, c, loadOptions{rooms: 4, perRoom: 1, pause: time.Second, seed: seed(t)})
+	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 4, PerRoom: 1, Interval: time.Second, Seed: seed(t)})
 	js := startWebCrowd(t, l, perKind, 200*time.Millisecond)
 	js.progress(t, 100)
 	began := time.Now()
 	for round := 0; round < rounds || js.now().Sent < messages; round++ {
-		edge := c.edges[round%edgeCount]
-		edge.kill()
+		edge := c.Edges[round%rig.EdgeCount]
+		edge.Kill()
 		js.progress(t, 100)
-		launch(t, edge)
+		rig.Launch(t, edge)
 
-		leader := c.leader(t)
-		c.cores[leader].kill()
+		leader := c.Leader(t)
+		c.Cores[leader].Kill()
 		js.progress(t, 100)
-		launch(t, c.cores[leader])
+		rig.Launch(t, c.Cores[leader])
 
 		// All clients have moved to the other edge, so drain its region.
-		region := []string{"us", "eu"}[round%edgeCount]
-		t.Logf("barrage region drain %s:\n%s", region, c.command(t, 0).run(t, "region", "drain", region))
+		region := []string{"us", "eu"}[round%rig.EdgeCount]
+		t.Logf("barrage region drain %s:\n%s", region, c.CLI(t, 0).Run(t, "region", "drain", region))
 		js.progress(t, 100)
-		c.command(t, 0).run(t, "region", "return", region)
+		c.CLI(t, 0).Run(t, "region", "return", region)
 	}
 	t.Logf("faults took %v", time.Since(began).Round(time.Second))
 	report := js.finish(t, l)

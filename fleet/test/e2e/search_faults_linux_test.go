@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -31,7 +32,7 @@ const (
 type fault struct {
 	name  string
 	class faultClass
-	begin func(t *testing.T, s *search, p *process) (heal func())
+	begin func(t *testing.T, s *search, p *rig.Process) (heal func())
 
 	useless bool // the process cannot serve, so it must stop saying that it is ready
 	shows   bool // status or /readyz must show that something is wrong with the process
@@ -168,53 +169,53 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 	return rounds
 }
 
-func linksToAll(action string) func(*testing.T, *search, *process) func() {
-	return func(t *testing.T, s *search, p *process) func() {
-		return s.net.impose(t, s.net.bothWays(p, s.all(), action))
+func linksToAll(action string) func(*testing.T, *search, *rig.Process) func() {
+	return func(t *testing.T, s *search, p *rig.Process) func() {
+		return s.net.impose(t, s.net.bothWays(p, s.All(), action))
 	}
 }
 
-func cutFromCores(t *testing.T, s *search, p *process) func() {
-	return s.net.impose(t, s.net.bothWays(p, s.cores, packetsDropped))
+func cutFromCores(t *testing.T, s *search, p *rig.Process) func() {
+	return s.net.impose(t, s.net.bothWays(p, s.Cores, packetsDropped))
 }
 
-func cutFromEdges(t *testing.T, s *search, p *process) func() {
-	return s.net.impose(t, s.net.bothWays(p, s.edges, packetsDropped))
+func cutFromEdges(t *testing.T, s *search, p *rig.Process) func() {
+	return s.net.impose(t, s.net.bothWays(p, s.Edges, packetsDropped))
 }
 
-func cutFromOneCore(t *testing.T, s *search, p *process) func() {
-	return s.net.impose(t, s.net.bothWays(p, []*process{s.otherCore(p)}, packetsDropped))
+func cutFromOneCore(t *testing.T, s *search, p *rig.Process) func() {
+	return s.net.impose(t, s.net.bothWays(p, []*rig.Process{s.otherCore(p)}, packetsDropped))
 }
 
-func hearNoCore(t *testing.T, s *search, p *process) func() {
-	return s.net.impose(t, s.net.oneWay(s.cores, []*process{p}, packetsDropped))
+func hearNoCore(t *testing.T, s *search, p *rig.Process) func() {
+	return s.net.impose(t, s.net.oneWay(s.Cores, []*rig.Process{p}, packetsDropped))
 }
 
-func reachNoCore(t *testing.T, s *search, p *process) func() {
-	return s.net.impose(t, s.net.oneWay([]*process{p}, s.cores, packetsDropped))
+func reachNoCore(t *testing.T, s *search, p *rig.Process) func() {
+	return s.net.impose(t, s.net.oneWay([]*rig.Process{p}, s.Cores, packetsDropped))
 }
 
-func killProcess(_ *testing.T, _ *search, p *process) func() {
-	p.kill()
+func killProcess(_ *testing.T, _ *search, p *rig.Process) func() {
+	p.Kill()
 	return func() {}
 }
 
-func pauseProcess(_ *testing.T, _ *search, p *process) func() {
-	p.signal(syscall.SIGSTOP)
-	return func() { p.signal(syscall.SIGCONT) }
+func pauseProcess(_ *testing.T, _ *search, p *rig.Process) func() {
+	p.Signal(syscall.SIGSTOP)
+	return func() { p.Signal(syscall.SIGCONT) }
 }
 
-func shiftClock(t *testing.T, s *search, p *process) func() {
+func shiftClock(t *testing.T, s *search, p *rig.Process) func() {
 	ahead := []time.Duration{-24 * time.Hour, -time.Minute, time.Minute, 24 * time.Hour}[s.source.IntN(4)]
-	t.Logf("the clock of %s is %v ahead", p.name, ahead)
-	succeed(t, p.setClock(ahead))
-	return func() { succeed(t, p.setClock(0)) }
+	t.Logf("the clock of %s is %v ahead", p.Name, ahead)
+	succeed(t, setClock(p, ahead))
+	return func() { succeed(t, setClock(p, 0)) }
 }
 
-func delaySyncs(by time.Duration) func(*testing.T, *search, *process) func() {
-	return func(t *testing.T, _ *search, p *process) func() {
+func delaySyncs(by time.Duration) func(*testing.T, *search, *rig.Process) func() {
+	return func(t *testing.T, _ *search, p *rig.Process) func() {
 		cmd := exec.CommandContext(t.Context(), "strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
-			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", by.Microseconds()), "-p", fmt.Sprint(p.pid()))
+			"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", by.Microseconds()), "-p", fmt.Sprint(p.PID()))
 		cmd.Stderr, cmd.SysProcAttr = t.Output(), proc.Child(syscall.SIGKILL)
 		succeed(t, cmd.Start())
 		return func() { _, _ = cmd.Process.Kill(), cmd.Wait() } // the kernel lets the process go on
@@ -222,25 +223,25 @@ func delaySyncs(by time.Duration) func(*testing.T, *search, *process) func() {
 }
 
 // takeDescriptors lets a process keep its files and connections, and open no others.
-func takeDescriptors(t *testing.T, s *search, p *process) func() {
+func takeDescriptors(t *testing.T, s *search, p *rig.Process) func() {
 	var own syscall.Rlimit // the process has inherited the hard limit, and uses all of it
 	succeed(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &own))
 	limit := func(n uint64) {
 		// A process may change the limits of another one with the same user and group.
-		runTool(t, "", "setpriv", s.inGroup(p, "prlimit", "--pid", fmt.Sprint(p.pid()), fmt.Sprintf("--nofile=%d:", n))...)
+		runTool(t, "", "setpriv", s.inGroup(p, "prlimit", "--pid", fmt.Sprint(p.PID()), fmt.Sprintf("--nofile=%d:", n))...)
 	}
 	limit(3)
 	return func() {
-		if p.running() {
+		if p.Running() {
 			limit(own.Max)
 		}
 	}
 }
 
 // damageFile kills a node, changes an aligned block of one of its files, and starts it again.
-func damageFile(size int, change func(byte) byte) func(*testing.T, *search, *process) func() {
-	return func(t *testing.T, s *search, p *process) func() {
-		p.kill()
+func damageFile(size int, change func(byte) byte) func(*testing.T, *search, *rig.Process) func() {
+	return func(t *testing.T, s *search, p *rig.Process) func() {
+		p.Kill()
 		var files []string
 		succeed(t, filepath.WalkDir(s.data(p), func(path string, d fs.DirEntry, err error) error {
 			if err == nil && d.Type().IsRegular() {
@@ -261,7 +262,7 @@ func damageFile(size int, change func(byte) byte) func(*testing.T, *search, *pro
 				b[i] = change(b[i])
 			}
 			succeed(t, os.WriteFile(path, b, 0o600))
-			t.Logf("damaged %d bytes at %d of %d in %s", size, at, used, strings.TrimPrefix(path, s.dir))
+			t.Logf("damaged %d bytes at %d of %d in %s", size, at, used, strings.TrimPrefix(path, s.Dir))
 			break
 		}
 		s.start(t, p)
@@ -269,18 +270,18 @@ func damageFile(size int, change func(byte) byte) func(*testing.T, *search, *pro
 	}
 }
 
-func loseDisk(t *testing.T, s *search, p *process) func() {
+func loseDisk(t *testing.T, s *search, p *rig.Process) func() {
 	s.replace(t, p)
 	return func() {}
 }
 
 // startWithEmptyDirectory is a volume that was not mounted at first.
-func startWithEmptyDirectory(t *testing.T, s *search, p *process) func() {
-	p.kill()
+func startWithEmptyDirectory(t *testing.T, s *search, p *rig.Process) func() {
+	p.Kill()
 	succeed(t, os.Rename(s.data(p), s.data(p)+".unmounted"))
 	s.start(t, p)
 	return func() {
-		p.kill()
+		p.Kill()
 		succeed(t, os.RemoveAll(s.data(p)))
 		succeed(t, os.Rename(s.data(p)+".unmounted", s.data(p)))
 		s.start(t, p)
@@ -288,25 +289,25 @@ func startWithEmptyDirectory(t *testing.T, s *search, p *process) func() {
 }
 
 // restoreOldDirectory is a volume that was restored from a backup.
-func restoreOldDirectory(t *testing.T, s *search, p *process) func() {
-	p.kill()
+func restoreOldDirectory(t *testing.T, s *search, p *rig.Process) func() {
+	p.Kill()
 	succeed(t, os.RemoveAll(s.data(p)))
 	runTool(t, "", "cp", "-a", s.data(p)+".old", s.data(p))
 	s.start(t, p)
 	return func() {}
 }
 
-func advertiseWrongAddress(t *testing.T, s *search, p *process) func() {
-	p.kill()
-	s.start(t, p, "--advertise", freeAddress(t))
-	return p.kill
+func advertiseWrongAddress(t *testing.T, s *search, p *rig.Process) func() {
+	p.Kill()
+	s.start(t, p, "--advertise", rig.FreeAddress(t))
+	return p.Kill
 }
 
-func removeAndRestart(t *testing.T, s *search, p *process) func() {
+func removeAndRestart(t *testing.T, s *search, p *rig.Process) func() {
 	id := s.idOf(t, p)
-	p.kill()
-	remove := s.command(t, slices.Index(s.cores, s.otherCore(p)))
-	s.until(t, "remove "+id, func() error { return commandError(remove.try(t, "core", "remove", id)) })
+	p.Kill()
+	remove := s.CLI(t, slices.Index(s.Cores, s.otherCore(p)))
+	s.until(t, "remove "+id, func() error { return commandError(remove.Try(t, "core", "remove", id)) })
 	s.start(t, p)
 	return func() { s.replace(t, p) }
 }

@@ -24,18 +24,18 @@ func addChanges(rounds []faultRound, seed uint64) {
 // change asks for one of searchChanges, and does not wait for it.
 func (s *search) change(t *testing.T, name string) {
 	t.Helper()
-	room := s.load.rooms[s.changes.IntN(len(s.load.rooms))]
+	room := s.load.Rooms[s.changes.IntN(len(s.load.Rooms))]
 	t.Logf("%s of %s", name, room)
 	if name == "split" {
-		s.splitShardOf(t, room)
+		splitShardOf(t, s.Cluster, room)
 		return
 	}
 	if name == "placement" || s.placement == "" {
 		s.placement += "p"
-		s.setPlacement(t, &rpc.ChangePlacement{Name: s.placement, Create: true, Survive: new("zone")})
+		setPlacement(t, s.Cluster, &rpc.ChangePlacement{Name: s.placement, Create: true, Survive: new("zone")})
 	}
 	if name == "move" { // all rooms, and back with the next change
 		room = "room-*"
 	}
-	s.place(t, room, s.placement)
+	place(t, s.Cluster, room, s.placement)
 }

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -30,7 +31,7 @@ import (
 func TestSearchForFaults(t *testing.T) {
 	need.Tier(t, need.Faults)
 	if program := os.Getenv("BARRAGE_SEARCH_PROGRAM"); program != "" {
-		builds.Store("", func() (string, error) { return program, nil })
+		rig.UseBinary(program)
 		runSeed(t)
 		return
 	}
@@ -47,7 +48,7 @@ func TestSearchForFaults(t *testing.T) {
 	succeed(t, err)
 	program := cmp.Or(os.Getenv("BARRAGE_PROGRAM"), filepath.Join(results, "barrage"))
 	if os.Getenv("BARRAGE_PROGRAM") == "" { // a copy, because other tests may build another version meanwhile
-		runTool(t, "", "install", "-D", barrage(t, ""), program)
+		runTool(t, "", "install", "-D", rig.Binary(t), program)
 	}
 	atOnce, err := strconv.Atoi(cmp.Or(os.Getenv("BARRAGE_PARALLEL"), "1"))
 	if err != nil || atOnce < 1 {
@@ -78,9 +79,12 @@ func runApart(t *testing.T, program string, seed uint64, base string) {
 	self, err := os.Executable()
 	succeed(t, errors.Join(err, os.RemoveAll(base), os.RemoveAll(base+".failed"), os.MkdirAll(base, 0o700)))
 	cmd := exec.CommandContext(t.Context(), self, "-test.run=^TestSearchForFaults$", "-test.v", "-test.timeout=10m")
-	cmd.Env = append(os.Environ(), "BARRAGE_SEARCH_PROGRAM="+program, fmt.Sprint("BARRAGE_SEED=", seed), "TMPDIR="+base)
+	cmd.Env = append(os.Environ(), "BARRAGE_SEARCH_PROGRAM="+program, fmt.Sprint("BARRAGE_SEED=", seed), "TMPDIR="+base, need.TiersVariable+"=all")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
+	if err == nil && !strings.Contains(string(out), "--- PASS: TestSearchForFaults") {
+		err = errors.New("the seed was skipped")
+	}
 	var summary strings.Builder // in one piece, because other seeds write too
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, "schedule:") || strings.Contains(line, "without service:") || strings.Contains(line, "BROKEN") {
@@ -120,14 +124,14 @@ func parseSeeds(text string) (seeds []uint64, err error) {
 
 // A search is the run of one seed.
 type search struct {
-	*cluster
+	*rig.Cluster
 	net    *network
-	load   *load
+	load   *rig.Load
 	source *rand.Rand
 	stalls *stallWatch
 	// spoiled is the node whose data may be damaged. That may be noticed much later, so it remains the victim:
 	// otherwise two nodes could be out at once.
-	spoiled *process
+	spoiled *rig.Process
 	outages [][2]time.Time    // when no majority was sound
 	state   *rpc.ControlState // from the beginning; it says which shard has a room
 
@@ -152,37 +156,37 @@ func runSeed(t *testing.T) {
 	t.Logf("the edges' lease is %s", lease)
 	// judgeMembers reads the members of all rooms again and again, faster than a user may.
 	edge := []string{"--lease", lease, "--limits-read-rate", "1000", "--limits-read-burst", "1000"}
-	s.cluster = startCluster(t, clusterOptions{shards: searchShards, anyDay: true, edge: edge})
-	s.net.cluster = s.cluster
+	s.Cluster = rig.StartCluster(t, rig.ClusterOptions{Shards: searchShards, AnyDay: true, EdgeFlags: edge})
+	s.net.cluster = s.Cluster
 	var err error
-	s.operator, err = pki.Load(s.operatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
+	s.Operator, err = pki.Load(s.OperatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
 	succeed(t, err)
 	// Start everything again, each process in its group. Meanwhile, make the backups that old-directory restores.
-	for _, p := range s.all() {
-		p.kill()
+	for _, p := range s.All() {
+		p.Kill()
 	}
-	for _, p := range s.cores {
+	for _, p := range s.Cores {
 		runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
-		p.args = append(p.args, "--storage-snapshot-entries", "64")
+		p.Args = append(p.Args, "--storage-snapshot-entries", "64")
 		for _, r := range rounds {
 			for _, f := range r.faults {
-				p.args = append(p.args, f.flags...)
+				p.Args = append(p.Args, f.flags...)
 			}
 		}
 	}
-	for _, p := range s.all() {
+	for _, p := range s.All() {
 		s.start(t, p)
 	}
 	s.repair(t, nil)
-	st, err := s.statusAt(t.Context(), s.addresses[0])
+	st, err := s.statusAt(t.Context(), s.Addresses[0])
 	succeed(t, err)
 	s.state = st.GetState()
 
-	s.load = startLoad(t, s.cluster, loadOptions{rooms: 8, perRoom: 2, pause: 250 * time.Millisecond, seed: n})
+	s.load = rig.StartLoad(t, s.Cluster, rig.LoadOptions{Rooms: 8, PerRoom: 2, Interval: 250 * time.Millisecond, Seed: n})
 	stopSteady := s.addSteadyClients(t)
 	defer stopSteady()
-	for _, m := range s.load.members {
-		s.load.record.Add(history.Event{Kind: history.Enter, Client: m.name, User: m.name, Room: m.room})
+	for _, m := range s.load.Members {
+		s.load.History.Add(history.Event{Kind: history.Enter, Client: m.Name, User: m.Name, Room: m.Room})
 	}
 	visitors := newVisitors(t, s.load)
 	rest := visitors.roam(t.Context(), n)
@@ -192,44 +196,41 @@ func runSeed(t *testing.T) {
 	for _, r := range rounds {
 		s.play(t, r)
 	}
-	s.until(t, "BROKEN growth", func() error { return s.grown(t.Context()) })
+	s.until(t, "BROKEN growth", func() error { return s.CheckLayout(t.Context()) })
 	to := time.Now()
 	rest()
 	stopSteady()
-	events := s.load.complete(t)
-	if report := s.load.judge(t, events); !report.OK() || report.Gaps > 0 || len(s.load.behind) > 0 {
-		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, s.load.behind) // the rooms keep everything, so a gap is a loss
+	events := s.load.Complete(t)
+	if report := s.load.Check(t, events); !report.OK() || report.Gaps > 0 || len(s.load.Behind) > 0 {
+		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, s.load.Behind) // the rooms keep everything, so a gap is a loss
 	}
 	s.judgeService(t, events, from, to)
 	s.repair(t, nil) // reading the logs may have revealed damage
 	s.judgeMembers(t, visitors)
-	if err := commandError(s.command(t, 0).try(t, "core", "compare")); err != nil {
+	if err := commandError(s.CLI(t, 0).Try(t, "core", "compare")); err != nil {
 		t.Errorf("BROKEN replicas: barrage core compare: %v", err)
-	}
-	for _, p := range s.all() {
-		p.kill() // quicker than a drain
 	}
 }
 
 func (s *search) play(t *testing.T, r faultRound) {
-	victim := s.cores[s.leader(t)]
+	victim := s.Cores[s.Leader(t)]
 	if other := s.otherCore(victim); !r.leader {
 		victim = other
 	}
 	victim = cmp.Or(s.spoiled, victim)
-	targets := map[faultClass]*process{
+	targets := map[faultClass]*rig.Process{
 		onBystander: s.otherCore(victim), onCore: victim, onCoreNetwork: victim, onCluster: victim,
-		onEdge: s.edges[s.source.IntN(edgeCount)],
+		onEdge: s.Edges[s.source.IntN(rig.EdgeCount)],
 	}
 	if r.change != "" {
 		s.change(t, r.change)
 	}
 	var heals, stops []func()
 	var watches []*faultWatch
-	var mayEnd []*process
+	var mayEnd []*rig.Process
 	for _, f := range r.faults {
 		p := targets[f.class]
-		t.Logf("%s: %s of %s", time.Now().Format(time.StampMilli), f.name, p.name)
+		t.Logf("%s: %s of %s", time.Now().Format(time.StampMilli), f.name, p.Name)
 		heals = append(heals, f.begin(t, s, p))
 		w, stop := s.watch(t.Context(), f, p)
 		watches, stops = append(watches, w), append(stops, stop)
@@ -263,10 +264,10 @@ func (s *search) pass(d time.Duration) {
 // progress waits until n more messages were acknowledged.
 func (s *search) progress(t *testing.T, n int64) {
 	t.Helper()
-	from := s.load.acked.Load()
+	from := s.load.Acked.Load()
 	s.until(t, "BROKEN service", func() error {
-		if got := s.load.acked.Load() - from; got < n {
-			return fmt.Errorf("only %d messages were acknowledged in %v", got, settle)
+		if got := s.load.Acked.Load() - from; got < n {
+			return fmt.Errorf("only %d messages were acknowledged in %v", got, rig.Timeout)
 		}
 		return nil
 	})
@@ -277,28 +278,28 @@ const exitDamaged = 3
 
 // repair does what a supervisor and the runbooks do, until all processes are ready and all core nodes vote. Each
 // process of mayEnd may have ended once.
-func (s *search) repair(t *testing.T, mayEnd []*process) {
+func (s *search) repair(t *testing.T, mayEnd []*rig.Process) {
 	t.Helper()
 	s.until(t, "BROKEN recovery", func() error {
 		var problems []error
-		for _, p := range s.all() {
-			if p.running() {
+		for _, p := range s.All() {
+			if p.Running() {
 				if err := readyNow(t.Context(), p); err != nil {
-					problems = append(problems, fmt.Errorf("%s: %w", p.name, err))
+					problems = append(problems, fmt.Errorf("%s: %w", p.Name, err))
 					if p == s.spoiled && strings.Contains(err.Error(), "was removed") {
 						s.replace(t, p)
 					}
 				}
 				continue
 			}
-			ended := fmt.Errorf("%s ended (%v): %s", p.name, p.cmd.ProcessState, p.tail(1))
+			ended := fmt.Errorf("%s ended (%v): %s", p.Name, p.State(), p.Tail(1))
 			problems = append(problems, ended)
 			t.Log(ended)
-			switch damaged := p.cmd.ProcessState.ExitCode() == exitDamaged; {
+			switch damaged := p.State().ExitCode() == exitDamaged; {
 			case damaged && p == s.spoiled:
 				s.replace(t, p)
 			case !damaged && slices.Contains(mayEnd, p):
-				mayEnd = slices.DeleteFunc(mayEnd, func(q *process) bool { return q == p })
+				mayEnd = slices.DeleteFunc(mayEnd, func(q *rig.Process) bool { return q == p })
 				s.start(t, p)
 			case p == s.spoiled:
 				t.Errorf("BROKEN exit code: want %d for unusable data: %v", exitDamaged, ended)
@@ -315,16 +316,16 @@ func (s *search) repair(t *testing.T, mayEnd []*process) {
 }
 
 func (s *search) allVote(ctx context.Context) error {
-	st, err := s.statusAt(ctx, s.addresses[0])
+	st, err := s.statusAt(ctx, s.Addresses[0])
 	if err != nil {
 		return err
 	}
-	if len(st.GetNodes()) != coreCount || len(st.GetUnreachable()) > 0 {
+	if len(st.GetNodes()) != rig.CoreCount || len(st.GetUnreachable()) > 0 {
 		return fmt.Errorf("%d nodes answer, and %v do not", len(st.GetNodes()), st.GetUnreachable())
 	}
 	for _, n := range st.GetNodes() {
 		for _, shard := range n.GetShards() {
-			if len(shard.GetVoters()) != coreCount || !slices.Contains(shard.GetVoters(), n.GetNode().GetId()) || shard.GetLeader() == "" || shard.GetProblem() != "" {
+			if len(shard.GetVoters()) != rig.CoreCount || !slices.Contains(shard.GetVoters(), n.GetNode().GetId()) || shard.GetLeader() == "" || shard.GetProblem() != "" {
 				return fmt.Errorf("%s: %v", n.GetNode().GetId(), shard)
 			}
 		}
@@ -334,46 +335,46 @@ func (s *search) allVote(ctx context.Context) error {
 
 func (*search) until(t *testing.T, what string, f func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
-	eventually(t, ctx, what, f)
+	rig.Eventually(t, ctx, what, f)
 }
 
 // start starts a process in its group, by which the network knows its connections.
-func (s *search) start(t *testing.T, p *process, flags ...string) {
+func (s *search) start(t *testing.T, p *rig.Process, flags ...string) {
 	t.Helper()
-	bin, args := p.bin, p.args
-	defer func() { p.bin, p.args = bin, args }()
-	p.bin, p.args = "setpriv", s.inGroup(p, slices.Concat([]string{bin}, args, flags)...)
-	p.start(t)
+	bin, args := p.Program, p.Args
+	defer func() { p.Program, p.Args = bin, args }()
+	p.Program, p.Args = "setpriv", s.inGroup(p, slices.Concat([]string{bin}, args, flags)...)
+	p.Start(t)
 }
 
 // inGroup returns the arguments with which setpriv runs a command in the group of a process.
-func (s *search) inGroup(p *process, command ...string) []string {
+func (s *search) inGroup(p *rig.Process, command ...string) []string {
 	return append([]string{"--regid", fmt.Sprint(s.net.group(p)), "--clear-groups", "--pdeathsig", "keep"}, command...)
 }
 
 // replace follows docs/runbooks/replica-damaged.md.
-func (s *search) replace(t *testing.T, p *process) {
+func (s *search) replace(t *testing.T, p *rig.Process) {
 	t.Helper()
-	t.Logf("%s: %s starts with an empty directory", time.Now().Format(time.StampMilli), p.name)
-	p.kill()
+	t.Logf("%s: %s starts with an empty directory", time.Now().Format(time.StampMilli), p.Name)
+	p.Kill()
 	succeed(t, os.RemoveAll(s.data(p)))
 	s.start(t, p)
 }
 
-func (s *search) data(p *process) string { return filepath.Join(s.dir, p.name) }
+func (s *search) data(p *rig.Process) string { return filepath.Join(s.Dir, p.Name) }
 
-func (s *search) otherCore(p *process) *process {
-	return s.cores[(slices.Index(s.cores, p)+1+s.source.IntN(coreCount-1))%coreCount]
+func (s *search) otherCore(p *rig.Process) *rig.Process {
+	return s.Cores[(slices.Index(s.Cores, p)+1+s.source.IntN(rig.CoreCount-1))%rig.CoreCount]
 }
 
-func (s *search) idOf(t *testing.T, p *process) (id string) {
+func (s *search) idOf(t *testing.T, p *rig.Process) (id string) {
 	t.Helper()
-	s.askUntil(t, "find the id of "+p.name, func(ctx context.Context, op rpc.OperatorClient) error {
+	s.MustCall(t, "find the id of "+p.Name, func(ctx context.Context, op rpc.OperatorClient) error {
 		st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 		for _, n := range st.GetState().GetNodes() {
-			if !n.GetRemoved() && isNode(n.GetId(), p) {
+			if !n.GetRemoved() && rig.IsNode(n.GetId(), p) {
 				id = n.GetId()
 				return nil
 			}

@@ -13,13 +13,15 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 // A network is the loopback interface of a network namespace that belongs to one seed. All processes have the same
 // address, so each runs with a group id of its own, and the kernel marks a connection with the group that opened it.
 // The test's clients and commands have no mark, and no fault touches their connections.
 type network struct {
-	cluster *cluster
+	cluster *rig.Cluster
 	rules   []string // of the faults that are in force
 }
 
@@ -46,21 +48,21 @@ func newNetwork(t *testing.T) *network {
 	return n
 }
 
-func (n *network) group(p *process) int { return firstGroup + slices.Index(n.cluster.all(), p) }
+func (n *network) group(p *rig.Process) int { return firstGroup + slices.Index(n.cluster.All(), p) }
 
 // link returns the rules for all packets from one process to another, whichever of them opened the connection.
-func (n *network) link(from, to *process, action string) (rules []string) {
-	if i := slices.Index(n.cluster.cores, to); i >= 0 {
-		rules = append(rules, fmt.Sprintf("ct mark %d tcp dport %s %s", n.group(from), portOf(n.cluster.addresses[i]), action))
+func (n *network) link(from, to *rig.Process, action string) (rules []string) {
+	if i := slices.Index(n.cluster.Cores, to); i >= 0 {
+		rules = append(rules, fmt.Sprintf("ct mark %d tcp dport %s %s", n.group(from), rig.Port(n.cluster.Addresses[i]), action))
 	}
-	if i := slices.Index(n.cluster.cores, from); i >= 0 {
-		rules = append(rules, fmt.Sprintf("ct mark %d tcp sport %s %s", n.group(to), portOf(n.cluster.addresses[i]), action))
+	if i := slices.Index(n.cluster.Cores, from); i >= 0 {
+		rules = append(rules, fmt.Sprintf("ct mark %d tcp sport %s %s", n.group(to), rig.Port(n.cluster.Addresses[i]), action))
 	}
 	return rules
 }
 
 // oneWay returns the rules for the packets from each of some processes to each of others.
-func (n *network) oneWay(from, to []*process, action string) (rules []string) {
+func (n *network) oneWay(from, to []*rig.Process, action string) (rules []string) {
 	for _, a := range from {
 		for _, b := range to {
 			if a != b {
@@ -71,8 +73,8 @@ func (n *network) oneWay(from, to []*process, action string) (rules []string) {
 	return rules
 }
 
-func (n *network) bothWays(p *process, others []*process, action string) []string {
-	return slices.Concat(n.oneWay([]*process{p}, others, action), n.oneWay(others, []*process{p}, action))
+func (n *network) bothWays(p *rig.Process, others []*rig.Process, action string) []string {
+	return slices.Concat(n.oneWay([]*rig.Process{p}, others, action), n.oneWay(others, []*rig.Process{p}, action))
 }
 
 // impose puts rules in force until heal is called.
@@ -88,7 +90,7 @@ func (n *network) impose(t *testing.T, rules []string) (heal func()) {
 func (n *network) apply(t *testing.T) {
 	t.Helper()
 	var marks []string
-	for i := range coreCount + edgeCount {
+	for i := range rig.CoreCount + rig.EdgeCount {
 		marks = append(marks, fmt.Sprintf("ct state new meta skgid %d ct mark set %[1]d", firstGroup+i))
 	}
 	runTool(t, fmt.Sprintf(`table ip faults

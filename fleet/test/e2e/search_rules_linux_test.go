@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/fleet/bench/checked"
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -75,21 +76,13 @@ func repeatEvery(ctx context.Context, every time.Duration, f func(context.Contex
 func (s *search) addSteadyClients(t *testing.T) (stop func()) {
 	t.Helper()
 	l := s.load
-	var steady []*member
-	for i := range s.endpoints {
-		m, err := l.enter(t.Context(), fmt.Sprint("steady-", i), l.rooms[i%len(l.rooms)], i)
-		succeed(t, err)
-		steady = append(steady, m)
+	var steady []*checked.Member
+	for i := range s.Endpoints {
+		steady = append(steady, l.AddMember(t, fmt.Sprint("steady-", i), l.Rooms[i%len(l.Rooms)], i))
 	}
-	l.members = append(l.members, steady...)
-	return repeatEvery(t.Context(), time.Second, func(context.Context) {
+	return repeatEvery(t.Context(), time.Second, func(ctx context.Context) {
 		for _, m := range steady {
-			msg := l.next(m)
-			l.publishers.Add(1)
-			answered := func(ack client.Ack, err error) { l.settle(m, msg.Key, ack, err); l.publishers.Done() }
-			if err := m.in.PublishAsync(msg, answered); err != nil {
-				answered(client.Ack{}, err)
-			}
+			m.Publish(ctx)
 		}
 	})
 }
@@ -109,9 +102,9 @@ func (s *search) owed(from, to time.Time) time.Duration {
 // judgeMembers waits until the core nodes, the edges and the visitors agree with the sessions that exist.
 func (s *search) judgeMembers(t *testing.T, v *visitors) {
 	t.Helper()
-	p, began := &backEndProof{load: s.load, visitors: v}, time.Now()
+	p, began := &backEndProof{Load: s.load, visitors: v}, time.Now()
 	s.until(t, "BROKEN members", func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), settle)
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		defer cancel()
 		return p.recordAgreement(ctx)
 	})
@@ -123,18 +116,18 @@ func (s *search) judgeService(t *testing.T, events []history.Event, from, to tim
 	t.Helper()
 	var longest time.Duration
 	var what string
-	for _, m := range s.load.members {
+	for _, m := range s.load.Members {
 		for kind, name := range map[history.Kind]string{history.Ack: "acknowledgement", history.Deliver: "message"} {
 			times := []time.Time{from, to}
 			for _, e := range events {
-				if at := s.load.begin.Add(time.Duration(e.At)); e.Kind == kind && e.Client == m.name && at.After(from) && at.Before(to) {
+				if at := s.load.Begin.Add(time.Duration(e.At)); e.Kind == kind && e.Client == m.Name && at.After(from) && at.Before(to) {
 					times = append(times, at)
 				}
 			}
 			slices.SortFunc(times, time.Time.Compare)
 			for i, at := range times[1:] {
 				if d := s.owed(times[i], at); d > longest {
-					longest, what = d, fmt.Sprintf("%s in %s got no %s after %s", m.name, m.room, name, times[i].Format(time.StampMilli))
+					longest, what = d, fmt.Sprintf("%s in %s got no %s after %s", m.Name, m.Room, name, times[i].Format(time.StampMilli))
 				}
 			}
 		}
@@ -148,7 +141,7 @@ func (s *search) judgeService(t *testing.T, events []history.Event, from, to tim
 // A faultWatch records what an operator can see of one fault.
 type faultWatch struct {
 	fault   fault
-	process *process
+	process *rig.Process
 	since   time.Time
 
 	mu        sync.Mutex
@@ -158,7 +151,7 @@ type faultWatch struct {
 }
 
 // watch asks the process whether it is ready, and every core node for the cluster's status, until stop.
-func (s *search) watch(ctx context.Context, f fault, p *process) (w *faultWatch, stop func()) {
+func (s *search) watch(ctx context.Context, f fault, p *rig.Process) (w *faultWatch, stop func()) {
 	w = &faultWatch{fault: f, process: p, since: time.Now()}
 	saw := func(ctx context.Context, sign string) {
 		w.mu.Lock()
@@ -175,7 +168,7 @@ func (s *search) watch(ctx context.Context, f fault, p *process) (w *faultWatch,
 		}
 		w.lastReady = asked
 	})}
-	for _, address := range s.addresses {
+	for _, address := range s.Addresses {
 		if f.class == onEdge || !f.shows { // status says nothing of edges
 			break
 		}
@@ -194,7 +187,7 @@ func (s *search) watch(ctx context.Context, f fault, p *process) (w *faultWatch,
 
 func (w *faultWatch) judge(t *testing.T, lasted time.Duration) {
 	t.Helper()
-	what := w.fault.name + " of " + w.process.name
+	what := w.fault.name + " of " + w.process.Name
 	t.Logf("%s: last ready after %.1f s; last sign after %.1f s: %q", what, w.lastReady.Seconds(), w.shown.Seconds(), w.sign)
 	if w.fault.useless && w.lastReady > faultLimit {
 		t.Errorf("BROKEN readiness: %s: it still said that it is ready after %.1f s", what, w.lastReady.Seconds())
@@ -206,15 +199,15 @@ func (w *faultWatch) judge(t *testing.T, lasted time.Duration) {
 }
 
 // readyNow asks as a load balancer does: on a new connection, and not for long.
-func readyNow(ctx context.Context, p *process) error {
+func readyNow(ctx context.Context, p *rig.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	_, err := fetch(ctx, "http://"+p.ops+"/readyz", "Connection", "close")
+	_, err := rig.Fetch(ctx, "http://"+p.Ops+"/readyz", "Connection", "close")
 	return err
 }
 
 func (s *search) statusAt(ctx context.Context, address string) (*rpc.ClusterStatusResponse, error) {
-	conn, err := dialCore(address, s.operator.ClientConfig(pki.Core, "h2"))
+	conn, err := rig.DialCore(address, s.Operator.ClientConfig(pki.Core, "h2"))
 	if err != nil {
 		return nil, err
 	}
@@ -225,13 +218,13 @@ func (s *search) statusAt(ctx context.Context, address string) (*rpc.ClusterStat
 }
 
 // signOf returns what "barrage core status" shows as the problem of a node.
-func signOf(st *rpc.ClusterStatusResponse, p *process) string {
-	if slices.ContainsFunc(st.GetUnreachable(), func(id string) bool { return isNode(id, p) }) {
+func signOf(st *rpc.ClusterStatusResponse, p *rig.Process) string {
+	if slices.ContainsFunc(st.GetUnreachable(), func(id string) bool { return rig.IsNode(id, p) }) {
 		return "status: not reachable"
 	}
 	for _, n := range st.GetNodes() {
 		switch off := time.Duration(n.GetClockAheadMs()) * time.Millisecond; {
-		case !isNode(n.GetNode().GetId(), p):
+		case !rig.IsNode(n.GetNode().GetId(), p):
 		case off.Abs() > time.Second:
 			return fmt.Sprint("status: its clock is ahead by ", off)
 		case n.GetProblem() != "" || len(n.GetWarnings()) > 0:

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -28,15 +29,15 @@ var (
 
 // forget lets the victim and one other node store messages that the third one lacks. Then that other node is away, and
 // spoil restarts the victim without these messages. If it voted now, it would elect a leader that lacks them.
-func forget(spoil func(*testing.T, *search, *process) func()) func(*testing.T, *search, *process) func() {
-	return func(t *testing.T, s *search, p *process) func() {
+func forget(spoil func(*testing.T, *search, *rig.Process) func()) func(*testing.T, *search, *rig.Process) func() {
+	return func(t *testing.T, s *search, p *rig.Process) func() {
 		lagging := s.otherCore(p)
-		complete := s.cores[slices.IndexFunc(s.cores, func(q *process) bool { return q != p && q != lagging })]
-		lagging.kill()
+		complete := s.Cores[slices.IndexFunc(s.Cores, func(q *rig.Process) bool { return q != p && q != lagging })]
+		lagging.Kill()
 		s.progress(t, 400) // several seconds, so that every shard has a leader again
-		t.Logf("%s: %s lags, and %s goes away", time.Now().Format(time.StampMilli), lagging.name, complete.name)
+		t.Logf("%s: %s lags, and %s goes away", time.Now().Format(time.StampMilli), lagging.Name, complete.Name)
 		lost := time.Now()
-		complete.kill()
+		complete.Kill()
 		spoil(t, s, p)
 		s.start(t, lagging)
 		s.pass(6 * time.Second) // enough for several elections
@@ -48,21 +49,21 @@ func forget(spoil func(*testing.T, *search, *process) func()) func(*testing.T, *
 }
 
 // loseNewest makes a new backup first: the one from the beginning may be of a node that was replaced since.
-func loseNewest(t *testing.T, s *search, p *process) func() {
-	p.signal(syscall.SIGSTOP)
+func loseNewest(t *testing.T, s *search, p *rig.Process) func() {
+	p.Signal(syscall.SIGSTOP)
 	succeed(t, os.RemoveAll(s.data(p)+".old"))
 	runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
-	p.signal(syscall.SIGCONT)
+	p.Signal(syscall.SIGCONT)
 	return forget(restoreOldDirectory)(t, s, p)
 }
 
 // damageNewest kills a node, changes a byte in the last entries of each room shard's log, and starts it again.
-func damageNewest(t *testing.T, s *search, p *process) func() {
-	p.kill()
+func damageNewest(t *testing.T, s *search, p *rig.Process) func() {
+	p.Kill()
 	for shard := 1; shard <= searchShards; shard++ {
 		files, err := filepath.Glob(filepath.Join(s.data(p), fmt.Sprint("shard-", shard), "log", "*.wal"))
 		if err != nil || len(files) == 0 {
-			t.Fatalf("shard %d of %s has no log: %v", shard, p.name, err)
+			t.Fatalf("shard %d of %s has no log: %v", shard, p.Name, err)
 		}
 		path := slices.Max(files)
 		b, err := os.ReadFile(path)
@@ -81,18 +82,18 @@ const trailingEntries = 512
 
 // fallBehind keeps a node away until a leader has made a snapshot far beyond the end of that node's log. It must then
 // catch up: with a copy if the leader had no room for the entries, and otherwise without one.
-func fallBehind(copies bool) func(*testing.T, *search, *process) func() {
-	return func(t *testing.T, s *search, p *process) func() {
+func fallBehind(copies bool) func(*testing.T, *search, *rig.Process) func() {
+	return func(t *testing.T, s *search, p *rig.Process) func() {
 		const room = "bulk"
-		p.kill()
+		p.Kill()
 		end := s.fill(t, room, trailingEntries+100)
 		// Raft looks every 30 to 60 s whether a snapshot is due, and the first look may have come too early.
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute+settle)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute+rig.Timeout)
 		defer cancel()
-		eventually(t, ctx, "wait for a snapshot", func() error {
+		rig.Eventually(t, ctx, "wait for a snapshot", func() error {
 			time.Sleep(time.Second) // each request costs a handshake
-			shard, err := s.replicaOf(ctx, s.cores[(slices.Index(s.cores, p)+1)%coreCount], room)
-			other, otherErr := s.replicaOf(ctx, s.cores[(slices.Index(s.cores, p)+2)%coreCount], room)
+			shard, err := s.replicaOf(ctx, s.Cores[(slices.Index(s.Cores, p)+1)%rig.CoreCount], room)
+			other, otherErr := s.replicaOf(ctx, s.Cores[(slices.Index(s.Cores, p)+2)%rig.CoreCount], room)
 			if other.GetState() == "leader" {
 				shard = other
 			}
@@ -107,14 +108,14 @@ func fallBehind(copies bool) func(*testing.T, *search, *process) func() {
 			s.until(t, "BROKEN catch-up", func() error {
 				shard, err := s.replicaOf(t.Context(), p, room)
 				if err == nil && shard.GetAppliedIndex() < end {
-					err = fmt.Errorf("%s has applied %d of more than %d entries of shard %d", p.name, shard.GetAppliedIndex(), end, shard.GetShard())
+					err = fmt.Errorf("%s has applied %d of more than %d entries of shard %d", p.Name, shard.GetAppliedIndex(), end, shard.GetShard())
 				}
 				return err
 			})
 			got := metric(t, p, `barrage_replica_snapshot_bytes_total{direction="received"}`)
-			t.Logf("%s has received %v bytes of snapshots", p.name, got)
+			t.Logf("%s has received %v bytes of snapshots", p.Name, got)
 			if got > 0 && !copies {
-				t.Errorf("BROKEN catch-up: %s needed a copy, although storage.log_bytes has room for all entries", p.name)
+				t.Errorf("BROKEN catch-up: %s needed a copy, although storage.log_bytes has room for all entries", p.Name)
 			}
 		}
 	}
@@ -123,20 +124,20 @@ func fallBehind(copies bool) func(*testing.T, *search, *process) func() {
 // fill publishes n messages, each in an entry of its own, and returns the index that the room's shard has reached.
 func (s *search) fill(t *testing.T, room string, n int) (index uint64) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*settle)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Timeout)
 	defer cancel()
-	conn, err := s.dialAs(ctx, "filler", s.endpoints...)
+	conn, err := s.Dial(ctx, "filler", s.Endpoints...)
 	succeed(t, err)
 	defer conn.Close()
 	in, err := conn.Join(ctx, room, client.JoinOptions{}, client.Events{})
 	succeed(t, err)
 	for i := range n {
-		eventually(t, ctx, "BROKEN service: fill "+room, func() error {
-			_, err := in.Publish(ctx, client.Message{Key: fmt.Sprint(s.load.sent.Load(), "/", i), Kind: "chat", Text: "more"})
+		rig.Eventually(t, ctx, "BROKEN service: fill "+room, func() error {
+			_, err := in.Publish(ctx, client.Message{Key: fmt.Sprint(s.load.Sent.Load(), "/", i), Kind: "chat", Text: "more"})
 			return err
 		})
 	}
-	for _, p := range s.cores {
+	for _, p := range s.Cores {
 		shard, _ := s.replicaOf(ctx, p, room) // one node is away
 		index = max(index, shard.GetCommitIndex())
 	}
@@ -147,10 +148,9 @@ func (s *search) fill(t *testing.T, room string, n int) (index uint64) {
 }
 
 // replicaOf returns the status of a node's replica of the shard that has a room.
-func (s *search) replicaOf(ctx context.Context, p *process, room string) (found *rpc.ShardStatus, _ error) {
-	i := slices.Index(s.cores, p)
-	node := cluster{addresses: s.addresses[i : i+1], operator: s.operator}
-	err := node.ask(ctx, func(ctx context.Context, op rpc.OperatorClient) error {
+func (s *search) replicaOf(ctx context.Context, p *rig.Process, room string) (found *rpc.ShardStatus, _ error) {
+	i := slices.Index(s.Cores, p)
+	err := s.CallNode(ctx, i, func(ctx context.Context, op rpc.OperatorClient) error {
 		st, err := op.GetNode(ctx, &rpc.StatusRequest{})
 		id, _ := rpc.ShardOf(s.state, room)
 		for _, found = range st.GetShards() {
@@ -159,7 +159,7 @@ func (s *search) replicaOf(ctx context.Context, p *process, room string) (found 
 			}
 		}
 		found = nil
-		return errors.Join(fmt.Errorf("%s does not tell of shard %d", p.name, id), err)
+		return errors.Join(fmt.Errorf("%s does not tell of shard %d", p.Name, id), err)
 	})
 	return found, err
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
@@ -39,8 +40,8 @@ func TestFullTheCostOfTheServerAPI(t *testing.T) {
 	need.Tier(t, need.Full)
 	const rounds, each = 3, 300
 	g := startTarget(t)
-	g.setPolicies(t, &rpc.Policy{Pattern: "*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate})
-	granted := g.serviceToken(t)
+	g.SetPolicies(t, &rpc.Policy{Pattern: "*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate})
+	granted := serviceToken(t, g.Cluster)
 	text := strings.Repeat("x", 100)
 	single, batch := fmt.Sprintf(`{"text":%q}`, text), `{"messages":[`+strings.TrimSuffix(strings.Repeat(fmt.Sprintf(`{"room":"load","text":%q},`, text), perRequest), ",")+`]}`
 	ways := []struct {
@@ -87,13 +88,13 @@ func TestFullTheCostOfTheServerAPI(t *testing.T) {
 func TestFullOneMessageToAThousandRooms(t *testing.T) {
 	need.Tier(t, need.Full)
 	const rooms, rounds = 1000, 20
-	g := &target{cluster: startCluster(t, clusterOptions{edge: pinned}), api: freeAddress(t)}
-	edge := g.edges[0]
-	edge.stop(settle)
-	edge.args = append(edge.args, "--listen-api", g.api, "--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
-	launch(t, edge)
-	g.command(t, 0).atLevel(t, 2)
-	granted := g.serviceToken(t)
+	g := &target{Cluster: rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: pinned}), api: rig.FreeAddress(t)}
+	edge := g.Edges[0]
+	edge.Stop(rig.Timeout)
+	edge.Args = append(edge.Args, "--listen-api", g.api, "--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
+	rig.Launch(t, edge)
+	g.CLI(t, 0).AwaitLevel(t, 2)
+	granted := serviceToken(t, g.Cluster)
 	var took [2][]time.Duration
 	for round := range rounds {
 		names := make([]string, rooms)
@@ -116,15 +117,15 @@ func TestFullOneMessageToAThousandRooms(t *testing.T) {
 }
 
 // serviceToken lets a back end publish in every room.
-func (c *cluster) serviceToken(t *testing.T) string {
+func serviceToken(t *testing.T, c *rig.Cluster) string {
 	t.Helper()
-	return c.sign(t, "shop", token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}})
+	return c.Sign(t, "shop", token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}})
 }
 
 // edgeCPU returns the processor time of the second edge, which has the API.
 func (g *target) edgeCPU(t *testing.T) time.Duration {
 	t.Helper()
-	used, err := proc.Read([]int{g.edges[1].pid()})
+	used, err := proc.Read([]int{g.Edges[1].PID()})
 	if err != nil {
 		t.Skipf("no processor time to read: %v", err)
 	}
@@ -133,7 +134,7 @@ func (g *target) edgeCPU(t *testing.T) time.Duration {
 
 func (g *target) overWebSocket(t *testing.T, i int, text string) func() error {
 	t.Helper()
-	conn, err := transport.Dial(t.Context(), g.endpoints[2], transport.DialOptions{Encoding: protocol.JSON})
+	conn, err := transport.Dial(t.Context(), g.Endpoints[2], transport.DialOptions{Encoding: protocol.JSON})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
@@ -15,9 +16,9 @@ var devToken = regexp.MustCompile(`export TOKEN=(\S+)`)
 
 func (d *dev) backEndToken(t *testing.T) string {
 	t.Helper()
-	granted := devToken.FindStringSubmatch(d.said(t))
+	granted := devToken.FindStringSubmatch(d.Output(t))
 	if granted == nil {
-		t.Fatalf("the greeting has no token for back ends:\n%s", d.said(t))
+		t.Fatalf("the greeting has no token for back ends:\n%s", d.Output(t))
 	}
 	return granted[1]
 }
@@ -36,7 +37,7 @@ func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
 func TestTheGuidesWallSurvivesAProxysErrors(t *testing.T) {
 	need.Tier(t, need.Slow)
 	node := browser(t)
-	d, relay := startDev(t), freeAddress(t)
+	d, relay := startDev(t), rig.FreeAddress(t)
 	sample := file(t, "wall.js", guideFile(t, "guide/edges.md", "wall.js"))
 	script(t, "env", "TOKEN="+d.backEndToken(t), node, "wall.mjs", sample, d.pages[0], startNginx(t, relay), relay)
 }
@@ -71,7 +72,7 @@ func TestServerAPIGuide(t *testing.T) {
 					t.Errorf("%s has %q; want %q", room, got, want)
 				}
 			}
-			if muted := d.operator.run(t, "room", "sanctions", "live:42"); !strings.Contains(muted, "bob") {
+			if muted := d.operator.Run(t, "room", "sanctions", "live:42"); !strings.Contains(muted, "bob") {
 				t.Errorf("bob is not muted: %s", muted)
 			}
 		})
@@ -81,7 +82,7 @@ func TestServerAPIGuide(t *testing.T) {
 // textsOf reads a room's history over the API.
 func textsOf(t *testing.T, url, token string) (texts []string) {
 	t.Helper()
-	body, err := fetch(t.Context(), url, "Authorization", "Bearer "+token)
+	body, err := rig.Fetch(t.Context(), url, "Authorization", "Bearer "+token)
 	var page struct{ Messages []struct{ Text string } }
 	if err != nil || json.Unmarshal([]byte(body), &page) != nil {
 		t.Fatalf("%s: %v\n%s", url, err, body)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -23,26 +24,26 @@ import (
 // A streamingSite is a cluster of three regions with an edge in two of them. Its tokens without an issuer reach every room,
 // and those of the issuer shop only what begins with shop:.
 type streamingSite struct {
-	*cluster
+	*rig.Cluster
 	api string // the server API of the first edge
 }
 
 func startStreamingSite(t *testing.T) *streamingSite {
 	t.Helper()
-	s := &streamingSite{cluster: startCluster(t, clusterOptions{regions: []string{"eu", "us", "ap"}, shards: 2, noEdges: true}), api: freeAddress(t)}
+	s := &streamingSite{Cluster: rig.StartCluster(t, rig.ClusterOptions{Regions: []string{"eu", "us", "ap"}, Shards: 2, NoEdges: true}), api: rig.FreeAddress(t)}
 	keys := t.TempDir()
-	s.command(t, 0).tool(t, "filter", "key", "--out", keys)
-	config := file(t, "edge.yaml", fmt.Sprintf("auth:\n  issuers:\n    - {issuer: shop, prefix: 'shop:', keys: [%q]}\n", "EdDSA:"+s.publicFile))
-	for i, region := range []string{"us", "ap"} {
-		s.addEdge(t, i, barrage(t, ""), "--region", region, "--config", config, "--filter-keys", filepath.Join(keys, "filter.pub"))
+	s.CLI(t, 0).RunLocal(t, "filter", "key", "--out", keys)
+	config := file(t, "edge.yaml", fmt.Sprintf("auth:\n  issuers:\n    - {issuer: shop, prefix: 'shop:', keys: [%q]}\n", "EdDSA:"+s.PublicKeyFile))
+	for _, region := range []string{"us", "ap"} {
+		s.AddEdge(t, "--region", region, "--config", config, "--filter-keys", filepath.Join(keys, "filter.pub"))
 	}
-	s.edges[0].args = append(s.edges[0].args, "--listen-api", s.api)
-	launch(t, s.edges...)
-	s.command(t, 0).run(t, "filter", "push", file(t, "words.txt", "%list 1\nzounds\taction=hold\ngadzooks\taction=block\n"), "--key", filepath.Join(keys, "filter.key"))
-	s.setPolicies(t, &rpc.Policy{
+	s.Edges[0].Args = append(s.Edges[0].Args, "--listen-api", s.api)
+	rig.Launch(t, s.Edges...)
+	s.CLI(t, 0).Run(t, "filter", "push", file(t, "words.txt", "%list 1\nzounds\taction=hold\ngadzooks\taction=block\n"), "--key", filepath.Join(keys, "filter.key"))
+	s.SetPolicies(t, &rpc.Policy{
 		Pattern: "*", Verbs: rpc.Verbs, UserRate: 1000, UserBurst: 1000, ReservedKinds: []string{"paid"}, RetractOwn: true, PresenceEvents: true,
 	})
-	for edge := range s.edges {
+	for edge := range s.Edges {
 		s.person(t, edge, "probe", token.Claims{}).until(`join {room: "probe"}`, `leave {room: "probe"}`, "retract_own")
 	}
 	return s
@@ -57,7 +58,7 @@ type person struct {
 
 func (s *streamingSite) person(t *testing.T, edge int, user string, claims token.Claims) *person {
 	t.Helper()
-	c, f := dialCaller(t, s.endpoints[2*edge], tokenFrame(s.sign(t, user, claims)))
+	c, f := dialCaller(t, s.Endpoints[2*edge], tokenFrame(s.Sign(t, user, claims)))
 	if f.GetConnected() == nil {
 		t.Fatalf("%s is not connected: %v", user, f)
 	}
@@ -108,9 +109,9 @@ func (p *person) does(want protocol.Code, format string, args ...any) *wire.Serv
 // until repeats a command and its undoing until the answer has a text.
 func (p *person) until(command, undo, text string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), settle)
+	ctx, cancel := context.WithTimeout(p.t.Context(), rig.Timeout)
 	defer cancel()
-	eventually(p.t, ctx, command, func() error {
+	rig.Eventually(p.t, ctx, command, func() error {
 		f := p.finish(p.begin("%s", command))
 		if undo != "" {
 			p.finish(p.begin("%s", undo))
@@ -148,9 +149,9 @@ func (p *person) gets(text string) (m *wire.Message) {
 
 func (s *streamingSite) request(t *testing.T, bearer string, status int, method, path, body string) {
 	t.Helper()
-	a, err := send(t.Context(), method, "http://"+s.api+"/v1"+path, body, "Authorization", "Bearer "+bearer, "Content-Type", "application/json")
-	if err != nil || a.status != status {
-		t.Fatalf("%s %s: status %d, want %d: %s %v", method, path, a.status, status, a.body, err)
+	a, err := rig.Send(t.Context(), method, "http://"+s.api+"/v1"+path, body, "Authorization", "Bearer "+bearer, "Content-Type", "application/json")
+	if err != nil || a.Status != status {
+		t.Fatalf("%s %s: status %d, want %d: %s %v", method, path, a.Status, status, a.Body, err)
 	}
 }
 
@@ -208,14 +209,14 @@ func (s *streamingSite) testSettings(t *testing.T) {
 		return f.GetRoom() != nil && f.GetRoom().GetSettings().GetPinned() == nil
 	})
 
-	s.request(t, s.sign(t, "mia", token.Claims{}), http.StatusOK, "GET", "/rooms/a/review", "")
+	s.request(t, s.Sign(t, "mia", token.Claims{}), http.StatusOK, "GET", "/rooms/a/review", "")
 	owner.does(protocol.OK, `configure {room: "a" clear: "moderators"}`)
 	mia.hears(func(f *wire.ServerFrame) bool { return f.GetSanction().GetRoom() == "mod:a" })
 	mia.does(protocol.Forbidden, `review {room: "a"}`)
 }
 
 func (s *streamingSite) testFacts(t *testing.T) {
-	shop := s.sign(t, "shop", token.Claims{Rooms: backEndGrants})
+	shop := s.Sign(t, "shop", token.Claims{Rooms: backEndGrants})
 	owner := s.person(t, 1, "ann", withRole(protocol.RoleOwner))
 	owner.does(protocol.OK, `join {room: "b"}`)
 	owner.does(protocol.OK, `configure {room: "b" set {words: "coins"}}`)
@@ -235,7 +236,7 @@ func (s *streamingSite) testFacts(t *testing.T) {
 	owner.until(`members {room: "b"}`, "", masked)
 
 	claims.Profile.Badges = []string{"founder"}
-	bob.does(protocol.OK, `refresh {token: %q}`, s.sign(t, "bob", claims))
+	bob.does(protocol.OK, `refresh {token: %q}`, s.Sign(t, "bob", claims))
 	if ack := bob.does(protocol.OK, `publish {room: "b" key: "k" text: "hello"}`).GetPublished(); !ack.GetDuplicate() || ack.GetVerdict() != "" {
 		t.Errorf("a retry with another badge is answered with %v", ack)
 	}
@@ -264,7 +265,7 @@ func (s *streamingSite) testSpam(t *testing.T) {
 		t.Errorf("sanctions: %v", got)
 	}
 
-	backEnd := s.sign(t, "server", token.Claims{Rooms: backEndGrants})
+	backEnd := s.Sign(t, "server", token.Claims{Rooms: backEndGrants})
 	s.request(t, backEnd, http.StatusBadRequest, "PATCH", "/rooms/strict/settings", `{"spam":[{"rule":"repeats","limit":0}]}`)
 	s.request(t, backEnd, http.StatusOK, "PATCH", "/rooms/strict/settings",
 		`{"spam":[{"rule":"emoji","limit":0},{"rule":"links","action":"hold"},{"rule":"hits","limit":2}]}`)
@@ -323,14 +324,14 @@ func (s *streamingSite) testReview(t *testing.T) {
 	if told := s.person(t, 0, "bob", token.Claims{}).does(protocol.OK, `moderate {room: "d" action: "report" seq: %d}`, seq).GetModerated(); told.GetItem() != nil {
 		t.Errorf("a reporter sees %v", told)
 	}
-	s.command(t, 0).run(t, "room", "erase", "eve", "--room", "d")
+	s.CLI(t, 0).Run(t, "room", "erase", "eve", "--room", "d")
 	one.until(`review {room: "d" state: "decided"}`, "", "report")
 	for _, state := range []string{"waiting", "decided"} {
 		if page := one.does(protocol.OK, `review {room: "d" state: %q}`, state).String(); strings.Contains(page, "UNDS") || strings.Contains(page, "rude") {
 			t.Errorf("after the erasure: %s", page)
 		}
 	}
-	says(t, s.command(t, 0).run(t, "room", "audit", "--room", "d"), "two", "item")
+	says(t, s.CLI(t, 0).Run(t, "room", "audit", "--room", "d"), "two", "item")
 }
 
 func (s *streamingSite) testPrefix(t *testing.T) {
@@ -346,11 +347,11 @@ func (s *streamingSite) testPrefix(t *testing.T) {
 	} {
 		ann.does(protocol.Forbidden, "%s", command)
 	}
-	s.command(t, 0).run(t, "room", "ban", "*", "troll")
+	s.CLI(t, 0).Run(t, "room", "ban", "*", "troll")
 	if got := ann.does(protocol.OK, `sanctions {room: "shop:1"}`).GetSanctions().GetSanctions(); len(got) != 0 {
 		t.Errorf("another application's user is listed: %v", got)
 	}
-	server := s.sign(t, "shop:server", ofShop(token.Claims{Rooms: backEndGrants}))
+	server := s.Sign(t, "shop:server", ofShop(token.Claims{Rooms: backEndGrants}))
 	s.request(t, server, http.StatusForbidden, "POST", "/users/bob/disconnect", "{}")
 	s.request(t, server, http.StatusForbidden, "POST", "/rooms/shop:1/messages", `{"as":"bob","text":"hi"}`)
 	s.request(t, server, http.StatusForbidden, "GET", "/rooms/a/export", "")

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 // keepsRising reports whether the floor of a series rises by more than slack from its first third to the second, and
@@ -61,7 +63,7 @@ var boundedBuffers = regexp.MustCompile(`pebble.*newMemTable|segment\.\(\*Writer
 
 // A footprint holds the samples of a process since the warm-up.
 type footprint struct {
-	*process
+	*rig.Process
 	heapKB, goroutines, descriptors []int
 	firstProfile                    string
 }
@@ -69,15 +71,15 @@ type footprint struct {
 // sample measures the process, and returns its cell of the table.
 func (f *footprint) sample(t *testing.T, counts bool) string {
 	t.Helper()
-	heapKB := liveHeap(t, f.process) >> 10
-	goroutines, descriptors := int(metric(t, f.process, "go_goroutines")), int(metric(t, f.process, "process_open_fds"))
+	heapKB := liveHeap(t, f.Process) >> 10
+	goroutines, descriptors := int(metric(t, f.Process, "go_goroutines")), int(metric(t, f.Process, "process_open_fds"))
 	if goroutines == 0 || descriptors == 0 {
-		t.Fatalf("%s does not report its goroutines and descriptors on this system; run the soak on Linux", f.name)
+		t.Fatalf("%s does not report its goroutines and descriptors on this system; run the soak on Linux", f.Name)
 	}
 	if counts {
 		f.heapKB, f.goroutines, f.descriptors = append(f.heapKB, heapKB), append(f.goroutines, goroutines), append(f.descriptors, descriptors)
 		if f.firstProfile == "" {
-			f.firstProfile = page(t, f.process, "/debug/pprof/heap")
+			f.firstProfile = page(t, f.Process, "/debug/pprof/heap")
 		}
 	}
 	return fmt.Sprintf(" %9d %4d %4d", heapKB, goroutines, descriptors)
@@ -86,20 +88,20 @@ func (f *footprint) sample(t *testing.T, counts bool) string {
 // liveHeap returns the bytes of a process's heap after a collection. It leaves out what may take hours to reach its
 // limit: the memory tables of the state store, the index of a log's newest segment, and the buffers of Raft's
 // connections, which are counted as descriptors.
-func liveHeap(t *testing.T, p *process) (size int) {
+func liveHeap(t *testing.T, p *rig.Process) (size int) {
 	t.Helper()
 	page(t, p, "/debug/pprof/heap?gc=1") // pools are emptied by the second collection
 	profile := page(t, p, "/debug/pprof/heap?gc=1&debug=1")
 	_, stats, _ := strings.Cut(profile, "# HeapAlloc = ")
 	if _, err := fmt.Sscan(stats, &size); err != nil {
-		t.Fatalf("read the heap of %s: %v", p.name, err)
+		t.Fatalf("read the heap of %s: %v", p.Name, err)
 	}
 	_, records, _ := strings.Cut(profile, "\n")
 	for record := range strings.SplitSeq(records, "\n\n") {
 		if boundedBuffers.MatchString(record) {
 			var objects, bytes int
 			if _, err := fmt.Sscanf(record, "%d: %d", &objects, &bytes); err != nil {
-				t.Fatalf("read the heap of %s: %v", p.name, err)
+				t.Fatalf("read the heap of %s: %v", p.Name, err)
 			}
 			size -= bytes
 		}
@@ -115,8 +117,8 @@ func (f *footprint) check(t *testing.T) {
 	}
 	judge := func(what string, series []int, slack int) bool {
 		floors, rising := keepsRising(series, slack)
-		if t.Logf("%s, %s: the floors of the three thirds are %v", f.name, what, floors); rising {
-			t.Errorf("%s, %s: it keeps rising, by more than %d in each third", f.name, what, slack)
+		if t.Logf("%s, %s: the floors of the three thirds are %v", f.Name, what, floors); rising {
+			t.Errorf("%s, %s: it keeps rising, by more than %d in each third", f.Name, what, slack)
 		}
 		return rising
 	}
@@ -125,10 +127,10 @@ func (f *footprint) check(t *testing.T) {
 		succeed(t, err)
 		first, last := filepath.Join(dir, "first.pprof"), filepath.Join(dir, "last.pprof")
 		succeed(t, os.WriteFile(first, []byte(f.firstProfile), 0o600))
-		succeed(t, os.WriteFile(last, []byte(page(t, f.process, "/debug/pprof/heap?gc=1")), 0o600))
+		succeed(t, os.WriteFile(last, []byte(page(t, f.Process, "/debug/pprof/heap?gc=1")), 0o600))
 		t.Logf("to see what has grown: go tool pprof -top -base %s %s", first, last)
 	}
 	if a, b := judge("goroutines", f.goroutines, slackGoroutines), judge("descriptors", f.descriptors, slackDescriptors); a || b {
-		t.Logf("the metrics and goroutines of %s are in %s", f.name, f.examine(t.Context()))
+		t.Logf("the metrics and goroutines of %s are in %s", f.Name, f.Dump(t.Context()))
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/need"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -45,15 +45,15 @@ func TestSoak(t *testing.T) {
 	}
 	s := startSoak(t)
 	var watched []*footprint
-	for _, p := range s.all() {
-		watched = append(watched, &footprint{process: p})
+	for _, p := range s.All() {
+		watched = append(watched, &footprint{Process: p})
 	}
 	passing := s.startEdge(t, "passing-0", 2)
 	users := startChurn(t, s)
 
 	row := "time   users"
 	for _, f := range watched {
-		row += fmt.Sprintf(" %19s", f.name)
+		row += fmt.Sprintf(" %19s", f.Name)
 	}
 	t.Log("for each process: live heap in KB, goroutines, descriptors")
 	t.Log(row)
@@ -69,9 +69,9 @@ func TestSoak(t *testing.T) {
 		t.Log(row)
 		if i%samplesOfAnEdge == 0 {
 			if i%(2*samplesOfAnEdge) == 0 {
-				passing.kill()
+				passing.Kill()
 			} else {
-				passing.stop(settle)
+				passing.Stop(rig.Timeout)
 			}
 			passing = s.startEdge(t, fmt.Sprint("passing-", i), 2)
 		}
@@ -84,7 +84,7 @@ func TestSoak(t *testing.T) {
 
 // A soakCluster has three places for edges. Each has a wss, a QUIC and a TCP endpoint, in this order.
 type soakCluster struct {
-	*cluster
+	*rig.Cluster
 	places [3][]string
 	tls    *tls.Config // of clients
 	flags  []string    // of all edges
@@ -93,39 +93,36 @@ type soakCluster struct {
 // startSoak starts the core nodes and the two edges that stay.
 func startSoak(t *testing.T) *soakCluster {
 	t.Helper()
-	s := &soakCluster{cluster: startCluster(t, clusterOptions{
-		noEdges: true, env: []string{fineHeapProfile},
-		core: []string{"--storage-cache", "1MiB"}, // the default would take hours to fill
+	s := &soakCluster{Cluster: rig.StartCluster(t, rig.ClusterOptions{
+		NoEdges: true, Env: []string{fineHeapProfile},
+		CoreFlags: []string{"--storage-cache", "1MiB"}, // the default would take hours to fill
 	})}
-	s.life = longestSoak + time.Hour
-	s.setPolicies(t, &rpc.Policy{Pattern: "*", RetainMessages: 100, RetainAgeMs: 30_000, IdleMs: 5000, PresenceEvents: true})
-	signer := &target{cluster: s.cluster}
+	s.TokenTTL = longestSoak + time.Hour
+	s.SetPolicies(t, &rpc.Policy{Pattern: "*", RetainMessages: 100, RetainAgeMs: 30_000, IdleMs: 5000, PresenceEvents: true})
+	signer := &target{Cluster: s.Cluster}
 	cert, key := signer.certificate(t)
 	s.tls = &tls.Config{RootCAs: signer.roots, MinVersion: tls.VersionTLS13}
 	s.flags = []string{
-		"--listen-http=", "--listen-cert", cert, "--listen-key", key, "--auth-keys", "EdDSA:" + s.publicFile,
+		"--listen-http=", "--listen-cert", cert, "--listen-key", key,
 		"--drain", "2s", "--core-age", "1m",
 		"--tails-tail-messages", "100", // the lobby's would grow for most of the soak
 	}
 	for i := range s.places {
-		s.places[i] = []string{"wss://" + freeAddress(t), "quic://" + freeAddress(t), "tcp://" + freeAddress(t)}
+		s.places[i] = []string{"wss://" + rig.FreeAddress(t), "quic://" + rig.FreeAddress(t), "tcp://" + rig.FreeAddress(t)}
 	}
-	s.edges = []*process{s.startEdge(t, "e1", 0), s.startEdge(t, "e2", 1)}
+	s.Edges = []*rig.Process{s.startEdge(t, "e1", 0), s.startEdge(t, "e2", 1)}
 	return s
 }
 
-func (s *soakCluster) startEdge(t *testing.T, name string, place int) *process {
+func (s *soakCluster) startEdge(t *testing.T, name string, place int) *rig.Process {
 	t.Helper()
-	_, tlsDir := s.issue(t, pki.Edge, name)
-	ops := freeAddress(t)
-	args := []string{"edge-node", "--name", name, "--tls", tlsDir, "--ops-listen", ops, "--core", strings.Join(rotated(s.addresses, place), ",")}
+	var args []string
 	for i, listener := range []string{"--listen-https", "--listen-quic", "--listen-tcp"} {
 		_, address, _ := strings.Cut(s.places[place][i], "://")
 		args = append(args, listener, address)
 	}
-	p := newProcess(t, name, s.cores[0].bin, ops, append(args, s.flags...)...)
-	p.env = []string{fineHeapProfile}
-	launch(t, p)
+	p := s.NewEdge(t, name, rotated(s.Addresses, place), append(args, s.flags...)...)
+	rig.Launch(t, p)
 	return p
 }
 

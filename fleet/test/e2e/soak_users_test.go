@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -46,7 +47,7 @@ func startChurn(t *testing.T, s *soakCluster) *churn {
 		return conn
 	}
 	config := c.config("mia", 1, 0)
-	signed := s.sign(t, "mia", token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleModerator}}})
+	signed := s.Sign(t, "mia", token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: protocol.RoleModerator}}})
 	config.Token = func(context.Context) (string, error) { return signed, nil }
 	c.moderator = stay(config)
 	for i := range residents {
@@ -101,7 +102,7 @@ func (c *churn) config(user string, place, endpoint int) client.Config {
 	}
 	return client.Config{
 		Endpoints: rotated(endpoints, place), JSON: true, Dialer: &browserDialer{tls: c.cluster.tls},
-		Token: func(context.Context) (string, error) { return c.cluster.token(user) },
+		Token: func(context.Context) (string, error) { return c.cluster.Token(user) },
 	}
 }
 
@@ -111,7 +112,7 @@ func endpointOf(n int) int { return max(0, n%7-4) }
 // visit is one user's stay, in the lobby and in two new rooms. Some lose their connection on the way, some are muted,
 // and some leave a room before they close.
 func (c *churn) visit(ctx context.Context, n int) error {
-	ctx, cancel := context.WithTimeout(ctx, settle)
+	ctx, cancel := context.WithTimeout(ctx, rig.Timeout)
 	defer cancel()
 	user := fmt.Sprint("user-", n)
 	config := c.config(user, n%3, endpointOf(n))
@@ -154,7 +155,7 @@ func (c *churn) visit(ctx context.Context, n int) error {
 
 // vanish joins a room and answers no heartbeat, like a phone without a signal. The edge has to end the connection.
 func (c *churn) vanish(ctx context.Context, n int) error {
-	signed, err := c.cluster.token(fmt.Sprint("user-", n))
+	signed, err := c.cluster.Token(fmt.Sprint("user-", n))
 	if err != nil {
 		return err
 	}

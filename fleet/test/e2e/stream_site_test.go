@@ -3,6 +3,7 @@ package e2e
 import (
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
@@ -13,5 +14,5 @@ func TestStreamSite(t *testing.T) {
 	t.Parallel()
 	node := browser(t)
 	installed(t, sdkDir)
-	script(t, node, "stream-site.mjs", barrage(t, ""))
+	script(t, node, "stream-site.mjs", rig.Binary(t))
 }

@@ -22,14 +22,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
 // A target is the cluster that hostile clients connect to: one core and two edges, as an
 // operator would start them, with a short timeout for stuck writers.
 type target struct {
-	*cluster
+	*rig.Cluster
 	http, https, tcp, tls string // listeners of the first edge
 	roots                 *x509.CertPool
 	api                   string // of the second edge, for applications' servers
@@ -47,36 +47,28 @@ const (
 
 func startTarget(t *testing.T) *target {
 	t.Helper()
-	bin, g := barrage(t, ""), &target{cluster: newCluster(t, time.Now())}
+	g := &target{Cluster: rig.NewCluster(t, rig.Binary(t))}
 	var err error
-	if g.publicKey, err = os.ReadFile(g.publicFile); err != nil {
+	if g.publicKey, err = os.ReadFile(g.PublicKeyFile); err != nil {
 		t.Fatal(err)
 	}
-	core, ops := freeAddress(t), freeAddress(t)
-	_, tlsDir := g.issue(t, pki.Core, "c1")
-	g.addresses = []string{core}
-	g.cores = []*process{newProcess(t, "c1", bin, ops, "core", "--node", "c1", "--listen", core, "--data", filepath.Join(g.dir, "c1"),
-		"--tls", tlsDir, "--ops-listen", ops, "--bootstrap", "--log-level", "debug")}
-	g.http, g.tcp, g.https, g.tls = freeAddress(t), freeAddress(t), freeAddress(t), freeAddress(t)
+	g.AddCore(t, "c1", "--bootstrap", "--log-level", "debug")
+	g.http, g.tcp, g.https, g.tls = rig.FreeAddress(t), rig.FreeAddress(t), rig.FreeAddress(t), rig.FreeAddress(t)
 	cert, key := g.certificate(t)
-	g.edge(t, bin, "--listen-http", g.http, "--listen-tcp", g.tcp,
+	g.edge(t, "--listen-http", g.http, "--listen-tcp", g.tcp,
 		"--listen-https", g.https, "--listen-tcps", g.tls, "--listen-cert", cert, "--listen-key", key)
-	http2, tcp2 := freeAddress(t), freeAddress(t)
-	g.api = freeAddress(t)
-	g.edge(t, bin, "--listen-http", http2, "--listen-tcp", tcp2, "--listen-api", g.api,
+	http2, tcp2 := rig.FreeAddress(t), rig.FreeAddress(t)
+	g.api = rig.FreeAddress(t)
+	g.edge(t, "--listen-http", http2, "--listen-tcp", tcp2, "--listen-api", g.api,
 		"--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
-	g.endpoints = []string{"ws://" + g.http + "/v1/ws", "tcp://" + g.tcp, "ws://" + http2 + "/v1/ws", "tcp://" + tcp2}
-	launch(t, g.all()...)
+	g.Endpoints = []string{"ws://" + g.http + "/v1/ws", "tcp://" + g.tcp, "ws://" + http2 + "/v1/ws", "tcp://" + tcp2}
+	rig.Launch(t, g.All()...)
 	return g
 }
 
-func (g *target) edge(t *testing.T, bin string, args ...string) {
-	name, ops := fmt.Sprintf("e%d", len(g.edges)+1), freeAddress(t)
-	_, tlsDir := g.issue(t, pki.Edge, name)
-	g.edges = append(g.edges, newProcess(t, name, bin, ops, slices.Concat([]string{
-		"edge-node", "--name", name, "--core", g.addresses[0], "--tls", tlsDir, "--ops-listen", ops, "--log-level", "debug",
-		"--auth-keys", "EdDSA:" + g.publicFile, "--limits-per-user", "100", "--drain", "500ms", "--write-stall", writeStall.String(),
-	}, args)...))
+func (g *target) edge(t *testing.T, flags ...string) {
+	common := []string{"--log-level", "debug", "--limits-per-user", "100", "--drain", "500ms", "--write-stall", writeStall.String()}
+	g.Edges = append(g.Edges, g.NewEdge(t, fmt.Sprint("e", len(g.Edges)+1), g.Addresses, append(common, flags...)...))
 }
 
 // certificate creates a self-signed certificate for the client listeners.
@@ -87,7 +79,7 @@ func (g *target) certificate(t *testing.T) (cert, key string) {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(month), IsCA: true, BasicConstraintsValid: true,
+		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(rig.Month), IsCA: true, BasicConstraintsValid: true,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
@@ -104,7 +96,7 @@ func (g *target) certificate(t *testing.T) (cert, key string) {
 	}
 	g.roots = x509.NewCertPool()
 	g.roots.AddCert(parsed)
-	cert, key = filepath.Join(g.dir, "public.crt"), filepath.Join(g.dir, "public.key")
+	cert, key = filepath.Join(g.Dir, "public.crt"), filepath.Join(g.Dir, "public.key")
 	for path, block := range map[string]*pem.Block{cert: {Type: "CERTIFICATE", Bytes: der}, key: {Type: "PRIVATE KEY", Bytes: secret}} {
 		if err := os.WriteFile(path, pem.EncodeToMemory(block), 0o600); err != nil {
 			t.Fatal(err)
@@ -115,7 +107,7 @@ func (g *target) certificate(t *testing.T) (cert, key string) {
 
 // metric sums the samples of a process whose line begins with prefix: a name, or a name with
 // some labels.
-func metric(t *testing.T, p *process, prefix string) (sum float64) {
+func metric(t *testing.T, p *rig.Process, prefix string) (sum float64) {
 	t.Helper()
 	for line := range strings.Lines(page(t, p, "/metrics")) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), " ")
@@ -131,10 +123,10 @@ func metric(t *testing.T, p *process, prefix string) (sum float64) {
 	return sum
 }
 
-func page(t *testing.T, p *process, path string) string {
+func page(t *testing.T, p *rig.Process, path string) string {
 	t.Helper()
 	var b bytes.Buffer
-	if err := p.get(t.Context(), path, &b); err != nil {
+	if err := p.Get(t.Context(), path, &b); err != nil {
 		t.Fatal(err)
 	}
 	return b.String()
@@ -142,9 +134,9 @@ func page(t *testing.T, p *process, path string) string {
 
 // resident returns the memory of a process in bytes. It excludes the program's own pages, whose
 // number varies.
-func resident(t *testing.T, p *process) int64 {
+func resident(t *testing.T, p *rig.Process) int64 {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid()))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
 		t.Skipf("no /proc to read memory from: %v", err)
 	}
@@ -163,7 +155,7 @@ func resident(t *testing.T, p *process) int64 {
 
 // guardMemory checks that the process stays within the memory allowed for this number of
 // offenders, until the returned function is called.
-func guardMemory(t *testing.T, p *process) (release func(offenders int)) {
+func guardMemory(t *testing.T, p *rig.Process) (release func(offenders int)) {
 	t.Helper()
 	before := resident(t, p)
 	peak, done := before, make(chan struct{})
@@ -176,7 +168,7 @@ func guardMemory(t *testing.T, p *process) (release func(offenders int)) {
 			case <-done:
 				return
 			case <-tick.C:
-				if p.running() {
+				if p.Running() {
 					peak = max(peak, resident(t, p))
 				}
 			}
@@ -187,9 +179,9 @@ func guardMemory(t *testing.T, p *process) (release func(offenders int)) {
 		close(done)
 		watching.Wait()
 		bound := before + int64(offenders)*perOffender + workingMemory
-		t.Logf("%s: %d MiB resident before, at most %d MiB with %d offenders", p.name, before>>20, peak>>20, offenders)
+		t.Logf("%s: %d MiB resident before, at most %d MiB with %d offenders", p.Name, before>>20, peak>>20, offenders)
 		if peak > bound {
-			t.Errorf("%s grew to %d MiB, allowed are %d", p.name, peak>>20, bound>>20)
+			t.Errorf("%s grew to %d MiB, allowed are %d", p.Name, peak>>20, bound>>20)
 		}
 	}
 }
@@ -210,11 +202,11 @@ type bystander struct {
 
 func (g *target) startBystander(t *testing.T) *bystander {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	b := &bystander{stop: make(chan struct{}), done: make(chan struct{})}
 	join := func(name string, endpoint int, events client.Events) *client.Room {
-		c, err := g.dialAs(ctx, name, g.endpoints[endpoint])
+		c, err := g.Dial(ctx, name, g.Endpoints[endpoint])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -264,7 +256,7 @@ func (b *bystander) talk(speaker *client.Room, arrived <-chan uint64) {
 		case <-tick.C:
 		}
 		began := time.Now()
-		ctx, cancel := context.WithTimeout(context.Background(), settle)
+		ctx, cancel := context.WithTimeout(context.Background(), rig.Timeout)
 		ack, err := speaker.Publish(ctx, client.Message{Text: "all is well"})
 		for seq := uint64(0); err == nil && seq < ack.Seq; {
 			select {

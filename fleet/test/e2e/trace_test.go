@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -28,16 +29,6 @@ func collector(t *testing.T) *tracetest.Receiver {
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", r.HTTP)
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "100")
 	return r
-}
-
-// atLevel waits until the cluster has reached a level, or a higher one.
-func (o operator) atLevel(t *testing.T, level int) {
-	t.Helper()
-	await.True(t, fmt.Sprint("the cluster reaches level ", level), func() bool {
-		var used int
-		_, err := fmt.Sscanf(o.run(t, "core", "level"), "level %d", &used)
-		return err == nil && used >= level
-	})
 }
 
 // named returns the parts of one kind.
@@ -73,9 +64,9 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us,ap", "--tracing-share", "1", "--tracing-rate", "1000")
-	d.operator.atLevel(t, 2)
+	d.operator.AwaitLevel(t, 2)
 	// The regions' shards are split off first. A message that an edge catches up on meanwhile has no span of delivery.
-	d.operator.run(t, "placement", "show", "default", "--wait", "--timeout", "1m")
+	d.operator.Run(t, "placement", "show", "default", "--wait", "--timeout", "1m")
 	const room, user, text = "hideaway", "gwendolyn", "wordless"
 	author := d.enter(t, 1, user, room)
 	d.enter(t, 0, "bob", room)
@@ -83,9 +74,9 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 
 	complete := func(parts []trace.Part) bool { return len(parts) == 7 }
 	first := author.say(t, text)
-	r.Wait(t, settle, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, first)) })
+	r.Wait(t, rig.Timeout, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, first)) })
 	second := author.say(t, text) // extra spans of the first message would arrive before this trace is complete
-	parts := r.Wait(t, settle, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, second)) })
+	parts := r.Wait(t, rig.Timeout, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, second)) })
 	for _, seq := range []uint64{first, second} {
 		one := ofMessage(parts, seq)
 		publish, commit, apply, deliver := named(one, "publish"), named(one, "commit"), named(one, "apply"), named(one, "deliver")
@@ -114,7 +105,7 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	}
 	// Core nodes get the spans separately from the collector, so they may not have any yet.
 	await.Success(t, "core nodes have the whole trace", func() error {
-		shown, err := d.operator.try(t, "room", "trace", room, fmt.Sprint(first))
+		shown, err := d.operator.Try(t, "room", "trace", room, fmt.Sprint(first))
 		whole := err == nil && strings.Count(shown, "deliver") >= 3
 		for _, want := range []string{ofMessage(parts, first)[0].Trace, "publish", "commit", "apply", "edge-eu", "edge-us", "edge-ap"} {
 			whole = whole && strings.Contains(shown, want)
@@ -124,7 +115,7 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 		}
 		return nil
 	})
-	d.operator.fail(t, []string{"there is no trace of message 999"}, "room", "trace", room, "999")
+	d.operator.Refused(t, []string{"there is no trace of message 999"}, "room", "trace", room, "999")
 }
 
 // With tracing off, no spans are exported, whatever clients ask for.
@@ -132,17 +123,17 @@ func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r := collector(t)
 	d := startDev(t, "--regions", "eu,us")
-	d.operator.atLevel(t, 2)
+	d.operator.AwaitLevel(t, 2)
 	author, reader := d.enter(t, 0, "ann", "lobby"), d.enter(t, 1, "bob", "lobby")
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	ack, err := author.room.Publish(ctx, client.Message{Text: "hi", Traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	reader.hears(t, ack.Seq)
-	d.operator.fail(t, []string{"there is no trace"}, "room", "trace", "lobby", fmt.Sprint(ack.Seq))
-	d.stop(settle) // queued spans are sent then
+	d.operator.Refused(t, []string{"there is no trace"}, "room", "trace", "lobby", fmt.Sprint(ack.Seq))
+	d.Stop(rig.Timeout) // queued spans are sent then
 	if parts := r.Parts(); len(parts) > 0 {
 		t.Errorf("the collector got\n%s", tracetest.Text(parts))
 	}
@@ -158,11 +149,11 @@ type speaker struct {
 	sent, acked int
 }
 
-func (c *cluster) speak(t *testing.T, endpoint string) *speaker {
+func startSpeaker(t *testing.T, c *rig.Cluster, endpoint string) *speaker {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
-	signed := c.sign(t, "ann", token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "member", Verbs: []string{token.Trace}}}})
+	signed := c.Sign(t, "ann", token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "member", Verbs: []string{token.Trace}}}})
 	conn, err := client.Dial(ctx, client.Config{
 		Endpoints: []string{endpoint}, Token: func(context.Context) (string, error) { return signed, nil },
 		PublishTimeout: time.Minute, // enough for an election on a busy machine
@@ -199,7 +190,7 @@ func (c *cluster) speak(t *testing.T, endpoint string) *speaker {
 // until waits until ok accepts the numbers of acknowledged and of unanswered messages.
 func (k *speaker) until(t *testing.T, what string, ok func(acked, waiting int) bool) {
 	t.Helper()
-	for end := time.Now().Add(settle); ; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(rig.Timeout); ; time.Sleep(5 * time.Millisecond) {
 		k.mu.Lock()
 		acked, waiting := k.acked, k.sent-k.acked
 		k.mu.Unlock()
@@ -214,17 +205,17 @@ func (k *speaker) until(t *testing.T, what string, ok func(acked, waiting int) b
 
 // isolate lets a leader accept messages that it cannot commit, and calls then. The other nodes
 // continue without that leader.
-func (k *speaker) isolate(t *testing.T, c *cluster, leader *process, then func()) {
+func (k *speaker) isolate(t *testing.T, c *rig.Cluster, leader *rig.Process, then func()) {
 	t.Helper()
 	k.until(t, "all is well", func(_, waiting int) bool { return waiting < 20 })
-	others := slices.DeleteFunc(slices.Clone(c.cores), func(p *process) bool { return p == leader })
+	others := slices.DeleteFunc(slices.Clone(c.Cores), func(p *rig.Process) bool { return p == leader })
 	for _, p := range others {
-		p.signal(syscall.SIGSTOP)
+		p.Signal(syscall.SIGSTOP)
 	}
 	k.until(t, "messages wait", func(_, waiting int) bool { return waiting >= 60 })
 	then()
 	for _, p := range others {
-		p.signal(syscall.SIGCONT)
+		p.Signal(syscall.SIGCONT)
 	}
 	k.mu.Lock()
 	before := k.acked
@@ -238,33 +229,33 @@ func (k *speaker) isolate(t *testing.T, c *cluster, leader *process, then func()
 func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r := collector(t)
-	c := startCluster(t, clusterOptions{edge: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
-	c.command(t, 0).atLevel(t, 2)
-	leader := c.cores[1] // the first edge's core node; only that edge can still propose
-	c.lead(t, leader)
-	k := c.speak(t, c.endpoints[0])
+	c := rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
+	c.CLI(t, 0).AwaitLevel(t, 2)
+	leader := c.Cores[1] // the first edge's core node; only that edge can still propose
+	c.MoveLeaders(t, leader)
+	k := startSpeaker(t, c, c.Endpoints[0])
 
 	const theirs = "4bf92f3577b34da6a3ce929d0e0e4736"
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	if _, err := k.conn.Publish(ctx, "lobby", client.Message{Text: "x", Traceparent: "00-" + theirs + "-00f067aa0ba902b7-01"}); err != nil {
 		t.Fatal(err)
 	}
-	r.Wait(t, settle, "a client's own trace goes on", func(parts []trace.Part) bool {
+	r.Wait(t, rig.Timeout, "a client's own trace goes on", func(parts []trace.Part) bool {
 		one := traces(parts)[theirs]
 		publish := named(one, "publish")
 		return len(publish) == 1 && len(named(one, "commit")) == 1 && len(named(one, "apply")) == 2 && publish[0].Parent == "00f067aa0ba902b7"
 	})
 
-	k.isolate(t, c, leader, func() { leader.signal(syscall.SIGSTOP) })
-	leader.signal(syscall.SIGCONT)
+	k.isolate(t, c, leader, func() { leader.Signal(syscall.SIGSTOP) })
+	leader.Signal(syscall.SIGCONT)
 	twice := func(parts []trace.Part) (found []trace.Part) {
 		for _, one := range traces(parts) {
 			failed, well := 0, 0
 			for _, p := range named(one, "commit") {
 				if p.Error == "" {
 					well++
-				} else if p.Node == leader.name {
+				} else if p.Node == leader.Name {
 					failed++
 				}
 			}
@@ -274,14 +265,14 @@ func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 		}
 		return nil
 	}
-	one := twice(r.Wait(t, settle, "a commit that failed beside one that did not", func(parts []trace.Part) bool { return twice(parts) != nil }))
+	one := twice(r.Wait(t, rig.Timeout, "a commit that failed beside one that did not", func(parts []trace.Part) bool { return twice(parts) != nil }))
 	t.Logf("frozen, replaced and woken:\n%s", tracetest.Text(one))
 
-	waitReady(t, c.cores...)
-	leader = c.coreOf(t, c.edges[0])
-	c.lead(t, leader)
+	rig.WaitReady(t, c.Cores...)
+	leader = coreOf(t, c, c.Edges[0])
+	c.MoveLeaders(t, leader)
 	began := time.Now()
-	k.isolate(t, c, leader, leader.kill)
+	k.isolate(t, c, leader, leader.Kill)
 	again := func(parts []trace.Part) (found trace.Part) {
 		for _, p := range named(parts, "publish") {
 			if p.Start.After(began) && p.Error == "" && slices.ContainsFunc(p.Events, func(e trace.Happening) bool { return e.Name == "sent again" }) {
@@ -290,34 +281,34 @@ func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 		}
 		return trace.Part{}
 	}
-	slow := again(r.Wait(t, settle, "a publish that was sent again", func(parts []trace.Part) bool { return again(parts).Name != "" }))
+	slow := again(r.Wait(t, rig.Timeout, "a publish that was sent again", func(parts []trace.Part) bool { return again(parts).Name != "" }))
 	t.Logf("killed:\n%s", tracetest.Text(traces(r.Parts())[slow.Trace]))
 
-	if log := c.edges[0].said(t); slow.End.Sub(slow.Start) >= trace.SlowAfter && !strings.Contains(log, "trace_id="+slow.Trace) {
+	if log := c.Edges[0].Output(t); slow.End.Sub(slow.Start) >= trace.SlowAfter && !strings.Contains(log, "trace_id="+slow.Trace) {
 		t.Errorf("the edge's log does not name the trace %s", slow.Trace)
 	}
-	if page := c.edges[0].openMetrics(t); !strings.Contains(page, `barrage_edge_publish_seconds_bucket`) || !strings.Contains(page, `# {trace_id="`) {
+	if page := openMetrics(t, c.Edges[0]); !strings.Contains(page, `barrage_edge_publish_seconds_bucket`) || !strings.Contains(page, `# {trace_id="`) {
 		t.Errorf("no bucket of latencies names a trace:\n%s", page)
 	}
 }
 
 // coreOf returns the core node that an edge is connected to, according to its log.
-func (c *cluster) coreOf(t *testing.T, edge *process) *process {
+func coreOf(t *testing.T, c *rig.Cluster, edge *rig.Process) *rig.Process {
 	t.Helper()
-	all := connectedTo.FindAllStringSubmatch(edge.said(t), -1)
-	i := slices.IndexFunc(c.cores, func(p *process) bool { return len(all) > 0 && p.name == all[len(all)-1][1] })
+	all := connectedTo.FindAllStringSubmatch(edge.Output(t), -1)
+	i := slices.IndexFunc(c.Cores, func(p *rig.Process) bool { return len(all) > 0 && p.Name == all[len(all)-1][1] })
 	if i < 0 {
-		t.Fatalf("the log of %s does not say to which core node it is connected", edge.name)
+		t.Fatalf("the log of %s does not say to which core node it is connected", edge.Name)
 	}
-	return c.cores[i]
+	return c.Cores[i]
 }
 
 var connectedTo = regexp.MustCompile(`msg="connected to core" node=(\S+)`)
 
 // openMetrics returns the metrics for a scraper that accepts exemplars.
-func (p *process) openMetrics(t *testing.T) string {
+func openMetrics(t *testing.T, p *rig.Process) string {
 	t.Helper()
-	page, err := fetch(t.Context(), "http://"+p.ops+"/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
+	page, err := rig.Fetch(t.Context(), "http://"+p.Ops+"/metrics", "Accept", "application/openmetrics-text; version=1.0.0")
 	if err != nil {
 		t.Fatal(err)
 	}

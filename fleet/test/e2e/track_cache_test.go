@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 )
@@ -15,25 +16,25 @@ import (
 func TestTracksBehindACache(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	d, cache := startDev(t), freeAddress(t)
+	d, cache := startDev(t), rig.FreeAddress(t)
 	runNginx(t, strings.NewReplacer("listen 8000", "listen "+cache, "edge.example.com:8080", d.pages[0]).Replace(guideFile(t, "reference/tracks.md", "cache.conf")))
 	awaitPort(t, cache)
-	d.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "video:*", track: public}, {pattern: "paid:*", track: "on"}]`))
-	ann, err := fetch(t.Context(), "http://"+d.pages[0]+"/dev/token?user=ann")
+	d.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "video:*", track: public}, {pattern: "paid:*", track: "on"}]`))
+	ann, err := rig.Fetch(t.Context(), "http://"+d.pages[0]+"/dev/token?user=ann")
 	succeed(t, err)
-	ask := func(method, path, body string, header ...string) answer {
+	ask := func(method, path, body string, header ...string) rig.Response {
 		t.Helper()
-		a, err := send(t.Context(), method, "http://"+cache+"/v1/tracks/"+path, body, header...)
+		a, err := rig.Send(t.Context(), method, "http://"+cache+"/v1/tracks/"+path, body, header...)
 		succeed(t, err)
 		return a
 	}
 	comment := func(room, text string) bool {
-		return strings.Contains(ask(http.MethodPost, "dplayer/v3/", fmt.Sprintf(`{"token":%q,"id":%q,"time":1,"text":%q}`, ann, room, text)).body, `"code":0`)
+		return strings.Contains(ask(http.MethodPost, "dplayer/v3/", fmt.Sprintf(`{"token":%q,"id":%q,"time":1,"text":%q}`, ann, room, text)).Body, `"code":0`)
 	}
-	expect := func(what string, a answer, status int, cached, text string) {
+	expect := func(what string, a rig.Response, status int, cached, text string) {
 		t.Helper()
-		if a.status != status || a.header.Get("X-Cache") != cached || !strings.Contains(a.body, text) || a.header.Get("Access-Control-Allow-Origin") != "*" {
-			t.Errorf("%s: status %d with %v and %q; want %d, %s and %q", what, a.status, a.header, a.body, status, cached, text)
+		if a.Status != status || a.Header.Get("X-Cache") != cached || !strings.Contains(a.Body, text) || a.Header.Get("Access-Control-Allow-Origin") != "*" {
+			t.Errorf("%s: status %d with %v and %q; want %d, %s and %q", what, a.Status, a.Header, a.Body, status, cached, text)
 		}
 	}
 
@@ -52,13 +53,13 @@ func TestTracksBehindACache(t *testing.T) {
 	first := ask(http.MethodGet, segment, "", "Origin", "https://one.example.com")
 	expect("the first viewer", first, http.StatusOK, "MISS", "rude")
 	expect("a viewer on another site", ask(http.MethodGet, segment, "", "Origin", "https://two.example.com"), http.StatusOK, "HIT", "rude")
-	expect("a reload", ask(http.MethodGet, segment, "", "If-None-Match", first.header.Get("Etag")), http.StatusNotModified, "HIT", "")
+	expect("a reload", ask(http.MethodGet, segment, "", "If-None-Match", first.Header.Get("Etag")), http.StatusNotModified, "HIT", "")
 	expect("a client without gzip", ask(http.MethodGet, segment, "", "Accept-Encoding", "identity"), http.StatusOK, "MISS", "rude")
 
-	retracted, err := send(t.Context(), http.MethodPost, "http://"+d.pages[0]+"/v1/rooms/"+url.PathEscape(room)+"/moderation",
+	retracted, err := rig.Send(t.Context(), http.MethodPost, "http://"+d.pages[0]+"/v1/rooms/"+url.PathEscape(room)+"/moderation",
 		`{"action":"retract","seq":1}`, "Authorization", "Bearer "+d.backEndToken(t))
-	if err != nil || retracted.status != http.StatusOK {
+	if err != nil || retracted.Status != http.StatusOK {
 		t.Fatalf("%v: %+v", err, retracted)
 	}
-	await.True(t, "the cache drops the retracted comment", func() bool { return strings.Contains(ask(http.MethodGet, segment, "").body, `"total":0`) })
+	await.True(t, "the cache drops the retracted comment", func() bool { return strings.Contains(ask(http.MethodGet, segment, "").Body, `"total":0`) })
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -19,12 +20,12 @@ func TestATrackOverTLS(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)
-	https, api := freeAddress(t), freeAddress(t)
+	https, api := rig.FreeAddress(t), rig.FreeAddress(t)
 	cert, key := g.certificate(t)
-	g.edge(t, barrage(t, ""), "--listen-http", freeAddress(t), "--listen-tcp", freeAddress(t),
+	g.edge(t, "--listen-http", rig.FreeAddress(t), "--listen-tcp", rig.FreeAddress(t),
 		"--listen-https", https, "--listen-api", api, "--listen-cert", cert, "--listen-key", key)
-	launch(t, g.edges[2])
-	g.setPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic})
+	rig.Launch(t, g.Edges[2])
+	g.SetPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic})
 	player := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: g.roots}}}
 	defer player.CloseIdleConnections()
 	ask := func(method, query, body string) string {
@@ -39,12 +40,12 @@ func TestATrackOverTLS(t *testing.T) {
 	}
 	await.True(t, "the edge has the policy", func() bool { return strings.Contains(ask(http.MethodGet, "?id=video:1", ""), `"code":0`) })
 
-	out, err := exec.CommandContext(t.Context(), barrage(t, ""), "track", "import", "video:1", commentsFile(t, 3),
-		"--server", "https://"+api, "--ca", cert, "--token", g.serviceToken(t)).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), rig.Binary(t), "track", "import", "video:1", commentsFile(t, 3),
+		"--server", "https://"+api, "--ca", cert, "--token", serviceToken(t, g.Cluster)).CombinedOutput()
 	if err != nil || string(out) != "imported 3 comments\n" {
 		t.Fatalf("%v: %s", err, out)
 	}
-	viewer, err := g.token("ann")
+	viewer, err := g.Token("ann")
 	succeed(t, err)
 	if got := ask(http.MethodPost, "", fmt.Sprintf(`{"token":%q,"id":"video:1","time":1,"text":"from the player"}`, viewer)); !strings.Contains(got, `"seq":4`) {
 		t.Fatalf("the answer to a comment is %s", got)

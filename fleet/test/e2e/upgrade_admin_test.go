@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -18,12 +19,13 @@ import (
 // A federation process may be upgraded before core. It then says what core lacks.
 func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
 	need.Tier(t, need.Upgrade)
-	old := operator{bin: releases[1].program(t)} // the last one without these operations
-	c := startCluster(t, clusterOptions{program: old.bin, noEdges: true})
-	_, api := startOffice(t, "office", c.addresses, c.officeDir, c.publicFile)
+	from := releases[1] // the last one without these operations
+	old := rig.CLI{Program: from.program(t)}
+	c := from.startCluster(t, rig.ClusterOptions{NoEdges: true})
+	_, api := rig.StartFederation(t, "office", c.Addresses, c.FederationDir, c.PublicKeyFile)
 	dir := t.TempDir()
-	old.tool(t, "filter", "key", "--out", dir)
-	old.tool(t, "filter", "compile", wordList(t, "block", blockedWord), "--name", "chat", "--key", filepath.Join(dir, "filter.key"), "-o", filepath.Join(dir, "bundle"))
+	old.RunLocal(t, "filter", "key", "--out", dir)
+	old.RunLocal(t, "filter", "compile", wordList(t, "block", blockedWord), "--name", "chat", "--key", filepath.Join(dir, "filter.key"), "-o", filepath.Join(dir, "bundle"))
 	bundle, err := os.ReadFile(filepath.Join(dir, "bundle"))
 	succeed(t, err)
 	const tooOld = "core_too_old"
@@ -39,12 +41,12 @@ func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
 		{"POST", "drill", `{"part":"core","name":"c3","for_ms":1000}`, tooOld},
 		{"DELETE", "drill", "", tooOld},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), settle)
-		eventually(t, ctx, ask.method+" "+ask.path, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+		rig.Eventually(t, ctx, ask.method+" "+ask.path, func() error {
 			req, err := http.NewRequestWithContext(ctx, ask.method, "http://"+api+"/v1/"+ask.path, strings.NewReader(ask.body))
 			succeed(t, err)
 			req.Close = true
-			req.Header.Set("Authorization", "Bearer "+c.sign(t, "ada", token.Claims{Admin: "admin"}))
+			req.Header.Set("Authorization", "Bearer "+c.Sign(t, "ada", token.Claims{Admin: "admin"}))
 			res, err := http.DefaultClient.Do(req)
 			if err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -20,7 +21,7 @@ import (
 func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
 	need.Tier(t, need.Upgrade)
 	s := startStreamingSite(t)
-	shop := s.sign(t, "shop", token.Claims{Rooms: backEndGrants})
+	shop := s.Sign(t, "shop", token.Claims{Rooms: backEndGrants})
 	program, err := os.ReadFile("testdata/released_client.go")
 	succeed(t, err)
 	var lines []string
@@ -41,9 +42,9 @@ func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
 			s.request(t, shop, http.StatusOK, "POST", "/rooms/"+room+"/messages", `{"as":"bob","kind":"paid","text":"paid","profile":{"badges":["patron"]}}`)
 			mia.does(protocol.OK, `configure {room: %q set {writers: "tags" tags: "sub" pinned {seq: 1} data: "x" raid: true moderators: "max" words: "coins"}}`, room)
 
-			bearer := s.sign(t, "old", token.Claims{Tags: []string{"sub"}, Profile: &token.Profile{Badges: []string{"sub"}}})
-			ctx, cancel := context.WithTimeout(t.Context(), settle)
-			cmd := exec.CommandContext(ctx, command[0], slices.Concat(command[1:], []string{s.endpoints[0], room, bearer}, lines)...)
+			bearer := s.Sign(t, "old", token.Claims{Tags: []string{"sub"}, Profile: &token.Profile{Badges: []string{"sub"}}})
+			ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
+			cmd := exec.CommandContext(ctx, command[0], slices.Concat(command[1:], []string{s.Endpoints[0], room, bearer}, lines)...)
 			var out strings.Builder
 			cmd.Stdout, cmd.Stderr = &out, &out
 			succeed(t, cmd.Start())

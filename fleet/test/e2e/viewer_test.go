@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -73,7 +74,7 @@ func (d *tap) holds(text string) bool {
 func connect(t *testing.T, endpoint, name string, token func(string) (string, error)) *viewer {
 	t.Helper()
 	v := &viewer{name: name, endpoint: endpoint, bytes: &tap{}, news: make(chan struct{}, 1)}
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	var err error
 	v.conn, err = client.Dial(ctx, client.Config{
@@ -89,7 +90,7 @@ func connect(t *testing.T, endpoint, name string, token func(string) (string, er
 
 // join joins a room, or returns the error.
 func (v *viewer) join(ctx context.Context, room string, o client.JoinOptions) error {
-	ctx, cancel := context.WithTimeout(ctx, settle)
+	ctx, cancel := context.WithTimeout(ctx, rig.Timeout)
 	defer cancel()
 	in, err := v.conn.Join(ctx, room, o, client.Events{
 		OnMessages: func(list []client.Message) { v.note(func() { v.got = append(v.got, list...) }) },
@@ -140,7 +141,7 @@ func (v *viewer) note(change func()) {
 // until waits until enough returns true. enough is called with mu held.
 func (v *viewer) until(t *testing.T, what string, enough func() bool) {
 	t.Helper()
-	late := time.After(settle)
+	late := time.After(rig.Timeout)
 	for {
 		v.mu.Lock()
 		done := enough()
@@ -151,7 +152,7 @@ func (v *viewer) until(t *testing.T, what string, enough func() bool) {
 		select {
 		case <-v.news:
 		case <-late:
-			t.Fatalf("%s at %s: not within %s: %s; it has:\n%s", v.name, v.endpoint, settle, what, strings.Join(v.transcript(), "\n"))
+			t.Fatalf("%s at %s: not within %s: %s; it has:\n%s", v.name, v.endpoint, rig.Timeout, what, strings.Join(v.transcript(), "\n"))
 		}
 	}
 }
@@ -219,7 +220,7 @@ func (v *viewer) undisturbed(t *testing.T) {
 // publish sends one message, and waits for the outcome.
 func (v *viewer) publish(t *testing.T, text string) (client.Ack, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), settle)
+	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	return v.room.Publish(ctx, client.Message{Text: text})
 }

@@ -101,9 +101,9 @@ func TestBrowser(t *testing.T) {
 	installed(t, sdkDir)
 	d := startDev(t, "--quic", "127.0.0.1:0")
 	d.moderator(t)
-	web := devWebTransport.FindStringSubmatch(d.said(t))
+	web := devWebTransport.FindStringSubmatch(d.Output(t))
 	if web == nil {
-		t.Fatalf("the greeting says nothing of WebTransport:\n%s", d.said(t))
+		t.Fatalf("the greeting says nothing of WebTransport:\n%s", d.Output(t))
 	}
 	script(t, node, "webtransport.mjs", "http://"+d.pages[0]+"/", web[1], web[2])
 	args := []string{"browser.mjs", "http://" + d.pages[0] + "/"}
@@ -120,6 +120,6 @@ func TestPlayers(t *testing.T) {
 	node := browser(t)
 	d := startDev(t)
 	script(t, "env", "TOKEN="+d.backEndToken(t), node, "--no-warnings", "players.mjs", "http://"+d.pages[0])
-	d.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "private:*", track: "on"}]`))
+	d.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "private:*", track: "on"}]`))
 	script(t, node, "--no-warnings", "players.mjs", "http://"+d.pages[0], "private")
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/webhook"
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -23,19 +24,19 @@ const hookToken = "Bearer opensesame"
 // A hookSite is a dev server, and a receiver in Express that wants hookToken.
 type hookSite struct {
 	*dev
-	express *process
+	express *rig.Process
 	address string // of Express
 	api     *url.URL
 }
 
 func startHookSite(t *testing.T) *hookSite {
 	t.Helper()
-	s := &hookSite{address: freeAddress(t)}
-	s.express = newProcess(t, "express", need.Program(t, "node"), "", filepath.Join(webDir, "express-receiver.mjs"))
-	s.express.env = []string{"PORT=" + portOf(s.address), "AUTHORIZATION=" + hookToken}
-	s.express.start(t)
+	s := &hookSite{address: rig.FreeAddress(t)}
+	s.express = rig.NewProcess(t, "express", need.Program(t, "node"), "", filepath.Join(webDir, "express-receiver.mjs"))
+	s.express.Env = []string{"PORT=" + rig.Port(s.address), "AUTHORIZATION=" + hookToken}
+	s.express.Start(t)
 	s.dev = startDev(t)
-	s.operator.atLevel(t, rpc.LevelWebhookHeaders)
+	s.operator.AwaitLevel(t, rpc.LevelWebhookHeaders)
 	s.api = s.console(t)
 	return s
 }
@@ -43,7 +44,7 @@ func startHookSite(t *testing.T) *hookSite {
 // console returns the link to the console, whose fragment has a token for the admin API.
 func (d *dev) console(t *testing.T) *url.URL {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(d.operator.dir, "console.url"))
+	text, err := os.ReadFile(filepath.Join(d.operator.Dir, "console.url"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +59,7 @@ func (d *dev) console(t *testing.T) *url.URL {
 func (s *hookSite) webhook(t *testing.T, args ...string) (out string) {
 	t.Helper()
 	await.Success(t, "barrage webhook "+args[0], func() (err error) {
-		if out, err = s.operator.local(t, slices.Concat([]string{"webhook"}, args, []string{"--api", s.api.String()})...); err != nil {
+		if out, err = s.operator.TryLocal(t, slices.Concat([]string{"webhook"}, args, []string{"--api", s.api.String()})...); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
 		}
 		return nil
@@ -75,17 +76,17 @@ func (s *hookSite) add(t *testing.T, name, url string, flags ...string) {
 
 func (s *hookSite) admin(t *testing.T, method, path, body string) string {
 	t.Helper()
-	a, err := send(t.Context(), method, "http://"+s.api.Host+path, body, "Authorization", "Bearer "+strings.TrimPrefix(s.api.Fragment, "token="))
-	if err != nil || a.status != http.StatusOK {
-		t.Fatalf("%s %s: %d %s %v", method, path, a.status, a.body, err)
+	a, err := rig.Send(t.Context(), method, "http://"+s.api.Host+path, body, "Authorization", "Bearer "+strings.TrimPrefix(s.api.Fragment, "token="))
+	if err != nil || a.Status != http.StatusOK {
+		t.Fatalf("%s %s: %d %s %v", method, path, a.Status, a.Body, err)
 	}
-	return a.body
+	return a.Body
 }
 
 // events returns what Express has received for a webhook, without tests.
 func (s *hookSite) events(t *testing.T, name string) (events []webhook.Event) {
 	t.Helper()
-	for line := range strings.Lines(s.express.said(t)) {
+	for line := range strings.Lines(s.express.Output(t)) {
 		var e struct {
 			webhook.Event
 			Webhook string
@@ -101,7 +102,7 @@ func (s *hookSite) events(t *testing.T, name string) (events []webhook.Event) {
 // directives change those limits.
 func startNginx(t *testing.T, to string, directives ...string) string {
 	t.Helper()
-	address := freeAddress(t)
+	address := rig.FreeAddress(t)
 	runNginx(t, fmt.Sprintf(`map $http_upgrade $connection_header { default upgrade; '' close; }
   server { listen %s; location / {
     proxy_pass http://%s; %s
@@ -118,7 +119,7 @@ http {
   access_log off;
   client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi; uwsgi_temp_path uwsgi; scgi_temp_path scgi;
   `+directives+"\n}")
-	newProcess(t, "nginx", need.Program(t, "nginx"), "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").start(t)
+	rig.NewProcess(t, "nginx", need.Program(t, "nginx"), "", "-p", filepath.Dir(conf), "-c", conf, "-e", "stderr").Start(t)
 }
 
 // TestWebhooksPassExpressAndNginx lets events pile up, so that the requests are as large as
@@ -128,7 +129,7 @@ func TestWebhooksPassExpressAndNginx(t *testing.T) {
 	t.Parallel()
 	s := startHookSite(t)
 	nginx := startNginx(t, s.address)
-	s.operator.run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
+	s.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies:
   - {pattern: "*", moderators: [ann], message_bytes: 32768, publish_rate: 100000, publish_burst: 100000, user_rate: 100000, user_burst: 100000}
 `))
 	hooks := []struct {
@@ -203,7 +204,7 @@ func TestAWebhookShowsNoSecrets(t *testing.T) {
 	t.Parallel()
 	s := startHookSite(t)
 	s.add(t, "shop", "http://"+s.address+"/default/shop?code=opensesame")
-	shown := s.webhook(t, "set", "down", "http://shop:opensesame@"+freeAddress(t)+"/?opensesame")
+	shown := s.webhook(t, "set", "down", "http://shop:opensesame@"+rig.FreeAddress(t)+"/?opensesame")
 	shown += s.admin(t, "PUT", "/v1/webhooks/shop", s.admin(t, "GET", "/v1/webhooks/shop", ""))
 	s.webhook(t, "test", "shop") // it still has its header
 	shown += s.admin(t, "POST", "/v1/webhooks/down/test", "")
@@ -212,9 +213,9 @@ func TestAWebhookShowsNoSecrets(t *testing.T) {
 	}
 	for _, format := range []string{"text", "json"} {
 		shown += s.webhook(t, "list", "-o", format) + s.webhook(t, "show", "shop", "-o", format)
-		shown += s.operator.run(t, "core", "status", "-o", format) + s.operator.run(t, "room", "audit", "-o", format)
+		shown += s.operator.Run(t, "core", "status", "-o", format) + s.operator.Run(t, "room", "audit", "-o", format)
 	}
-	for line := range strings.Lines(shown + s.said(t)) {
+	for line := range strings.Lines(shown + s.Output(t)) {
 		if strings.Contains(line, "opensesame") {
 			t.Errorf("a secret is shown: %s", line)
 		}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -34,9 +35,9 @@ const (
 // missing or out of order, not because of a figure.
 func TestFullWebhookRate(t *testing.T) {
 	need.Tier(t, need.Full)
-	c := startCluster(t, clusterOptions{edge: pinned})
-	c.command(t, 0).atLevel(t, rpc.LevelWebhooks)
-	webhook, publish := c.webhookCommand(t), c.shardPublishers(t)
+	c := rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: pinned})
+	c.CLI(t, 0).AwaitLevel(t, rpc.LevelWebhooks)
+	webhook, publish := webhookCommand(t, c), shardPublishers(t, c)
 	r := &slowReceiver{heads: map[string]uint64{}}
 	server := httptest.NewServer(r)
 	defer server.Close()
@@ -83,25 +84,25 @@ func TestFullWebhookRate(t *testing.T) {
 }
 
 // webhookCommand starts a federation process, and returns "barrage webhook" for it.
-func (c *cluster) webhookCommand(t *testing.T) func(args ...string) {
+func webhookCommand(t *testing.T, c *rig.Cluster) func(args ...string) {
 	t.Helper()
-	o, dir := c.command(t, 0), t.TempDir()
+	o, dir := c.CLI(t, 0), t.TempDir()
 	key := filepath.Join(dir, "admin.pem")
-	o.tool(t, "token", "new-key", "--out", key)
-	pass := file(t, "token", o.tool(t, "token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
-	_, api := startOffice(t, "federation", c.addresses, c.officeDir, filepath.Join(dir, "admin.pub.pem"),
+	o.RunLocal(t, "token", "new-key", "--out", key)
+	pass := file(t, "token", o.RunLocal(t, "token", "sign", "--key", key, "--user", "ada", "--admin", "admin"))
+	_, api := rig.StartFederation(t, "federation", c.Addresses, c.FederationDir, filepath.Join(dir, "admin.pub.pem"),
 		"--webhooks-secret", file(t, "secret", rand.Text()+rand.Text()), "--webhooks-loopback")
 	return func(args ...string) {
-		o.tool(t, append(append([]string{"webhook"}, args...), "--api", "http://"+api, "--token-file", pass)...)
+		o.RunLocal(t, append(append([]string{"webhook"}, args...), "--api", "http://"+api, "--token-file", pass)...)
 	}
 }
 
 // shardPublishers connects a client for each of rateRooms rooms of shard 1. It returns a
 // function that publishes messages of 100 B, and prints what they have cost.
-func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) {
+func shardPublishers(t *testing.T, c *rig.Cluster) func(what string, messages int) {
 	t.Helper()
 	var state *rpc.ControlState
-	if err := c.ask(t.Context(), func(ctx context.Context, op rpc.OperatorClient) error {
+	if err := c.Call(t.Context(), func(ctx context.Context, op rpc.OperatorClient) error {
 		res, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 		state = res.GetState()
 		return err
@@ -114,7 +115,7 @@ func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) 
 		if shard, _ := rpc.ShardOf(state, room); shard != 1 {
 			continue
 		}
-		conn, err := c.dialAs(t.Context(), room, c.endpoints[1])
+		conn, err := c.Dial(t.Context(), room, c.Endpoints[1])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +123,7 @@ func (c *cluster) shardPublishers(t *testing.T) func(what string, messages int) 
 		clients[room] = conn
 	}
 	coreCPU := func() time.Duration {
-		used, err := proc.Read([]int{c.cores[0].pid(), c.cores[1].pid(), c.cores[2].pid()})
+		used, err := proc.Read([]int{c.Cores[0].PID(), c.Cores[1].PID(), c.Cores[2].PID()})
 		if err != nil {
 			t.Skipf("no processor time to read: %v", err)
 		}

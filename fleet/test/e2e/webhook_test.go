@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
@@ -48,15 +49,15 @@ func receivers() []webhookReceiver {
 func TestWebhookReceivers(t *testing.T) {
 	need.Tier(t, need.Slow)
 	d := startDev(t)
-	d.operator.atLevel(t, rpc.LevelWebhookHeaders) // a moment after the start
-	t.Setenv("BARRAGE_OPERATOR_TLS", d.operator.dir)
+	d.operator.AwaitLevel(t, rpc.LevelWebhookHeaders) // a moment after the start
+	t.Setenv("BARRAGE_OPERATOR_TLS", d.operator.Dir)
 	t.Setenv("BARRAGE_CONTEXTS_FILE", filepath.Join(t.TempDir(), "none"))
 	webhook := func(args ...string) (string, error) {
-		return d.operator.local(t, append([]string{"webhook"}, args...)...)
+		return d.operator.TryLocal(t, append([]string{"webhook"}, args...)...)
 	}
-	running, archives := map[string]*process{}, filepath.Join(t.TempDir(), "later")
+	running, archives := map[string]*rig.Process{}, filepath.Join(t.TempDir(), "later")
 	for _, r := range receivers() {
-		address := freeAddress(t)
+		address := rig.FreeAddress(t)
 		name, url := strings.ReplaceAll(r.name, ".", "-"), "http://"+address+"/"
 		out, err := webhook("set", name, url, "--json", "--events", "room.occupied,message.*", "--max-body-bytes", "4KiB")
 		var hook view.Webhook
@@ -64,9 +65,9 @@ func TestWebhookReceivers(t *testing.T) {
 			t.Fatalf("%v\n%s", err, out)
 		}
 		command := r.run(t, exampleProgram(t, "webhooks", r.name), address)
-		p := newProcess(t, r.name, command[0], "", command[1:]...)
-		p.env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + portOf(address), "ARCHIVE=" + filepath.Join(archives, r.name)}
-		p.start(t)
+		p := rig.NewProcess(t, r.name, command[0], "", command[1:]...)
+		p.Env = []string{"WEBHOOK_SECRET=" + hook.Secret, "PORT=" + rig.Port(address), "ARCHIVE=" + filepath.Join(archives, r.name)}
+		p.Start(t)
 		running[r.name] = p
 		await.Success(t, r.name+" takes a test", func() error {
 			out, err := webhook("test", name)
@@ -78,14 +79,14 @@ func TestWebhookReceivers(t *testing.T) {
 			}
 			return nil
 		})
-		if a, err := send(t.Context(), http.MethodPost, url, `{"data":{"events":[{"id":"1","type":"forged"}]}}`); err != nil || a.status != http.StatusBadRequest {
-			t.Errorf("%s answers %d to a request without a signature: %v", r.name, a.status, err)
+		if a, err := rig.Send(t.Context(), http.MethodPost, url, `{"data":{"events":[{"id":"1","type":"forged"}]}}`); err != nil || a.Status != http.StatusBadRequest {
+			t.Errorf("%s answers %d to a request without a signature: %v", r.name, a.Status, err)
 		}
 	}
 	ann := d.enter(t, 0, "ann", "lobby")
 	ann.say(t, "hello")
 	for name, p := range running {
-		await.True(t, name+" fails", func() bool { return strings.Contains(p.said(t), "not handled") })
+		await.True(t, name+" fails", func() bool { return strings.Contains(p.Output(t), "not handled") })
 	}
 	if err := os.Mkdir(archives, 0o700); err != nil {
 		t.Fatal(err)
@@ -104,12 +105,12 @@ func TestWebhookReceivers(t *testing.T) {
 	archived("store lobby 1\n")
 	ann.say(t, strings.Repeat("\x01", 1000)) // 6,000 bytes in JSON
 	archived("store lobby 1\nreload lobby\n")
-	d.operator.run(t, "room", "retract", "lobby", "1")
-	d.operator.run(t, "room", "purge", "lobby", "ann")
+	d.operator.Run(t, "room", "retract", "lobby", "1")
+	d.operator.Run(t, "room", "purge", "lobby", "ann")
 	archived("store lobby 1\nreload lobby\ndelete lobby 1\ndelete lobby of ann before 4\n")
 	for name, p := range running {
-		says(t, p.said(t), "webhook.test", "room.occupied lobby", "message.published lobby")
-		if strings.Contains(p.said(t), "forged") {
+		says(t, p.Output(t), "webhook.test", "room.occupied lobby", "message.published lobby")
+		if strings.Contains(p.Output(t), "forged") {
 			t.Errorf("%s believed a request without a signature", name)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/history"
 	"github.com/barrage-im/barrage/protocol/transport"
@@ -18,7 +19,7 @@ import (
 // SDK client would hide an edge's faults: if messages are missing or out of order, it
 // reconnects and resumes, and its application never notices.
 type witness struct {
-	load     *load
+	load     *rig.Load
 	name     string
 	room     string
 	endpoint string
@@ -31,9 +32,9 @@ type witness struct {
 	conn *transport.ClientConn
 }
 
-// watch adds a witness for every room at every endpoint, and returns when all
+// startWitnesses adds a witness for every room at every endpoint, and returns when all
 // of them have joined.
-func (l *load) watch(t *testing.T) []*witness {
+func startWitnesses(t *testing.T, l *rig.Load) []*witness {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	var all []*witness
@@ -45,18 +46,18 @@ func (l *load) watch(t *testing.T) []*witness {
 		}
 		runs.Wait()
 	})
-	for _, room := range l.rooms {
-		for i, endpoint := range l.cluster.endpoints {
+	for _, room := range l.Rooms {
+		for i, endpoint := range l.Cluster.Endpoints {
 			w := &witness{load: l, name: fmt.Sprintf("witness-%s-%d", room, i), room: room, endpoint: endpoint}
 			all = append(all, w)
-			l.record.Add(history.Event{Kind: history.Join, Client: w.name, Room: room})
+			l.History.Add(history.Event{Kind: history.Join, Client: w.name, Room: room})
 			runs.Go(func() { w.run(ctx) })
 		}
 	}
-	wait, stop := context.WithTimeout(t.Context(), settle)
+	wait, stop := context.WithTimeout(t.Context(), rig.Timeout)
 	defer stop()
 	for _, w := range all {
-		eventually(t, wait, w.name+" joins", func() error {
+		rig.Eventually(t, wait, w.name+" joins", func() error {
 			if !w.heard.Load() {
 				return fmt.Errorf("%s has not answered its join", w.endpoint)
 			}
@@ -88,7 +89,7 @@ func (w *witness) run(ctx context.Context) {
 
 // session is one connection, from its dial to its end.
 func (w *witness) session(ctx context.Context) error {
-	credential, err := w.load.cluster.token(w.name)
+	credential, err := w.load.Cluster.Token(w.name)
 	if err != nil {
 		return err
 	}
@@ -171,12 +172,12 @@ func (w *witness) take(epoch string, list []*wire.Message) {
 		if epoch == w.epoch && m.GetSeq() <= w.seq.Load() {
 			continue // a server may send a message twice
 		}
-		w.load.record.Add(history.Event{Kind: history.Deliver, Client: w.name, Room: w.room, Epoch: epoch, Seq: m.GetSeq(), ID: m.GetText()})
+		w.load.History.Add(history.Event{Kind: history.Deliver, Client: w.name, Room: w.room, Epoch: epoch, Seq: m.GetSeq(), ID: m.GetText()})
 		w.epoch = epoch
 		w.seq.Store(m.GetSeq())
 	}
 }
 
 func (w *witness) gap(g *wire.Gap) {
-	w.load.record.Add(history.Event{Kind: history.Gap, Client: w.name, Room: w.room, Epoch: g.GetEpoch(), First: g.GetFirst(), Last: g.GetLast(), Reason: g.GetReason()})
+	w.load.History.Add(history.Event{Kind: history.Gap, Client: w.name, Room: w.room, Epoch: g.GetEpoch(), First: g.GetFirst(), Last: g.GetLast(), Reason: g.GetReason()})
 }

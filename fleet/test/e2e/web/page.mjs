@@ -30,4 +30,4 @@ try {
 } finally {
   await browser.close();
 }
-console.log(`${passed} passed, 0 failed`);
+console.log(`${passed.length} passed, 0 failed`);

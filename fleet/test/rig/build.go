@@ -1,0 +1,60 @@
+package rig
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"sync"
+)
+
+var builds sync.Map // build tags → func() (string, error), each run once
+
+// Binary is Build, but fails t on an error.
+func Binary(t T, tags ...string) string {
+	t.Helper()
+	path, err := Build(tags...)
+	must(t, err)
+	return path
+}
+
+// Build returns the path of the working tree's barrage binary. It builds it once for each list of
+// build tags. The binary stays in bin/e2e, so the next run need not link it again.
+func Build(tags ...string) (string, error) {
+	once, _ := builds.LoadOrStore(strings.Join(tags, ","), sync.OnceValues(func() (string, error) { return build(tags) }))
+	return once.(func() (string, error))()
+}
+
+// UseBinary makes Build without tags return an existing binary.
+func UseBinary(path string) {
+	builds.Store("", func() (string, error) { return path, nil })
+}
+
+func build(tags []string) (string, error) {
+	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/barrage-im/barrage").Output() //nolint:noctx // shared by all callers
+	if err != nil {
+		return "", fmt.Errorf("find the source of barrage (run this inside a clone): %w", err)
+	}
+	root := strings.TrimSpace(string(out))
+	path := filepath.Join(root, "bin", "e2e", strings.Join(append([]string{"barrage"}, tags...), "-"))
+	// With the same tags as the test itself, the build reuses the packages that were compiled for it.
+	all := strings.Join(append(ownTags(), tags...), ",")
+	out, err = exec.Command("go", "build", "-C", root, "-ldflags=-w", "-tags="+all, "-o", path, ".").CombinedOutput() //nolint:noctx // shared by all callers
+	if err != nil {
+		return "", fmt.Errorf("build barrage: %w\n%s", err, out)
+	}
+	return path, nil
+}
+
+// ownTags returns the build tags of the running program.
+func ownTags() []string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, setting := range info.Settings {
+			if setting.Key == "-tags" {
+				return strings.Split(setting.Value, ",")
+			}
+		}
+	}
+	return nil
+}
