@@ -19,6 +19,7 @@ import (
 
 func TestBenchUsesTheEncryptedTransports(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux takes the authority from SSL_CERT_FILE, and counts the bytes of a connection")
 	}

@@ -9,6 +9,7 @@ import (
 // TestCompressionWithRealClients runs Chromium and the package ws through nginx.
 func TestCompressionWithRealClients(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
 	node := browser(t)
 	d := startDev(t)
 	d.moderator(t)

@@ -25,10 +25,17 @@ var (
 // startDev starts "barrage dev" and returns when it has printed its addresses.
 func startDev(t *testing.T, args ...string) *dev {
 	t.Helper()
+	return startDevWithEnv(t, nil, args...)
+}
+
+func startDevWithEnv(t *testing.T, env []string, args ...string) *dev {
+	t.Helper()
 	bin := rig.Binary(t)
 	args = append([]string{"dev", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0", "--data", t.TempDir()}, args...)
 	d := &dev{Process: rig.NewProcess(t, "dev", bin, "", args...)}
+	d.Env = env
 	d.Start(t)
+	t.Cleanup(d.Kill) // quicker than a graceful shutdown
 	deadline := time.Now().Add(rig.Timeout)
 	for !strings.Contains(d.Output(t), "Ctrl-C") {
 		if !d.Running() || time.Now().After(deadline) {

@@ -213,6 +213,7 @@ func (s *siege) lift(t *testing.T, outcomes map[string][]string) {
 // while clients keep publishing.
 func TestRulesReachEveryRegion(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
 	d := startDev(t, "--regions", "eu,us,ap", "--log-level", "info")
 	d.moderator(t)
 	const clean, first, second = "all is well", "zounds", "gadzooks"

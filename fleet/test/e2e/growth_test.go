@@ -22,6 +22,7 @@ import (
 // The webhook's receiver is dead during the first splits. Clients and back ends may notice only pauses.
 func TestLongGrowthUnderKills(t *testing.T) {
 	need.Tier(t, need.Long)
+	t.Parallel()
 	s := seed(t)
 	c := rig.StartCluster(t, rig.ClusterOptions{
 		Shards: 2, Regions: []string{"eu", "eu", "eu"}, EdgeFlags: []string{"--limits-read-rate", "1000", "--limits-read-burst", "1000"},

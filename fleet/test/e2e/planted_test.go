@@ -50,6 +50,7 @@ var plantedBugs = []struct {
 func TestLongPlantedBugsAreCaught(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Run("none", func(t *testing.T) {
+		t.Parallel()
 		c := plantedCluster(t, "")
 		for _, script := range []faultScript{steady, cuts, isolated, restart} {
 			t.Run(script.name, func(t *testing.T) {
@@ -63,6 +64,9 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 	})
 	for _, bug := range plantedBugs {
 		t.Run(bug.name, func(t *testing.T) {
+			if bug.script.name != isolated.name { // its bug shows only within 400 ms, so it runs alone
+				t.Parallel()
+			}
 			report, _ := bug.script.play(t, plantedCluster(t, bug.name), catchUpTime)
 			for _, promise := range bug.breaks {
 				if report.Counts[promise] == 0 {

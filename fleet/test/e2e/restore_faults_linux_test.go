@@ -70,6 +70,7 @@ func killAtStep(t *testing.T, n int, args ...string) (killed bool) {
 // After a kill a node finds nothing, everything, or is told to run the command again, which then works.
 func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 	need.Tier(t, need.Long)
+	t.Parallel()
 	o, c := rig.CLI{Program: rig.Binary(t)}, rig.NewCluster(t, rig.Binary(t))
 	_, tls := c.Issue(t, pki.Core, "n1")
 	dir := filepath.Join(c.Dir, "data")

@@ -127,6 +127,7 @@ func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
 // the replicas have compared. Two directories have everything that was acknowledged.
 func TestLongEachSurvivorBringsTheClusterBack(t *testing.T) {
 	need.Tier(t, need.Long)
+	t.Parallel()
 	c := rig.StartCluster(t, rig.ClusterOptions{Shards: 2})
 	o := c.CLI(t, 0)
 	for round, survivors := range [][]int{{0}, {1}, {2}, {0, 1}} {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -20,6 +21,7 @@ const sdkDir = "../../../protocol/js"
 // TestSDKGuide follows docs/guide/javascript.md from an empty folder to two browsers that chat.
 func TestSDKGuide(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
 	node := browser(t)
 	need.Program(t, "npm")
 	d := startDev(t)
@@ -47,12 +49,14 @@ func TestLongSDKInABusyRoom(t *testing.T) {
 // buildSDK compiles what the scripts import.
 func buildSDK(t *testing.T) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), need.Program(t, "npm"), "run", "build")
-	cmd.Dir = sdkDir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("npm run build: %v\n%s", err, out)
-	}
+	need.Program(t, "npm")
+	succeed(t, buildSDKOnce())
 }
+
+var buildSDKOnce = sync.OnceValue(func() error {
+	out, err := exec.Command("npm", "--prefix", sdkDir, "run", "build").CombinedOutput() //nolint:noctx // shared by all tests
+	return commandError(string(out), err)
+})
 
 // guideFile is a file that a page of docs shows.
 func guideFile(t *testing.T, page, name string) string {

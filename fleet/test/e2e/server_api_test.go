@@ -36,6 +36,7 @@ func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
 
 func TestTheGuidesWallSurvivesAProxysErrors(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
 	node := browser(t)
 	d, relay := startDev(t), rig.FreeAddress(t)
 	sample := file(t, "wall.js", guideFile(t, "guide/edges.md", "wall.js"))

@@ -22,13 +22,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// collector receives the spans of all processes that the test starts from here on.
-func collector(t *testing.T) *tracetest.Receiver {
+// collector starts a trace collector, and returns the environment of processes that export to it.
+func collector(t *testing.T) (r *tracetest.Receiver, env []string) {
 	t.Helper()
-	r := tracetest.New(t)
-	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", r.HTTP)
-	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "100")
-	return r
+	r = tracetest.New(t)
+	return r, []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + r.HTTP, "OTEL_BSP_SCHEDULE_DELAY=100"}
 }
 
 // named returns the parts of one kind.
@@ -62,8 +60,9 @@ func ofMessage(parts []trace.Part, seq uint64) []trace.Part {
 // the room.
 func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	need.Tier(t, need.Slow)
-	r := collector(t)
-	d := startDev(t, "--regions", "eu,us,ap", "--tracing-share", "1", "--tracing-rate", "1000")
+	t.Parallel()
+	r, env := collector(t)
+	d := startDevWithEnv(t, env, "--regions", "eu,us,ap", "--tracing-share", "1", "--tracing-rate", "1000")
 	d.operator.AwaitLevel(t, 2)
 	// The regions' shards are split off first. A message that an edge catches up on meanwhile has no span of delivery.
 	d.operator.Run(t, "placement", "show", "default", "--wait", "--timeout", "1m")
@@ -121,8 +120,9 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 // With tracing off, no spans are exported, whatever clients ask for.
 func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 	need.Tier(t, need.Slow)
-	r := collector(t)
-	d := startDev(t, "--regions", "eu,us")
+	t.Parallel()
+	r, env := collector(t)
+	d := startDevWithEnv(t, env, "--regions", "eu,us")
 	d.operator.AwaitLevel(t, 2)
 	author, reader := d.enter(t, 0, "ann", "lobby"), d.enter(t, 1, "bob", "lobby")
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
@@ -228,8 +228,8 @@ func (k *speaker) isolate(t *testing.T, c *rig.Cluster, leader *rig.Process, the
 // the latency histogram refer to these traces.
 func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	need.Tier(t, need.Slow)
-	r := collector(t)
-	c := rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
+	r, env := collector(t)
+	c := rig.StartCluster(t, rig.ClusterOptions{Env: env, EdgeFlags: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
 	c.CLI(t, 0).AwaitLevel(t, 2)
 	leader := c.Cores[1] // the first edge's core node; only that edge can still propose
 	c.MoveLeaders(t, leader)

@@ -19,6 +19,7 @@ import (
 // A federation process may be upgraded before core. It then says what core lacks.
 func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
 	need.Tier(t, need.Upgrade)
+	t.Parallel()
 	from := releases[1] // the last one without these operations
 	old := rig.CLI{Program: from.program(t)}
 	c := from.startCluster(t, rig.ClusterOptions{NoEdges: true})

@@ -20,6 +20,7 @@ import (
 // The SDKs of all releases stay in a room that uses everything, while its settings change under their messages.
 func TestUpgradeLeavesReleasedClientsWorking(t *testing.T) {
 	need.Tier(t, need.Upgrade)
+	t.Parallel()
 	s := startStreamingSite(t)
 	shop := s.Sign(t, "shop", token.Claims{Rooms: backEndGrants})
 	program, err := os.ReadFile("testdata/released_client.go")

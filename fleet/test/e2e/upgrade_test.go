@@ -26,6 +26,7 @@ import (
 // and upgraded again, while clients of both versions publish.
 func TestUpgradeUnderLoad(t *testing.T) {
 	need.Tier(t, need.Upgrade)
+	t.Parallel()
 	newUpgrade(t, releases[len(releases)-1]).roll(t, 1)
 }
 
@@ -39,6 +40,7 @@ func TestFullUpgradesAndRollbacks(t *testing.T) {
 // stopped first, so that none can get from another one what it could not read itself.
 func TestUpgradeOfOlderData(t *testing.T) {
 	need.Tier(t, need.Upgrade)
+	t.Parallel()
 	for _, r := range releases[:len(releases)-1] {
 		t.Run(r.name, func(t *testing.T) {
 			u := newUpgrade(t, r)

@@ -48,10 +48,10 @@ func receivers() []webhookReceiver {
 // docs/examples/webhooks. Their archives fail at first.
 func TestWebhookReceivers(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
 	d := startDev(t)
 	d.operator.AwaitLevel(t, rpc.LevelWebhookHeaders) // a moment after the start
-	t.Setenv("BARRAGE_OPERATOR_TLS", d.operator.Dir)
-	t.Setenv("BARRAGE_CONTEXTS_FILE", filepath.Join(t.TempDir(), "none"))
+	d.operator.Env = []string{"BARRAGE_OPERATOR_TLS=" + d.operator.Dir, "BARRAGE_CONTEXTS_FILE=" + filepath.Join(t.TempDir(), "none")}
 	webhook := func(args ...string) (string, error) {
 		return d.operator.TryLocal(t, append([]string{"webhook"}, args...)...)
 	}
@@ -119,6 +119,8 @@ func TestWebhookReceivers(t *testing.T) {
 // The official library needs only the webhook's name to verify a request, and no secret.
 func TestTheOfficialLibraryVerifiesPublicKeys(t *testing.T) {
 	need.Tier(t, need.Slow)
+	t.Parallel()
+	installed(t, webDir)
 	pair := signature.Pair{Webhook: "shop", Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
 	header, body := http.Header{}, `{"text":"hé"}`
 	signature.Sign(header, "msg_1", time.Now(), []byte(body), pair)
