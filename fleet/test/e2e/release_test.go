@@ -32,8 +32,7 @@ type release struct {
 	own string // the text of a main package that is built in place of the release's; empty: none
 }
 
-// releases lists all releases, oldest first. The last one runs in one cluster with the working
-// tree.
+// releases lists all releases, oldest first.
 var releases = []release{
 	{
 		name: "0.1.0", commit: "6c01972d2a9ade00b62781fd376422923d839fd5", level: 1, sdk: "federation/dev/page/barrage.js", main: ".",

@@ -18,22 +18,37 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A cluster of the last release is upgraded to the working tree process by process, rolled back
+// A cluster of a release is upgraded to the working tree process by process, rolled back
 // and upgraded again, while clients of both versions publish.
 func TestUpgradeUnderLoad(t *testing.T) {
 	need.Tier(t, need.Upgrade)
 	t.Parallel()
-	newUpgrade(t, releases[len(releases)-1]).roll(t, 1)
+	rollReleases(t, 1)
 }
 
 // The same test with several rollbacks.
 func TestFullUpgradesAndRollbacks(t *testing.T) {
 	need.Tier(t, need.Full)
-	newUpgrade(t, releases[len(releases)-1]).roll(t, 3)
+	rollReleases(t, 3)
+}
+
+// rollReleases rolls the last release. If it has the level of the working tree, it also rolls
+// earlier ones, until one upgrade raises the level.
+func rollReleases(t *testing.T, rollbacks int) {
+	for _, r := range slices.Backward(releases) {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			newUpgrade(t, r).roll(t, rollbacks)
+		})
+		if r.level < rpc.Level {
+			return
+		}
+	}
 }
 
 // The working tree opens the data of earlier releases, and serves their clients. All nodes are
@@ -43,6 +58,7 @@ func TestUpgradeOfOlderData(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases[:len(releases)-1] {
 		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
 			u := newUpgrade(t, r)
 			l := u.load(t)
 			l.Pause(t)
@@ -125,11 +141,13 @@ type archive struct {
 }
 
 const (
-	archived    = "archive"
-	archiveSize = 20 // messages
-	mutedUser   = "loud"
-	purgedUser  = "spammer"
-	blockedWord = "forbiddenword"
+	archived     = "archive"
+	archiveSize  = 20 // messages
+	upgradeRooms = 20 // of the load
+	mutedUser    = "loud"
+	purgedUser   = "spammer"
+	blockedWord  = "forbiddenword"
+	roomWord     = "coins" // blocked by the settings of the archive
 )
 
 func newUpgrade(t *testing.T, from release) *upgrade {
@@ -166,6 +184,12 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 		})
 		u.archive.size += 2
 		v.hears(t, uint64(u.archive.size))
+	}
+	if from.level >= 3 {
+		settings := owner.Run(t, "room", "settings", archived, "--pin", "5", "--data", "dark theme", "--moderators", "mia", "--words", roomWord)
+		says(t, settings, "dark theme", "mia", roomWord)
+		owner.Run(t, "placement", "split", "1", "--no-wait")
+		awaitLayout(t, u.Cluster, rig.Timeout)
 	}
 	u.archive.told = u.tell(t, owner)
 	u.archive.audit = audit(t, owner)
@@ -213,6 +237,10 @@ func (u *upgrade) tell(t *testing.T, o rig.CLI) map[string]string {
 			return err
 		})
 	}
+	if u.from.level >= 3 {
+		told["room settings"] = o.Run(t, "room", "settings", archived)
+		told["routes"] = fmt.Sprint(u.shardsOfLoad(t, slices.Index(u.Addresses, o.Server)))
+	}
 	var rules struct {
 		Sets json.RawMessage `json:"sets"`
 	}
@@ -222,6 +250,29 @@ func (u *upgrade) tell(t *testing.T, o rig.CLI) map[string]string {
 	}
 	told["filter status"] = string(rules.Sets)
 	return told
+}
+
+// shardsOfLoad returns the shard of each room of the load, as a core node knows it. The rooms must
+// be on both sides of the split.
+func (u *upgrade) shardsOfLoad(t *testing.T, core int) []uint32 {
+	t.Helper()
+	shards := make([]uint32, upgradeRooms)
+	await.Success(t, "read the routes", func() error {
+		return u.CallNode(t.Context(), core, func(ctx context.Context, op rpc.OperatorClient) error {
+			st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
+			if err != nil {
+				return err
+			}
+			for i := range shards {
+				shards[i], _ = rpc.ShardOf(st.GetState(), fmt.Sprint("room-", i))
+			}
+			if slices.Min(shards) == slices.Max(shards) {
+				return fmt.Errorf("all rooms are in shard %d", shards[0])
+			}
+			return nil
+		})
+	})
+	return shards
 }
 
 func audit(t *testing.T, o rig.CLI) (records []view.Audit) {
@@ -260,6 +311,9 @@ func (u *upgrade) check(t *testing.T, when string) {
 	for i := range u.Edges {
 		v := u.enter(t, i, "writer")
 		v.refused(t, "a "+blockedWord, protocol.Blocked)
+		if u.from.level >= 3 {
+			v.refused(t, "free "+roomWord, protocol.Blocked)
+		}
 		u.enter(t, i, mutedUser).refused(t, "hello", protocol.Muted)
 		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		ack, err := v.room.Publish(ctx, once)
@@ -361,7 +415,7 @@ func (u *upgrade) awaitLevel(t *testing.T, level uint32) {
 // load starts clients of the working tree, and returns when they have published some messages.
 func (u *upgrade) load(t *testing.T) *rig.Load {
 	t.Helper()
-	l := rig.StartLoad(t, u.Cluster, rig.LoadOptions{Rooms: 20, PerRoom: 3, Interval: 200 * time.Millisecond, Seed: seed(t)})
+	l := rig.StartLoad(t, u.Cluster, rig.LoadOptions{Rooms: upgradeRooms, PerRoom: 3, Interval: 200 * time.Millisecond, Seed: seed(t)})
 	l.Progress(t, 300)
 	return l
 }
