@@ -54,7 +54,7 @@ func (s *socket) connect(g *target, user string) {
 	}
 }
 
-func connectFrame(t *testing.T, g *target, user string) *wire.ClientFrame {
+func connectFrame(t testing.TB, g *target, user string) *wire.ClientFrame {
 	t.Helper()
 	raw, err := g.Token(user)
 	if err != nil {

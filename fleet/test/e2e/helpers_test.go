@@ -5,18 +5,21 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // pinned are the flags of edges in a test that measures many clients on one of them.
 var pinned = []string{"--rebalance=false"}
 
-func succeed(t *testing.T, err error) {
+func succeed(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -84,4 +87,18 @@ func seed(t *testing.T) uint64 {
 // between is a random time in a range.
 func between(source *rand.Rand, least, most time.Duration) time.Duration {
 	return least + time.Duration(source.Int64N(int64(most-least)))
+}
+
+// serviceToken lets a back end publish in every room.
+func serviceToken(t testing.TB, c *rig.Cluster) string {
+	t.Helper()
+	return c.Sign(t, "shop", token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}})
+}
+
+// reportLatencies reports the median, the 99th percentile and the maximum. The name has no spaces.
+func reportLatencies(b *testing.B, name string, list []time.Duration) {
+	slices.Sort(list)
+	for suffix, i := range map[string]int{"-p50-ms": len(list) / 2, "-p99-ms": len(list) * 99 / 100, "-max-ms": len(list) - 1} {
+		b.ReportMetric(list[i].Seconds()*1e3, name+suffix)
+	}
 }

@@ -17,47 +17,45 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/comments"
-	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-var importedComments = flag.Int("imported-comments", 1_000_000, "size of the file in TestFullTheRateOfAnImport")
+var importedComments = flag.Int("imported-comments", 1_000_000, "size of the file in BenchmarkTrackImport")
 
-// TestFullTheRateOfAnImport compares "barrage track import" with "barrage bench publish" on the same edge. It also imports
+// BenchmarkTrackImport compares "barrage track import" with "barrage bench publish" on the same edge. It also imports
 // a tenth of the comments, to show that the command's memory does not depend on the file's size.
-func TestFullTheRateOfAnImport(t *testing.T) {
-	need.Tier(t, need.Full)
-	g := startTarget(t)
+func BenchmarkTrackImport(b *testing.B) {
+	g := startTarget(b)
 	// An edge's default limits would slow the publishers down, and so flatter the import.
-	tcp, api := rig.FreeAddress(t), rig.FreeAddress(t)
-	g.edge(t, "--listen-http", rig.FreeAddress(t), "--listen-tcp", tcp, "--listen-api", api,
+	tcp, api := rig.FreeAddress(b), rig.FreeAddress(b)
+	g.edge(b, "--listen-http", rig.FreeAddress(b), "--listen-tcp", tcp, "--listen-api", api,
 		"--limits-frame-rate", "1000000", "--limits-frame-burst", "1000000", "--limits-read-rate", "1000000", "--limits-read-burst", "1000000")
-	rig.Launch(t, g.Edges[2])
-	g.SetPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackOn},
+	rig.Launch(b, g.Edges[2])
+	g.SetPolicies(b, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackOn},
 		&rpc.Policy{
 			Pattern: "*", RetainMessages: 1_000_000, RetainBytes: 256 << 20,
 			PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate,
 		})
-	granted := serviceToken(t, g.Cluster)
-	await.True(t, "the edge has the policy", func() bool {
-		a, err := rig.Send(t.Context(), http.MethodPost, "http://"+api+"/v1/rooms/video:0/comments", `{"comments":[]}`, "Authorization", "Bearer "+granted)
+	granted := serviceToken(b, g.Cluster)
+	await.True(b, "the edge has the policy", func() bool {
+		a, err := rig.Send(b.Context(), http.MethodPost, "http://"+api+"/v1/rooms/video:0/comments", `{"comments":[]}`, "Authorization", "Bearer "+granted)
 		return err == nil && a.Status == http.StatusOK
 	})
 	publish := func(flags ...string) float64 {
 		args := []string{"bench", "publish", "--warmup", "1s", "--duration", "3s", "--server", "tcp://" + tcp, "--token-key", g.KeyFile}
-		out, err := exec.CommandContext(t.Context(), rig.Binary(t), append(args, flags...)...).Output()
-		succeed(t, err)
+		out, err := exec.CommandContext(b.Context(), rig.Binary(b), append(args, flags...)...).Output()
+		succeed(b, err)
 		var published bench.Report
-		succeed(t, json.Unmarshal(out, &published))
+		succeed(b, json.Unmarshal(out, &published))
 		return published.AckedPerSecond
 	}
-	usual, alike := publish(), publish("--size", "30", "--outstanding", fmt.Sprint(comments.MaxBatch), "--read-back")
-	t.Logf("bench publish: %.0f a second with its defaults; %.0f with the size and the batch of the import, and no receivers", usual, alike)
+	b.ReportMetric(publish(), "publishes/s")
+	// With the size and the batch of the import, and no receivers.
+	b.ReportMetric(publish("--size", "30", "--outstanding", fmt.Sprint(comments.MaxBatch), "--read-back"), "small-publishes/s")
 
 	for _, n := range []int{*importedComments / 10, *importedComments} {
-		cmd := exec.CommandContext(t.Context(), rig.Binary(t), "track", "import", fmt.Sprint("video:", n), commentsFile(t, n), "--server", "http://"+api, "--token", granted)
+		cmd := exec.CommandContext(b.Context(), rig.Binary(b), "track", "import", fmt.Sprint("video:", n), commentsFile(b, n), "--server", "http://"+api, "--token", granted)
 		var said bytes.Buffer
 		cmd.Stdout, cmd.Stderr = &said, &said
 		servers := []int{g.Cores[0].PID(), g.Edges[2].PID()}
@@ -66,15 +64,22 @@ func TestFullTheRateOfAnImport(t *testing.T) {
 		peak, err := runWatched(cmd)
 		rate := float64(n) / time.Since(begin).Seconds()
 		if err != nil || said.String() != fmt.Sprintf("imported %d comments\n", n) {
-			t.Fatalf("%v: %s", err, &said)
+			b.Fatalf("%v: %s", err, &said)
 		}
 		after, _ := proc.Read(servers)
 		core, _ := proc.Read(servers[:1])
 		edge, _ := proc.Read(servers[1:])
 		each := func(cpu time.Duration) float64 { return float64(cpu.Microseconds()) / float64(n) }
-		t.Logf("%d comments: %.0f a second, %.2f × and %.2f × these", n, rate, rate/usual, rate/alike)
-		t.Logf("  CPU-µs a comment: command %.1f, edge and core %.1f", each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()), each(after.CPU-before.CPU))
-		t.Logf("  memory: command at most %s; afterwards edge %s, core %s", human.Size(peak), human.Size(edge.RSS), human.Size(core.RSS))
+		for unit, value := range map[string]float64{
+			"comments/s":             rate,
+			"command-CPU-µs/comment": each(cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()),
+			"server-CPU-µs/comment":  each(after.CPU - before.CPU),
+			"command-MB":             float64(peak) / 1e6,
+			"edge-MB":                float64(edge.RSS) / 1e6,
+			"core-MB":                float64(core.RSS) / 1e6,
+		} {
+			b.ReportMetric(value, fmt.Sprintf("n=%d-%s", n, unit))
+		}
 	}
 }
 
@@ -97,7 +102,7 @@ func runWatched(cmd *exec.Cmd) (peak uint64, err error) {
 }
 
 // commentsFile writes n comments of 50,000 users, spread over two hours of video.
-func commentsFile(t *testing.T, n int) string {
+func commentsFile(t testing.TB, n int) string {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "comments.xml"))
 	succeed(t, err)

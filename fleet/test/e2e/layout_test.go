@@ -14,7 +14,7 @@ import (
 )
 
 // awaitLayout waits until all placements are as they were set.
-func awaitLayout(t *testing.T, c *rig.Cluster, most time.Duration) {
+func awaitLayout(t testing.TB, c *rig.Cluster, most time.Duration) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), most)
 	defer cancel()
@@ -22,7 +22,7 @@ func awaitLayout(t *testing.T, c *rig.Cluster, most time.Duration) {
 }
 
 // fillInChunks publishes 100 B to each of many rooms, some times over. A connection may publish to 256 rooms.
-func fillInChunks(t *testing.T, c *rig.Cluster, rooms, times int) {
+func fillInChunks(t testing.TB, c *rig.Cluster, rooms, times int) {
 	t.Helper()
 	const chunk = 200
 	var running errgroup.Group

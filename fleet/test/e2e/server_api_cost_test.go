@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,10 +12,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -26,119 +23,104 @@ const (
 	publishers = 64
 	// perRequest is how many messages a batch has.
 	perRequest = 100
-	// Limits for the edge's processor time per message over the server API, as a multiple of that
-	// over WebSocket.
-	maxSingleCost, maxBatchCost = 3, 1.3
-	// maxBroadcast is the time limit for the answer to one message to 1,000 rooms.
-	maxBroadcast = 300 * time.Millisecond
 )
 
-// TestFullTheCostOfTheServerAPI compares what a message costs the edge over WebSocket, over
+// BenchmarkServerAPICost compares what a message costs the edge over WebSocket, over
 // HTTP, and in batches over HTTP. The methods take turns, so that other load on the machine
 // affects all of them.
-func TestFullTheCostOfTheServerAPI(t *testing.T) {
-	need.Tier(t, need.Full)
+func BenchmarkServerAPICost(b *testing.B) {
 	const rounds, each = 3, 300
-	g := startTarget(t)
-	g.SetPolicies(t, &rpc.Policy{Pattern: "*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate})
-	granted := serviceToken(t, g.Cluster)
+	g := startTarget(b)
+	g.SetPolicies(b, &rpc.Policy{Pattern: "*", PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate, UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate})
+	granted := serviceToken(b, g.Cluster)
 	text := strings.Repeat("x", 100)
 	single, batch := fmt.Sprintf(`{"text":%q}`, text), `{"messages":[`+strings.TrimSuffix(strings.Repeat(fmt.Sprintf(`{"room":"load","text":%q},`, text), perRequest), ",")+`]}`
 	ways := []struct {
 		name string
-		open func(t *testing.T, i int) (publish func() error)
+		open func(b *testing.B, i int) (publish func() error)
 		n    int // calls of publish
 		size int // messages of a call
 	}{
-		{"WebSocket", func(t *testing.T, i int) func() error { return g.overWebSocket(t, i, text) }, each, 1},
-		{"HTTP", func(*testing.T, int) func() error { return g.overHTTP(t, granted, "/v1/rooms/load/messages", single) }, each, 1},
-		{"batches", func(*testing.T, int) func() error { return g.overHTTP(t, granted, "/v1/messages", batch) }, each / 30, perRequest},
+		{"WebSocket", func(b *testing.B, i int) func() error { return g.overWebSocket(b, i, text) }, each, 1},
+		{"HTTP", func(*testing.B, int) func() error { return g.overHTTP(b, granted, "/v1/rooms/load/messages", single) }, each, 1},
+		{"batches", func(*testing.B, int) func() error { return g.overHTTP(b, granted, "/v1/messages", batch) }, each / 30, perRequest},
 	}
 	cost := make([]float64, len(ways))
 	for range rounds {
 		for at, way := range ways {
 			calls := make([]func() error, publishers)
 			for i := range calls {
-				calls[i] = way.open(t, i)
+				calls[i] = way.open(b, i)
 			}
-			before := g.edgeCPU(t)
+			before := g.edgeCPU(b)
 			var running sync.WaitGroup
 			for _, publish := range calls {
 				running.Go(func() {
 					for range way.n {
 						if err := publish(); err != nil {
-							t.Errorf("%s: %v", way.name, err)
+							b.Errorf("%s: %v", way.name, err)
 							return
 						}
 					}
 				})
 			}
 			running.Wait()
-			took := float64((g.edgeCPU(t) - before).Microseconds()) / float64(publishers*way.n*way.size)
-			t.Logf("%-9s %5.1f CPU-µs of the edge a message", way.name, took)
+			took := float64((g.edgeCPU(b) - before).Microseconds()) / float64(publishers*way.n*way.size)
 			cost[at] += took / rounds
 		}
 	}
-	t.Logf("on average: WebSocket %.1f, HTTP %.1f (%.2f ×; the bar is %v ×), batches %.1f (%.2f ×; the bar is %v ×)",
-		cost[0], cost[1], cost[1]/cost[0], maxSingleCost, cost[2], cost[2]/cost[0], maxBatchCost)
+	for at, way := range ways {
+		b.ReportMetric(cost[at], way.name+"-CPU-µs/message")
+	}
 }
 
-// TestFullOneMessageToAThousandRooms prints how long a back end waits for the answer, with
+// BenchmarkServerAPIBroadcast measures how long a back end waits for the answer, with
 // three core nodes. Every second request creates its rooms.
-func TestFullOneMessageToAThousandRooms(t *testing.T) {
-	need.Tier(t, need.Full)
+func BenchmarkServerAPIBroadcast(b *testing.B) {
 	const rooms, rounds = 1000, 20
-	g := &target{Cluster: rig.StartCluster(t, rig.ClusterOptions{EdgeFlags: pinned}), api: rig.FreeAddress(t)}
+	g := &target{Cluster: rig.StartCluster(b, rig.ClusterOptions{EdgeFlags: pinned}), api: rig.FreeAddress(b)}
 	edge := g.Edges[0]
 	edge.Stop(rig.Timeout)
 	edge.Args = append(edge.Args, "--listen-api", g.api, "--limits-service-rate", "1000000", "--limits-service-burst", "1000000")
-	rig.Launch(t, edge)
-	g.CLI(t, 0).AwaitLevel(t, 2)
-	granted := serviceToken(t, g.Cluster)
+	rig.Launch(b, edge)
+	g.CLI(b, 0).AwaitLevel(b, 2)
+	granted := serviceToken(b, g.Cluster)
 	var took [2][]time.Duration
 	for round := range rounds {
 		names := make([]string, rooms)
 		for i := range names {
 			names[i] = fmt.Sprintf(`"live:%d-%d"`, round, i)
 		}
-		broadcast := g.overHTTP(t, granted, "/v1/messages", fmt.Sprintf(`{"messages":[{"rooms":[%s],"text":%q}]}`, strings.Join(names, ","), strings.Repeat("x", 100)))
+		broadcast := g.overHTTP(b, granted, "/v1/messages", fmt.Sprintf(`{"messages":[{"rooms":[%s],"text":%q}]}`, strings.Join(names, ","), strings.Repeat("x", 100)))
 		for i := range took {
 			begin := time.Now()
 			if err := broadcast(); err != nil {
-				t.Fatal(err)
+				b.Fatal(err)
 			}
 			took[i] = append(took[i], time.Since(begin).Round(time.Millisecond))
 		}
 	}
-	for i, which := range []string{"new", "existing"} {
-		slices.Sort(took[i])
-		t.Logf("one message to %d %s rooms: median %v, slowest of %d %v; the bar is %v", rooms, which, took[i][rounds/2], rounds, took[i][rounds-1], maxBroadcast)
-	}
-}
-
-// serviceToken lets a back end publish in every room.
-func serviceToken(t *testing.T, c *rig.Cluster) string {
-	t.Helper()
-	return c.Sign(t, "shop", token.Claims{Rooms: []token.Grant{{Pattern: "*", Verbs: []string{token.Speak}}}})
+	reportLatencies(b, "new", took[0])
+	reportLatencies(b, "existing", took[1])
 }
 
 // edgeCPU returns the processor time of the second edge, which has the API.
-func (g *target) edgeCPU(t *testing.T) time.Duration {
-	t.Helper()
+func (g *target) edgeCPU(b *testing.B) time.Duration {
+	b.Helper()
 	used, err := proc.Read([]int{g.Edges[1].PID()})
 	if err != nil {
-		t.Skipf("no processor time to read: %v", err)
+		b.Skipf("no processor time to read: %v", err)
 	}
 	return used.CPU
 }
 
-func (g *target) overWebSocket(t *testing.T, i int, text string) func() error {
-	t.Helper()
-	conn, err := transport.Dial(t.Context(), g.Endpoints[2], transport.DialOptions{Encoding: protocol.JSON})
+func (g *target) overWebSocket(b *testing.B, i int, text string) func() error {
+	b.Helper()
+	conn, err := transport.Dial(b.Context(), g.Endpoints[2], transport.DialOptions{Encoding: protocol.JSON})
 	if err != nil {
-		t.Fatal(err)
+		b.Fatal(err)
 	}
-	t.Cleanup(func() { _ = conn.Close() })
+	b.Cleanup(func() { _ = conn.Close() })
 	id := uint64(0)
 	call := func(f *wire.ClientFrame) (*wire.ServerFrame, error) {
 		id++
@@ -147,17 +129,17 @@ func (g *target) overWebSocket(t *testing.T, i int, text string) func() error {
 			return nil, err
 		}
 		for {
-			b, err := conn.ReadFrame()
+			frame, err := conn.ReadFrame()
 			if err != nil {
 				return nil, err
 			}
-			if f, err := protocol.DecodeServer(protocol.JSON, b); err != nil || f.GetId() == id {
+			if f, err := protocol.DecodeServer(protocol.JSON, frame); err != nil || f.GetId() == id {
 				return f, err
 			}
 		}
 	}
-	if f, err := call(connectFrame(t, g, fmt.Sprint("user-", i))); f.GetConnected() == nil {
-		t.Fatal(f, err)
+	if f, err := call(connectFrame(b, g, fmt.Sprint("user-", i))); f.GetConnected() == nil {
+		b.Fatal(f, err)
 	}
 	run := time.Now().UnixNano()
 	return func() error {
@@ -171,11 +153,11 @@ func (g *target) overWebSocket(t *testing.T, i int, text string) func() error {
 
 // overHTTP sends the same request again and again over one connection. Without a key, each
 // message is a new one.
-func (g *target) overHTTP(t *testing.T, token, path, body string) func() error {
+func (g *target) overHTTP(b *testing.B, token, path, body string) func() error {
 	one := &http.Client{Transport: &http.Transport{MaxConnsPerHost: 1}}
-	t.Cleanup(one.CloseIdleConnections)
+	b.Cleanup(one.CloseIdleConnections)
 	return func() error {
-		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+g.api+path, strings.NewReader(body))
+		r, err := http.NewRequestWithContext(b.Context(), http.MethodPost, "http://"+g.api+path, strings.NewReader(body))
 		if err != nil {
 			return err
 		}

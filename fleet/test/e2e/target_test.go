@@ -45,7 +45,7 @@ const (
 	workingMemory = 128 << 20
 )
 
-func startTarget(t *testing.T) *target {
+func startTarget(t testing.TB) *target {
 	t.Helper()
 	g := &target{Cluster: rig.NewCluster(t, rig.Binary(t))}
 	var err error
@@ -66,13 +66,13 @@ func startTarget(t *testing.T) *target {
 	return g
 }
 
-func (g *target) edge(t *testing.T, flags ...string) {
+func (g *target) edge(t testing.TB, flags ...string) {
 	common := []string{"--log-level", "debug", "--limits-per-user", "100", "--drain", "500ms", "--write-stall", writeStall.String()}
 	g.Edges = append(g.Edges, g.NewEdge(t, fmt.Sprint("e", len(g.Edges)+1), g.Addresses, append(common, flags...)...))
 }
 
 // certificate creates a self-signed certificate for the client listeners.
-func (g *target) certificate(t *testing.T) (cert, key string) {
+func (g *target) certificate(t testing.TB) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
