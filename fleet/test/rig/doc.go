@@ -8,7 +8,8 @@
 //	l.Progress(t, 100)
 //	l.Finish(t)
 //
-// For another topology, begin with NewCluster and add the processes one by one.
+// For another topology, begin with NewCluster and add the processes one by one. Package
+// link delays connections.
 //
 // Functions that take a T fail it on errors, and stop what they have started when it ends. A
 // failed test keeps the logs of its processes. A program that is not a test gets a T from a Scope.
