@@ -17,8 +17,6 @@ import (
 	"path"
 	"slices"
 
-	"sigs.k8s.io/kustomize/api/krusty"
-	"sigs.k8s.io/kustomize/api/resmap"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/kustomize/kyaml/resid"
 	"sigs.k8s.io/yaml"
@@ -164,17 +162,6 @@ type patch struct {
 	of         object
 }
 
-// workDir is the folder in memory in which Kustomize runs.
-const workDir = "/part"
-
-// kustomize runs Kustomize with k as the kustomization.yaml.
-func kustomize(mem filesys.FileSystem, k object) (resmap.ResMap, error) {
-	if err := mem.WriteFile(workDir+"/kustomization.yaml", text(k)); err != nil {
-		return nil, err
-	}
-	return krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(mem, workDir)
-}
-
 // build completes a base, and writes the part's folder.
 func (c *cluster) build(p part) error {
 	mem := filesys.MakeFsInMemory()
@@ -220,16 +207,12 @@ func (c *cluster) build(p part) error {
 	if len(patches) > 0 {
 		k["patches"] = patches
 	}
-	built, err := kustomize(mem, k)
+	built, err := builds.build(mem, k)
 	if err != nil {
 		return err
 	}
-	y, err := built.AsYaml()
-	if err != nil {
-		return err
-	}
-	c.ids = append(c.ids, built.AllIds()...)
-	return c.write(p, appendObjects(y, p.outside))
+	c.ids = append(c.ids, built.ids...)
+	return c.write(p, appendObjects([]byte(built.yaml), p.outside))
 }
 
 // write applies the user's patches to a part's objects, and writes its folder.

@@ -125,9 +125,16 @@ func TestTheSameTwice(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: renders whole fleets")
 	}
-	a, b := render(t, fleet(t)), render(t, fleet(t))
+	a, cached := render(t, fleet(t)), render(t, fleet(t))
+	builds.mu.Lock()
+	clear(builds.outputs)
+	builds.mu.Unlock()
+	b := render(t, fleet(t))
+	if len(a) == 0 || len(a) != len(b) || len(a) != len(cached) {
+		t.Fatalf("%d files, %d from the cache, and %d without it", len(a), len(cached), len(b))
+	}
 	for name := range a {
-		if !bytes.Equal(a[name], b[name]) {
+		if !bytes.Equal(a[name], b[name]) || !bytes.Equal(cached[name], b[name]) {
 			t.Errorf("%s differs", name)
 		}
 	}
