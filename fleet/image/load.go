@@ -95,5 +95,5 @@ func imageFor(dir, architecture string) (v1.Image, error) {
 			return index.Image(d.Digest)
 		}
 	}
-	return nil, fmt.Errorf("--load: there is no image for linux/%s, which this machine needs; add it to --platforms", architecture)
+	return nil, fmt.Errorf("%s has no image for linux/%s", dir, architecture)
 }

@@ -17,6 +17,8 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -78,6 +80,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	var engine string
 	if o.load {
+		if !slices.ContainsFunc(platforms, func(p v1.Platform) bool { return p.Architecture == runtime.GOARCH }) {
+			return fmt.Errorf("--load: there is no image for linux/%s, which this machine needs; add it to --platforms", runtime.GOARCH)
+		}
 		if engine, err = findEngine(ctx); err != nil {
 			return err
 		}
