@@ -28,7 +28,7 @@ func promtool(t *testing.T, args ...string) {
 
 func TestAlertsFireWhenTheyShould(t *testing.T) {
 	promtool(t, "check", "rules", "monitoring/alerts.yaml")
-	promtool(t, "test", "rules", "monitoring/alerts_test.yaml")
+	promtool(t, "test", "rules", "monitoring/alerts_test.yaml", "monitoring/alerts_day_test.yaml")
 }
 
 var metric = regexp.MustCompile(`\b(barrage|kube)_[a-z0-9_]+`)
@@ -44,7 +44,11 @@ func TestEveryAlertIsTriedBothWays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	busy, others, found := strings.Cut(string(text), "\n\n  - name: ")
+	day, err := os.ReadFile("monitoring/alerts_day_test.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	busy, others, found := strings.Cut(string(text)+string(day), "\n\n  - name: ")
 	if !found || strings.Count(busy, "exp_samples: []") < 3 || strings.Contains(busy, "alertname=") {
 		t.Fatal("the first test is not the day without alerts")
 	}

@@ -259,16 +259,6 @@ tests:
           - {labels: '{alertname="BarragePredictorEventsOld", region="eu"}', value: 1}
           - {labels: '{alertname="BarragePredictorEventsOld", region="us"}', value: 1}
 
-  - name: a region was drained and forgotten, another is now
-    interval: 4m
-    input_series:
-      - {series: 'barrage_edge_region_left{region="eu", pod="edge-1"}', values: '1x400'}
-      - {series: 'barrage_edge_region_left{region="us", pod="edge-2"}', values: '0x340 1x40'}
-    promql_expr_test:
-      - expr: count by (alertname, region) (ALERTS{alertstate="firing"})
-        eval_time: 25h
-        exp_samples: [{labels: '{alertname="BarrageRegionOutOfService", region="eu"}', value: 1}]
-
   - name: a certificate has six days left
     interval: 1m
     input_series:
