@@ -17,6 +17,13 @@ var (
 // TestLinksOfPagesLeadSomewhere checks the links between the pages, headings included.
 func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	links := 0
+	parsed := map[string]map[string]bool{}
+	anchorsOf := func(page string) map[string]bool {
+		if parsed[page] == nil {
+			parsed[page] = anchors(readText(t, page))
+		}
+		return parsed[page]
+	}
 	for _, page := range pages(t) {
 		text := codeSpan.ReplaceAllString(codeBlock.ReplaceAllString(readText(t, page), ""), "``")
 		for _, link := range markdownLink.FindAllStringSubmatch(text, -1) {
@@ -31,7 +38,7 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s links to %s: %v", page, link[1], err)
-			} else if anchor != "" && !anchors(readText(t, target))[anchor] {
+			} else if anchor != "" && !anchorsOf(target)[anchor] {
 				t.Errorf("%s links to %s, and %s has no such heading", page, link[1], target)
 			}
 		}

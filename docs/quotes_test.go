@@ -142,6 +142,9 @@ func format(node ast.Node) string {
 }
 
 func (m messages) add(s string) {
+	if !strings.Contains(s, " ") {
+		return // most literals; a quote has at least two words
+	}
 	all := words(placeholder.ReplaceAllString(s, value))
 	for _, word := range slices.Compact(slices.Sorted(slices.Values(all))) {
 		if word != value {
