@@ -10,20 +10,20 @@ import (
 // Memory is a key space in memory, for tests and simulations. It is a Batch whose writes take effect at once, and the
 // Reader of the result. The zero value is empty. Reads may overlap; a write must not overlap with anything.
 type Memory struct {
-	pairs []pair // sorted by key, without duplicates
+	pairs []*pair // sorted by key, without duplicates; pointers, so that an insertion moves few bytes
 }
 
 type pair struct{ key, value []byte }
 
 func (m *Memory) find(key []byte) (int, bool) {
-	return slices.BinarySearchFunc(m.pairs, key, func(p pair, k []byte) int { return bytes.Compare(p.key, k) })
+	return slices.BinarySearchFunc(m.pairs, key, func(p *pair, k []byte) int { return bytes.Compare(p.key, k) })
 }
 
 // Set stores a copy of value under key.
 func (m *Memory) Set(key, value []byte) {
 	i, ok := m.find(key)
 	if !ok {
-		m.pairs = slices.Insert(m.pairs, i, pair{key: bytes.Clone(key)})
+		m.pairs = slices.Insert(m.pairs, i, &pair{key: bytes.Clone(key)})
 	}
 	m.pairs[i].value = append([]byte{}, value...)
 }
@@ -77,9 +77,9 @@ func (m *Memory) Len() int { return len(m.pairs) }
 
 // Clone returns an independent copy: a snapshot.
 func (m *Memory) Clone() *Memory {
-	c := &Memory{pairs: make([]pair, len(m.pairs))}
+	c := &Memory{pairs: make([]*pair, len(m.pairs))}
 	for i, p := range m.pairs {
-		c.pairs[i] = pair{bytes.Clone(p.key), append([]byte{}, p.value...)}
+		c.pairs[i] = &pair{bytes.Clone(p.key), append([]byte{}, p.value...)}
 	}
 	return c
 }
