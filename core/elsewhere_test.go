@@ -104,7 +104,11 @@ func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
 	if err != nil || erased.GetCode() != 0 || erased.GetCursor() != "" || !slices.Equal(erased.GetRooms(), []string{live, lobby}) {
 		t.Errorf("the erasure: %v, %v", erased, err)
 	}
-	for _, m := range c.history(without, live, 2) {
+	history := c.history(without, live, 2)
+	if len(history) == 0 {
+		t.Error("after the erasure, the history is empty")
+	}
+	for _, m := range history {
 		if m.GetText() != "" {
 			t.Errorf("after the erasure, there is %v", m)
 		}

@@ -160,10 +160,14 @@ func TestLongChromiumFollowsWhatAPhoneHasLearnt(t *testing.T) {
 	const tick = 100 * time.Millisecond // a heartbeat is up to this late on an idle machine
 	n := newNAT(t, "reset", forgets)
 	url, token := edgeForPages(t, n, floor)
-	began := time.Now()
+	began, learnt := time.Now(), false
 	n.nap(t, nap{URLs: []string{url}, Token: token, Plain: true}, func(s napper) bool {
-		return s.Known.Dead > 0 && s.Known.Dead < s.Known.Proven*5/4 && n.estimate(t, url, token) > floor || time.Since(began) > 3*time.Minute
+		learnt = learnt || s.Known.Dead > 0 && s.Known.Dead < s.Known.Proven*5/4 && n.estimate(t, url, token) > floor
+		return learnt || time.Since(began) > 3*time.Minute
 	})
+	if !learnt {
+		t.Fatal("the phone has not learnt the NAT's timeout")
+	}
 	var publisher *peer
 	n.atServer(t, func() { publisher = dialURL(t, url, transport.DialOptions{}) })
 	publisher.call(connect(token))

@@ -207,10 +207,11 @@ func TestTooFarBehindIsAGap(t *testing.T) {
 	epoch := enter(t, e, "tcp", "first").join("lobby").GetEpoch()
 	c := enter(t, e, "tcp", "back")
 	j := c.join("lobby", since(epoch, 10))
-	if g := j.GetGap(); j.GetRecovered() || g.GetReason() != "slow" || g.GetFirst() != 11 {
+	if g := j.GetGap(); j.GetRecovered() || g.GetReason() != "slow" || g.GetFirst() != 11 || g.GetLast() != 2000 {
 		t.Fatalf("joined %v", j)
 	}
-	c.expect("lobby", j.GetGap().GetLast()+1, 2000)
+	core.Append("lobby", texts(3)...)
+	c.expect("lobby", 2001, 2003)
 }
 
 func TestOrderHoldsBackWhatFollowsARefusal(t *testing.T) {

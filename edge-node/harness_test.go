@@ -379,6 +379,9 @@ func (c *peer) log(room string) (seqs []uint64, texts []string, gaps []*wire.Gap
 // once and in order.
 func (c *peer) expect(room string, first, last uint64) {
 	c.t.Helper()
+	if first > last {
+		c.t.Fatalf("the test expects messages %d to %d, which is an empty range", first, last)
+	}
 	end := time.Now().Add(patience)
 	for {
 		seqs, _, gaps := c.log(room)

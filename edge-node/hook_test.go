@@ -373,7 +373,11 @@ func TestAnUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 		publishing.Go(func() { publishSteadily(t, c, name, each, time.Millisecond) })
 	}
 	publishing.Wait()
-	for name, n := range inOrder(t, core.Texts("lobby")) {
+	stored := inOrder(t, core.Texts("lobby"))
+	if len(stored) != publishers {
+		t.Errorf("the room has messages of %d publishers, want %d", len(stored), publishers)
+	}
+	for name, n := range stored {
 		if n != each {
 			t.Errorf("%s: %d messages of %d", name, n, each)
 		}

@@ -2,7 +2,6 @@ package room_test
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"runtime"
 	"testing"
@@ -11,10 +10,9 @@ import (
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-var oldMessages = flag.Int("old-messages", 1_000_000, "how many messages TestHistoryCostsNoMemoryAndNoStart stores")
 
 const pastKeyWindow = int64(2 * protocol.KeyWindow / 1e6)
 
@@ -99,6 +97,17 @@ func loadCounted(t *testing.T, store *machinetest.Memory) (*room.Shard, int) {
 }
 
 func TestHistoryCostsNoMemoryAndNoStart(t *testing.T) {
+	need.Tier(t, need.Slow)
+	checkHistoryCost(t, 1_000_000)
+}
+
+func TestHistoryOfTenMillionMessages(t *testing.T) {
+	need.Tier(t, need.History)
+	checkHistoryCost(t, 10_000_000)
+}
+
+// checkHistoryCost compares the heap and the start of a shard that has oldMessages with one that has 10,000.
+func checkHistoryCost(t *testing.T, oldMessages int) {
 	const rooms, messagesEach = 1000, 10
 	measure := func(messages int) map[string]int {
 		c := newChat(rpc.LevelColdHistory)
@@ -113,9 +122,9 @@ func TestHistoryCostsNoMemoryAndNoStart(t *testing.T) {
 		defer runtime.KeepAlive(c)
 		return map[string]int{"heap": heapOf(&c.Shard), "heap after a start": heapOf(&loaded), "bytes read at the start": read}
 	}
-	few, many := measure(10_000), measure(*oldMessages)
+	few, many := measure(10_000), measure(oldMessages)
 	for what := range few {
-		t.Logf("%s: %d with 10,000 messages, %d with %d", what, few[what], many[what], *oldMessages)
+		t.Logf("%s: %d with 10,000 messages, %d with %d", what, few[what], many[what], oldMessages)
 		if many[what] > few[what]*12/10 {
 			t.Errorf("%s: it grows with the history", what)
 		}
@@ -204,7 +213,11 @@ func TestDamageOfColdHistoryIsFound(t *testing.T) {
 		return c
 	}
 	for _, kind := range []byte("btx") {
-		for i, key := range machinetest.Keys(&prepare().store, kind) {
+		keys := machinetest.Keys(&prepare().store, kind)
+		if len(keys) == 0 {
+			t.Fatalf("the store has no key of kind %c", kind)
+		}
+		for i, key := range keys {
 			for _, lost := range []bool{true, false} {
 				c := prepare()
 				value, _, _ := c.store.Get(key)

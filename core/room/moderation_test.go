@@ -24,6 +24,9 @@ func TestABodyThatWouldReadAsAMarkIsRefused(t *testing.T) {
 		}}}))
 	}
 	e := r.must(1000, section(1, 1, 1, commands...))
+	if n := len(e.Sections[0].Results); n != len(commands) {
+		t.Fatalf("%d results for %d commands", n, len(commands))
+	}
 	for i, res := range e.Sections[0].Results[1:] {
 		if protocol.Code(res.Code) != protocol.BadCommand {
 			t.Errorf("body %x: %v", bodies[i], res)

@@ -12,6 +12,9 @@ func TestTheDailyCourseOfAShortSeasonIsContinued(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(course) != len(part)+4 {
+		t.Fatalf("%d steps, want %d", len(course), len(part)+4)
+	}
 	for i, v := range course {
 		if math.Abs(v-part[i%4]) > 1e-9 {
 			t.Errorf("step %d: %f, want %f", i, v, part[i%4])

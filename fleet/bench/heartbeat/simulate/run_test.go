@@ -16,6 +16,9 @@ func TestAllBarsAreMet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if len(r.Floors[0].Bars) == 0 {
+		t.Fatal("the report has no bars")
+	}
 	for _, b := range r.Floors[0].Bars {
 		if !b.Met() {
 			t.Errorf("%s: %.3g %s, the limit is %g (seed %d)", b.Name, b.Got, b.Unit, b.Limit, o.Seed)

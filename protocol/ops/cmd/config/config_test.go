@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -50,10 +51,8 @@ func TestShowNamesOrigins(t *testing.T) {
 		{Key: "limits.idle", Value: "10s", Origin: file + ":2"},
 		{Key: "secret", Value: "[redacted]", Origin: "BARRAGE_SECRET"},
 	}
-	for i, s := range settings {
-		if i >= len(want) || s != want[i] {
-			t.Errorf("setting %d is %+v", i, s)
-		}
+	if !slices.Equal(settings, want) {
+		t.Errorf("got %+v, want %+v", settings, want)
 	}
 	out.Reset()
 	if err := run(t, []string{"show", "--for", "core"}, &out); err != nil || !strings.Contains(out.String(), "default") {
