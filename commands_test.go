@@ -118,6 +118,7 @@ func TestTheProgramAnswers(t *testing.T) {
 
 // Each shell loads its script, and completes a command and a flag with this test binary as barrage.
 func TestShellsComplete(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for shell, script := range map[string]string{
 		"bash": `source <(barrage completion bash)
 			try() { COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p barrage | grep -o '_[a-z]*'); echo "${COMPREPLY[@]}"; }

@@ -12,10 +12,12 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // The processes themselves take the configurations that a fleet renders.
 func TestRenderedConfigurationsAreTaken(t *testing.T) {
+	need.Tier(t, need.Slow)
 	text, err := os.ReadFile("fleet/spec/testdata/fleet.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -48,6 +49,7 @@ func begin(t *testing.T, change func(*exec.Cmd), args ...string) (*exec.Cmd, *bu
 }
 
 func TestServersTakeHangupsAsReload(t *testing.T) {
+	need.Tier(t, need.Slow)
 	ca, err := pki.NewCA("test", time.Now())
 	if err != nil {
 		t.Fatal(err)

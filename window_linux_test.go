@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestATrialEndsWithItsWindow(t *testing.T) {
+	need.Tier(t, need.Slow)
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {
 		t.Skipf("no terminal can be made here: %v", err)

@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -48,6 +49,7 @@ func writeFile(t *testing.T, dir, name, text string) string {
 }
 
 func TestABackupComesOnlyFromANodeThatIsUpToDate(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	behind, dir := c.nodes[2], t.TempDir()
@@ -107,6 +109,7 @@ func objectStore(t *testing.T) string {
 }
 
 func TestOnlyAStoredBackupCounts(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	n, dir, store := c.nodes[0], t.TempDir(), objectStore(t)

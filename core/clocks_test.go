@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -45,6 +46,7 @@ func near(a, b time.Time) bool { return a.Sub(b).Abs() < 20*time.Second } // eno
 
 // A node cannot know how long its machine was down after a restart of the machine. It must ask the other nodes.
 func TestARestartedNodeAsksHowLateItIs(t *testing.T) {
+	need.Tier(t, need.Slow)
 	c := startCluster(t, 3)
 	for _, n := range c.nodes {
 		eventually(t, "every node knows the time", func() bool { _, sure := n.ShardTime(1); return sure })
@@ -69,6 +71,7 @@ func TestARestartedNodeAsksHowLateItIs(t *testing.T) {
 // If all nodes were down, the shard's time continues from where it stopped. It is corrected after the clocks have
 // agreed for some minutes.
 func TestAfterALongNightTheClocksSayHowLateItIs(t *testing.T) {
+	need.Tier(t, need.Slow)
 	c := startCluster(t, 1)
 	n := c.nodes[0]
 	e := c.attach(n, 7, 1)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -76,6 +77,7 @@ func TestOneNodePublishesAndFeeds(t *testing.T) {
 }
 
 func TestPublishThroughAFollowerSurvivesTheLeader(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
@@ -206,6 +208,7 @@ func TestDeadlinesByATimeOfDayDecideNothing(t *testing.T) {
 }
 
 func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	e := c.attach(c.nodes[0], 7, 1)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -31,6 +32,7 @@ func (e *testEdge) disconnected() map[string]*rpc.Disconnect {
 }
 
 func TestEveryEdgeHearsOfADisconnect(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	here, there := c.attach(c.nodes[0], 7, 1), c.attach(c.nodes[1], 8, 1)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -45,6 +46,7 @@ func (n *node) gauge(t *testing.T, name string) float64 {
 }
 
 func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, without := startSpread(t)
 	ctx, state := t.Context(), c.newest()
@@ -155,6 +157,7 @@ func (f *testFeed) follows(room string, seq uint64) {
 }
 
 func TestAFeedFollowsItsRoomThroughSplitsAndMoves(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, without := startSpread(t)
 	const room = "us-lobby"
@@ -230,6 +233,7 @@ func TestAFeedFollowsItsRoomThroughSplitsAndMoves(t *testing.T) {
 // A shard carries out a split a moment before the routes change. An edge subscribes again and again meanwhile. Afterwards
 // each room gets one message, so no later one can make up for a subscriber that was not woken.
 func TestQuietRoomsStayAndAreDeliveredThroughSplits(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startRegions(t, "eu")
 	n, rooms := c.nodes[0], c.fillShard(1)
@@ -263,6 +267,7 @@ func TestQuietRoomsStayAndAreDeliveredThroughSplits(t *testing.T) {
 }
 
 func TestBothSidesOfAPartitionServeTheirOwnRooms(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startRegions(t, "eu", "eu", "eu", "ap", "ap", "ap")
 	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone), Home: new("eu")})

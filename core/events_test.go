@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -152,6 +153,7 @@ func (r *testReceiver) events(room string) (texts []string) {
 }
 
 func TestNoEventIsLostWithTheLeader(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes()})
@@ -198,6 +200,7 @@ func TestNoEventIsLostWithTheLeader(t *testing.T) {
 }
 
 func TestAReplaySurvivesTheLeader(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes(), ReplayMs: rpc.MaxEventAgeMS})
@@ -244,6 +247,7 @@ func TestAReplaySurvivesTheLeader(t *testing.T) {
 
 // The user has written nothing, and a reader has the event already but has not delivered it.
 func TestAnErasedNameIsInNoEvent(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 2)
 	c.awaitLevel(rpc.Level)
@@ -288,6 +292,7 @@ func TestAnErasedNameIsInNoEvent(t *testing.T) {
 }
 
 func TestOnlyTheLeaderServesEvents(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 2)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com"})

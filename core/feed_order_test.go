@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // The edge does not read until the live message is stored, so flow control has stopped the history by then.
 func TestALiveMessageOvertakesTheHistoryOfOtherRooms(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	const rooms, each = 300, 10 // 12 MB
 	c := startSteadyCluster(t, 1)

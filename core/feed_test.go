@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -112,6 +113,7 @@ func TestTrimmedMessagesAreAGap(t *testing.T) {
 }
 
 func TestASlowFeedDelaysNobody(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.setPolicy(&rpc.Policy{Pattern: "*", PublishRate: 100_000, PublishBurst: 100_000})

@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -101,6 +102,7 @@ func (n *node) stored(shard uint32, kind byte) (count int) {
 }
 
 func TestABundleIsPushedFetchedAndRemoved(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	bundle := randomBundle(3_000_000)
@@ -165,6 +167,7 @@ func (c *cluster) status(n *node) *rpc.ControlState {
 }
 
 func TestANewNodeGetsBundlesWithTheSnapshot(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	n := c.nodes[0]

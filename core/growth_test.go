@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -125,6 +126,7 @@ func (c *cluster) holders(shard uint32) (ids []string) {
 }
 
 func TestReplicasMoveToTheNodesOfTheirPlacement(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startRegions(t, "eu", "eu", "eu")
 	room := roomOf(t, c.newest(), 1, "lobby")
@@ -181,6 +183,7 @@ func hasText(t *testing.T, n *node, text string) (files []string) {
 
 // The leader of control is killed while the rooms are on their way.
 func TestConfinedRoomsLeaveNothingInOtherRegions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startRegions(t, "eu", "us", "jp", "jp", "jp")
 	// Random, so that no compression finds a shorter way to write it.
@@ -228,6 +231,7 @@ func TestConfinedRoomsLeaveNothingInOtherRegions(t *testing.T) {
 }
 
 func TestChangesWaitOrAreRefusedWithTheirReason(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startRegions(t, "eu", "eu", "eu", "eu")
 	op := c.operator(c.nodes[0])

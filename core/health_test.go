@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -46,6 +47,7 @@ func awaitProblems(t *testing.T, stream rpc.Core_AttachClient, want int) {
 }
 
 func TestANodeWithoutALeaderTellsItsEdges(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 2)
 	n, other := c.nodes[0], c.nodes[1]
@@ -109,6 +111,7 @@ func TestANodeThatWasHalfRemovedSaysSo(t *testing.T) {
 
 // Leaders dial their followers, so Raft does not notice that the other direction is blocked.
 func TestANodeThatCannotConnectToTheLeaderIsNotReady(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	n := c.follows(1)

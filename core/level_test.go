@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -64,6 +65,7 @@ func (c *cluster) upgrade(n *node) {
 }
 
 func TestTheLevelIsHeldAndReleased(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)
 	c.understands, c.levelAfter = 1, 0
@@ -154,6 +156,7 @@ func TestOnlyItsLeaderRaisesTheLevel(t *testing.T) {
 // A rollout holds the level with a file that the core nodes have from the start. An operator's release does not
 // override it.
 func TestARolloutHoldsTheLevel(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	hold := filepath.Join(t.TempDir(), "hold")
 	write := func(why string) {

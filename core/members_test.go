@@ -13,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -89,6 +90,7 @@ func TestRemovingANodeCountsWithADrill(t *testing.T) {
 }
 
 func TestRemovingANodeKeepsAMajority(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	op := c.operator(c.nodes[0])
@@ -138,6 +140,7 @@ func TestRemovingANodeKeepsAMajority(t *testing.T) {
 }
 
 func TestEdgesLearnThatARegionIsNoLongerSurvived(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	n := c.leads(1)
@@ -176,6 +179,7 @@ func TestEdgesLearnThatARegionIsNoLongerSurvived(t *testing.T) {
 }
 
 func TestDataOfAnotherClusterIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
 	c, other := startCluster(t, 1), startCluster(t, 1)
 	stray := c.add()
 	stray.kill(t)
@@ -209,6 +213,7 @@ func TestTwoProcessesOnOneDirectoryAreRefused(t *testing.T) {
 }
 
 func TestPoliciesReachTheRooms(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 2)
 	op := c.operator(c.nodes[1])
@@ -244,6 +249,7 @@ func TestPoliciesReachTheRooms(t *testing.T) {
 }
 
 func TestCommandsOfBarrageCore(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 2)
 	run := func(args ...string) string { return c.command(c.nodes[0], args...) }
@@ -271,6 +277,7 @@ func TestCommandsOfBarrageCore(t *testing.T) {
 }
 
 func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	leader := c.leads(1)

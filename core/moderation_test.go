@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -59,6 +60,7 @@ func (c *cluster) history(n *node, room string, head uint64) []*wire.Message {
 }
 
 func TestModerationHoldsAfterTheLeaderIsLost(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)
@@ -245,6 +247,7 @@ func TestWhoMayModerate(t *testing.T) {
 // While the shard has no leader, an operator's moderation waits. A node that does not lead returns NotLeader to its
 // peers.
 func TestAnOperatorsModerationWaitsForALeader(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)

@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestASanctionForAllRoomsOfAPattern(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	follower := c.follows(1)

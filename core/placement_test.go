@@ -8,11 +8,13 @@ import (
 
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // The leaders move to a new home while publishes continue, and return there after a restart of all nodes.
 func TestLeadersFollowANewHome(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	eventually(t, "the cluster has reached its level", func() bool { return c.leads(shards.ControlID).AtFirstLevel() == nil })

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -24,6 +25,7 @@ func brief(messages []*wire.Message) (list []string) {
 }
 
 func TestAPurgeHoldsAfterTheLeaderIsLost(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)

@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -26,6 +27,7 @@ func (c *cluster) setRegion(n *node, name, state, expect string) *rpc.ControlRes
 // While a region is being drained, its leaders move to other regions, and publishes continue. They stay away until
 // the region is active again.
 func TestLeadersLeaveARegion(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	all := []uint32{shards.ControlID, 1, 2}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -32,6 +33,7 @@ func (s *stallable) Write(b []byte) (int, error) {
 // A leader that is cut off keeps its connections. The edges of its followers must not wait until these connections
 // break.
 func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	follower := c.follows(1)

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -49,6 +50,7 @@ func (c *cluster) compare() (string, error) {
 
 // A cluster is restored from copies, but one node gets its state store from the time after them.
 func TestAReplicaThatDiffersStopsServing(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	odd, copies := c.nodes[2], t.TempDir()
@@ -173,6 +175,7 @@ func filesOf(t *testing.T, dir string) map[string]string {
 
 // For a single node with a damaged log, renew is the only repair.
 func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.talk(7, 1)
@@ -205,6 +208,7 @@ func TestRenewOnlyReadsItsSourceEvenIfItIsDamaged(t *testing.T) {
 }
 
 func TestDamageInAnyFileIsCalledDamage(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.talk(7, 1)

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -24,6 +25,7 @@ func (c *cluster) fillShard(shard uint32) (rooms []string) {
 }
 
 func TestARestoreFindsEachRoomsShardByTheNewestRoutes(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, dir := startRegions(t, "eu"), t.TempDir()
 	before, after, settings := filepath.Join(dir, "before"), filepath.Join(dir, "after"), filepath.Join(dir, "settings")
@@ -66,6 +68,7 @@ func TestARestoreFindsEachRoomsShardByTheNewestRoutes(t *testing.T) {
 }
 
 func TestARestorePublishesACutThatWasCarriedOut(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, planned := startRegions(t, "eu", "eu", "eu"), filepath.Join(t.TempDir(), "planned")
 	rooms := c.fillShard(1)
@@ -97,6 +100,7 @@ func TestARestorePublishesACutThatWasCarriedOut(t *testing.T) {
 }
 
 func TestRenewNeedsEveryShardFromSomeNode(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startRegions(t, "eu", "eu", "eu", "eu", "eu", "eu")
 	rooms := map[uint32]string{1: roomOf(t, c.newest(), 1, "lobby"), 2: roomOf(t, c.newest(), 2, "lobby")}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -156,6 +157,7 @@ func checkStory(t *testing.T, dir string) {
 }
 
 func TestLaterDecisionsAreAppliedToOlderHistory(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	dir := cmp.Or(*freeze, t.TempDir())
 	takeStoryBackups(t, dir)
@@ -176,6 +178,7 @@ func TestFrozenBackupsAreRestored(t *testing.T) {
 
 // The cluster in which a user is erased may no longer have the messages that an old backup has.
 func TestAnErasureReachesMessagesThatOnlyABackupHas(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, n, _ := restoreFrom(t, frozenSettings)
 	if res, err := c.operator(n).EraseUser(t.Context(), &rpc.EraseUserRequest{User: "liz"}); err != nil || res.GetCode() != 0 || len(res.GetRooms()) > 0 {
@@ -191,6 +194,7 @@ func TestAnErasureReachesMessagesThatOnlyABackupHas(t *testing.T) {
 }
 
 func TestRetractionsOutliveASecondRestoreOfTheSameHistory(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	list := writeFile(t, t.TempDir(), "list", offline(t, "inspect", frozenSettings, "--erasures"))
 	c, n, _ := restoreFrom(t, frozenAll, "--erase", list)
@@ -207,6 +211,7 @@ func TestRetractionsOutliveASecondRestoreOfTheSameHistory(t *testing.T) {
 }
 
 func TestEachShardComesFromItsBestSource(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	n, older := c.nodes[0], filepath.Join(t.TempDir(), "older")
@@ -237,6 +242,7 @@ func TestEachShardComesFromItsBestSource(t *testing.T) {
 }
 
 func TestARestoreNeverOverwrites(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	one, other := startCluster(t, 1).nodes[0], startCluster(t, 1).nodes[0]
 	dir, replaced := one.cfg.Data, one.Cluster()

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -45,6 +46,7 @@ func (c *cluster) spans(n *node, room string, seq uint64) (names []string) {
 // The leader records a commit span, and the other nodes record apply spans. The feeds show which message is traced,
 // and an operator gets all spans from every node.
 func TestATracedMessageIsFollowedThroughTheCluster(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
 	leader, follower := c.leads(1), c.follows(1)

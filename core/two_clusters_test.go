@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -93,6 +94,7 @@ func TestNodesThatAllBootstrapCreateOneCluster(t *testing.T) {
 }
 
 func TestAFirstNodeThatLostItsDiskWaitsForTheOthers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	first, id := c.nodes[0], c.nodes[0].Cluster()
@@ -126,6 +128,7 @@ func TestAFirstNodeThatLostItsDiskWaitsForTheOthers(t *testing.T) {
 
 // A first node without seeds cannot know that its cluster exists. The others must not take it for their member.
 func TestASecondClusterIsRefusedByBothSides(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
 	first, second := c.nodes[0], c.nodes[1]
@@ -171,6 +174,7 @@ func TestAClusterIsCreatedOnce(t *testing.T) {
 }
 
 func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)
 	c.understands = rpc.LevelClusterID - 1 // so that the level is not the reason of any refusal
@@ -309,6 +313,7 @@ func (c *cluster) oldRaftServer(name string) string {
 
 // An older release accepts every node that dials it, so the node that dials must refuse.
 func TestANodeRefusesAnOlderReleaseThatItHasDialled(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for _, k := range []struct {
 		name, server string
@@ -348,6 +353,7 @@ func TestANodeRefusesAnOlderReleaseThatItHasDialled(t *testing.T) {
 }
 
 func TestTheLevelWaitsForEdges(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)
 	c.understands, c.hold = rpc.LevelClusterID-1, filepath.Join(t.TempDir(), "hold")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -52,7 +53,7 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 }
 
 func TestARetryFindsOutWhatHappened(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
 	ann := enter(t, startEdge(t, core), "tcp", "ann")
@@ -73,7 +74,7 @@ func TestARetryFindsOutWhatHappened(t *testing.T) {
 // When core sends no history pages, each join that needs one occupies a reader. All joins
 // must be refused in time, not one after the other.
 func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
 	core.Append("lobby", texts(3000)...)

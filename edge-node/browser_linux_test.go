@@ -126,6 +126,7 @@ func edgeForPages(t *testing.T, n *nat, floor time.Duration) (url, token string)
 // Chromium's keep-alives, every 45 s, would carry it through a probe of a minute. A phone would
 // not survive that.
 func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
+	need.Tier(t, need.Long)
 	t.Parallel()
 	const floor, forgets = 15 * time.Second, 50 * time.Second
 	n := newNAT(t, "silent", forgets)
@@ -155,6 +156,7 @@ func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
 // A page that does not probe keeps its connection at the interval that a phone has found. A message at the
 // end of a silence arrives on that connection, so it has not waited for the page to notice a loss.
 func TestLongChromiumFollowsWhatAPhoneHasLearnt(t *testing.T) {
+	need.Tier(t, need.Long)
 	t.Parallel()
 	const floor, forgets = 2 * time.Second, 6 * time.Second
 	const tick = 100 * time.Millisecond // a heartbeat is up to this late on an idle machine

@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -205,7 +206,7 @@ func edgeBehind(t *testing.T, n *nat, change func(*Config)) (e *Edge, raw string
 // Four kinds of NAT drop a connection after a silence of 8 s. Silent clients behind them
 // must find out how long they may be silent.
 func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
-	skipIfShort(t, "takes a minute, with real NATs")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	const forgets = 8 * time.Second
 	// The NAT counts from the last packet. That is an acknowledgement, a little later
@@ -249,7 +250,7 @@ func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
 // The NAT drops the connection during each silence, and then assigns another port. A QUIC
 // connection must continue through that without an error.
 func TestAQUICConnectionOutlivesItsNATsMemory(t *testing.T) {
-	skipIfShort(t, "takes most of a minute, with a real NAT")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	const forgets, times = 2 * time.Second, 10
 	n := newNAT(t, "rebinding", forgets)

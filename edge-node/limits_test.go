@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -100,7 +101,7 @@ func TestBadTokensAreClosedWithTheirCode(t *testing.T) {
 }
 
 func TestTokenEndsUnlessRefreshed(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	sign, trust := signer(t)
 	e := startEdge(t, startCore(t), trust, func(c *Config) { c.Limits.ExpiryGrace = time.Millisecond })
@@ -196,7 +197,7 @@ func TestRatesSlowDown(t *testing.T) {
 // Frames above the rate wait at the client, and all are answered. Other clients do not
 // wait for them.
 func TestFramesAboveTheRateWait(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.FrameRate, c.Limits.FrameBurst = 500, 50 })
 	for _, format := range []string{"tcp", "ws-json"} {
@@ -262,7 +263,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 }
 
 func TestSilentClientIsAskedThenClosed(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.Heartbeat, c.Limits.HeartbeatTimeout = time.Second, stall })
 	answers, mute := enter(t, e, "tcp", "answers"), enter(t, e, "ws-json", "mute")

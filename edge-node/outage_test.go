@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -13,7 +14,7 @@ import (
 // not even that it is isolated. After the drill, all clients that were connected must
 // reconnect.
 func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core)

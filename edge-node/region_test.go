@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -17,7 +18,7 @@ func inState(name, state string) *rpc.Region { return &rpc.Region{Name: name, St
 func asked(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
 
 func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A listener is a member that uses the SDK, and stores what it receives.
@@ -64,7 +65,7 @@ func sdk(t *testing.T, name, scheme string, roots *x509.CertPool, edges ...*Edge
 // Lost answers, a restart of core and the drain of an edge must not lose, duplicate or
 // reorder messages.
 func TestNothingIsLostWhileEverythingMoves(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	for _, scheme := range []string{"ws", "quic", "https"} {
 		t.Run(scheme, func(t *testing.T) { t.Parallel(); nothingIsLost(t, scheme) })
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -22,7 +23,7 @@ import (
 // are not asked if no other edge offers TCP. That the request comes within session.LostGrace is tested in
 // package session, in virtual time.
 func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
-	skipIfShort(t, "waits for timers")
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
 	cert, key, roots := writeCertificate(t, t.TempDir(), 1)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func masked(words ...string) (entries []filter.Entry) {
@@ -177,7 +178,10 @@ func largeTexts(size int) map[string][]byte {
 
 // A byte of a text of 64 KB takes no more steps than a byte of a text of 8 KB, whatever the
 // text contains. If the work grew with the square, it would take eight times as many.
-func TestLargeTextsTakeTimeByTheirLength(t *testing.T) { withSteps(t, largeTextsTakeTimeByTheirLength) }
+func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
+	need.Tier(t, need.Slow)
+	withSteps(t, largeTextsTakeTimeByTheirLength)
+}
 
 func largeTextsTakeTimeByTheirLength(t *testing.T) {
 	const most = 1.25 // above 1, because matches are sorted

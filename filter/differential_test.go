@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // invented makes random lists and messages that match often, because they use few letters
@@ -199,6 +200,7 @@ func (c *compared) String() string {
 // Each engine finds the same matches as a search that tries every word at every place,
 // and its verdicts follow the rules.
 func TestEnginesFindWhatTheReferenceFinds(t *testing.T) {
+	need.Tier(t, need.Slow)
 	messages := 20_000
 	if testing.Short() {
 		messages = 2000

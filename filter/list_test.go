@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var update = flag.Bool("update", false, "write the golden files of lists again")
@@ -257,21 +259,17 @@ func bigList() []byte {
 
 // BenchmarkParseList measures how long this takes.
 func TestATenMegabyteListIsRead(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads 300,000 entries")
-	}
+	need.Tier(t, need.Slow)
 	if l, problems := ParseList("big", bigList()); len(problems) > 0 || len(l.Entries) < 300_000 {
 		t.Fatalf("%d entries, %v", len(l.Entries), problems)
 	}
 }
 
 func TestTooMuchIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
 	l, problems := ParseList("t", make([]byte, MaxSource+1))
 	if !Fatal(problems) || len(l.Entries) > 0 || !strings.Contains(problems[0].Message, "split it") {
 		t.Errorf("source: %v", problems)
-	}
-	if testing.Short() {
-		t.Skip("a million entries take a second")
 	}
 	b := []byte("%list 1\n")
 	for i := range MaxEntries + 2 {

@@ -2,13 +2,15 @@
 
 package filter_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
 
 // The engines are compared on a million messages. That takes a minute, and would take ten
 // under the race detector.
 func TestLongEnginesFindWhatTheReferenceFinds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a million messages take a minute")
-	}
+	need.Tier(t, need.Long)
 	compareEngines(t, 2, 1_000_000)
 }

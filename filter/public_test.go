@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // The filter may hit this many more friendly messages than a plain search for the same
@@ -38,6 +39,7 @@ var publicCases = []struct {
 // On real chat, the filter has hardly more false hits than a plain search, and finds about
 // as much abuse or more. It prints the table of docs/results/filter.md.
 func TestFalseHitsOnPublicTexts(t *testing.T) {
+	need.Tier(t, need.Texts)
 	table := "| list | half | friendly | plain | normal | loose | abusive | plain | normal | loose |\n|---|---|---|---|---|---|---|---|---|---|\n"
 	for _, c := range publicCases {
 		words, text := publicLines(t, c.list), c.text(t)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // Several goroutines may use one filter at the same time.
@@ -129,6 +130,7 @@ func median(of []float64) float64 {
 // The garbage collector has to scan only memory with pointers. In a filter, only the few
 // words with symbols between their letters have any.
 func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const words, most = 100_000, 1 << 20 // one more pointer for each word would exceed it
 	scannable := func() int64 {
 		runtime.GC()

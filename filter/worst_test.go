@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 )
 
@@ -117,6 +118,7 @@ func slowest(words []string, r *rand.Rand) []family {
 // No text takes many more steps than ordinary chat of the same length.
 // BenchmarkSlowestTexts measures the time of the same texts.
 func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
+	need.Tier(t, need.Slow)
 	withSteps(t, noTextIsMuchDearerThanOrdinaryOnes)
 }
 

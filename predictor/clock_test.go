@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/barrage-im/barrage/predictor/demand"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var errNoPast = &demand.Error{Kind: demand.Empty, Err: demand.ErrNoHistory}
@@ -43,9 +44,7 @@ func wholeHistory(t *testing.T, s *service, missing int) {
 // Whatever the machine's clock says at the start, a predictor continues with the stored
 // history and forecasts by the clock of the load's source.
 func TestAWrongClockAtTheStart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	for _, off := range []time.Duration{10 * time.Second, time.Hour, 25 * time.Hour, 30 * 365 * day} {
 		for _, ahead := range []time.Duration{off, -off} {
 			for _, down := range []bool{false, true} {
@@ -88,9 +87,7 @@ func TestAWrongClockAtTheStart(t *testing.T) {
 // The difference from the source's clock can change while a predictor runs, if its
 // machine is suspended or the source's clock is set.
 func TestTheTimeChangesWhileItRuns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	for _, c := range []struct {
 		ahead   time.Duration
 		missing int

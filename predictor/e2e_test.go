@@ -218,9 +218,7 @@ func (r *running) agesToNothing(fade time.Duration, meanwhile func()) {
 }
 
 func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
-	if testing.Short() {
-		t.Skip("a Prometheus, paused and killed, takes 20 s")
-	}
+	need.Tier(t, need.Slow)
 	var load atomic.Int64
 	load.Store(1000)
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

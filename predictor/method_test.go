@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // evenings is three days of minutes, and four hours of the next day. The load is
@@ -27,9 +29,7 @@ func evenings(crowd int) []float64 {
 // After three days of history, a crowd that arrives at the same time each day is
 // forecast before it arrives.
 func TestThreeDaysForeseeACrowd(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	cfg := Default()
 	cfg.Plan.Lead = 10 * time.Minute
 	e, err := newEngine(cfg)
@@ -58,9 +58,7 @@ func TestThreeDaysForeseeACrowd(t *testing.T) {
 // The configured method makes the forecast. Its weight and its own error are
 // published as metrics.
 func TestTheMethodIsChosen(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	for method, alone := range map[string]bool{Ensemble: false, EMDARIMA: true} {
 		cfg := Default()
 		cfg.Forecast.Method, cfg.Plan.PerPod = method, 100

@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A fake is a source that a test controls.
@@ -162,9 +163,7 @@ func TestAForecastIsTold(t *testing.T) {
 // The current load is published while it is known. After that there must be an error,
 // because 0 would make an autoscaler scale down.
 func TestTheLoadOfNowIsKnownOrNot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{load: daily}
 		s, stop := begin(t, testConfig(), f)
@@ -197,9 +196,7 @@ func TestForecastOnlyTellsNothing(t *testing.T) {
 // Without new data, the published load is only lowered by its age, whatever the
 // source does.
 func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	for name, err := range map[string]error{"down": errDown, "garbage": &demand.Error{Kind: demand.Garbage, Err: errors.New("garbage")}, "slow": context.DeadlineExceeded} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -237,9 +234,7 @@ func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
 }
 
 func TestWhatWasMissedIsReadLater(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		source := &fake{load: daily}
 		s, stop := begin(t, testConfig(), source)
@@ -268,9 +263,7 @@ func TestWhatWasMissedIsReadLater(t *testing.T) {
 // With a step of one second, learning takes longer than a step. Samples that are
 // missed meanwhile must not start it again at once, in an endless loop.
 func TestLearningLeavesTimeForTheRest(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	cfg := testConfig()
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.Lead, cfg.History = time.Second, time.Second, time.Minute, time.Minute, 12*time.Hour
 	s := serviceOf(t, cfg, &fake{load: daily})
@@ -331,9 +324,7 @@ func TestItBeginsWithoutAHistory(t *testing.T) {
 }
 
 func TestAStateLastsOverARestart(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	path := filepath.Join(t.TempDir(), "state")
 	run := func(t *testing.T, source *fake) (samples int, errs float64) {
 		synctest.Test(t, func(t *testing.T) {
@@ -394,9 +385,7 @@ func TestAStateLastsOverARestart(t *testing.T) {
 }
 
 func TestAScheduleIsAnInput(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "events.yaml")
 		writeFile(t, path, "events: []\n")
@@ -505,9 +494,7 @@ func TestPodsAreWantedAheadOfARise(t *testing.T) {
 // learnt from the history at the start, and from every tick after it. Failed readings
 // change nothing.
 func TestWhatAPodCarriesIsLearnt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: learns a long history")
-	}
+	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Plan.PerPod, cfg.Plan.Overloaded, cfg.Demand.Prometheus = 100, "overloaded", "http://127.0.0.1:1"

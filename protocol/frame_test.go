@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestFramesAreCutOneByOne(t *testing.T) {
@@ -168,9 +169,7 @@ func TestUnknownFieldsAreIgnored(t *testing.T) {
 }
 
 func TestDecodingTakesNoMoreThanTheFrame(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs three benchmarks")
-	}
+	need.Tier(t, need.Slow)
 	for _, in := range []string{
 		`{"id":1,"x":` + strings.Repeat("[", 60_000),
 		`{"id":1,"x":[` + strings.Repeat("0,", 30_000) + `0],"ping":{}}`,

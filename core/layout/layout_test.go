@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -54,6 +55,7 @@ func carryOut(t *testing.T, state *rpc.ControlState, mustSplit func() bool) (mad
 func always() bool { return true }
 
 func TestEveryRoomEndsInThePlacementOfItsPolicy(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		word := func(letters string, most int) string {
@@ -142,6 +144,7 @@ func TestAddedShardsGetEqualShares(t *testing.T) {
 }
 
 func TestManyPatterns(t *testing.T) {
+	need.Tier(t, need.Slow)
 	state := cluster([]uint32{1}, "jp")
 	for i := range rpc.MaxPolicies {
 		state.Policies.Policies = append(state.Policies.Policies, &rpc.Policy{Pattern: fmt.Sprintf("customer-%d-*", i), Placement: []string{"", "jp"}[i%2]})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // watch is a Clock that a test controls: Day also depends on wrong, Count only on counted.
@@ -73,6 +74,7 @@ func TestATimeOfDayThatJumpsChangesNothing(t *testing.T) {
 // After a restart of the machine, no node knows how long it took. The shard's time continues from where it stopped,
 // until another node knows the real time. Then the leases are renewed.
 func TestTimeGoesOnFromWhereItStood(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	w := &watch{}
 	c, m := one(t, func(cfg *Config) { cfg.Clock = w.clock("first") })

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // crash stops a node and leaves its files as a killed process would: the state store has nothing that was in memory.
@@ -119,6 +121,7 @@ func TestALogThatHasLostItsEndIsDamaged(t *testing.T) {
 // Two of three nodes have an entry, and one of them forgets it in a way that it cannot be sure of. With the third
 // node, it must not elect a leader.
 func TestANodeThatMayHaveLostAnEntryGivesNoVote(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for _, how := range []string{"damaged last write", "older copy"} {
 		t.Run(how, func(t *testing.T) {
@@ -195,6 +198,7 @@ func TestNodesThatAllHaveATornEndStartByThemselves(t *testing.T) {
 }
 
 func TestALoneSurvivorHasWhatWasCommitted(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	for i := range 10 {

@@ -11,10 +11,8 @@ import (
 )
 
 func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("fills a small file system")
-	}
 	need.Root(t, "to mount a file system")
 	dir := t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=256m"); err != nil {

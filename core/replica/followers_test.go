@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestANodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
@@ -36,6 +38,7 @@ func TestANodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 }
 
 func TestATransferToAVoterThatDoesNotAnswerIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	leader, target := c.leader(1), c.followers(1)[0].cfg.Node
@@ -48,6 +51,7 @@ func TestATransferToAVoterThatDoesNotAnswerIsRefused(t *testing.T) {
 }
 
 func TestLearnersDoNotConfirmALeader(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	leader, voters := c.leader(1), c.followers(1)
@@ -67,6 +71,7 @@ func TestLearnersDoNotConfirmALeader(t *testing.T) {
 
 // Raft pauses longer after each request that has failed, so none may fail while the follower is away.
 func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	s, away := c.leader(1).Shard(1), c.followers(1)[0]
@@ -116,6 +121,7 @@ func TestWhichFilesOfTheLogAreKept(t *testing.T) {
 
 // The log is truncated again and again while a follower is away, or while it installs a snapshot.
 func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for name, k := range map[string]struct {
 		isNew            bool
@@ -180,6 +186,7 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 
 // A request that cannot arrive within rpcTimeout would be repeated for ever. Here the follower refuses it by its size.
 func TestAFollowerCatchesUpInSmallRequestsIfLargeOnesFail(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, a := one(t, nil)
 	b := c.must(c.open("b", "", nil))
@@ -213,6 +220,7 @@ func TestLagIsTheAgeOfTheOldestMissingEntry(t *testing.T) {
 }
 
 func TestAFollowerThatGetsOnlyHeartbeatsIsBehind(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, a := one(t, nil)
 	b := c.must(c.open("b", "", nil))
@@ -298,6 +306,7 @@ func TestASnapshotForARemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 
 // The others would relay their proposals to the wrong address.
 func TestALeaderWithAWrongAddressHandsOver(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	old := c.followers(1)[0]

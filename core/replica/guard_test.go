@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestADataDirectoryHasOneProcessOneNodeAndOneCluster(t *testing.T) {
@@ -151,6 +152,7 @@ func TestADamagedRecordIsNeverSentOrStored(t *testing.T) {
 }
 
 func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	var broken atomic.Pointer[string]
 	c := three(t, func(cfg *Config) {

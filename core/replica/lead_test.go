@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
@@ -45,6 +46,7 @@ func TestLeadershipMovesToThePreferredNode(t *testing.T) {
 // After a node has gone, connections to its old address may still be attempted. A leadership transfer to it would
 // stop the shard, and would end a leader that is needed.
 func TestNoTransferToAVoterThatDoesNotRespond(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := preferringB(t)
 	gone := c.nodes["b"].cfg.Address
@@ -68,6 +70,7 @@ func TestNoTransferToAVoterThatDoesNotRespond(t *testing.T) {
 // A transfer to a voter that responds but cannot write to its disk would also stop the shard. Raft refuses entries
 // until the next leader has all of them.
 func TestNothingIsHandedToAVoterThatLags(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	var fits atomic.Bool
 	var disk sync.RWMutex // of c; while it is locked, c cannot write
@@ -154,6 +157,7 @@ func TestALeaderStuckInATransferEnds(t *testing.T) {
 // The shorter timeout is only for leaders that the other voters can replace. If the only possible leader ended, the
 // shard would stop, although the problem may be temporary.
 func TestALeaderWithoutAReplacementGetsMoreTime(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	const stuckFor = stuckAlone / 4
 	_, alone := one(t, nil)
@@ -178,6 +182,7 @@ func TestALeaderWithoutAReplacementGetsMoreTime(t *testing.T) {
 
 // A voter may stop responding just when it should take over. The leader must continue without a restart.
 func TestATransferToAVoterThatFallsSilentIsGivenUp(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	leader := c.leader(1)
@@ -198,6 +203,7 @@ func TestATransferToAVoterThatFallsSilentIsGivenUp(t *testing.T) {
 // Because of a bug in hashicorp/raft, two transfers to a voter that hangs leave a leader that refuses every entry,
 // even after it has lost and regained the leadership. Such a leader must end, and work after its restart.
 func TestTransfersToAHangingVoter(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, nil)
 	leader := c.leader(1)

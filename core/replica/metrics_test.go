@@ -5,6 +5,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func value(t *testing.T, m prometheus.Metric) float64 {
@@ -19,6 +21,7 @@ func value(t *testing.T, m prometheus.Metric) float64 {
 // The leader must count a missing replica as unreachable, and an isolated replica must report that it knows no
 // leader. Alerts depend on both metrics.
 func TestMetricsCountUnreachablePeers(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
 	leader, lost := c.leader(1), c.followers(1)[0]

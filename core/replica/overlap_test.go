@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // slowDisks lets a test hold the writes of one node, or those of all others.
@@ -34,6 +35,7 @@ func (d *slowDisks) tune(cfg *Config) {
 func (d *slowDisks) free() { d.once.Do(func() { close(d.release) }) }
 
 func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for name, reconnect := range map[string]bool{"in a pipeline": false, "by single requests": true} {
 		t.Run(name, func(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestSectionsAreCommittedInOrderOnEveryNode(t *testing.T) {
@@ -150,6 +152,7 @@ func TestRestartAppliesEntriesThatTheStoreLost(t *testing.T) {
 }
 
 func TestNewNodeCatchesUpBySnapshotAfterTruncation(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, func(cfg *Config) { cfg.TrailingEntries, cfg.Heartbeat = 10, patient })
 	for i := range 300 {

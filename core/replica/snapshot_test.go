@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // streamOf returns a snapshot stream with random pairs, and the pairs.
@@ -124,6 +126,7 @@ var errCrash = errors.New("crash")
 // If a node crashes at any step of installing a snapshot, it must start with either the old or the new state, catch
 // up, and remove all leftovers.
 func TestInstallingASnapshotSurvivesACrashAtEveryStep(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for _, step := range []string{"chunk", "loaded", "switched", "marked"} {
 		t.Run(step, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -215,6 +216,7 @@ func TestTheParentsLeaderElectsItselfInTheChild(t *testing.T) {
 }
 
 func TestACrashAtAnyStepOfASplit(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	errKilled := errors.New("killed")
 	for _, step := range []string{"chunk", "divided", "loaded", "switched"} {
@@ -260,6 +262,7 @@ func TestACrashAtAnyStepOfASplit(t *testing.T) {
 }
 
 func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.TrailingEntries = 1 }))
 	late := c.followers(1)[0]

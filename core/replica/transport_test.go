@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // speak passes a connection with the bytes b to m, and waits until m closes it.
@@ -138,6 +140,7 @@ func TestANodeAnswersForNobodyElse(t *testing.T) {
 // Raft handles heartbeats in the transport's goroutines, which its shutdown does not wait for. It panics if it cannot
 // store the term of one.
 func TestANodeStopsWhileAHeartbeatRaisesItsTerm(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, a := one(t, steadyLeader)
 	const term = 1000

@@ -7,6 +7,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -34,6 +35,7 @@ func readings(t *testing.T, c *chat, first uint64) (out []string) {
 
 // Level 2 trims everything at once. Level 3 takes several entries, but readers must not notice.
 func TestReadersGetNothingThatWaitsToBeTrimmed(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for name, lower := range map[string]func(*rpc.Policy){
 		"messages":   func(p *rpc.Policy) { p.RetainMessages = 250 },
 		"bytes":      func(p *rpc.Policy) { p.RetainBytes = 5000 },

@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -22,6 +23,7 @@ func restoredSide(before *replica, cut *rpc.Cut, shard uint32, by int64) (*repli
 
 // A room is the same whether a backup is divided while it is restored, or is restored whole.
 func TestARestoreDividesEventsAndReviewItems(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, dense: rapid.Bool().Draw(t, "dense")}

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -89,6 +90,7 @@ func (g *longLog) next() []byte {
 // TestColdHistoryIsTheSameAtEveryLevel compares a replica at level 2 with one whose level rises at some time, which
 // stores its writes as late as it may, and which starts again now and then. A model says where the history begins.
 func TestColdHistoryIsTheSameAtEveryLevel(t *testing.T) {
+	need.Tier(t, need.Slow)
 	rapid.Check(t, func(t *rapid.T) {
 		g, old, lazy := &longLog{t: t}, newReplica(), newReplica()
 		var writes pending

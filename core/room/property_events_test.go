@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -69,6 +70,7 @@ func TestChangesOfWebhooksSurviveARestart(t *testing.T) {
 // TestEventsTellWhatHappened applies random logs, reads all events as they occur, and compares them with what a simple
 // model expects.
 func TestEventsTellWhatHappened(t *testing.T) {
+	need.Tier(t, need.Slow)
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, hooked: true}
 		r := newReplica()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -127,9 +128,7 @@ func TestAReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
 // TestAReceiverIsDownForAnHour publishes a message in every second of an hour of the shard's time. Publishers get the same
 // answers as with a receiver that takes everything. Afterwards, each message is an event or is named by events.lost.
 func TestAReceiverIsDownForAnHour(t *testing.T) {
-	if testing.Short() {
-		t.Skip("applies 20,000 entries")
-	}
+	need.Tier(t, need.Slow)
 	const messages, size = 3600, 1000
 	const counted = size + 256 + 32 // at most: with its reference, and the rest of its record
 	text := strings.Repeat("x", size)

@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -98,6 +99,7 @@ func (r *replica) about(name string, exact bool) string {
 
 // TestASplitChangesNothingForARoom applies a random log with a split, and the same log with a cut that moves nothing.
 func TestASplitChangesNothingForARoom(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		g := &generator{t: t, lanes: map[uint64]*laneModel{}, dense: rapid.Bool().Draw(t, "dense")}

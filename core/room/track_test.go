@@ -14,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -271,6 +272,7 @@ func (g *trackLog) next() []byte {
 // TestRandomTracks compares a replica that stores everything at once with one that stores as late as it may, and both
 // with what their history says.
 func TestRandomTracks(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		g, eager, lazy := &trackLog{t: rt}, &site{replica: newReplica(), t: t}, newReplica()

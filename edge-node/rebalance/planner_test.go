@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/edge-node/rebalance"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -34,6 +35,7 @@ func TestWithoutABalancerNoMoveIsWasted(t *testing.T) {
 }
 
 func TestTwentyEdgesBecomeFifty(t *testing.T) {
+	need.Tier(t, need.Slow)
 	simulate(t, 20, 50_000, func(r *region) {
 		r.addEdges(30)
 		r.run(120)

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -23,6 +24,7 @@ func (a accepting) Answered(p *upstream.Publish, r *rpc.Result) {
 }
 
 func TestCommandsFollowCuts(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	all := []*rpc.CutRule{{Pattern: "room-1*", Moves: true}}
 	for name, test := range map[string]struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -111,6 +112,7 @@ func TestOneRefusedEventDoesNotBlockTheOthers(t *testing.T) {
 // TestABrokenReceiverLosesNothing: it refuses everything for hours, or everything that it
 // would have to store.
 func TestABrokenReceiverLosesNothing(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for _, c := range []struct {
 		status    int
 		takesLost bool

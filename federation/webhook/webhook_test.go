@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -259,6 +260,7 @@ func TestAReceiverThatIsGoneSwitchesItsWebhookOff(t *testing.T) {
 // TestEventsSurviveFaults: a receiver that fails at random, processes that stop and leaders
 // that change. Every event arrives, and for each room in order.
 func TestEventsSurviveFaults(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T, n *network) {

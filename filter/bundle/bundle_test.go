@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // keyOf returns a key that is the same in every run.
@@ -297,9 +298,7 @@ func TestMakeRefusesWhatEdgesWould(t *testing.T) {
 }
 
 func TestMakeRefusesABundleThatIsTooLarge(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compresses 24 MiB")
-	}
+	need.Tier(t, need.Slow)
 	random := []byte("%list 1\n") // random, so that the compressed size is above MaxBundle
 	for state := sha256.Sum256(nil); len(random) < 24<<20; {
 		for range 12 { // words of the maximum length

@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // quickly runs the benchmark with one pass over small lists.
@@ -21,9 +22,7 @@ func quickly(t *testing.T, args ...string) string {
 }
 
 func TestBenchMeasuresEverything(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the benchmark")
-	}
+	need.Tier(t, need.Slow)
 	var r benchResult
 	if err := json.Unmarshal([]byte(quickly(t, "--words", "300,3000", "-o", "json")), &r); err != nil {
 		t.Fatal(err)
@@ -71,9 +70,7 @@ func TestBenchMeasuresEverything(t *testing.T) {
 }
 
 func TestBenchTables(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the benchmark")
-	}
+	need.Tier(t, need.Slow)
 	for format, want := range map[string]string{"table": "Speed on one CPU\nwords  engine", "markdown": "### Speed on one CPU\n\n| words | engine |"} {
 		out := quickly(t, "--words", "100", "--engines", "folded", "-o", format)
 		contains(t, out, want, "Memory and building", "The slowest texts", "leetspeak", "zero-width characters", "False hits: ", " of 500 ordinary messages")

@@ -1,5 +1,7 @@
 package cmd
 
+//tiers:norace its one goroutine shares only a channel, and the tests would take minutes
+
 import (
 	"bytes"
 	"encoding/json"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // invoke runs a sub-command with this standard input.
@@ -313,9 +316,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestATenMegabyteListIsChecked(t *testing.T) {
-	if testing.Short() {
-		t.Skip("170,000 words")
-	}
+	need.Tier(t, need.Slow)
 	b := []byte("%list 1\n%default category=spam\n")
 	for i := 0; len(b) < 10<<20; i++ {
 		b = fmt.Appendf(b, "zounds%08xgadzooksforsoothegadsodsbodikinsmarryprithee\n", uint32(i)*2654435761)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func isASCII(s string) bool {
@@ -100,6 +102,7 @@ func TestMessagesAreLikeLiveChat(t *testing.T) {
 // Few messages contain a listed word by chance, and the share of messages with a planted
 // word is as requested.
 func TestMessagesHoldPlantedWords(t *testing.T) {
+	need.Tier(t, need.Slow)
 	words := Words(1_000)
 	hits := func(messages [][]byte) (n int) {
 		for _, m := range messages {

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestListIsRealistic(t *testing.T) {
@@ -45,6 +46,7 @@ func TestListIsRealistic(t *testing.T) {
 // The list must be realistic: without any folding, it matches almost no clean message. A
 // filter's folding adds false hits of its own.
 func TestListHitsFewCleanMessages(t *testing.T) {
+	need.Tier(t, need.Slow)
 	entries := lowered()
 	hits := 0
 	clean := Clean(10_000, 11)

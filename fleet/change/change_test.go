@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -134,6 +135,7 @@ var refused = []refusal{
 }
 
 func TestWhatCannotChangeIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for _, r := range refused {
 		c := must(New(input(r.old, r.new)))
 		l := healthy(c)

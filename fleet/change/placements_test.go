@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -97,6 +98,7 @@ func TestMistakesInPlacements(t *testing.T) {
 }
 
 func TestAWaveMustLeaveEachShardAMajority(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	const (
 		more = "voters: 2}, {name: eu-2, domain: eu-2.example.com, voters: 1}]}\n" +

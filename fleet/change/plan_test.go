@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -20,6 +21,7 @@ func from(old, was, is string) *Change {
 }
 
 func TestThePlanNamesTheConsequences(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const more, backup = "#more", "backup: {cluster: eu-1, storage: 5GiB}"
 	for _, x := range []struct{ old, was, is, says, never string }{
 		{more, more, "services: {core: {class: x}}", "only those of new nodes", "ClusterIP"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // listener is the output of a command. It calls a function when an expected text
@@ -57,6 +58,7 @@ func (w *world) rollUntil(what string) error {
 
 // A rollout that is not possible returns a message and changes nothing.
 func TestBadInput(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	before, text := w.head(), w.text()
 	same := func(name string) {
@@ -136,6 +138,7 @@ func TestBadInput(t *testing.T) {
 
 // A version whose image is not in the registry is not rolled out.
 func TestAnImageThatIsNotThere(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	code := http.StatusNotFound
 	registry := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {

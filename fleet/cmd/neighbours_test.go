@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/check"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -36,6 +37,7 @@ func (w *world) refuses(says string) {
 }
 
 func TestAnExistingFlux(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.edit(next, "1.5.0")
 	own := w.text()
@@ -75,6 +77,7 @@ func TestARoleThatCannotListServicesStillWorks(t *testing.T) {
 }
 
 func TestAForeignMetricsAPI(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.set("apiservices", `{"spec":{"service":{"namespace":"barrage","name":"predictor"}}}`)
 	w.status(true, "")
@@ -91,6 +94,7 @@ func TestAForeignMetricsAPI(t *testing.T) {
 }
 
 func TestAnAddressThatNobodyReachesIsNotReady(t *testing.T) {
+	need.Tier(t, need.Slow)
 	var up atomic.Bool
 	sockets := transport.NewWebSocket(transport.Options{}, func(transport.Conn) transport.Handler { return nil })
 	defer sockets.Close()
@@ -122,6 +126,7 @@ func TestAnAddressThatNobodyReachesIsNotReady(t *testing.T) {
 }
 
 func TestCheckAsksTheRepositoryAndTheRegistry(t *testing.T) {
+	need.Tier(t, need.Slow)
 	full := newWorld(t).remote
 	empty, _ := gittest.New(t)
 	kubeconfig := gittest.Write(t, t.TempDir(), "kubeconfig", `{"apiVersion":"v1","kind":"Config"}`)

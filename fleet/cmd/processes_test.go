@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // validated runs validate on a new description, and returns its warnings and errors.
@@ -28,6 +29,7 @@ func validated(t *testing.T, description string) (warnings string, err error) {
 }
 
 func TestEveryCloudGivesAValidDescription(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for clouds, want := range map[string]string{"eks,gke,aks": "internet-facing", "ack": "zone-maps"} {
 		text := must(t, "init", "--cloud", clouds)
 		if warnings, _ := validated(t, text); strings.Contains(warnings, "placeholders") != (clouds == "ack") {

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -137,6 +138,7 @@ func (k *running) rollBack() (err error) {
 }
 
 func TestARunningFleetIsReshaped(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const first, larger = "bootstrap: core-eu-1-0, home: eu, ", "storage: 30GiB"
 	k := newRunning(t, shaped(first, "voters: 1", "learners: 1"))
 	k.expect("[core-eu-1-0] [learner-us-1-0]")
@@ -188,6 +190,7 @@ func TestARunningFleetIsReshaped(t *testing.T) {
 }
 
 func TestARefusedChangeWritesNothing(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	head := w.head()
 	w.save(strings.Replace(w.text(), "home: eu", "home: eu\n  shards: 4", 1))
@@ -224,6 +227,7 @@ func TestAMissingBranchHasARemedy(t *testing.T) {
 }
 
 func TestThePlanReadsARetainedClaimOfBackups(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		var items string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A user changes the version and rolls it out.
@@ -40,6 +41,7 @@ func TestRollout(t *testing.T) {
 // A bad version is stopped in the first region. Afterwards the description and the
 // folders are as before, no matter who added the new description to the repository.
 func TestABadVersion(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for name, pushed := range map[string]bool{"the command brings the description": false, "it was pushed before": true} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/observe"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // Clusters that cannot be reached are unknown, not healthy, and the command fails.
@@ -43,6 +44,7 @@ func TestUnreachableIsUnknown(t *testing.T) {
 // Through a copied entry, three contexts lead to one cluster. It is the right one for
 // one of them.
 func TestAnotherClusterIsUnknown(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	wrong := strings.NewReplacer("/us-1", "/eu-1", "/ap-1", "/eu-1").Replace(contentOf(t, w.kubeconfig))
 	w.kubeconfig = gittest.Write(t, t.TempDir(), "wrong", wrong)

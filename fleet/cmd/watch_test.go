@@ -13,11 +13,13 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A user or image automation pushes a description, and it is rolled out in waves. A
 // version that was rolled back is not tried again, no matter how often it is pushed.
 func TestWatch(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -95,6 +97,7 @@ func TestWatch(t *testing.T) {
 }
 
 func TestPauseResumeAndRollBackByCommand(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	before := w.text()
 	if _, err := w.run("rollback", "why not"); err == nil || !strings.Contains(err.Error(), "no rollout yet") {
@@ -135,6 +138,7 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 // Before a rollback, the core nodes are asked for their level: the previous version
 // must be able to read their data.
 func TestNoRollbackToAVersionBelowTheLevel(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.edit(next, "1.5.0")
 	if _, err := w.run("rollout"); err != nil { // from a version that does not report levels
@@ -161,6 +165,7 @@ func TestNoRollbackToAVersionBelowTheLevel(t *testing.T) {
 }
 
 func TestAnUncheckedRollbackIgnoresTheLevel(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.edit(next, "1.5.0")
 	if _, err := w.run("rollout"); err != nil {

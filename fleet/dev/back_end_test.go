@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -100,6 +101,7 @@ func (a application) filters(action string) {
 }
 
 func TestABackEndOnTwoRegions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us", "--delay", "1ms", "--data", dir)
 	keys, err := openGate(filepath.Join(dir, folderVisitors), "", false)

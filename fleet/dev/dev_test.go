@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -321,6 +322,7 @@ func TestBusyDefaultPortsAreAvoided(t *testing.T) {
 }
 
 func TestDataIsForOneServerAndOutlivesItsPort(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Chdir(t.TempDir())
 	first := launch(t, "--data", "my data")
 	if _, err := os.Stat(filepath.Join(strings.Trim(first.printed(t, printedServer)[1], "'"), "tls.crt")); err != nil || !strings.Contains(first.said(), "TLS='/") {

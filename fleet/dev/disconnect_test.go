@@ -14,11 +14,13 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
 // TestAUserIsDisconnectedInAllRegions revokes a user's tokens through the API of one region.
 func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms", "--data", dir)
 	server := dev.printed(t, printedToken)[0]

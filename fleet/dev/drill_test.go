@@ -11,11 +11,13 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench/drill"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A drill cuts off the region of all leaders. Its clients and the leaders move to
 // other regions, and no message is lost.
 func TestADrillTakesARegionAway(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	operator := dev.shell(t)
 	run := func(args ...string) (string, error) {
@@ -70,6 +72,7 @@ func TestADrillTakesARegionAway(t *testing.T) {
 // The clients of us send their messages to the leaders in eu. With a slow link they wait
 // longer; with a cut one their edge goes to the core node of ap.
 func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	operator := dev.shell(t)
 	for _, region := range []string{"eu", "us", "ap"} {

@@ -13,9 +13,11 @@ import (
 	rooms "github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "1ms")
 	room, err := dial(t, dev.hosts()[1], "Ann").Join(t.Context(), "ap-lobby", client.JoinOptions{}, client.Events{})

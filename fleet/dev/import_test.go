@@ -23,6 +23,7 @@ import (
 	trackcmd "github.com/barrage-im/barrage/protocol/client/cmd/track"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -33,6 +34,7 @@ type importer struct {
 }
 
 func TestCommentsMoveInAndOut(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	dev := launch(t, "--data", dir)
 	keys, err := openGate(filepath.Join(dir, folderVisitors), "", false)

@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/region"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // lobby is a room with high rate limits. The built-in policy would slow the talkers
@@ -138,6 +139,7 @@ func (o operatorShell) leadsRooms(name string) bool {
 // The home region of all leaders is drained while its clients publish. Clients and
 // leaders move to other regions, and no client notices an error.
 func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const talkers = 12
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	hosts := dev.hosts()

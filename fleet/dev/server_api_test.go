@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // TestEveryRegionFindsALateRepetition sends a job of an hour ago to each region. Only one of
 // their core nodes leads the room, and the others have to ask it.
 func TestEveryRegionFindsALateRepetition(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms")
 	token := dev.printed(t, printedToken)[0]
 	made := time.Now().Add(-time.Hour).UnixMilli()

@@ -10,10 +10,12 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/placement"
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
 func TestATrackMovesToAnotherRegionWithItsComments(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	dir := t.TempDir()
 	dev := launch(t, "--data", dir, "--regions", "eu,us,ap", "--delay", "1ms")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // engine puts a script named docker first in PATH.
@@ -27,6 +29,7 @@ func engine(t *testing.T, script string) {
 }
 
 func TestALocalEngineGetsItsImage(t *testing.T) {
+	need.Tier(t, need.Slow)
 	archive := filepath.Join(t.TempDir(), "image.tar")
 	engine(t, `[ "$*" = load ] && cat >'`+archive+`'`)
 	if _, err := build(t, "--tag", "1.2.3", "--platforms", "linux/"+runtime.GOARCH, "--load", "--out", filepath.Join(t.TempDir(), "image")); err != nil {
@@ -56,6 +59,7 @@ func TestALocalEngineGetsItsImage(t *testing.T) {
 }
 
 func TestAnEngineThatDoesNotRun(t *testing.T) {
+	need.Tier(t, need.Slow)
 	engine(t, `echo "Cannot connect to the Docker daemon" >&2; exit 1`)
 	out := filepath.Join(t.TempDir(), "image")
 	if _, err := build(t, "--platforms", "linux/"+runtime.GOARCH, "--load", "--out", out); err == nil || !strings.Contains(err.Error(), "docker load: exit status 1") {

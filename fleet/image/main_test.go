@@ -1,5 +1,7 @@
 package main
 
+//tiers:norace its one goroutine shares only a channel, and the tests would take minutes
+
 import (
 	"archive/tar"
 	"bytes"
@@ -24,6 +26,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 	spdx "github.com/spdx/tools-golang/json"
 	"github.com/spdx/tools-golang/spdxlib"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // made is an image of a small program for both platforms. Most tests use it.
@@ -63,6 +67,7 @@ func build(t *testing.T, args ...string) (digest string, err error) {
 }
 
 func TestTheSameSourceGivesTheSameDigest(t *testing.T) {
+	need.Tier(t, need.Slow)
 	_, digest := small(t)
 	t.Setenv("GOFLAGS", "-tags=other") // the user's own settings must have no effect
 	t.Setenv("GOAMD64", "v3")
@@ -79,9 +84,7 @@ func TestTheSameSourceGivesTheSameDigest(t *testing.T) {
 // The linker sets a variable by its name. It reports no error if the variable does
 // not exist.
 func TestAProgramKnowsItsVersion(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: compiles programs")
-	}
+	need.Tier(t, need.Slow)
 	dir := filepath.Join(t.TempDir(), "image")
 	if _, err := build(t, "--program", "./testdata/version", "--tag", "1.2.3", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
 		t.Fatal(err)
@@ -99,6 +102,7 @@ func TestAProgramKnowsItsVersion(t *testing.T) {
 }
 
 func TestWhatAnImageHolds(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir, digest := small(t)
 	index := indexOf(t, dir, digest)
 	if err := validate.Index(index); err != nil {
@@ -149,6 +153,7 @@ func TestWhatAnImageHolds(t *testing.T) {
 
 // Every image, and the index that a tag refers to, has its lists of contents.
 func TestContentsAreListed(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir, digest := small(t)
 	top, err := layout.ImageIndexFromPath(dir)
 	if err != nil {
@@ -242,6 +247,7 @@ func TestInvalidArguments(t *testing.T) {
 }
 
 func TestOnlyAnImageIsReplaced(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	notes := filepath.Join(dir, "notes.txt")
 	if err := os.WriteFile(notes, []byte("mine"), 0o600); err != nil {

@@ -20,6 +20,7 @@ import (
 // An image that is pushed to a real registry can be pulled unchanged, by tag and by
 // digest, with its lists of contents.
 func TestPushAndPull(t *testing.T) {
+	need.Tier(t, need.Slow)
 	host := registry(t, "")
 	_, digest := small(t)
 	pushed, err := build(t, "--tag", "1.2.3", "--out", filepath.Join(t.TempDir(), "image"), "--image", host+"/live/barrage", "--push")
@@ -61,6 +62,7 @@ func TestPushAndPull(t *testing.T) {
 // A refusal is reported before anything is compiled. To log in, docker login's file
 // is enough.
 func TestARegistryWithAPassword(t *testing.T) {
+	need.Tier(t, need.Slow)
 	host := registry(t, "secret")
 	t.Setenv("DOCKER_CONFIG", t.TempDir())
 	out := filepath.Join(t.TempDir(), "image")

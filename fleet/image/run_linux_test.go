@@ -186,9 +186,7 @@ var printed = regexp.MustCompile(`open +http://localhost:8080/#token=(\S+)`)
 
 // docker run -p 8080:8080 IMAGE dev
 func TestTheImageRunsTheDevServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles and starts a dev server")
-	}
+	need.Tier(t, need.Slow)
 	need.Root(t, "to create a network namespace")
 	need.Program(t, "ip")
 	need.Program(t, "chroot")

@@ -27,6 +27,7 @@ func promtool(t *testing.T, args ...string) {
 }
 
 func TestAlertsFireWhenTheyShould(t *testing.T) {
+	need.Tier(t, need.Slow)
 	promtool(t, "check", "rules", "monitoring/alerts.yaml")
 	promtool(t, "test", "rules", "monitoring/alerts_test.yaml", "monitoring/alerts_day_test.yaml")
 }
@@ -78,6 +79,7 @@ func TestEveryAlertIsTriedBothWays(t *testing.T) {
 // Prometheus must accept every query of a dashboard. promtool only checks rules, so
 // each query is checked as a rule.
 func TestDashboardsAskWhatCanBeAnswered(t *testing.T) {
+	need.Tier(t, need.Slow)
 	files, err := filepath.Glob("monitoring/dashboards/*.json")
 	if err != nil || len(files) != 3 {
 		t.Fatal(files, err)

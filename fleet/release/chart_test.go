@@ -9,6 +9,7 @@ import (
 )
 
 func TestThePackedChartGivesTheSameObjectsAndKnowsItsVersion(t *testing.T) {
+	need.Tier(t, need.Slow)
 	helm := need.Program(t, "helm")
 	content, err := packChart("../chart", "1.2.3-rc.1", time.Unix(0, 0))
 	if err != nil {

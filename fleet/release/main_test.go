@@ -131,6 +131,7 @@ func archive(t *testing.T, path string) map[string]pack.File {
 }
 
 func TestWhatAReleaseHolds(t *testing.T) {
+	need.Tier(t, need.Slow)
 	tinyRepository(t)
 	writeFile(t, "bin/release/barrage_1.2.2_linux_amd64.tar.gz", "of an earlier release")
 	printed := mustRelease(t, "--version", "1.2.3-rc.1", "--platforms", "darwin/arm64,"+linux)
@@ -226,6 +227,7 @@ func imageFiles(t *testing.T, path, called string) map[string][]byte {
 }
 
 func TestTheSameCommitGivesTheSameBytes(t *testing.T) {
+	need.Tier(t, need.Slow)
 	tinyRepository(t)
 	args := []string{"--version", "2.0.0", "--platforms", linux}
 	first := mustRelease(t, args...)

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestBackupsChangeOnlyTheirCluster(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const common = "secrets: {certificates: cert-manager, issuer: barrage}\nflux: {pull: registry}\ncore:\n"
 	before, own := render(t, fleet(t, "core:\n", common)), Files{}
 	for name, content := range render(t, fleet(t, "core:\n", "backup: {cluster: eu-1, storage: 50GiB, node_selector: {pool: chat}}\n"+common)) {

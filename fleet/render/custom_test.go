@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // find returns a cluster's object with the kind T and a name.
@@ -41,6 +43,7 @@ func contains(t *testing.T, got string, wanted ...string) {
 }
 
 func TestEachCoreNodeIsReachedAtItsOwnAddress(t *testing.T) {
+	need.Tier(t, need.Slow)
 	files := render(t, fleet(t,
 		"core:\n", "services: {core: {annotations: {dns: '{host}'}, sources: [198.51.100.0/24]}, core-eu-1-2: {ip: 192.0.2.3}}\ncore:\n",
 		"domain: eu-1.example.com, voters: 1", "core: ['a.example.com:7000', 'b.example.com:443', '192.0.2.3:7000', '[2001:db8::1]:7000'], voters: 3, learners: 1",

@@ -12,6 +12,7 @@ import (
 
 // Edge b starts in minute 2, and is not scraped in minute 4.
 func TestPrometheusSaysWhenAnEdgeIsMissing(t *testing.T) {
+	need.Tier(t, need.Slow)
 	need.Program(t, "promtool")
 	cfg, _ := predictorOf(t, render(t, fleet(t, "core:\n", "predictor: {prometheus: 'http://prometheus:9090'}\ncore:\n")), "eu-1")
 	series := func(name, pod, values string) object {

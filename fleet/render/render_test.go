@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -143,9 +144,7 @@ func TestTheSameTwice(t *testing.T) {
 // A change in one region only changes that region's folder. A new version changes
 // every region's folder.
 func TestWhatAChangeTouches(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: renders whole fleets")
-	}
+	need.Tier(t, need.Slow)
 	before := render(t, fleet(t))
 	changed := func(after Files) (regions []string) {
 		for name := range after {

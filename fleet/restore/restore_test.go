@@ -14,6 +14,7 @@ import (
 	k8stesting "k8s.io/client-go/testing"
 
 	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 const (
@@ -56,6 +57,7 @@ func (w *world) schedule(name string, content []byte) {
 }
 
 func TestTheNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
+	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	key, err := age.GenerateX25519Identity()
 	w.check(err)
@@ -87,6 +89,7 @@ func TestTheNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
 }
 
 func TestARestoreThatIsKilledAfterAnyChangeIsCompletedByTheNext(t *testing.T) {
+	need.Tier(t, need.Slow)
 	r := Restore{Sources: Sources{Survivor: "core-us-1-0"}}
 	for changes, done := 1, false; !done; changes++ {
 		w := newWorld(t)

@@ -189,6 +189,7 @@ func TestCommitsAreSigned(t *testing.T) {
 // A signature also approves the commits below it. So nothing is signed on top of
 // unsigned changes until one of the signers has approved them.
 func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
+	need.Tier(t, need.Slow)
 	key, stranger := signer(t), signer(t)
 	url := remote(t)
 	r := clone(t, url, key)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A world is a set of clusters that do what the repository says, as Flux would.
@@ -90,6 +91,7 @@ func content(t *testing.T, url, cluster string) string {
 }
 
 func TestAVersionGoesThroughTheWaves(t *testing.T) {
+	need.Tier(t, need.Slow)
 	url := remote(t)
 	if err := job(t, url, "v2", &world{}).Run(t.Context()); err != nil {
 		t.Fatal(err)
@@ -115,6 +117,7 @@ func TestAVersionGoesThroughTheWaves(t *testing.T) {
 // The version fails in the first region. It is rolled back, with the evidence, and
 // the other regions never got it.
 func TestABadVersionIsRolledBack(t *testing.T) {
+	need.Tier(t, need.Slow)
 	url := remote(t)
 	err := job(t, url, "v2", &world{broken: map[string]bool{"eu-1": true}}).Run(t.Context())
 	if !errors.Is(err, ErrReverted) || !strings.Contains(err.Error(), "eu-1: barrage-edge failed at main@sha1:") {
@@ -147,6 +150,7 @@ func TestABadVersionIsRolledBack(t *testing.T) {
 // same result. Meanwhile a second rollout is refused, and an unreachable region is
 // waited for.
 func TestAnotherProcessContinues(t *testing.T) {
+	need.Tier(t, need.Slow)
 	url := remote(t)
 	w := &world{cut: map[string]bool{"us-1": true}}
 	j := job(t, url, "v2", w)

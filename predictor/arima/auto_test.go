@@ -6,9 +6,11 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/study/public"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestUnitRootsAgainstROnPublicSeries(t *testing.T) {
+	need.Tier(t, need.Series)
 	var r struct {
 		Root []struct {
 			Series string

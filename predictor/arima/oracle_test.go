@@ -9,6 +9,7 @@ import (
 	"gonum.org/v1/gonum/floats"
 
 	"github.com/barrage-im/barrage/predictor/arima"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // The oracle follows the definition of the model, with dense matrices and without any
@@ -300,9 +301,7 @@ func TestLikelihoodAndForecastsAreThoseOfTheDefinition(t *testing.T) {
 
 // No change of a coefficient increases the likelihood of the definition.
 func TestEstimatesAreAMaximum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: computes long")
-	}
+	need.Tier(t, need.Slow)
 	for i, c := range oracleCases {
 		y := c.sample(100 * uint64(i))
 		m, err := arima.Fit(y, c.order, arima.Options{Constant: c.constant})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/study/public"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var nan = math.NaN()
@@ -83,6 +84,7 @@ func classic(t testing.TB, name string, logged bool) []float64 {
 }
 
 func TestFixedOrdersAgainstRAndStatsmodelsOnPublicSeries(t *testing.T) {
+	need.Tier(t, need.Series)
 	var r struct{ Fixed []json.RawMessage }
 	public.ReadJSON(t, public.Path(t, "reference_R.json"), &r)
 	var sm struct{ Fits []modelsRef }
@@ -290,9 +292,7 @@ type autoRef struct {
 }
 
 func TestAutoAgainstROnPublicSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Series)
 	var r struct{ Auto []autoRef }
 	public.ReadJSON(t, public.Path(t, "reference_R.json"), &r)
 	type key struct {
@@ -361,6 +361,7 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 // For a week of minutes, R stops at 16646.28 from its default start, but reaches 16649.66
 // from another one.
 func TestAWeekOfMinutesIsClimbedToTheTopOnPublicSeries(t *testing.T) {
+	need.Tier(t, need.Series)
 	y := public.Values(t, "wc98_group_1min")[7999:18079]
 	for i, v := range y {
 		y[i] = math.Log(v)

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/capacity"
 	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func config() capacity.Config {
@@ -50,9 +51,7 @@ func drive(p *capacity.Policy, load []float64) []capacity.Decision {
 }
 
 func TestNeverBelowTheReactiveNeed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	for seed := range uint64(4) {
 		load := day(4000, seed)
 		for i := range load {
@@ -164,9 +163,7 @@ func TestAZoneMayBeLost(t *testing.T) {
 
 // Any input gives a valid number of pods.
 func TestOddLoads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	for name, f := range map[string]func(i int) float64{
 		"zero":     func(int) float64 { return 0 },
 		"constant": func(int) float64 { return 55 },
@@ -212,9 +209,7 @@ func TestHistoryOfAnyKind(t *testing.T) {
 // With a limit for shortages, the share of minutes with too few pods comes close to
 // it.
 func TestTheBudgetIsKept(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	const startup = 6
 	c := config()
 	c.MaxShortage = 0.02
@@ -278,9 +273,7 @@ var bars = map[int]float64{90: 0.391, 300: 0.472}
 // more than a reactive autoscaler. They are compared at 0.5 % of minutes with too few
 // pods, or at the lowest share that the autoscaler reaches.
 func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	for _, kind := range sim.MadeKinds() {
 		if kind == "shows" {
 			continue // the policy is told of habits by its caller
@@ -315,9 +308,7 @@ func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
 }
 
 func TestScalingOnPublicSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Series)
 	var cfg public.Config
 	public.ReadJSON(t, public.Path(t, "config.json"), &cfg)
 	for _, startup := range cfg.Settings.Startup {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // call runs a tool.
@@ -42,9 +44,7 @@ func file(t *testing.T, n int, change func(i int, v float64) string) string {
 func plain(_ int, v float64) string { return fmt.Sprintf("%.3f", v) }
 
 func TestBacktestTable(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	name := file(t, 800, func(i int, v float64) string {
 		if i%50 == 7 {
 			return ""
@@ -70,9 +70,7 @@ func TestBacktestTable(t *testing.T) {
 }
 
 func TestBacktestJSON(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	out, _, err := call(t, "", "backtest", file(t, 800, plain), "--test", "150", "--stride", "12", "--json", "--methods", "barrage,naive")
 	if err != nil {
 		t.Fatal(err)
@@ -90,9 +88,7 @@ func TestBacktestJSON(t *testing.T) {
 }
 
 func TestSeveralSeriesAreSummedUp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	a, b := file(t, 800, plain), file(t, 900, plain)
 	out, _, err := call(t, "", "backtest", a, b, "--test", "150", "--stride", "30", "--methods", "barrage,auto.arima")
 	if err != nil {
@@ -111,9 +107,7 @@ func TestSeveralSeriesAreSummedUp(t *testing.T) {
 }
 
 func TestSimulateTable(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	plotted := filepath.Join(t.TempDir(), "p.png")
 	out, _, err := call(t, "", "simulate", file(t, 1000, plain), "--test", "200", "--startup", "90s", "--told", "emd-arima", "--plot", plotted)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/study/sim"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // replayMade replays the last week of a made load with the default policy. It returns the pods that each tick needed,
@@ -37,9 +38,7 @@ func replayMade(t *testing.T, kind string, seed uint64, startup int) (need []flo
 
 // The week has seven nightly shows, the last one after a change of clocks, and the weekly one.
 func TestPodsAreReadyForEveryShow(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	const minute = 60 / sim.TickSeconds
 	for _, startup := range []int{90, 300} {
 		t.Run(fmt.Sprint(startup), func(t *testing.T) {

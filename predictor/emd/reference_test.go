@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/emd"
 	"github.com/barrage-im/barrage/predictor/study/public"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // peer has PyEMD's errors for one true part.
@@ -64,6 +65,7 @@ func TestAnalyticSignals(t *testing.T) {
 // PyEMD's result: tones with frequencies 1.4 apart are below the resolution, bursts
 // always mix modes, and without knowledge of the load no method can separate its noise.
 func TestAgainstPyEMDOnPublicSeries(t *testing.T) {
+	need.Tier(t, need.Series)
 	var reference struct {
 		Signals map[string]struct {
 			PyEMD map[string]struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/emd"
 	"github.com/barrage-im/barrage/predictor/emdarima"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // forecast returns the forecast of the h samples after y.
@@ -68,9 +69,7 @@ func leaky(t *testing.T, y []float64, origin, h int) []float64 {
 // of the future. This test shows the size of the effect, so that such figures are not
 // mistaken for results.
 func TestALeakSeemsToHelp(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	const h = 10
 	y := walk(1100, 1)
 	var honest, leak, naive float64
@@ -95,9 +94,7 @@ func TestALeakSeemsToHelp(t *testing.T) {
 // Samples after the origin do not change any bit of a forecast: neither of the first one,
 // nor of later ones that use samples since the fit.
 func TestTheFutureDoesNotMatter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	const from, h = 2600, 8
 	y := walk(from+100, 2)
 	other := slices.Clone(y)

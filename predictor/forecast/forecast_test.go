@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var few = []float64{0.05, 0.1, 0.5, 0.9, 0.95}
@@ -95,9 +96,7 @@ func TestForecastsRestOnThePast(t *testing.T) {
 }
 
 func TestOddSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: computes long")
-	}
+	need.Tier(t, need.Slow)
 	nan := math.NaN()
 	random := rand.New(rand.NewPCG(3, 3))
 	for name, f := range map[string]func(i int) float64{

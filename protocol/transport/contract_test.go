@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -73,7 +74,7 @@ func TestTheLargestFrameArrives(t *testing.T) {
 }
 
 func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		format := s.conn.Info().Format
@@ -119,7 +120,7 @@ func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
 }
 
 func TestSendNeverBlocksAndAStalledConnectionIsClosed(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	const stall = 200 * time.Millisecond
 	everyTransport(t, Options{WriteStall: stall, CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
 		_, s := r.connect(t)
@@ -184,7 +185,7 @@ func TestCloseWithTellsBothSides(t *testing.T) {
 }
 
 func TestCloseWithFollowsWhatIsOnItsWay(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	everyTransport(t, Options{CloseWait: patience}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		format := s.conn.Info().Format
@@ -244,7 +245,7 @@ func TestARefusedConnectionIsToldWhy(t *testing.T) {
 }
 
 func TestClosingTheListenerEndsItsConnections(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	everyTransport(t, Options{CloseWait: patience}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		ended := make(chan struct{})
@@ -268,7 +269,7 @@ func TestASilentClientIsClosed(t *testing.T) {
 
 // A frame that arrives slowly, byte by byte. The deadline applies to the whole frame.
 func TestATrickledFrameIsClosed(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	everyTransport(t, Options{FrameTimeout: 300 * time.Millisecond}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		frame := r.image(protocol.AppendClient(nil, r.enc, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Leave{Leave: &wire.Leave{Room: fmt.Sprintf("%01000d", 1)}}}))
@@ -315,7 +316,7 @@ func TestAnIdleClientIsNotClosed(t *testing.T) {
 // Frames that the handler delays arrive later and in order, and the connection can be
 // closed meanwhile.
 func TestAHeldConnectionGoesOnLater(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

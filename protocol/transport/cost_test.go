@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
@@ -158,9 +159,7 @@ func benchmarkSends(b *testing.B, w *crowd, send func(int) error) {
 // which run in this process too, are bare sockets. The race detector needs extra memory, so
 // this file is built without it.
 func TestAnIdleConnectionIsSmall(t *testing.T) {
-	if testing.Short() {
-		t.Skip("opens 4,000 connections")
-	}
+	need.Tier(t, need.Slow)
 	const n = 2000
 	t.Run("tcp", func(t *testing.T) {
 		before := transport.SettledUse()

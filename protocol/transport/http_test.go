@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // counts counts the calls of Options.Refused.
@@ -62,7 +63,7 @@ func sent(t *testing.T, address, what string) string {
 
 // Connections without a valid HTTP/1 request are closed and counted.
 func TestInvalidRequestsAreCounted(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for _, c := range []struct{ name, bytes, answer string }{
 		{"HTTP/2 with prior knowledge", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", "HTTP/1.1 400"},
@@ -117,7 +118,7 @@ func serve(t *testing.T, srv *http.Server) (address string) {
 
 // Invalid clients of a TLS listener.
 func TestTLSRules(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	var refused counts
 	r := newRig(t, "tls", Options{Refused: refused.add, HandshakeTimeout: safeLimit}, nil)
@@ -175,7 +176,7 @@ func TestTLSRules(t *testing.T) {
 
 // The server does not wait for ever for a client that does not close its side.
 func TestACloseThatIsNotAnsweredEnds(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	everyTransport(t, Options{CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
 		_, s := r.connect(t)
 		closeWithFrame(s.conn, protocol.CloseDraining)

@@ -5,15 +5,15 @@ package transport
 import (
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
 // a limit: about thirty times that of a TCP connection. Operators need to know this number.
 // The race detector needs extra memory, so this test is built without it.
 func TestAnIdleQUICConnectionIsBounded(t *testing.T) {
-	if testing.Short() {
-		t.Skip("measures memory, with hundreds of connections")
-	}
+	need.Tier(t, need.Slow)
 	for name, limit := range idleLimits {
 		t.Run(name, func(t *testing.T) {
 			came := make(guest, guests)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // everyParked runs body for each transport whose connections are parked.
@@ -36,7 +37,7 @@ func (r *rig) parked(t *testing.T) (*ClientConn, *recorder) {
 }
 
 func TestAParkedConnectionEndsInEveryWay(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	o := Options{CloseWait: 50 * time.Millisecond, WriteStall: 50 * time.Millisecond, FrameTimeout: 50 * time.Millisecond}
 	everyParked(t, o, func(t *testing.T, r *rig) {
 		for _, way := range []struct {

@@ -11,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // Go reads the proxy variables only once in a process. So the client runs in a separate
@@ -37,7 +39,7 @@ func beVisitor(url string) int {
 
 // Some networks allow outgoing connections only through a proxy.
 func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	for scheme, variable := range map[string]string{"ws": "HTTP_PROXY", "wss": "HTTPS_PROXY"} {
 		t.Run(scheme, func(t *testing.T) {

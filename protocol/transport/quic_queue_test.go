@@ -8,10 +8,12 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // The client allows a gigabyte, and then receives nothing.
 func TestWritesThatQUICCannotSendAreBounded(t *testing.T) {
+	need.Tier(t, need.Slow)
 	r := newRig(t, "quic", Options{WriteStall: safeLimit / 20}, nil)
 	n := newNAT(t, r)
 	config := quicConfig(patience)

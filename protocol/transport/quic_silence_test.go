@@ -3,13 +3,15 @@ package transport
 import (
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // Path MTU discovery must be off on both sides. It sends packets when the connection
 // should be silent, and the heartbeat measures how long a network keeps a silent
 // connection.
 func TestPathMTUDiscoveryIsOff(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	for _, name := range []string{"quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, name, Options{}, nil)

@@ -18,6 +18,7 @@ import (
 	"github.com/quic-go/webtransport-go"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -141,6 +142,7 @@ func (r *rig) dialHTTP3(t *testing.T) *quic.Conn {
 // A NAT may forget a phone's mapping while the phone is silent. That would end a TCP
 // connection; a QUIC connection must continue without interruption.
 func TestAConnectionSurvivesANewAddress(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for _, name := range []string{"quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -158,7 +160,7 @@ func TestAConnectionSurvivesANewAddress(t *testing.T) {
 // HTTP/3 serves only WebTransport sessions, and only pages from allowed origins may open
 // one.
 func TestHTTP3IsForWebTransportOnly(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	var refused counts
 	r := newRig(t, "wt", Options{HandshakeTimeout: safeLimit, Refused: refused.add}, nil)

@@ -127,6 +127,7 @@ func TestAnswersToKeyUpdatesAreBounded(t *testing.T) {
 // crypto/tls cannot ask for a key update, so the client is OpenSSL. It is behind a relay that stops
 // reading from the server.
 func TestKeysAreUpdatedWhileTheSocketIsFull(t *testing.T) {
+	need.Tier(t, need.Slow)
 	openssl := need.Program(t, "openssl")
 	if version, _ := exec.CommandContext(t.Context(), openssl, "version").Output(); !bytes.HasPrefix(version, []byte("OpenSSL")) {
 		t.Skipf("needs OpenSSL, and openssl is %s", version)

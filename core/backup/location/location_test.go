@@ -17,6 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func text(content string, then error) func(io.Writer) error {
@@ -77,6 +78,7 @@ func TestAFolderKeepsTheBackupsThatAreNeeded(t *testing.T) {
 }
 
 func TestEveryChangedByteOfAnEncryptedBackupIsRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -113,7 +114,7 @@ var background = &wire.HeartbeatHello{Background: true}
 const patient = 100 * time.Hour // a network that never drops a connection
 
 func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
-	skipIfShort(t, "simulates hours")
+	need.Tier(t, need.Slow)
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		z := sleep(t, s, "ann", background, patient)
 		if z.interval > s.cfg.adaptive.Floor*5 {
@@ -141,7 +142,7 @@ func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
 }
 
 func TestAConnectionThatWasForgottenGoesOn(t *testing.T) {
-	skipIfShort(t, "simulates hours")
+	need.Tier(t, need.Slow)
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		const forgets = 5 * time.Minute
 		z := sleep(t, s, "ann", background, forgets)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -39,7 +40,7 @@ func TestRoomsThatShowWhoIsThereHaveMoreHeartbeats(t *testing.T) {
 // clients of the network lose their connections at once, the others get heartbeats
 // immediately.
 func TestNeighboursKnowOfEachOther(t *testing.T) {
-	skipIfShort(t, "simulates hours")
+	need.Tier(t, need.Slow)
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		first := sleep(t, s, "ann", background, patient)
 		first.live(t, 70*time.Minute)

@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
@@ -184,6 +185,7 @@ func TestSomebodyElseNotesTheEnd(t *testing.T) {
 // A core node that was cut off for a while receives the drain later than the leader
 // does.
 func TestDrainAsksANodeThatIsBehind(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel() // it mostly waits for the next check
 	f := newFleet()
 	f.behind = 2

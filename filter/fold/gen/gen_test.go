@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/filter/fold"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 var built = sync.OnceValues(func() (*builder, error) {
@@ -31,7 +32,7 @@ func build(t *testing.T) *builder {
 }
 
 func TestTheCommittedTablesAreFresh(t *testing.T) {
-	skipIfShort(t)
+	need.Tier(t, need.Slow)
 	files, _, err := generate("data")
 	if err != nil {
 		t.Fatal(err)
@@ -49,6 +50,7 @@ func TestTheCommittedTablesAreFresh(t *testing.T) {
 
 // After packing and loading, package fold gives the same answers as the rules.
 func TestFoldAnswersAsTheRules(t *testing.T) {
+	need.Tier(t, need.Slow)
 	b := build(t)
 	capitalI := map[rune]bool{}
 	for _, r := range b.capitalI {

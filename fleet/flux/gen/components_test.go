@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/flux"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestComponentsAreWhatFluxGenerates(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for _, o := range []flux.Options{
 		{},
 		{Registry: "ghcr.io/fluxcd", Images: true},

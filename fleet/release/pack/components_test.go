@@ -11,6 +11,8 @@ import (
 
 	spdx "github.com/spdx/tools-golang/json"
 	"github.com/spdx/tools-golang/spdxlib"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 const repository = "../../../"
@@ -18,9 +20,7 @@ const repository = "../../../"
 // A dependency without a known licence is noticed when it is added, not on the day of a
 // release. Nothing is compiled for this.
 func TestEverythingInBarrageHasAKnownLicence(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: reads the licences of all modules")
-	}
+	need.Tier(t, need.Slow)
 	platforms, err := ParsePlatforms("linux/amd64,darwin/arm64", Platforms("linux", "darwin"))
 	if err != nil {
 		t.Fatal(err)

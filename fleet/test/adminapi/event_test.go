@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/event"
 	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -107,6 +108,7 @@ func store(t *testing.T, dir string, definitions map[string]string) {
 }
 
 func TestAnnouncedEventsReachThePredictors(t *testing.T) {
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	stopRegions := startRegions(t, dir)
 	o, other := startOffice(t, dir, "eu"), startOffice(t, dir, "us")

@@ -27,6 +27,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -216,9 +217,7 @@ func (o *office) region(t *testing.T, name string) map[string]any {
 // TestARegionIsDrainedAndReturns uses the API of a real cluster. When an operator
 // drains a region, its client moves, and core's audit log names the operator.
 func TestARegionIsDrainedAndReturns(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes, and clients that take their time")
-	}
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	stop := startRegions(t, dir)
 	o := startOffice(t, dir, "us", "ap")

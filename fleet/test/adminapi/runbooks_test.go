@@ -17,6 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // until repeats an admin's request until the answer has this status and these texts. On a
@@ -59,9 +60,7 @@ type site struct {
 }
 
 func TestWhatTheRunbooksNeed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes, and drills")
-	}
+	need.Tier(t, need.Slow)
 	s := &site{dir: t.TempDir()}
 	startRegions(t, s.dir)
 	s.eu, s.us, s.ap = startOffice(t, s.dir, "eu"), startOffice(t, s.dir, "us"), startOffice(t, s.dir, "ap", "us")

@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -34,9 +35,7 @@ type channel struct {
 const channelPath = "/v1/rooms/live:1"
 
 func TestWhatTheConsoleNeeds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes, and a drill")
-	}
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	greeting, _ := startDev(t, dir)
 	address, err := os.ReadFile(filepath.Join(dir, "eu", "address"))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/signature"
 )
 
@@ -79,9 +80,7 @@ func (b *backEnd) newest(room string) uint64 {
 // TestWebhooksSurviveFaults: three federation processes deliver the messages of a real
 // cluster. One is stopped, leaders move, and the receiver fails at random.
 func TestWebhooksSurviveFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("three core nodes, and many messages")
-	}
+	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	startRegions(t, dir)
 	first, second := startOffice(t, dir, "us"), startOffice(t, dir, "eu")

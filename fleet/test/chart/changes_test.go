@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // A cluster has objects by their paths. It serves as much of the API as Helm's lookup needs.
@@ -71,6 +73,7 @@ func installed(t *testing.T, rendered string) cluster {
 }
 
 func TestChangesAreComparedWithWhatRuns(t *testing.T) {
+	need.Tier(t, need.Slow)
 	const values = "{backup: {storage: 50Gi}, predictor: {enabled: true, autoscaler: adapter}}"
 	rendered := template(t, values)
 	type steps = []func(cluster)

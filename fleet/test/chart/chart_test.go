@@ -114,6 +114,7 @@ func facts(path string, v any) (lines []string) {
 }
 
 func TestTheProcessesAcceptTheirConfigurations(t *testing.T) {
+	need.Tier(t, need.Slow)
 	cases := []string{
 		"", read(t, "testdata/everything.yaml"), "predictor: {enabled: true, autoscaler: adapter}",
 		"{core: {replicas: 1}, federation: {replicas: 0}, predictor: {enabled: true}, keys: {create: false}, edge: {autoscaling: false, api: {enabled: false}}}",
@@ -155,6 +156,7 @@ func TestTheProcessesAcceptTheirConfigurations(t *testing.T) {
 }
 
 func TestValuesReachTheObjects(t *testing.T) {
+	need.Tier(t, need.Slow)
 	all := objects(t, template(t, read(t, "testdata/everything.yaml")))
 	for name, endings := range map[string][]string{
 		"StatefulSet/barrage-core":          {"nodeSelector.pool=disks", "GOMEMLIMIT.value=1GiB", "storageClassName=fast", "secret.name=barrage-core-4-tls"},
@@ -185,6 +187,7 @@ func TestValuesReachTheObjects(t *testing.T) {
 }
 
 func TestAReleaseLeavesItsNeighboursAlone(t *testing.T) {
+	need.Tier(t, need.Slow)
 	other := objects(t, template(t, "{fullnameOverride: other, backup: {storage: 5Gi}}"))
 	var look func(path string, v any)
 	look = func(path string, v any) {
@@ -216,6 +219,7 @@ func TestAReleaseLeavesItsNeighboursAlone(t *testing.T) {
 }
 
 func TestOnlyOtherValuesGiveOtherObjects(t *testing.T) {
+	need.Tier(t, need.Slow)
 	first := template(t, "")
 	if template(t, "", "--is-upgrade") != first {
 		t.Error("an upgrade with the same values changes objects")
@@ -235,6 +239,7 @@ func TestOnlyOtherValuesGiveOtherObjects(t *testing.T) {
 }
 
 func TestBadValuesAreRefused(t *testing.T) {
+	need.Tier(t, need.Slow)
 	for set, want := range map[string]string{
 		"image.repository=":                         "push the image",
 		"image.repository=example.com/b:1.0":        "move that to image.tag",
@@ -281,6 +286,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 }
 
 func TestNullTurnsOptionalValuesOff(t *testing.T) {
+	need.Tier(t, need.Slow)
 	if _, err := helm(t, "", "--set=edge.ingress=null,edge.route=null,federation.ingress=null,commonLabels=null,backup=null"); err != nil {
 		t.Error(err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -36,6 +37,7 @@ var sameNames = strings.NewReplacer(
 const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 
 func TestTheChartEqualsAFleetOfOneCluster(t *testing.T) {
+	need.Tier(t, need.Slow)
 	_, key, err := token.NewKey(token.EdDSA)
 	if err != nil {
 		t.Fatal(err)

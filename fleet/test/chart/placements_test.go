@@ -3,9 +3,12 @@ package chart_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestAJobAppliesEachPlacement(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	all := objects(t, template(t, "core: {replicas: 5, placements: {default: {shards: 5}, big: {voters: 5}}}"))
 	var jobs []string

@@ -2,3 +2,5 @@
 // inject faults, and check what every client saw with package history. Package rig starts the
 // processes and the load.
 package e2e
+
+//tiers:norace the code under test runs in other processes

@@ -10,17 +10,20 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 func TestCostsWithManyEdges(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	manyEdges(t, 1, 30, 1, 0)
 }
 
 // The four cases have every pair of values.
 func TestLongCostsWithManyEdges(t *testing.T) {
+	need.Tier(t, need.Long)
 	for _, c := range []struct {
 		edges, history int
 		roundTrip      time.Duration
@@ -129,11 +132,15 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 }
 
 func TestARoomWithManySanctions(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	manySanctions(t, 5000)
 }
 
-func TestFullSizeRoomWithManySanctions(t *testing.T) { manySanctions(t, 99_999) }
+func TestFullSizeRoomWithManySanctions(t *testing.T) {
+	need.Tier(t, need.Full)
+	manySanctions(t, 99_999)
+}
 
 func manySanctions(t *testing.T, n int) {
 	c := startCluster(t, 1)

@@ -11,6 +11,7 @@ import (
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -84,9 +85,15 @@ func TestARoomThatCoreHasDroppedCausesNoTraffic(t *testing.T) {
 	bob.next(func(f *wire.ServerFrame) bool { return len(f.GetBatch().GetMessages()) == 1 })
 }
 
-func TestFullSizeNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 100_000) }
+func TestFullSizeNothingStaysOfRoomsAndUsers(t *testing.T) {
+	need.Tier(t, need.Full)
+	churn(t, 100_000)
+}
 
-func TestNothingStaysOfRoomsAndUsers(t *testing.T) { churn(t, 2000) }
+func TestNothingStaysOfRoomsAndUsers(t *testing.T) {
+	need.Tier(t, need.Slow)
+	churn(t, 2000)
+}
 
 // churn lets users come in waves. Each visits a room of their own and the lobby, reads, reacts, and leaves.
 func churn(t *testing.T, users int) {

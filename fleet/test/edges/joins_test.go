@@ -8,6 +8,7 @@ import (
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -30,6 +31,7 @@ func joinMany(e *edge, rooms int, recent uint32) (users []*user, failed int) {
 
 // With one presence command for each round trip, these joins would need 23 s.
 func TestLongJoinsToNewRoomsFarFromCore(t *testing.T) {
+	need.Tier(t, need.Long)
 	const rooms = 10_000
 	c := startCluster(t, 1)
 	e := c.startEdge(far, func(cfg *edgenode.Config) { cfg.Tails.JoinTimeout = 15 * time.Second })

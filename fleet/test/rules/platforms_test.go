@@ -10,14 +10,14 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/packages"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // All code and tests type-check for the platforms of a release. Compiling the libraries for
 // another platform takes minutes, so only their declarations are read.
 func TestAllCodeCompilesForOtherPlatforms(t *testing.T) {
-	if testing.Short() {
-		t.Skip("reads the sources of all libraries")
-	}
+	need.Tier(t, need.Lint)
 	top, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)

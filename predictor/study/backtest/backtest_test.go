@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/public"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // daily returns a load with a daily season of m steps, noise and a random walk.
@@ -46,9 +47,7 @@ func methods(t *testing.T, h, season int) []backtest.Method {
 
 // Samples after an origin do not change any bit of the forecast from it.
 func TestNoMethodSeesTheFuture(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	const n, m, h = 1600, 48, 10
 	y := daily(n, m, 1)
 	random := rand.New(rand.NewPCG(2, 2))
@@ -147,6 +146,7 @@ func (c constant) Forecast(f *backtest.Forecast) error {
 
 // The simple methods have the same scores as in the reference programs.
 func TestScoresEqualTheReferencesOnPublicSeries(t *testing.T) {
+	need.Tier(t, need.Series)
 	var cfg struct {
 		Series map[string]struct{ M, W, Test, Stride, H int }
 	}
@@ -210,9 +210,7 @@ func TestBacktestsThatCannotBeRun(t *testing.T) {
 
 // Every method returns finite numbers for any samples.
 func TestOddSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Slow)
 	const n, m, h = 300, 24, 6
 	random := rand.New(rand.NewPCG(4, 4))
 	series := map[string]func(i int) float64{

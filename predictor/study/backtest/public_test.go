@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/public"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // The limits: geometric means over the public load traces of the error relative to R's
@@ -81,9 +82,7 @@ func (k kept) Forecast(f *backtest.Forecast) error {
 // TestForecastsOnPublicSeries forecasts the public traces from the same origins as the reference
 // study. For the coverage, it uses all other origins of the test part too.
 func TestForecastsOnPublicSeries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
+	need.Tier(t, need.Series)
 	var cfg struct {
 		Series map[string]struct{ M, W, Test, Stride, H int }
 	}

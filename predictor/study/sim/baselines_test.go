@@ -7,6 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 // baseline has the results of the reference program for one trace.
@@ -25,6 +26,7 @@ type baseline struct {
 // For the public traces, the oracle, the HPA and the frontier are the same as in the
 // reference program.
 func TestBaselinesOnPublicSeries(t *testing.T) {
+	need.Tier(t, need.Series)
 	var want struct {
 		Traces map[string]baseline `json:"traces"`
 	}

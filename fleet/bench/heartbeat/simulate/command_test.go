@@ -12,12 +12,11 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestCommand(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs the whole simulation twice")
-	}
+	need.Tier(t, need.Slow)
 	file := filepath.Join(t.TempDir(), "chart.svg")
 	args := []string{"--clients=5", "--floor=60s", "--span=6h", "--plot", file}
 	var text, document bytes.Buffer

@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 func TestAllBarsAreMet(t *testing.T) {
+	need.Tier(t, need.Slow)
 	o := simulate.Defaults()
 	o.Clients = 100
 	r, err := o.Run(t.Context(), []time.Duration{time.Minute}, t.Logf)
