@@ -1,0 +1,8 @@
+package locks
+
+import (
+	"sync"
+	"testing"
+)
+
+func TestSameName(*testing.T) { new(sync.Mutex).Lock() }

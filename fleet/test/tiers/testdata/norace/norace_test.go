@@ -1,0 +1,15 @@
+package norace
+
+//tiers:norace a sample of the directive
+
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+func TestFails(t *testing.T) {
+	need.Tier(t, need.Long)
+	go func() {}()
+	t.Fail()
+}

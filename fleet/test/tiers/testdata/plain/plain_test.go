@@ -1,0 +1,16 @@
+package plain
+
+import (
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+func TestLongNames(*testing.T) {}
+
+func TestSameName(t *testing.T) { need.Tier(t, need.Slow) }
+
+func TestMissingProgram(t *testing.T) {
+	need.Tier(t, need.Slow)
+	need.Program(t, "no-such-program")
+}
