@@ -10,9 +10,15 @@ permissions:
   contents: read
 
 jobs:
+  # Together these jobs are make test-all. make test-series is missing, because its data is not in the repository.
   test:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, lint, test-slow, test-long, test-race, test-upgrade, .faults]
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 45
     # In CI a skipped test is a failure. So the tests get Debian's packages, and root
     # with the right to mount file systems and to create network namespaces.
     container:
@@ -28,4 +34,7 @@ jobs:
           node-version: 20 # the oldest that the SDK supports
       - name: Let Git read the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run
+      - run: make "$TARGET"
+        env:
+          TARGET: ${{ matrix.target }}
+          NO_SKIPS: "1"
