@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -157,22 +156,15 @@ func (f *fleet) reshapes(what string, leaving []string, change string, meanwhile
 	}
 	staying := slices.DeleteFunc(f.servers(false), leaves)
 	f.underLoad(what, func() {
-		ended := make(chan error, 1)
-		rollout := f.command("barrage fleet rollout")
-		var running sync.WaitGroup
-		f.t.Cleanup(running.Wait) // it logs, also if the section fails first
-		running.Go(func() {
-			_, err := f.try(rollout)
-			ended <- err
-		})
+		rollout := f.job(f.command("barrage fleet rollout"))
 		for _, do := range meanwhile {
 			do()
 		}
-		for len(ended) == 0 {
+		for !rollout.exited() {
 			f.pointNames()
 			f.pause(time.Second)
 		}
-		if err := <-ended; err != nil {
+		if err := rollout.wait(); err != nil {
 			f.t.Fatalf("the rollout: %v", err)
 		}
 		f.within(2*time.Minute, fmt.Sprint("no pods ", leaving), func() bool { return !slices.ContainsFunc(f.servers(true), leaves) })

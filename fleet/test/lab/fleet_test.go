@@ -188,21 +188,20 @@ func (f *fleet) settled() {
 }
 
 // rolls starts the rollout of a change to the description.
-func (f *fleet) rolls(change string) task {
+func (f *fleet) rolls(change string) *task {
 	f.t.Helper()
 	f.describe(change)
-	return f.background(f.command("barrage fleet rollout"))
+	return f.job(f.command("barrage fleet rollout"))
 }
 
 // fails waits for a rollout that must fail in the canary region for the given reason and
 // be rolled back. The other regions must never get the version.
-func (k task) fails(evidence string) {
-	k.f.t.Helper()
-	err := k.cmd.Wait()
-	out := k.log.String()
-	k.f.t.Logf("the rollout said\n%s", indent(out))
+func (k *task) fails(evidence string) {
+	k.t.Helper()
+	err := k.wait()
+	out := k.output()
 	if err == nil || !strings.Contains(out, "was rolled back by") || !strings.Contains(out, evidence) || strings.Contains(out, "us-1: moved to") {
-		k.f.t.Errorf("%v: want %q", err, evidence)
+		k.t.Errorf("%v: want %q", err, evidence)
 	}
 }
 
@@ -225,7 +224,7 @@ var (
 
 func newFleet(t *testing.T, lab string) *fleet {
 	t.Helper()
-	h := &harness{t: t, state: lab}
+	h := newHarness(t, lab)
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
@@ -254,7 +253,7 @@ func newFleet(t *testing.T, lab string) *fleet {
 		commands = append(commands, readTutorial(t, page)...)
 	}
 	f := &fleet{harness: h, t: t, root: root, clients: 6, ended: map[string]bool{}, tutorial: tutorial{
-		t: t, commands: commands,
+		t: t, commands: commands, network: plan.World, crashes: h.crashed,
 		dir: dir, state: state, names: strings.NewReplacer(pairs...), resolver: names.Resolver(h.located().names()),
 		env: []string{"PATH=" + state + ":" + root + "/bin:" + os.Getenv("PATH"), "KUBECONFIG=" + config, "GIT_CONFIG_GLOBAL=" + state + "/gitconfig"},
 	}}
@@ -317,7 +316,7 @@ func (f *fleet) underLoad(what string, do func()) {
 		f.pause(3 * time.Second)
 		do()
 		f.pause(5 * time.Second)
-		err := talkers.end()
+		err := talkers.interrupt()
 		f.restarts()
 		r := f.report("load.json")
 		silence := 0.0
@@ -327,7 +326,7 @@ func (f *fleet) underLoad(what string, do func()) {
 		f.t.Logf("%s: %d sent, %d acknowledged, %d errors, %d promises broken; acknowledged after %.0f ms (median), %.0f ms (99 %%), %.0f ms (longest); no region was silent for more than %.0f ms; %d reconnects, %d moves",
 			what, r.Sent, r.Acknowledged, len(r.Errors), len(r.Broken), r.P50, r.P99, r.Max, silence, r.Reconnects, r.Moves)
 		if err != nil || r.Sent == 0 || r.Acknowledged != r.Sent {
-			f.t.Errorf("%v: %s", err, indent(talkers.log.String()))
+			f.t.Errorf("%v: %s", err, indent(talkers.output()))
 		}
 	})
 }
@@ -352,14 +351,6 @@ func (f *fleet) restarts() {
 			said, _ := f.try("kubectl --context " + r + "-1 -n barrage logs --previous --tail=30 " + name)
 			f.t.Logf("%s has ended %s times; it said last\n%s", name, times, indent(said))
 		}
-	}
-}
-
-// pause lets the fleet run undisturbed for a while.
-func (f *fleet) pause(d time.Duration) {
-	select {
-	case <-f.t.Context().Done():
-	case <-time.After(d):
 	}
 }
 

@@ -21,9 +21,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/tools/clientcmd"
-
-	"github.com/barrage-im/barrage/fleet/test/lab/netns"
-	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
 // definitions are files in Go modules. They define the kinds of objects for which the lab
@@ -182,11 +179,9 @@ git commit --quiet --no-gpg-sign -am 'unsigned' && git push --quiet origin HEAD:
 	}
 }
 
-// describes rolls out a new description: with predictive scaling, what automatic rollouts
-// need, patches, frequent backups, and another object of the user's own.
-func (f *fleet) describes() {
-	f.t.Helper()
-	f.changes = []string{f.printed("Predictive scaling"), `
+// secondDescription adds what automatic rollouts need, patches, frequent backups, and another
+// object of the user's own.
+const secondDescription = `
 git: {interval: 10m}
 flux: {timeout: 3m, webhook: fleet-webhook, images: true, policy: 1.x}
 objects: [{apiVersion: v1, kind: ConfigMap, metadata: {name: added, namespace: barrage}}]
@@ -198,7 +193,12 @@ regions:
     clusters:
       - name: eu-1
         patches: [{target: {kind: CronJob, name: backup}, patch: [{op: replace, path: /spec/schedule, value: "*/3 * * * *"}]}]
-`}
+`
+
+// describes rolls out the second description, with predictive scaling.
+func (f *fleet) describes() {
+	f.t.Helper()
+	f.changes = []string{f.printed("Predictive scaling"), secondDescription}
 	created := func(region, configMap string) string {
 		return f.read(region, "/api/v1/namespaces/barrage/configmaps/"+configMap, "{.metadata.creationTimestamp}")
 	}
@@ -290,40 +290,6 @@ done
 exit 1`)
 	f.t.Logf("an image is everywhere %.0f s after it was pushed", time.Since(began).Seconds())
 	f.took(began, seen, "eu", "ap")
-}
-
-// A task is a command that the reader runs in the background.
-type task struct {
-	f   *fleet
-	cmd *exec.Cmd
-	log fmt.Stringer
-}
-
-func (f *fleet) background(command string) task {
-	f.t.Helper()
-	cmd, log := f.shell("exec " + f.names.Replace(command))
-	if err := netns.Do(plan.World, cmd.Start); err != nil {
-		f.t.Fatal(err)
-	}
-	return task{f, cmd, log}
-}
-
-// end interrupts it, as the reader would.
-func (k task) end() error {
-	if err := k.cmd.Process.Signal(os.Interrupt); err != nil {
-		return err
-	}
-	return k.cmd.Wait()
-}
-
-// stop ends the task and shows its output. An error fails the test.
-func (k task) stop() {
-	k.f.t.Helper()
-	err := k.end()
-	k.f.t.Logf("in the background:\n%s", indent(k.log.String()))
-	if err != nil {
-		k.f.t.Errorf("in the background: %v", err)
-	}
 }
 
 // applications records when all parts of a cluster had applied a commit.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"sigs.k8s.io/kustomize/kyaml/kio"
+
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
@@ -33,6 +35,40 @@ func prepared(now, crowd time.Time) string {
 	return b.String()
 }
 
+const prometheusAddress = plan.WorldIP + ":9090"
+
+// fromPrometheus makes predictors read the prepared history, and look ahead as far as its crowd.
+const fromPrometheus = `
+predictor:
+  prometheus: http://` + prometheusAddress + `
+  lead: 12m
+  config:
+    demand: {query: sum(barrage_edge_connections)}
+    plan: {per_pod: 0}
+`
+
+// renderPredictor returns the configuration of the predictors of us with fromPrometheus, and
+// the NetworkPolicy that it needs. Without that, a pod reaches Prometheus only if it connects
+// before its node has set up the pod's firewall.
+func (f *fleet) renderPredictor() (config, policy string) {
+	f.t.Helper()
+	dir := f.t.TempDir()
+	f.sh("barrage fleet render " + f.variant(fromPrometheus) + " --out " + dir)
+	objects, err := kio.FromBytes([]byte(f.text(dir + "/clusters/us/us-1/predictor/objects.yaml")))
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	for _, o := range objects {
+		switch o.GetKind() + "/" + o.GetName() {
+		case "ConfigMap/predictor":
+			config = o.GetDataMap()["predictor.yaml"]
+		case "NetworkPolicy/predictor-prometheus":
+			policy = o.MustString()
+		}
+	}
+	return config, policy
+}
+
 // foresees gives a region's predictor three days of history with a crowd at the same time
 // each day. More edges must start before that time although no clients arrive, because
 // the forecast is the autoscaler's only metric.
@@ -47,9 +83,16 @@ func (f *fleet) foresees() {
 		f.t.Fatal(err)
 	}
 	f.sh("promtool tsdb create-blocks-from openmetrics " + history + " " + dir + "/data > /dev/null")
-	address := plan.WorldIP + ":9090"
-	server := f.background("prometheus --config.file=" + dir + "/prometheus.yml --storage.tsdb.path=" + dir + "/data --web.listen-address=" + address)
+	server := f.background("prometheus --config.file=" + dir + "/prometheus.yml --storage.tsdb.path=" + dir + "/data --web.listen-address=" + prometheusAddress)
 	defer server.stop()
+	config, policy := f.renderPredictor()
+	f.kubectl("us", policy, "apply", "-f", "-")
+	defer f.kubectl("us", policy, "delete", "-f", "-")
+	// A predictor that cannot read the history tries again only after two minutes.
+	f.wait("Prometheus is ready", func() bool {
+		_, ok := f.fetch("wan", "http://"+prometheusAddress+"/-/ready")
+		return ok
+	})
 
 	// At the end, Flux undoes the restart below by another one. The next section must not see that.
 	defer func() {
@@ -64,11 +107,6 @@ func (f *fleet) foresees() {
 	}
 	f.scalesBy("barrage_load")
 	f.shrinks()
-	config := f.kubectl("us", "", "-n", "barrage", "get", "configmap", "predictor", "-o", `jsonpath={.data.predictor\.yaml}`)
-	config = strings.NewReplacer("  dns: edge-ops.barrage.svc:8090\n", "  prometheus: http://"+address+"\n", "  lead: 1m30s\n", "  lead: 12m\n", "  per_pod: 20000\n", "").Replace(config)
-	if !strings.Contains(config, address) || !strings.Contains(config, "lead: 12m") || strings.Contains(config, "per_pod") || !strings.Contains(config, "mode: publish") {
-		f.t.Fatalf("the predictor's configuration is not what this changes:\n%s", config)
-	}
 	f.kubectl("us", "", "-n", "barrage", "patch", "configmap", "predictor", "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
 	f.kubectl("us", "", "-n", "barrage", "rollout", "restart", "deployment/predictor")
 	f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
@@ -89,11 +127,10 @@ func (f *fleet) explainForecast() {
 	}
 	for _, command := range []string{
 		"describe horizontalpodautoscaler edge", "get configmap predictor -o yaml", "logs --prefix --tail 50 -l app.kubernetes.io/name=predictor",
-		"get --raw /apis/external.metrics.k8s.io/v1beta1/namespaces/barrage/barrage_predicted_load",
+		"get --raw /apis/external.metrics.k8s.io/v1beta1/namespaces/barrage/barrage_predicted_load", "get networkpolicies",
 	} {
 		_, _ = f.try("kubectl --context us-1 --request-timeout=10s -n barrage " + command) // try logs the output
 	}
-	_, _ = f.try("ss -ltnp") // whether Prometheus listens
 }
 
 // announces an event, as the guide does. The autoscaler must add an edge, just as it was rendered.

@@ -92,7 +92,7 @@ func newChartUser(t *testing.T) chartUser {
 	if _, err := exec.LookPath("helm"); err != nil {
 		t.Fatalf("%v; make test-lab installs it", err)
 	}
-	h := newHarness(t)
+	h := newHarness(t, t.TempDir())
 	t.Cleanup(func() {
 		if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
 			t.Errorf("down: %v", err)
@@ -112,7 +112,7 @@ func newChartUser(t *testing.T) chartUser {
 		t.Fatal(err)
 	}
 	c := chartUser{&fleet{harness: h, t: t, root: root, tutorial: tutorial{
-		t: t, commands: readTutorial(t, root+"/docs/guide/helm.md"), dir: t.TempDir(), state: state,
+		t: t, commands: readTutorial(t, root+"/docs/guide/helm.md"), dir: t.TempDir(), state: state, network: plan.World, crashes: h.crashed,
 		names: strings.NewReplacer(
 			"registry.example.com/", plan.Registry+"/", "chat.example.com", "10.200.1.101", " fleet/chart ", " "+root+"/fleet/chart ",
 			"make image ", "make -s --no-print-directory -C "+root+" image PLATFORMS=linux/amd64 ",
@@ -227,11 +227,11 @@ func (c chartUser) talking(do func()) account {
 	talkers := c.background(strings.NewReplacer("--duration 3s", "--duration 20m --rate 30", "soak.json", "load.json").Replace(c.command("barrage bench soak")))
 	c.pause(time.Second)
 	do()
-	err := talkers.end()
+	err := talkers.interrupt()
 	r := c.report("load.json")
 	c.t.Logf("%+v", r)
 	if err != nil || r.Sent == 0 || r.Acknowledged != r.Sent || r.Delivered != 6*r.Sent {
-		c.t.Errorf("%v: %s", err, indent(talkers.log.String()))
+		c.t.Errorf("%v: %s", err, indent(talkers.output()))
 	}
 	return r
 }

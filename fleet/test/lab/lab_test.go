@@ -81,8 +81,8 @@ func TestLab(t *testing.T) {
 	if os.Getenv("BARRAGE_LAB") == "" || os.Geteuid() != 0 {
 		t.Skip("needs root and BARRAGE_LAB=1")
 	}
-	h, kept := newHarness(t), os.Getenv("BARRAGE_LAB_KEEP") // see README.md
-	h.state = cmp.Or(kept, h.state)
+	kept := os.Getenv("BARRAGE_LAB_KEEP") // see README.md
+	h := newHarness(t, cmp.Or(kept, t.TempDir()))
 	if err := errors.Join(netns.Add("barrage-first"), netns.Delete("barrage-first")); err != nil { // iproute2 mounts the folder of namespaces on first use, and it stays until the next boot
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestLab(t *testing.T) {
 		})
 	}
 	h.step("up", func() { h.lab("up", "--regions", "eu,us,ap", "--nodes", "2") })
-	if t.Run("network and power", func(t *testing.T) { (&harness{t: t, state: h.state}).survives() }) {
+	if t.Run("network and power", func(t *testing.T) { newHarness(t, h.state).survives() }) {
 		testFleet(t, h.state, given)
 	}
 	if kept != "" || t.Failed() {
@@ -315,11 +315,14 @@ spec: {type: LoadBalancer, selector: {app: probe}, ports: [{port: 8080}]}
 const probePods = "/api/v1/namespaces/default/pods?labelSelector=app%3Dprobe"
 
 type harness struct {
-	t     *testing.T
-	state string
+	t       *testing.T
+	state   string
+	crashed chan struct{} // has a value after a background process has exited early; its receiver ends the test
 }
 
-func newHarness(t *testing.T) *harness { return &harness{t: t, state: t.TempDir()} }
+func newHarness(t *testing.T, state string) *harness {
+	return &harness{t: t, state: state, crashed: make(chan struct{}, 1)}
+}
 
 func (h *harness) regions() []string { return []string{"eu", "us", "ap"} }
 
@@ -462,10 +465,20 @@ func (h *harness) wait(what string, done func() bool) {
 
 func (h *harness) within(patience time.Duration, what string, done func() bool) {
 	h.t.Helper()
-	for end := time.Now().Add(patience); !done(); time.Sleep(200 * time.Millisecond) {
+	for end := time.Now().Add(patience); !done(); h.pause(200 * time.Millisecond) {
 		if time.Now().After(end) {
 			h.t.Fatalf("after %s still not: %s", patience, what)
 		}
+	}
+}
+
+// pause lets the lab run undisturbed for a while.
+func (h *harness) pause(d time.Duration) {
+	h.t.Helper()
+	select {
+	case <-h.crashed:
+		h.t.Fatal("a background process exited during this wait")
+	case <-time.After(d):
 	}
 }
 

@@ -10,8 +10,11 @@ import (
 	"testing"
 )
 
-// lastRelease is the commit of version 0.2.0.
-const lastRelease = "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6"
+// The last release and its commit.
+const (
+	lastVersion = "0.3.0"
+	lastRelease = "8ff0775b33f4ed45df21f73f73944e739902db0c"
+)
 
 // buildRelease builds the last release from the project's history, once.
 func buildRelease(t *testing.T, bin string) string {
@@ -29,17 +32,15 @@ mv "$2.part" "$2"`, lastRelease, t.TempDir(), program)
 	return program
 }
 
-// upgrades starts a fleet of one cluster with the last release's program, description and image.
-// Today's program then rolls out today's image. The cluster eu must be empty.
-func (f *fleet) upgrades() {
-	f.lab("power-off", "us") // the others would only take processor time
-	f.lab("power-off", "ap")
-	url := strings.TrimSpace(f.lab("repository", "released"))
-	f.sh("cd " + f.dir + " && git clone --quiet " + url + " released && cd released && mkdir fleet && " + f.released + " fleet init --name live | sed '/^regions:/,$d' > fleet/fleet.yaml")
-	f.changes = []string{small, version("0.2.0", f.pack(f.released, "0.2.0")), fmt.Sprintf(`
+// describeRelease describes a fleet of one cluster, starting from the last release's template.
+func (f *fleet) describeRelease(url, digest string) {
+	f.t.Helper()
+	f.sh("mkdir fleet && " + f.released + " fleet init --name live | sed '/^regions:/,$d' > fleet/fleet.yaml")
+	f.changes = []string{small, version(lastVersion, digest), fmt.Sprintf(`
 git: {url: %q, signers: fleet-signers}
 core: {survive: zone, storage_class: disk}
 edge: {keys: [{algorithm: EdDSA, pem: %q}]}
+predictor: {autoscaler: adapter}
 regions:
   - name: eu
     endpoints: ["wss://eu.example.com/v1/ws"]
@@ -47,6 +48,16 @@ regions:
 waves: [{regions: [eu], %s}]
 `, url, f.text(filepath.Join(f.dir, "keys/tokens.pub.pem")), gate)}
 	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
+}
+
+// upgrades starts a fleet of one cluster with the last release's program, description and image.
+// Today's program then rolls out today's image. The cluster eu must be empty.
+func (f *fleet) upgrades() {
+	f.lab("power-off", "us") // the others would only take processor time
+	f.lab("power-off", "ap")
+	url := strings.TrimSpace(f.lab("repository", "released"))
+	f.sh("cd " + f.dir + " && git clone --quiet " + url + " released && cd released")
+	f.describeRelease(url, f.pack(f.released, lastVersion))
 	old := strings.NewReplacer("barrage fleet", f.released+" fleet", " us-1", "", " ap-1", "")
 	for _, c := range f.commands {
 		if c.section == "4. Render it" || c.section == "5. Start it" {

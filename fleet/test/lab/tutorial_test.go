@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,7 +16,6 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/lab/netns"
-	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
 // A tutorial is a page of the documentation whose commands are run unchanged, section by
@@ -29,7 +29,9 @@ type tutorial struct {
 	dir      string            // the reader's directory
 	state    string            // the shell's state between two commands
 	env      []string
-	resolver string // the shell's resolv.conf; empty: the machine's
+	resolver string        // the shell's resolv.conf; empty: the machine's
+	network  string        // the shell's network namespace; empty: the machine's
+	crashes  chan struct{} // the harness's crashed
 }
 
 type typed struct{ section, text string }
@@ -86,26 +88,6 @@ func (u *tutorial) follow(section string) string {
 	return out.String()
 }
 
-// serve runs a command until the test ends. It returns when the command has printed something.
-func (u *tutorial) serve(command string) (output func() string) {
-	u.t.Helper()
-	log := filepath.Join(u.t.TempDir(), "log")
-	cmd, _ := u.shell(fmt.Sprintf("exec &> %q; exec %s", log, u.names.Replace(command)))
-	if err := netns.Do(plan.World, cmd.Start); err != nil {
-		u.t.Fatal(err)
-	}
-	output = func() string {
-		b, _ := os.ReadFile(log) // the shell may not have created it yet
-		return string(b)
-	}
-	u.t.Cleanup(func() {
-		_ = cmd.Wait() // the end of the test kills it
-		u.t.Logf("$ %s &\n%s", command, indent(output()))
-	})
-	(&harness{t: u.t}).wait("output of "+command, func() bool { return output() != "" })
-	return output
-}
-
 // where is the folder that the reader's shell is in.
 func (u *tutorial) where() string {
 	b, err := os.ReadFile(filepath.Join(u.state, "dir"))
@@ -141,22 +123,31 @@ const commandLimit = 11 * time.Minute
 func (u *tutorial) try(command string) (string, error) {
 	began := time.Now()
 	command = u.names.Replace(command)
-	cmd, out := u.shell(command)
-	if err := netns.Do(plan.World, cmd.Start); err != nil {
-		return "", err
+	var out bytes.Buffer
+	cmd := u.shell(command, &out)
+	hung := time.AfterFunc(commandLimit, func() { _ = cmd.Cancel() }) // Wait reports it
+	defer hung.Stop()
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	var err error
+	select {
+	case err = <-exited:
+	case <-u.crashes:
+		_ = cmd.Cancel()
+		<-exited
+		u.t.Fatalf("a background process exited during\n$ %s\n%s", command, indent(out.String()))
 	}
-	hung := time.AfterFunc(commandLimit, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }) // Wait reports it
-	err := cmd.Wait()
-	hung.Stop()
 	first, _, _ := strings.Cut(command, "\n")
 	u.t.Logf("%6.1f s  $ %s\n%s", time.Since(began).Seconds(), first, indent(out.String()))
 	return out.String(), err
 }
 
-// shell returns the reader's shell in the state after the last command, and its output.
-func (u *tutorial) shell(command string) (*exec.Cmd, *bytes.Buffer) {
+// shell starts a command in the state that the last one left. The variables are saved by
+// a rename, because a task may be reading them.
+func (u *tutorial) shell(command string, out io.Writer) *exec.Cmd {
+	u.t.Helper()
 	script := fmt.Sprintf(`[ ! -f %[1]q/env ] || . %[1]q/env; cd %[2]q
-trap 'code=$?; export -p > %[1]q/env; pwd > %[1]q/dir; exit $code' EXIT
+trap 'code=$?; export -p > %[1]q/env.$$; mv %[1]q/env.$$ %[1]q/env; pwd > %[1]q/dir; exit $code' EXIT
 set -eo pipefail
 %[3]s`, u.state, u.where(), command)
 	private := syscall.SysProcAttr{Setpgid: true}
@@ -169,9 +160,15 @@ set -eo pipefail
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // with its children
 	cmd.Env = append(os.Environ(), u.env...)
 	cmd.Dir = u.dir
-	var out bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	return cmd, &out
+	cmd.Stdout, cmd.Stderr = out, out
+	start := cmd.Start
+	if u.network != "" {
+		start = func() error { return netns.Do(u.network, cmd.Start) }
+	}
+	if err := start(); err != nil {
+		u.t.Fatal(err)
+	}
+	return cmd
 }
 
 // indent shows the end of what a command printed.

@@ -1,0 +1,53 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// These tests check the descriptions of late sections in seconds, without clusters.
+
+var someDigest = "sha256:" + strings.Repeat("ab", 32)
+
+// withKeys returns an operator without clusters, who has created the keys of the fleet guide.
+func withKeys(t *testing.T) *fleet {
+	t.Helper()
+	if os.Getenv("BARRAGE_LAB") == "" {
+		t.Skip("needs bin/barrage and BARRAGE_LAB=1")
+	}
+	root, err := filepath.Abs("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := withoutLab(t)
+	f.root, f.commands, f.env = root, readTutorial(t, fleetGuide), []string{"PATH=" + root + "/bin:" + os.Getenv("PATH")}
+	f.follow("2. Keys")
+	return f
+}
+
+func TestRenderedPredictorMayReachPrometheus(t *testing.T) {
+	f := withKeys(t)
+	f.sh(f.command("mkdir fleet"))
+	f.changes = []string{f.printed("3. Describe it"), version("1.0.0", someDigest), small, inTheLab, f.printed("Predictive scaling"), secondDescription}
+	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
+	config, policy := f.renderPredictor()
+	_, port, _ := strings.Cut(prometheusAddress, ":")
+	if !strings.Contains(config, prometheusAddress) || !strings.Contains(policy, "port: "+port+"\n") {
+		t.Errorf("want %s in the configuration, and its port in the policy:\n%s\n%s", prometheusAddress, config, policy)
+	}
+}
+
+func TestRenderedReleaseServesExternalMetrics(t *testing.T) {
+	f := withKeys(t)
+	f.released = buildRelease(t, filepath.Join(f.root, "bin"))
+	f.describeRelease("https://git.example.com/released.git", someDigest)
+	for _, program := range []string{f.released, "barrage"} {
+		dir := t.TempDir()
+		f.sh(program + " fleet render fleet/fleet.yaml --out " + dir)
+		f.sh("grep -r 'kind: APIService' " + dir + "/clusters/eu/eu-1/predictor")
+	}
+}
