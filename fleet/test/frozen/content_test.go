@@ -1,0 +1,88 @@
+package frozen
+
+import (
+	"fmt"
+	"path/filepath"
+)
+
+// The rooms that all frozen releases have.
+var (
+	chats  = []string{"live:1", "live:2", "live:3", "live:moved", "live:tail"}
+	tracks = []string{"video:moved", "video:tail"}
+)
+
+// heldText stays in the review queue of every chat.
+const heldText = "see https://waiting.test/page"
+
+// populate writes what the node has in its store: it is restarted afterwards.
+func populate(c client, operatorDir string) {
+	c.run("room policy set testdata/input/policies-before-move.yaml")
+	c.run("filter push testdata/input/words.list --key", filepath.Join(operatorDir, "filter.key"))
+	c.run("webhook set shop --off maintenance --rooms live:* --events message.*", c.edge+"/hook")
+	c.run("event set quiz --start 20:00 --end 21:30 --days mon-fri --timezone UTC --size 30000")
+	c.run("room ban live:* troll --reason everywhere")
+	for _, room := range chats[:len(chats)-1] {
+		populateChat(c, room)
+	}
+	populateTrack(c, "video:moved")
+	for i := range 5 {
+		c.publish("trimmed", fmt.Sprint("message ", i+1))
+	}
+	c.member("gone").publish("trimmed", "erase me")
+	c.run("room erase gone")
+
+	c.run("placement split 1")
+	c.run("placement add archive --home local --survive zone --voters all")
+	c.run("room policy set testdata/input/policies.yaml")
+	c.run("placement show archive --wait")
+}
+
+// populateTail writes what the node must replay from its log: it is killed afterwards.
+func populateTail(c client) {
+	populateChat(c, "live:tail")
+	populateTrack(c, "video:tail")
+}
+
+func populateChat(c client, room string) {
+	ann, path := c.member("ann"), "/v1/rooms/"+room
+	pinned := ann.publish(room, "welcome to "+room+" 🎉")
+	c.send("POST "+path+"/messages", `{"kind": "paid", "text": "go!", "data": "AAEC/w==", "as": "sue", "name": "Sue", "key": "order-1"}`)
+	c.run(fmt.Sprintf("room retract %s %d --reason mistake", room, ann.publish(room, "wrong chat")))
+	c.member("eve").publish(room, "buy coins")
+	c.run("room ban " + room + " eve --purge --reason spam")
+	c.run("room mute " + room + " max --for 12h --reason shouting")
+
+	for _, action := range []string{"approve", "deny"} {
+		ann.publishFails(room, "see https://"+action+".test/page", "held")
+		c.decideOldest(room, action)
+	}
+	ann.publishFails(room, heldText, "held")
+	reported := c.member("bob").publish(room, "this is boring")
+	ann.send("POST "+path+"/moderation", fmt.Sprintf(`{"action": "report", "seq": %d, "reason": "rude"}`, reported))
+
+	c.send("PATCH "+path+"/settings", fmt.Sprintf(`{"writers": "tags", "tags": ["subscriber"], "moderators": ["mo"], "pinned": %d,
+		"slow_mode_ms": 2000, "words": ["spoiler"], "spam": [{"rule": "capitals", "action": "mask"}], "data": "e30="}`, pinned))
+}
+
+func populateTrack(c client, track string) {
+	c.importComments(track)
+	c.run("room retract " + track + " 3")
+}
+
+// queries returns the commands and requests whose responses are frozen with the data.
+func queries() []string {
+	all := []string{
+		"room list", "room policy show", "room audit", "room sanctions live:*", "room history trimmed",
+		"placement list", "filter status", "webhook list", "event list",
+	}
+	for _, room := range chats {
+		all = append(all, "room audit --room "+room)
+		for _, part := range []string{"messages", "settings", "sanctions", "review", "review?state=decided"} {
+			all = append(all, "GET /v1/rooms/"+room+"/"+part)
+		}
+	}
+	for _, track := range tracks {
+		all = append(all, "GET /v1/rooms/"+track+"/messages", "GET /v1/tracks/"+track+"/comments", "GET /v1/tracks/"+track+"/counts")
+	}
+	return all
+}
