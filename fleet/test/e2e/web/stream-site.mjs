@@ -160,7 +160,11 @@ try {
 
   await step("a link waits for a moderator, who approves it", async () => {
     await say(sue, markup("The route: https://maps.test/any"));
-    await line(sue, "Waiting for a moderator").waitFor();
+    const held = line(sue, "Waiting for a moderator");
+    await held.waitFor();
+    const [text, note] = await Promise.all(["p", "small"].map((part) => held.locator(part).boundingBox()));
+    assert.equal(text.width, note.width, "a held message has a row of its own, as wide as its note");
+    await picture(sue, "site-held-desktop");
     await press(queued(mia, markup("The route: https://maps.test/any")), "Approve");
     await line(vic, "maps.test").locator(".badge.subscriber").waitFor();
     await gone(line(sue, "Waiting for a moderator"));
