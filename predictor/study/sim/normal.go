@@ -6,8 +6,8 @@ import (
 )
 
 // noise returns the same numbers as numpy.random.default_rng(seed).standard_normal(), so
-// that the traces are the same as in the reference program, whose results are in
-// autoscale_baselines.json of the public data (package shared). It consists of a
+// that generated traces match those behind autoscale_baselines.json, which
+// docs/results/predictor.md describes and package public reads. It consists of a
 // SeedSequence, PCG64 (O'Neill 2014, XSL-RR, 128 bits of state) and the ziggurat of
 // Marsaglia and Tsang (2000) with 256 layers.
 type noise struct {
