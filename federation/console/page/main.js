@@ -1,3 +1,5 @@
+// Code generated from federation/console/web by "make gen". DO NOT EDIT.
+
 // session.ts
 var KEY = "barrage-admin-token";
 var ROLES = ["viewer", "moderator", "operator", "admin"];

@@ -1,3 +1,5 @@
+// Code generated from fleet/dev/web by "make gen". DO NOT EDIT.
+
 // main.ts
 import { createClient } from "/sdk/barrage.js";
 

@@ -12,7 +12,8 @@ trap 'rm -f "$fresh"' EXIT
 for entry in fleet/dev/main federation/console/main; do
 	part=${entry%/*} name=${entry##*/}
 	cd "../../../$part/web"
-	"$tools/esbuild" "$name.ts" --bundle --format=esm --target=es2022 --charset=utf8 --external:/sdk/barrage.js --log-level=warning >"$fresh"
+	"$tools/esbuild" "$name.ts" --bundle --format=esm --target=es2022 --charset=utf8 --external:/sdk/barrage.js --log-level=warning \
+		--banner:js="// Code generated from $part/web by \"make gen\". DO NOT EDIT." >"$fresh"
 	if [ "${1:-}" = --check ]; then
 		"$tools/tsc" -p .
 		cmp -s "$fresh" "../page/$name.js" || { echo "$part/page/$name.js is stale; run: make gen" >&2; exit 1; }
