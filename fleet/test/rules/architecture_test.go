@@ -131,6 +131,9 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 			if may, is := light[p.folder()]; is && ours(path) && !slices.Contains(may, folderOf(path)) {
 				t.Errorf("%s imports %s, so every application that uses it would too", p.folder(), folderOf(path))
 			}
+			if within(folderOf(path), "fleet/test/rig") && !within(p.folder(), "fleet/test") && p.folder() != "fleet/bench/suite" {
+				t.Errorf("%s imports %s, which is only for tests and benchmarks", p.folder(), folderOf(path))
+			}
 		}
 	}
 }
