@@ -36,9 +36,9 @@ type webCrowd struct {
 
 // A webCrowdLine is one line of the script's output: periodic message counts, or an answer.
 type webCrowdLine struct {
-	Node, Page, Sent int
-	Quiet, Written   bool
-	Behind           []string
+	Node, Page, Sent        int
+	Started, Quiet, Written bool
+	Behind                  []string
 }
 
 type webCrowdMember struct {
@@ -102,6 +102,7 @@ func startWebCrowd(t *testing.T, l *rig.Load, n int, pause time.Duration) *webCr
 		"members": members("node"), "pages": members("page"), "pause": pause.Milliseconds(), "seed": uint32(l.Options.Seed),
 		"begin": beginOf(t, l),
 	})
+	c.answer(t) // the browser has started, which must not count against the timeout of progress
 	return c
 }
 
@@ -140,7 +141,7 @@ func (c *webCrowd) read(out io.Reader) {
 		if json.Unmarshal(lines.Bytes(), &line) != nil {
 			continue // not ours: a warning of the runtime
 		}
-		if line.Quiet || line.Written {
+		if line.Started || line.Quiet || line.Written {
 			c.lines <- line
 			continue
 		}

@@ -10,8 +10,12 @@ assert.ok(url, "usage: node page.mjs URL");
 const browser = await launch("--disable-quic");
 try {
   const errors = [];
-  // The page is animated and drawn in software, so a small window saves CPU time.
+  // The page is animated and drawn in software, so a small window and few frames save CPU time.
   const context = await browser.newContext({ viewport: { width: 400, height: 600 }, reducedMotion: "reduce" });
+  await context.addInitScript(() => {
+    window.requestAnimationFrame = (draw) => setTimeout(() => draw(performance.now()), 500);
+  });
+  context.setDefaultTimeout(120_000); // other tests keep the CPUs busy
   await confine(context, url, errors);
   const open = async (name) => {
     const page = await context.newPage();

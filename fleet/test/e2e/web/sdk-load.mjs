@@ -58,6 +58,7 @@ await page.evaluate(
   },
   { module, start, options: { ...options, members: pages, seed: options.seed + 1 } },
 );
+answer({ started: true });
 
 const timer = setInterval(async () => {
   const there = await page.evaluate(() => window.crowd.counts());
