@@ -33,8 +33,7 @@ func TestPathsOnPagesExist(t *testing.T) {
 }
 
 func TestTestsOnPagesExist(t *testing.T) {
-	// The names of whole groups of tests.
-	exists := map[string]bool{"TestLong": true, "TestFull": true}
+	exists := map[string]bool{}
 	for _, file := range sourceFiles(t) {
 		if strings.HasSuffix(file, "_test.go") {
 			for _, f := range testFunc.FindAllStringSubmatch(readText(t, file), -1) {
