@@ -58,7 +58,7 @@ gen: .lint-system .npm ## regenerate code from the schemas, and the bundles of t
 help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
 
-##@ What CI runs (PKG=./core/... selects packages)
+##@ What CI runs (PKG=./core/... limits one tier to some packages)
 .PHONY: test-all test-slow test-long test-race test-upgrade
 
 test-all: test lint test-slow test-long test-race test-upgrade .faults ## test, lint, the four below, and two seeds of test-faults
@@ -100,8 +100,9 @@ test-faults: .faults-system .test-build ## random faults, 40 s for each of SEEDS
 test-model: bin/barrage ## pages and a back end against a model, for each of SEEDS; SHRINK=1 shortens failures
 	BARRAGE=bin/barrage BARRAGE_SEEDS="$(SEEDS)" BARRAGE_SHRINK="$(SHRINK)" node --no-warnings --experimental-websocket $(WEB)/model/main.mjs
 
-test-full: .all-tools ## the full-size variants of tests, which are too long for CI
+test-full: .all-tools ## the full-size variants of tests, which are too long for CI, and the end-to-end benchmarks
 	.ci/test full -count=1 -p 1 -timeout 60m
+	go test -run '^$$' -bench . -benchtime 1x -timeout 60m ./fleet/test/e2e
 
 test-soak: .test-build ## look for leaks while users, rooms and edges come and go for MINUTES
 	.ci/test soak -count=1 -timeout 0 -soak-minutes "$(or $(MINUTES),0)"

@@ -94,7 +94,7 @@ func TestPageDeliversAMessage(t *testing.T) {
 }
 
 // TestBrowser drives the page with Chromium, and the SDK over WebTransport. With BARRAGE_SCREENSHOT it also
-// writes the README's picture there.
+// saves a screenshot in that file.
 func TestBrowser(t *testing.T) {
 	need.Tier(t, need.Slow)
 	node := browser(t)
