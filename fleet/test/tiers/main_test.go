@@ -44,6 +44,14 @@ func TestRunSelectsByDeclaration(t *testing.T) {
 	}
 }
 
+func TestQuickCompilesPackagesWithoutTests(t *testing.T) {
+	var out strings.Builder
+	err := run(t.Context(), []string{"-packages", "./testdata/plain ./testdata/broken", "quick"}, &out)
+	if err == nil || !strings.Contains(out.String(), "undefined") {
+		t.Errorf("got %v, want a build error\n%s", err, &out)
+	}
+}
+
 func TestRunRejectsEmptySelection(t *testing.T) {
 	for tier, want := range map[string]string{"slwo": `unknown tier "slwo"`, "": "unknown tier", "soak": "no test in"} {
 		if _, err := results(t, tier); err == nil || !strings.Contains(err.Error(), want) {

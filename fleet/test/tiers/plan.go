@@ -19,16 +19,19 @@ import (
 type plan struct {
 	tiers    []need.TierName
 	race     bool
+	packages []string
 	selected []test          // in the order of their packages
 	skipped  map[testID]bool // tests of other tiers, which skip themselves
 }
 
 func newPlan(packages []*pkg, tiers []need.TierName, race bool) *plan {
 	p := &plan{tiers: tiers, race: race, skipped: map[testID]bool{}}
+	compileAll := !race && slices.Contains(tiers, need.Quick) // so that make test finds every build error
 	for _, pkg := range packages {
 		if race && (!pkg.concurrent || pkg.noRace) {
 			continue
 		}
+		before := len(p.selected)
 		for _, t := range pkg.tests {
 			if slices.Contains(tiers, t.tier) {
 				p.selected = append(p.selected, t)
@@ -36,15 +39,17 @@ func newPlan(packages []*pkg, tiers []need.TierName, race bool) *plan {
 				p.skipped[t.testID] = true
 			}
 		}
+		if compileAll || len(p.selected) > before {
+			p.packages = append(p.packages, pkg.path)
+		}
 	}
 	return p
 }
 
 // command returns the go test command. The flags come last, so they override those of the plan.
 func (p *plan) command(ctx context.Context, flags []string) *exec.Cmd {
-	var packages, names, tiers []string
+	var names, tiers []string
 	for _, t := range p.selected {
-		packages = append(packages, t.Package)
 		names = append(names, t.Test)
 	}
 	for _, tier := range p.tiers {
@@ -59,7 +64,7 @@ func (p *plan) command(ctx context.Context, flags []string) *exec.Cmd {
 	if !slices.Contains(p.tiers, need.Quick) { // quick tests never skip themselves
 		cmd.Args = append(cmd.Args, "-run", "^("+strings.Join(names, "|")+")$")
 	}
-	cmd.Args = slices.Concat(cmd.Args, slices.Compact(packages), flags)
+	cmd.Args = slices.Concat(cmd.Args, p.packages, flags)
 	return cmd
 }
 

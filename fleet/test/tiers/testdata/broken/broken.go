@@ -1,0 +1,4 @@
+// Package broken has no tests, and does not compile.
+package broken
+
+var _ = undefined
