@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	lastRelease = "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6"
+	lastRelease = "8ff0775b33f4ed45df21f73f73944e739902db0c"
 	bunFolder   = "fleet/bench/peers/uwebsockets"
 )
 
@@ -35,7 +35,7 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 		steps = append(steps,
 			[]string{"git", "archive", "--prefix", "source/", "--output", archive, lastRelease},
 			[]string{"tar", "-C", work, "-xf", archive},
-			[]string{"go", "-C", filepath.Join(work, "source"), "build", "-buildvcs=false", "-o", o.released, "./federation/dev/trial"})
+			[]string{"go", "-C", filepath.Join(work, "source"), "build", "-buildvcs=false", "-tags=grpcnotrace,devonly", "-o", o.released, "."})
 	}
 	for _, step := range steps {
 		cmd := exec.CommandContext(ctx, step[0], step[1:]...)

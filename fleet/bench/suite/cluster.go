@@ -64,11 +64,12 @@ func (s *suite) startCluster(ctx context.Context, on setup) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	c := &cluster{setup: on, scope: &rig.Scope{Dir: s.work, Log: s.stderr}}
+	//nolint:contextcheck // t carries ctx
 	err := c.scope.Do(ctx, func(t rig.T) {
 		c.Cluster = rig.NewCluster(t, program)
 		c.Env = limitCPUs(on.processors)
 		c.startCores(t)
-		c.SetPolicies(t, on.policies()...)
+		c.SetPolicies(t, benchPolicies()...)
 		rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
 		c.startEdges(t, s.webTLS())
 	})

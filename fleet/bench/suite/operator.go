@@ -54,18 +54,14 @@ func (c *cluster) hasRooms(ctx context.Context, node, want int) error {
 // roomsWithWindow is the prefix of the rooms whose policy has this flush_window.
 func roomsWithWindow(window string) string { return "window-" + window + "-" }
 
-// policies raise the limits that a benchmark would reach. All other settings are the
+// benchPolicies raise the limits that a benchmark would reach. All other settings are the
 // defaults.
-func (s setup) policies() []*rpc.Policy {
+func benchPolicies() []*rpc.Policy {
 	open := func(prefix, window string) *rpc.Policy {
 		return &rpc.Policy{
 			Pattern: prefix + "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000, FlushWindow: window,
 			RetainMessages: 1_000_000, RetainBytes: 1 << 30, // what one load sends, to be read back
 		}
 	}
-	policies := []*rpc.Policy{open("bench-", "")}
-	if !s.released {
-		policies = append(policies, open(roomsWithWindow("off"), "off"), open(roomsWithWindow("short"), "short"))
-	}
-	return policies
+	return []*rpc.Policy{open("bench-", ""), open(roomsWithWindow("off"), "off"), open(roomsWithWindow("short"), "short")}
 }
