@@ -43,7 +43,7 @@ check: .npm $(LINT) $(GOTESTSUM) ## formatters, linters on what has changed, and
 
 lint: .lint-system .npm $(LINT) $(ACTIONLINT) $(GOTESTSUM) ## formatters, linters, type checkers, and whether generated code is current
 	.ci/lint $(LINT) all
-	.ci/test lint -count=1 -timeout 60m
+	PKG= .ci/test lint -count=1 -timeout 60m
 	.ci/protos --check
 	$(SDK)/node_modules/.bin/biome check
 	npm --prefix $(SDK) run typecheck
@@ -78,7 +78,7 @@ test-race: .race-system .all-tools ## the quick and slow tests, shuffled, under 
 	@.ci/test -race quick,slow $(RACE_FLAGS) -shuffle=on -timeout 20m
 
 test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under load, and roll them back
-	.ci/test upgrade -count=1 -parallel 3 -timeout 20m
+	PKG= .ci/test upgrade -count=1 -parallel 3 -timeout 20m
 
 ##@ Longer proofs
 .PHONY: test-faults test-model test-full test-soak test-history test-series test-texts fuzz bench
@@ -185,7 +185,7 @@ endif
 # These two seeds have a damaged node that must not vote, a bridge, partitions and a wrong clock.
 .faults: .all-tools
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
-	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" .ci/test faults -count=1 -timeout 25m
+	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
 
 # CI compiles for test-race while other tests wait.
 .race-build: .race-system
