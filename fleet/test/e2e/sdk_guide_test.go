@@ -54,7 +54,7 @@ func buildSDK(t *testing.T) {
 }
 
 var buildSDKOnce = sync.OnceValue(func() error {
-	out, err := exec.Command("npm", "--prefix", sdkDir, "run", "build").CombinedOutput() //nolint:noctx // shared by all tests
+	out, err := exec.Command("npm", "--prefix", sdkDir, "run", "build").CombinedOutput()
 	return commandError(string(out), err)
 })
 

@@ -134,8 +134,8 @@ func (u *tutorial) try(command string) (string, error) {
 	case err = <-exited:
 	case <-u.crashes:
 		_ = cmd.Cancel()
-		<-exited
-		u.t.Fatalf("a background process exited during\n$ %s\n%s", command, indent(out.String()))
+		err = <-exited
+		u.t.Fatalf("a background process exited, so this command was stopped (%v):\n$ %s\n%s", err, command, indent(out.String()))
 	}
 	first, _, _ := strings.Cut(command, "\n")
 	u.t.Logf("%6.1f s  $ %s\n%s", time.Since(began).Seconds(), first, indent(out.String()))
