@@ -155,9 +155,6 @@ func TestWhatGitSays(t *testing.T) {
 // signer makes a new SSH key. Its public key is in a file beside it.
 func signer(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: runs ssh-keygen")
-	}
 	need.Program(t, "ssh-keygen")
 	key := filepath.Join(t.TempDir(), "key")
 	if out, err := exec.CommandContext(t.Context(), "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).CombinedOutput(); err != nil {
@@ -168,6 +165,7 @@ func signer(t *testing.T) string {
 
 // Commits are signed by the given key, and verified as Flux would do it.
 func TestCommitsAreSigned(t *testing.T) {
+	need.Tier(t, need.Slow)
 	key := signer(t)
 	url := remote(t)
 	public, err := os.ReadFile(key + ".pub")

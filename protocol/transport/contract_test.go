@@ -296,6 +296,7 @@ func TestATrickledFrameIsClosed(t *testing.T) {
 }
 
 func TestAnIdleClientIsNotClosed(t *testing.T) {
+	need.Tier(t, need.Slow)
 	everyTransportAtOnce(t, Options{HandshakeTimeout: safeLimit, FrameTimeout: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		for i := range uint64(2) {

@@ -68,6 +68,7 @@ func idleWork(c *cluster) (entries float64, allocatedKB int) {
 }
 
 func TestARoomThatCoreHasDroppedCausesNoTraffic(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.setPolicies(&rpc.Policy{Pattern: "*", IdleMs: 1000})

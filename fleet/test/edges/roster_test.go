@@ -6,12 +6,14 @@ import (
 
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // Core keeps names again only at half the limit, and has forgotten even those of edges where nothing has changed.
 func TestARoomThatShrinksGetsItsNamesBack(t *testing.T) {
+	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.setPolicies(&rpc.Policy{Pattern: "*", RosterLimit: 10})

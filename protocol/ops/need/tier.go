@@ -15,7 +15,7 @@ type TierName string
 
 // The tiers. docs/internals/development.md says which target runs each.
 const (
-	Quick   TierName = "quick"   // every test that declares no tier: about a second at most
+	Quick   TierName = "quick"   // every test that declares no tier: a few seconds at most
 	Smoke   TierName = "smoke"   // the few tests on real processes that every change waits for
 	Slow    TierName = "slow"    // takes seconds, or needs root or a program that make test does not install
 	Long    TierName = "long"    // takes too long for the race detector
