@@ -162,6 +162,21 @@ func TestNewEpochUnderMembers(t *testing.T) {
 	})
 }
 
+// A restore gives a room a new epoch, and fewer messages than the edge has seen.
+func TestJoinAfterNewEpochWithShorterHistory(t *testing.T) {
+	core := startCore(t)
+	core.Append("lobby", texts(4)...)
+	e := startEdge(t, core)
+	ann := enter(t, e, "tcp", "ann")
+	ann.join("lobby")
+	core.Renew("lobby")
+	core.Append("lobby", "restored")
+	ann.wait("message of the new epoch", func(f *wire.ServerFrame) bool { return len(f.GetBatch().GetMessages()) == 1 })
+	if j := enter(t, e, "tcp", "bob").join("lobby"); j.GetHead() != 1 {
+		t.Errorf("joined %v, want head 1", j)
+	}
+}
+
 func TestSlowReaderIsBroughtOnWithoutGapAndSlowsNobody(t *testing.T) {
 	skipIfShort(t, "sends megabytes")
 	t.Parallel()

@@ -46,7 +46,7 @@ type Room struct {
 	groups   []*memberGroup
 	waiters  []*Member // joins that wait for the feed
 	since    time.Time // when the first of them started to wait
-	joinHead uint64    // the room's head when the feed started: joins wait until the tail has reached it
+	joinHead uint64    // the room's head when the tail started: joins wait until the tail has reached it
 
 	earlier earlier
 
@@ -98,6 +98,9 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	if begin || r.epoch != s.GetEpoch() || s.GetStart() > r.tail.head {
 		r.epoch = s.GetEpoch()
 		r.restartTail(s.GetStart())
+		// The blocks up to the head follow immediately. Joins wait for them, so that the tail
+		// can answer requests for recent messages and resumes.
+		r.joinHead = s.GetHead()
 	}
 	r.live, r.dropped = true, false
 	if !begin && r.members != s.GetMembers() { // changed while the feed was disconnected; no update follows
@@ -111,11 +114,6 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	settings := r.settings.Swap(NewSettings(s.GetSettings())) // whatever their version: core may have been restored
 	before := r.choosePolicy(s.GetPolicy())
 	r.scheduleReactions()
-	// The blocks up to the head follow immediately. Joins wait for them, so that the tail
-	// can answer requests for recent messages and resumes.
-	if begin {
-		r.joinHead = s.GetHead()
-	}
 	waiters := r.ready()
 	if r.sweep && r.count > 0 {
 		r.queueFlush()
