@@ -137,12 +137,15 @@ func (c *Client) results(r *rpc.ProposalResults) {
 	}
 	answers, fresh := l.results(r, time.Now())
 	more, held, presence := len(l.queue) > l.sent, len(l.held) > 0, l.morePresence
+	unsure := l.lease.mayHaveExpired(c.cfg.TTL)
 	c.mu.Unlock()
 	if more {
 		c.signal()
 	}
 	if fresh {
-		c.markShardRooms(r.GetShard())
+		c.markShardRooms(r.GetShard(), func(rr *roomRoster) { rr.full = true })
+	} else if unsure {
+		c.markShardRooms(r.GetShard(), (*roomRoster).restate)
 	}
 	for _, a := range answers {
 		if code := protocol.Code(a.result.GetCode()); code != protocol.OK {

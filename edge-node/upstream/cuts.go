@@ -97,6 +97,7 @@ func (c *Client) dealAgain(state *rpc.ControlState, now time.Time) {
 func (l *lane) child(shard uint32, now time.Time) *lane {
 	child := newLane(shard, now)
 	child.generation, child.time, child.reactions.cumulative = l.generation, l.time, l.reactions.cumulative
+	child.lease = l.lease
 	return child
 }
 

@@ -104,6 +104,7 @@ type lane struct {
 	resumeAt   time.Time // if not open: when the next generation may start
 	stalled    time.Time // if not open: since when
 	time       shardTime
+	lease      laneLease
 	reactions  laneReactions
 	// held has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
@@ -226,6 +227,9 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 		if o.publish.Trace != nil {
 			p.Traces = append(p.Traces, o.traced(p.GetFirst()+uint64(i), now))
 		}
+		if o.kind == opLease {
+			l.lease.sent(now, p.GetFirst() == 1 && i == 0)
+		}
 		o.tried = true
 		p.Commands = rpc.AppendCommand(p.Commands, o.data)
 		if due := o.due(); !due.IsZero() {
@@ -271,6 +275,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 		switch o.kind {
 		case opLease:
 			fresh = fresh || res.GetSeq() == 1
+			l.lease.confirmed(now)
 		case opPresence:
 			l.presence -= len(o.data) + opOverhead
 		case opReact:

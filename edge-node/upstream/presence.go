@@ -227,14 +227,13 @@ func (c *Client) markAllRooms() {
 	c.queuePresence()
 }
 
-// markShardRooms marks all rooms of a shard that does not know this edge, so that all
-// their members are sent.
-func (c *Client) markShardRooms(shard uint32) {
+// markShardRooms calls resend for each room of a shard that may not know this edge, and queues the result.
+func (c *Client) markShardRooms(shard uint32, resend func(*roomRoster)) {
 	r := &c.roster
 	r.mu.Lock()
 	for name, rr := range r.rooms {
 		if s, ok := c.shard(name); ok && s == shard {
-			rr.full = true
+			resend(rr)
 			r.mark(shard, rr)
 		}
 	}

@@ -192,3 +192,49 @@ func TestNothingPilesUpWhileCoreIsAway(t *testing.T) {
 		t.Errorf("the sizes are %v", got)
 	}
 }
+
+// A shard reports only once that it has forgotten a lane: in the response to the lease that creates the lane again.
+func TestMembersAreResentAfterLostLeaseResponse(t *testing.T) {
+	const ttl = 15 * time.Second
+	for name, tt := range map[string]struct {
+		outage time.Duration
+		lost   bool
+		want   string
+	}{
+		"long outage, response lost":     {ttl, true, "1 ann=1"},
+		"long outage, response received": {ttl, false, ""},
+		"election, response lost":        {2 * time.Second, true, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &Client{cfg: Config{TTL: ttl, Hold: time.Hour}, lanes: map[uint32]*lane{}}
+				c.roster.init()
+				c.link.Store(&link{})
+				c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
+				c.Enter("lobby", "ann", "", nil)
+				l := c.lanes[1]
+				respond := func() {
+					p, _ := l.take(time.Now())
+					c.results(&rpc.ProposalResults{Shard: 1, Generation: p.GetGeneration(), First: p.GetFirst(), Results: make([]*rpc.Result, l.sent)})
+				}
+				respond()
+
+				time.Sleep(tt.outage)
+				if tt.lost {
+					l.restart(c.lease(), time.Now())
+					l.take(time.Now())
+				}
+				l.restart(c.lease(), time.Now())
+				respond()
+
+				got := ""
+				for _, o := range l.queue {
+					got += say(decode(o.data).GetPresence().GetRooms()[0])
+				}
+				if got != tt.want {
+					t.Errorf("the edge sends the members %q, want %q", got, tt.want)
+				}
+			})
+		})
+	}
+}

@@ -79,8 +79,14 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 		})
 	}
 	allKnow(n + 1)
-	await.True(t, "all edges have the room", func() bool {
-		return c.members() == uint64(n) && !slices.ContainsFunc(feeds, func(f *countingFeed) bool { return f.epoch.Load() == 0 })
+	await.True(t, "all edges have the room's feed", func() bool {
+		return !slices.ContainsFunc(feeds, func(f *countingFeed) bool { return f.epoch.Load() == 0 })
+	})
+	await.Success(t, "the room has a member from each edge", func() error {
+		if members := c.members(); members != uint64(n) {
+return fmt.Errorf("it has %d, want %d", members, n)
+		}
+		return nil
 	})
 
 	began := time.Now()
