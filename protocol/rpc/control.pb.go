@@ -153,6 +153,7 @@ type ControlCommand struct {
 	//	*ControlCommand_PutEdge
 	//	*ControlCommand_RemoveEdge
 	//	*ControlCommand_Tick
+	//	*ControlCommand_RecoveryStep
 	//	*ControlCommand_PutChunk
 	//	*ControlCommand_PutFilter
 	//	*ControlCommand_RemoveFilter
@@ -279,6 +280,15 @@ func (x *ControlCommand) GetTick() *ControlTick {
 	if x != nil {
 		if x, ok := x.Op.(*ControlCommand_Tick); ok {
 			return x.Tick
+		}
+	}
+	return nil
+}
+
+func (x *ControlCommand) GetRecoveryStep() *RecoveryStep {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_RecoveryStep); ok {
+			return x.RecoveryStep
 		}
 	}
 	return nil
@@ -487,6 +497,10 @@ type ControlCommand_Tick struct {
 	Tick *ControlTick `protobuf:"bytes,8,opt,name=tick,proto3,oneof"`
 }
 
+type ControlCommand_RecoveryStep struct {
+	RecoveryStep *RecoveryStep `protobuf:"bytes,55,opt,name=recovery_step,json=recoveryStep,proto3,oneof"` // from level 4 on
+}
+
 type ControlCommand_PutChunk struct {
 	PutChunk *PutChunk `protobuf:"bytes,9,opt,name=put_chunk,json=putChunk,proto3,oneof"`
 }
@@ -578,6 +592,8 @@ func (*ControlCommand_PutEdge) isControlCommand_Op() {}
 func (*ControlCommand_RemoveEdge) isControlCommand_Op() {}
 
 func (*ControlCommand_Tick) isControlCommand_Op() {}
+
+func (*ControlCommand_RecoveryStep) isControlCommand_Op() {}
 
 func (*ControlCommand_PutChunk) isControlCommand_Op() {}
 
@@ -1183,6 +1199,7 @@ func (x *PutNode) GetNode() *Node {
 type RemoveNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Lost          bool                   `protobuf:"varint,55,opt,name=lost,proto3" json:"lost,omitempty"` // only in a request: its data is gone for good, so it may leave room shards that have no quorum
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1222,6 +1239,13 @@ func (x *RemoveNode) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *RemoveNode) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 // PutPolicies replaces the policy table if expect is its version (compare and
@@ -3385,7 +3409,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\x97\r\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xdc\r\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -3396,7 +3420,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\bput_edge\x18\x06 \x01(\v2\x17.barrage.rpc.v1.PutEdgeH\x00R\aputEdge\x12=\n" +
 	"\vremove_edge\x18\a \x01(\v2\x1a.barrage.rpc.v1.RemoveEdgeH\x00R\n" +
 	"removeEdge\x121\n" +
-	"\x04tick\x18\b \x01(\v2\x1b.barrage.rpc.v1.ControlTickH\x00R\x04tick\x127\n" +
+	"\x04tick\x18\b \x01(\v2\x1b.barrage.rpc.v1.ControlTickH\x00R\x04tick\x12C\n" +
+	"\rrecovery_step\x187 \x01(\v2\x1c.barrage.rpc.v1.RecoveryStepH\x00R\frecoveryStep\x127\n" +
 	"\tput_chunk\x18\t \x01(\v2\x18.barrage.rpc.v1.PutChunkH\x00R\bputChunk\x12:\n" +
 	"\n" +
 	"put_filter\x18\n" +
@@ -3481,10 +3506,11 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\"3\n" +
 	"\aPutNode\x12(\n" +
-	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\"\x1c\n" +
+	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\"0\n" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\"Y\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04lost\x187 \x01(\bR\x04lost\"Y\n" +
 	"\vPutPolicies\x12\x16\n" +
 	"\x06expect\x18\x01 \x01(\x04R\x06expect\x122\n" +
 	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xbd\x02\n" +
@@ -3718,19 +3744,20 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*Announcements)(nil),      // 40: barrage.rpc.v1.Announcements
 	(*BackupStored)(nil),       // 41: barrage.rpc.v1.BackupStored
 	(*Erasure)(nil),            // 42: barrage.rpc.v1.Erasure
-	(*RaiseLevel)(nil),         // 43: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 44: barrage.rpc.v1.Moderate
-	(*SplitShard)(nil),         // 45: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),        // 46: barrage.rpc.v1.PauseLayout
-	(*LayoutStep)(nil),         // 47: barrage.rpc.v1.LayoutStep
-	(*Policy)(nil),             // 48: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 49: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 50: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 51: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 52: barrage.rpc.v1.PatternSanctions
-	(*Routes)(nil),             // 53: barrage.rpc.v1.Routes
-	(*Layout)(nil),             // 54: barrage.rpc.v1.Layout
-	(*Sanction)(nil),           // 55: barrage.rpc.v1.Sanction
+	(*RecoveryStep)(nil),       // 43: barrage.rpc.v1.RecoveryStep
+	(*RaiseLevel)(nil),         // 44: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 45: barrage.rpc.v1.Moderate
+	(*SplitShard)(nil),         // 46: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),        // 47: barrage.rpc.v1.PauseLayout
+	(*LayoutStep)(nil),         // 48: barrage.rpc.v1.LayoutStep
+	(*Policy)(nil),             // 49: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 50: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 51: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 52: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 53: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 54: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 55: barrage.rpc.v1.Layout
+	(*Sanction)(nil),           // 56: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -3741,62 +3768,63 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	15, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
 	16, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
 	32, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	17, // 8: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
-	20, // 9: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
-	21, // 10: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
-	24, // 11: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	26, // 12: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	43, // 13: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	27, // 14: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	28, // 15: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	29, // 16: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	44, // 17: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	37, // 18: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	38, // 19: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	41, // 20: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	42, // 21: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	14, // 22: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
-	5,  // 23: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
-	45, // 24: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
-	46, // 25: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
-	47, // 26: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
-	4,  // 27: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	6,  // 28: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
-	8,  // 29: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	7,  // 30: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	48, // 31: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	22, // 32: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	13, // 33: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 34: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	12, // 35: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	19, // 36: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	19, // 37: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	23, // 38: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	25, // 39: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	49, // 40: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	30, // 41: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	4,  // 42: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 43: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	50, // 44: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	12, // 45: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	18, // 46: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	23, // 47: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	25, // 48: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	51, // 49: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	52, // 50: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	53, // 51: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
-	54, // 52: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
-	34, // 53: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	12, // 54: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	12, // 55: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	55, // 56: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	55, // 57: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	39, // 58: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	59, // [59:59] is the sub-list for method output_type
-	59, // [59:59] is the sub-list for method input_type
-	59, // [59:59] is the sub-list for extension type_name
-	59, // [59:59] is the sub-list for extension extendee
-	0,  // [0:59] is the sub-list for field type_name
+	43, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
+	17, // 9: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
+	20, // 10: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
+	21, // 11: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
+	24, // 12: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
+	26, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	44, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	27, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	28, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	29, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	45, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	37, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	38, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	41, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	42, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	14, // 23: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	5,  // 24: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
+	46, // 25: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
+	47, // 26: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
+	48, // 27: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
+	4,  // 28: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	6,  // 29: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
+	8,  // 30: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	7,  // 31: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	49, // 32: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	22, // 33: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	13, // 34: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 35: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	12, // 36: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	19, // 37: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	19, // 38: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	23, // 39: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	25, // 40: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	50, // 41: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	30, // 42: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	4,  // 43: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 44: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	51, // 45: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	12, // 46: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	18, // 47: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	23, // 48: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	25, // 49: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	52, // 50: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	53, // 51: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	54, // 52: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	55, // 53: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	34, // 54: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	12, // 55: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	12, // 56: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	56, // 57: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	56, // 58: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	39, // 59: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3814,6 +3842,7 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_PutEdge)(nil),
 		(*ControlCommand_RemoveEdge)(nil),
 		(*ControlCommand_Tick)(nil),
+		(*ControlCommand_RecoveryStep)(nil),
 		(*ControlCommand_PutChunk)(nil),
 		(*ControlCommand_PutFilter)(nil),
 		(*ControlCommand_RemoveFilter)(nil),

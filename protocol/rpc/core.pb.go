@@ -5334,6 +5334,8 @@ type ShardStatus struct {
 	LagMs         uint64                 `protobuf:"varint,15,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"`                         // for how long it has lacked an entry that its leader has applied
 	ChecksumIndex uint64                 `protobuf:"varint,16,opt,name=checksum_index,json=checksumIndex,proto3" json:"checksum_index,omitempty"` // of the newest checksum of the state; 0: none since the node started
 	Checksum      []byte                 `protobuf:"bytes,17,opt,name=checksum,proto3" json:"checksum,omitempty"`
+	Abstains      bool                   `protobuf:"varint,55,opt,name=abstains,proto3" json:"abstains,omitempty"`                    // its log is empty or may have lost entries, so it does not vote
+	AppliedMs     int64                  `protobuf:"varint,56,opt,name=applied_ms,json=appliedMs,proto3" json:"applied_ms,omitempty"` // time of day of the last applied entry of a room shard
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5487,6 +5489,20 @@ func (x *ShardStatus) GetChecksum() []byte {
 	return nil
 }
 
+func (x *ShardStatus) GetAbstains() bool {
+	if x != nil {
+		return x.Abstains
+	}
+	return false
+}
+
+func (x *ShardStatus) GetAppliedMs() int64 {
+	if x != nil {
+		return x.AppliedMs
+	}
+	return 0
+}
+
 type NodeStatus struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Node           *Node                  `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -5499,16 +5515,17 @@ type NodeStatus struct {
 	Problem        string                 `protobuf:"bytes,8,opt,name=problem,proto3" json:"problem,omitempty"` // why it is not ready; empty when it is
 	// How far the node's time of day is ahead of that in the middle of all core nodes';
 	// unset: no other node has told it.
-	ClockAheadMs  *int64   `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3,oneof" json:"clock_ahead_ms,omitempty"`
-	Level         uint32   `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                            // the highest that the running version understands; 0: 1
-	HoldsLevel    string   `protobuf:"bytes,11,opt,name=holds_level,json=holdsLevel,proto3" json:"holds_level,omitempty"` // why the level is not to rise while this node runs as it does, such as for a rollout; empty: it may
-	Empty         bool     `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`                            // the node has no data, and is looking for its cluster
-	Bootstraps    bool     `protobuf:"varint,13,opt,name=bootstraps,proto3" json:"bootstraps,omitempty"`                  // with empty: it creates a cluster if there is none
-	Removed       []string `protobuf:"bytes,14,rep,name=removed,proto3" json:"removed,omitempty"`                         // ids of the nodes that were removed from the cluster
-	Warnings      []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`                       // what needs an operator, although the node may still serve
-	WriteMs       uint64   `protobuf:"varint,16,opt,name=write_ms,json=writeMs,proto3" json:"write_ms,omitempty"`         // how long writes to the logs take now
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ClockAheadMs   *int64   `protobuf:"varint,9,opt,name=clock_ahead_ms,json=clockAheadMs,proto3,oneof" json:"clock_ahead_ms,omitempty"`
+	Level          uint32   `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`                                                 // the highest that the running version understands; 0: 1
+	HoldsLevel     string   `protobuf:"bytes,11,opt,name=holds_level,json=holdsLevel,proto3" json:"holds_level,omitempty"`                      // why the level is not to rise while this node runs as it does, such as for a rollout; empty: it may
+	Empty          bool     `protobuf:"varint,12,opt,name=empty,proto3" json:"empty,omitempty"`                                                 // the node has no data, and is looking for its cluster
+	Bootstraps     bool     `protobuf:"varint,13,opt,name=bootstraps,proto3" json:"bootstraps,omitempty"`                                       // with empty: it creates a cluster if there is none
+	Removed        []string `protobuf:"bytes,14,rep,name=removed,proto3" json:"removed,omitempty"`                                              // ids of the nodes that were removed from the cluster
+	Warnings       []string `protobuf:"bytes,15,rep,name=warnings,proto3" json:"warnings,omitempty"`                                            // what needs an operator, although the node may still serve
+	WriteMs        uint64   `protobuf:"varint,16,opt,name=write_ms,json=writeMs,proto3" json:"write_ms,omitempty"`                              // how long writes to the logs take now
+	DiskSpareBytes *uint64  `protobuf:"varint,55,opt,name=disk_spare_bytes,json=diskSpareBytes,proto3,oneof" json:"disk_spare_bytes,omitempty"` // what can be written before the disk is nearly full
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NodeStatus) Reset() {
@@ -5649,6 +5666,13 @@ func (x *NodeStatus) GetWarnings() []string {
 func (x *NodeStatus) GetWriteMs() uint64 {
 	if x != nil {
 		return x.WriteMs
+	}
+	return 0
+}
+
+func (x *NodeStatus) GetDiskSpareBytes() uint64 {
+	if x != nil && x.DiskSpareBytes != nil {
+		return *x.DiskSpareBytes
 	}
 	return 0
 }
@@ -5851,11 +5875,12 @@ type RoomDetail struct {
 	RecoveryPointMs uint64                 `protobuf:"varint,14,opt,name=recovery_point_ms,json=recoveryPointMs,proto3" json:"recovery_point_ms,omitempty"` // objective after the loss of a region; 0 = nothing is lost
 	RecoveryTimeMs  uint64                 `protobuf:"varint,15,opt,name=recovery_time_ms,json=recoveryTimeMs,proto3" json:"recovery_time_ms,omitempty"`
 	// Older core nodes do not set these.
-	Voters        uint32 `protobuf:"varint,16,opt,name=voters,proto3" json:"voters,omitempty"`      // of the shard
-	Placement     string `protobuf:"bytes,17,opt,name=placement,proto3" json:"placement,omitempty"` // of the shard
-	Home          string `protobuf:"bytes,18,opt,name=home,proto3" json:"home,omitempty"`           // of the placement
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Voters         uint32 `protobuf:"varint,16,opt,name=voters,proto3" json:"voters,omitempty"`                                      // of the shard
+	Placement      string `protobuf:"bytes,17,opt,name=placement,proto3" json:"placement,omitempty"`                                 // of the shard
+	Home           string `protobuf:"bytes,18,opt,name=home,proto3" json:"home,omitempty"`                                           // of the placement
+	RecoverySource string `protobuf:"bytes,55,opt,name=recovery_source,json=recoverySource,proto3" json:"recovery_source,omitempty"` // what is left after the loss of a region: quorum, replica, backup or none
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RoomDetail) Reset() {
@@ -6010,6 +6035,13 @@ func (x *RoomDetail) GetPlacement() string {
 func (x *RoomDetail) GetHome() string {
 	if x != nil {
 		return x.Home
+	}
+	return ""
+}
+
+func (x *RoomDetail) GetRecoverySource() string {
+	if x != nil {
+		return x.RecoverySource
 	}
 	return ""
 }
@@ -6642,7 +6674,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x03put\x18\x01 \x01(\v2\x19.barrage.rpc.v1.PutFilterH\x00R\x03put\x12\x14\n" +
 	"\x04data\x18\x02 \x01(\fH\x00R\x04dataB\a\n" +
 	"\x05frame\"\x0f\n" +
-	"\rStatusRequest\"\xdf\x03\n" +
+	"\rStatusRequest\"\x9a\x04\n" +
 	"\vShardStatus\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x16\n" +
@@ -6662,7 +6694,10 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\aproblem\x18\x0e \x01(\tR\aproblem\x12\x15\n" +
 	"\x06lag_ms\x18\x0f \x01(\x04R\x05lagMs\x12%\n" +
 	"\x0echecksum_index\x18\x10 \x01(\x04R\rchecksumIndex\x12\x1a\n" +
-	"\bchecksum\x18\x11 \x01(\fR\bchecksum\"\xa2\x04\n" +
+	"\bchecksum\x18\x11 \x01(\fR\bchecksum\x12\x1a\n" +
+	"\babstains\x187 \x01(\bR\babstains\x12\x1d\n" +
+	"\n" +
+	"applied_ms\x188 \x01(\x03R\tappliedMs\"\xe6\x04\n" +
 	"\n" +
 	"NodeStatus\x12(\n" +
 	"\x04node\x18\x01 \x01(\v2\x14.barrage.rpc.v1.NodeR\x04node\x12\x18\n" +
@@ -6685,8 +6720,10 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"bootstraps\x12\x18\n" +
 	"\aremoved\x18\x0e \x03(\tR\aremoved\x12\x1a\n" +
 	"\bwarnings\x18\x0f \x03(\tR\bwarnings\x12\x19\n" +
-	"\bwrite_ms\x18\x10 \x01(\x04R\awriteMsB\x11\n" +
-	"\x0f_clock_ahead_ms\"\xda\x01\n" +
+	"\bwrite_ms\x18\x10 \x01(\x04R\awriteMs\x12-\n" +
+	"\x10disk_spare_bytes\x187 \x01(\x04H\x01R\x0ediskSpareBytes\x88\x01\x01B\x11\n" +
+	"\x0f_clock_ahead_msB\x13\n" +
+	"\x11_disk_spare_bytes\"\xda\x01\n" +
 	"\x15ClusterStatusResponse\x122\n" +
 	"\x05state\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05state\x120\n" +
 	"\x05nodes\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.NodeStatusR\x05nodes\x12 \n" +
@@ -6699,7 +6736,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10ListRoomsRequest\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xf8\x03\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit\"\xa1\x04\n" +
 	"\n" +
 	"RoomDetail\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x12\n" +
@@ -6721,7 +6758,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x10recovery_time_ms\x18\x0f \x01(\x04R\x0erecoveryTimeMs\x12\x16\n" +
 	"\x06voters\x18\x10 \x01(\rR\x06voters\x12\x1c\n" +
 	"\tplacement\x18\x11 \x01(\tR\tplacement\x12\x12\n" +
-	"\x04home\x18\x12 \x01(\tR\x04home\"\x9a\x01\n" +
+	"\x04home\x18\x12 \x01(\tR\x04home\x12'\n" +
+	"\x0frecovery_source\x187 \x01(\tR\x0erecoverySource\"\x9a\x01\n" +
 	"\n" +
 	"PolicyPlan\x125\n" +
 	"\x06result\x18\x01 \x01(\v2\x1d.barrage.rpc.v1.ControlResultR\x06result\x12\x16\n" +

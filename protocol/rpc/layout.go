@@ -79,3 +79,13 @@ func Work(state *ControlState, placement string) *PlacementProgress {
 	}
 	return nil
 }
+
+// VotingNodes returns the ids of the cluster's nodes that are not learners.
+func VotingNodes(state *ControlState) (ids []string) {
+	for _, n := range state.GetNodes() {
+		if n.GetVoter() && !n.GetRemoved() {
+			ids = append(ids, n.GetId())
+		}
+	}
+	return ids
+}

@@ -82,9 +82,10 @@ type Cut struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // grows with every cut that is planned
 	From          uint32                 `protobuf:"varint,2,opt,name=from,proto3" json:"from,omitempty"`
 	To            uint32                 `protobuf:"varint,3,opt,name=to,proto3" json:"to,omitempty"`
-	Split         bool                   `protobuf:"varint,4,opt,name=split,proto3" json:"split,omitempty"` // to is a new shard, which begins with what from has stored for the names. Otherwise from had nothing for them
-	Rules         []*CutRule             `protobuf:"bytes,5,rep,name=rules,proto3" json:"rules,omitempty"`  // the first one that matches decides; if none does, the name stays
-	Share         uint32                 `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"` // in place of rules: this many of 2^32 names move, chosen by a hash
+	Split         bool                   `protobuf:"varint,4,opt,name=split,proto3" json:"split,omitempty"`        // to is a new shard, which begins with what from has stored for the names. Otherwise from had nothing for them
+	Rules         []*CutRule             `protobuf:"bytes,5,rep,name=rules,proto3" json:"rules,omitempty"`         // the first one that matches decides; if none does, the name stays
+	Share         uint32                 `protobuf:"varint,6,opt,name=share,proto3" json:"share,omitempty"`        // in place of rules: this many of 2^32 names move, chosen by a hash
+	Recovery      bool                   `protobuf:"varint,55,opt,name=recovery,proto3" json:"recovery,omitempty"` // a split of all names, after which from no longer exists. From level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,6 +160,13 @@ func (x *Cut) GetShare() uint32 {
 		return x.Share
 	}
 	return 0
+}
+
+func (x *Cut) GetRecovery() bool {
+	if x != nil {
+		return x.Recovery
+	}
+	return false
 }
 
 type CutRule struct {
@@ -357,6 +365,7 @@ type Layout struct {
 	Progress      *Progress              `protobuf:"bytes,7,opt,name=progress,proto3" json:"progress,omitempty"`
 	LastCut       uint64                 `protobuf:"varint,8,opt,name=last_cut,json=lastCut,proto3" json:"last_cut,omitempty"`       // the highest id that was planned
 	LastShard     uint32                 `protobuf:"varint,9,opt,name=last_shard,json=lastShard,proto3" json:"last_shard,omitempty"` // the highest number that was reserved; none is used twice
+	Recovering    uint32                 `protobuf:"varint,55,opt,name=recovering,proto3" json:"recovering,omitempty"`               // the number that is reserved for a recovery; 0: none. From level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -450,6 +459,13 @@ func (x *Layout) GetLastCut() uint64 {
 func (x *Layout) GetLastShard() uint32 {
 	if x != nil {
 		return x.LastShard
+	}
+	return 0
+}
+
+func (x *Layout) GetRecovering() uint32 {
+	if x != nil {
+		return x.Recovering
 	}
 	return 0
 }
@@ -1045,6 +1061,121 @@ func (*LayoutStep_Progress) isLayoutStep_Step() {}
 
 func (*LayoutStep_Confined) isLayoutStep_Step() {}
 
+// RecoveryStep is a step of the node that recovers a shard. From level 4 on.
+type RecoveryStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Types that are valid to be assigned to Step:
+	//
+	//	*RecoveryStep_Reserve
+	//	*RecoveryStep_Abort
+	//	*RecoveryStep_Commit
+	Step          isRecoveryStep_Step `protobuf_oneof:"step"`
+	Node          string              `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`     // of a commit: the only voter of the new shard
+	Source        string              `protobuf:"bytes,5,opt,name=source,proto3" json:"source,omitempty"` // of a commit, for the audit log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryStep) Reset() {
+	*x = RecoveryStep{}
+	mi := &file_protocol_rpc_layout_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryStep) ProtoMessage() {}
+
+func (x *RecoveryStep) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_layout_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryStep.ProtoReflect.Descriptor instead.
+func (*RecoveryStep) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *RecoveryStep) GetStep() isRecoveryStep_Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *RecoveryStep) GetReserve() bool {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryStep_Reserve); ok {
+			return x.Reserve
+		}
+	}
+	return false
+}
+
+func (x *RecoveryStep) GetAbort() uint32 {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryStep_Abort); ok {
+			return x.Abort
+		}
+	}
+	return 0
+}
+
+func (x *RecoveryStep) GetCommit() *Cut {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryStep_Commit); ok {
+			return x.Commit
+		}
+	}
+	return nil
+}
+
+func (x *RecoveryStep) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *RecoveryStep) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+type isRecoveryStep_Step interface {
+	isRecoveryStep_Step()
+}
+
+type RecoveryStep_Reserve struct {
+	Reserve bool `protobuf:"varint,1,opt,name=reserve,proto3,oneof"` // a number for the new shard, which the result has as its version
+}
+
+type RecoveryStep_Abort struct {
+	Abort uint32 `protobuf:"varint,2,opt,name=abort,proto3,oneof"` // a reserved number
+}
+
+type RecoveryStep_Commit struct {
+	Commit *Cut `protobuf:"bytes,3,opt,name=commit,proto3,oneof"`
+}
+
+func (*RecoveryStep_Reserve) isRecoveryStep_Step() {}
+
+func (*RecoveryStep_Abort) isRecoveryStep_Step() {}
+
+func (*RecoveryStep_Commit) isRecoveryStep_Step() {}
+
 // Reassign gives a whole shard to another placement.
 type Reassign struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1056,7 +1187,7 @@ type Reassign struct {
 
 func (x *Reassign) Reset() {
 	*x = Reassign{}
-	mi := &file_protocol_rpc_layout_proto_msgTypes[13]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1199,7 @@ func (x *Reassign) String() string {
 func (*Reassign) ProtoMessage() {}
 
 func (x *Reassign) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_layout_proto_msgTypes[13]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1212,7 @@ func (x *Reassign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reassign.ProtoReflect.Descriptor instead.
 func (*Reassign) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Reassign) GetShard() uint32 {
@@ -1108,7 +1239,7 @@ type Deleted struct {
 
 func (x *Deleted) Reset() {
 	*x = Deleted{}
-	mi := &file_protocol_rpc_layout_proto_msgTypes[14]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1251,7 @@ func (x *Deleted) String() string {
 func (*Deleted) ProtoMessage() {}
 
 func (x *Deleted) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_layout_proto_msgTypes[14]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1264,7 @@ func (x *Deleted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deleted.ProtoReflect.Descriptor instead.
 func (*Deleted) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Deleted) GetShard() uint32 {
@@ -1161,7 +1292,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_protocol_rpc_layout_proto_msgTypes[15]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1304,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_layout_proto_msgTypes[15]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1317,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StepResult) GetWaiting() string {
@@ -1214,7 +1345,7 @@ type CleanUpRequest struct {
 
 func (x *CleanUpRequest) Reset() {
 	*x = CleanUpRequest{}
-	mi := &file_protocol_rpc_layout_proto_msgTypes[16]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1226,7 +1357,7 @@ func (x *CleanUpRequest) String() string {
 func (*CleanUpRequest) ProtoMessage() {}
 
 func (x *CleanUpRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_layout_proto_msgTypes[16]
+	mi := &file_protocol_rpc_layout_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1239,7 +1370,7 @@ func (x *CleanUpRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CleanUpRequest.ProtoReflect.Descriptor instead.
 func (*CleanUpRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_layout_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CleanUpRequest) GetRevision() uint64 {
@@ -1263,14 +1394,15 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	"\x19protocol/rpc/layout.proto\x12\x0ebarrage.rpc.v1\"G\n" +
 	"\x06Routes\x12\x14\n" +
 	"\x05first\x18\x01 \x03(\rR\x05first\x12'\n" +
-	"\x04cuts\x18\x02 \x03(\v2\x13.barrage.rpc.v1.CutR\x04cuts\"\x94\x01\n" +
+	"\x04cuts\x18\x02 \x03(\v2\x13.barrage.rpc.v1.CutR\x04cuts\"\xb0\x01\n" +
 	"\x03Cut\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\rR\x02to\x12\x14\n" +
 	"\x05split\x18\x04 \x01(\bR\x05split\x12-\n" +
 	"\x05rules\x18\x05 \x03(\v2\x17.barrage.rpc.v1.CutRuleR\x05rules\x12\x14\n" +
-	"\x05share\x18\x06 \x01(\rR\x05share\"9\n" +
+	"\x05share\x18\x06 \x01(\rR\x05share\x12\x1a\n" +
+	"\brecovery\x187 \x01(\bR\brecovery\"9\n" +
 	"\aCutRule\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x14\n" +
 	"\x05moves\x18\x02 \x01(\bR\x05moves\"\xa1\x01\n" +
@@ -1283,7 +1415,7 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	"\vShardMember\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x14\n" +
-	"\x05voter\x18\x03 \x01(\bR\x05voter\"\xc4\x02\n" +
+	"\x05voter\x18\x03 \x01(\bR\x05voter\"\xe4\x02\n" +
 	"\x06Layout\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x124\n" +
 	"\breplicas\x18\x02 \x03(\v2\x18.barrage.rpc.v1.ReplicasR\breplicas\x124\n" +
@@ -1294,7 +1426,10 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	"\bprogress\x18\a \x01(\v2\x18.barrage.rpc.v1.ProgressR\bprogress\x12\x19\n" +
 	"\blast_cut\x18\b \x01(\x04R\alastCut\x12\x1d\n" +
 	"\n" +
-	"last_shard\x18\t \x01(\rR\tlastShard\"\xc0\x01\n" +
+	"last_shard\x18\t \x01(\rR\tlastShard\x12\x1e\n" +
+	"\n" +
+	"recovering\x187 \x01(\rR\n" +
+	"recovering\"\xc0\x01\n" +
 	"\bReplicas\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x16\n" +
@@ -1339,6 +1474,13 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	"\bprogress\x18\t \x01(\v2\x18.barrage.rpc.v1.ProgressH\x00R\bprogress\x12\x1c\n" +
 	"\bconfined\x18\n" +
 	" \x01(\tH\x00R\bconfinedB\x06\n" +
+	"\x04step\"\xa5\x01\n" +
+	"\fRecoveryStep\x12\x1a\n" +
+	"\areserve\x18\x01 \x01(\bH\x00R\areserve\x12\x16\n" +
+	"\x05abort\x18\x02 \x01(\rH\x00R\x05abort\x12-\n" +
+	"\x06commit\x18\x03 \x01(\v2\x13.barrage.rpc.v1.CutH\x00R\x06commit\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
+	"\x06source\x18\x05 \x01(\tR\x06sourceB\x06\n" +
 	"\x04step\">\n" +
 	"\bReassign\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x1c\n" +
@@ -1366,7 +1508,7 @@ func file_protocol_rpc_layout_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_layout_proto_rawDescData
 }
 
-var file_protocol_rpc_layout_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_protocol_rpc_layout_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_protocol_rpc_layout_proto_goTypes = []any{
 	(*Routes)(nil),            // 0: barrage.rpc.v1.Routes
 	(*Cut)(nil),               // 1: barrage.rpc.v1.Cut
@@ -1381,10 +1523,11 @@ var file_protocol_rpc_layout_proto_goTypes = []any{
 	(*SplitShard)(nil),        // 10: barrage.rpc.v1.SplitShard
 	(*PauseLayout)(nil),       // 11: barrage.rpc.v1.PauseLayout
 	(*LayoutStep)(nil),        // 12: barrage.rpc.v1.LayoutStep
-	(*Reassign)(nil),          // 13: barrage.rpc.v1.Reassign
-	(*Deleted)(nil),           // 14: barrage.rpc.v1.Deleted
-	(*StepResult)(nil),        // 15: barrage.rpc.v1.StepResult
-	(*CleanUpRequest)(nil),    // 16: barrage.rpc.v1.CleanUpRequest
+	(*RecoveryStep)(nil),      // 13: barrage.rpc.v1.RecoveryStep
+	(*Reassign)(nil),          // 14: barrage.rpc.v1.Reassign
+	(*Deleted)(nil),           // 15: barrage.rpc.v1.Deleted
+	(*StepResult)(nil),        // 16: barrage.rpc.v1.StepResult
+	(*CleanUpRequest)(nil),    // 17: barrage.rpc.v1.CleanUpRequest
 }
 var file_protocol_rpc_layout_proto_depIdxs = []int32{
 	1,  // 0: barrage.rpc.v1.Routes.cuts:type_name -> barrage.rpc.v1.Cut
@@ -1398,15 +1541,16 @@ var file_protocol_rpc_layout_proto_depIdxs = []int32{
 	9,  // 8: barrage.rpc.v1.Progress.placements:type_name -> barrage.rpc.v1.PlacementProgress
 	7,  // 9: barrage.rpc.v1.LayoutStep.plan:type_name -> barrage.rpc.v1.PlannedCut
 	3,  // 10: barrage.rpc.v1.LayoutStep.decided:type_name -> barrage.rpc.v1.CutShard
-	13, // 11: barrage.rpc.v1.LayoutStep.reassign:type_name -> barrage.rpc.v1.Reassign
+	14, // 11: barrage.rpc.v1.LayoutStep.reassign:type_name -> barrage.rpc.v1.Reassign
 	6,  // 12: barrage.rpc.v1.LayoutStep.want:type_name -> barrage.rpc.v1.Replicas
-	14, // 13: barrage.rpc.v1.LayoutStep.deleted:type_name -> barrage.rpc.v1.Deleted
+	15, // 13: barrage.rpc.v1.LayoutStep.deleted:type_name -> barrage.rpc.v1.Deleted
 	8,  // 14: barrage.rpc.v1.LayoutStep.progress:type_name -> barrage.rpc.v1.Progress
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	1,  // 15: barrage.rpc.v1.RecoveryStep.commit:type_name -> barrage.rpc.v1.Cut
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_layout_proto_init() }
@@ -1426,13 +1570,18 @@ func file_protocol_rpc_layout_proto_init() {
 		(*LayoutStep_Progress)(nil),
 		(*LayoutStep_Confined)(nil),
 	}
+	file_protocol_rpc_layout_proto_msgTypes[13].OneofWrappers = []any{
+		(*RecoveryStep_Reserve)(nil),
+		(*RecoveryStep_Abort)(nil),
+		(*RecoveryStep_Commit)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_layout_proto_rawDesc), len(file_protocol_rpc_layout_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

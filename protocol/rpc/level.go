@@ -55,7 +55,7 @@ const (
 	LevelPolicyVersions = 4 // control keeps earlier versions of the policies
 	LevelPlacementRooms = 4 // placements have room patterns of their own
 	LevelDeleteRoom     = 4 // rooms are deleted, and control records it
-	LevelDiskFull       = 4 // a leader marks the sections whose new content is rejected
+	LevelDiskFull       = 4 // a leader marks the publishes for which it has no space
 	LevelRecovery       = 4 // a new shard replaces one that has lost its quorum
 )
 

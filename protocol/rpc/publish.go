@@ -40,6 +40,9 @@ const (
 	// VerdictRefused has no body: the edge refuses the message, unless it is a retry of a stored one. Core answers as
 	// for a retry, or with NotFound.
 	VerdictRefused
+	// VerdictNoSpace has no body either: the shard's leader has removed it, because its disk is nearly full. Core answers
+	// as for a retry, or with DiskFull.
+	VerdictNoSpace
 )
 
 // UserInRoom returns a key for a user in a room. It is not the name of any room.

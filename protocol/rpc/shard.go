@@ -45,9 +45,12 @@ func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
 		i, found := slices.BinarySearchFunc(all, id, func(s *ShardStatus, id uint32) int { return cmp.Compare(s.GetShard(), id) })
 		r := ReplicasOf(state, id)
 		unknown := &ShardStatus{Shard: id, Voters: r.GetVoters(), Nonvoters: r.GetLearners(), Problem: "no node that answers has its data"}
+		if r == nil { // without a layout, every node has every shard
+			unknown.Voters = VotingNodes(state)
+		}
 		if !found {
 			all = slices.Insert(all, i, unknown)
-		} else if r != nil && len(all[i].GetVoters()) == 0 && all[i].GetLeader() == "" {
+		} else if len(all[i].GetVoters()) == 0 && all[i].GetLeader() == "" {
 			all[i] = unknown
 		}
 	}
