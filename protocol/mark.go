@@ -22,6 +22,10 @@ const (
 	GoneWithheld  = "withheld"  // only its sender and moderators may read it
 )
 
+// PurgeAll is Message.purge of the notice that a room was deleted: the earlier messages of all
+// users are gone. It is not a valid user id.
+const PurgeAll = "*"
+
 // RecordMark is a record's mark. It is zero for a plain message.
 type RecordMark struct {
 	Retracts uint64 // the seq of the earlier message that this one retracts

@@ -37,6 +37,9 @@ var allowed = map[string][]pki.Role{
 	rpc.Peer_BeginChecksum_FullMethodName:       {pki.Core},
 	rpc.Operator_CompareReplicas_FullMethodName: {pki.Operator, pki.Federation},
 
+	rpc.Core_DeleteRoom_FullMethodName:     {pki.Edge},
+	rpc.Operator_DeleteRoom_FullMethodName: {pki.Operator, pki.Federation},
+
 	rpc.Core_FindKeys_FullMethodName:    {pki.Edge},
 	rpc.Peer_EraseName_FullMethodName:   {pki.Core},
 	rpc.Peer_FindKeys_FullMethodName:    {pki.Core},

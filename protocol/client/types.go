@@ -56,6 +56,7 @@ type Message struct {
 	Retracts uint64
 	// Purge is a user whose earlier messages are all retracted by this one: stop showing
 	// them. Retracts is then the seq of one of them, or equal to Seq.
+	// It is protocol.PurgeAll if the room was deleted: stop showing all earlier messages.
 	Purge string
 	// Gone says why the message has no content: protocol.GoneRetracted, or
 	// protocol.GoneWithheld for a message that this user may not see. Do not show a

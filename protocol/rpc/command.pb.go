@@ -811,12 +811,14 @@ type Moderate struct {
 	Name       string                 `protobuf:"bytes,10,opt,name=name,proto3" json:"name,omitempty"`                               // the actor's display name
 	Purge      bool                   `protobuf:"varint,11,opt,name=purge,proto3" json:"purge,omitempty"`                            // ban: also take back everything that the user has written. From level 2 on, as the action purge
 	// From level 3 on:
-	Item          uint64          `protobuf:"varint,12,opt,name=item,proto3" json:"item,omitempty"`          // approve, deny: of the review queue; 0: the one that held names
-	Configure     *wire.Configure `protobuf:"bytes,13,opt,name=configure,proto3" json:"configure,omitempty"` // configure; its room is not used
-	Message       *wire.Message   `protobuf:"bytes,14,opt,name=message,proto3" json:"message,omitempty"`     // configure, report: message seq, as the leader has read it. note: what to append
-	Epoch         uint64          `protobuf:"varint,15,opt,name=epoch,proto3" json:"epoch,omitempty"`        // of the room when the leader read the message
-	Held          *Held           `protobuf:"bytes,16,opt,name=held,proto3" json:"held,omitempty"`           // hold; approve and deny without item
-	Cut           uint64          `protobuf:"varint,17,opt,name=cut,proto3" json:"cut,omitempty"`            // of the leader's own command, as in Lease: refused with fenced
+	Item      uint64          `protobuf:"varint,12,opt,name=item,proto3" json:"item,omitempty"`          // approve, deny: of the review queue; 0: the one that held names
+	Configure *wire.Configure `protobuf:"bytes,13,opt,name=configure,proto3" json:"configure,omitempty"` // configure; its room is not used
+	Message   *wire.Message   `protobuf:"bytes,14,opt,name=message,proto3" json:"message,omitempty"`     // configure, report: message seq, as the leader has read it. note: what to append
+	Epoch     uint64          `protobuf:"varint,15,opt,name=epoch,proto3" json:"epoch,omitempty"`        // of the room when the leader read the message
+	Held      *Held           `protobuf:"bytes,16,opt,name=held,proto3" json:"held,omitempty"`           // hold; approve and deny without item
+	Cut       uint64          `protobuf:"varint,17,opt,name=cut,proto3" json:"cut,omitempty"`            // of the leader's own command, as in Lease: refused with fenced
+	// From level 4 on:
+	Repeats       *RoomDeletion `protobuf:"bytes,45,opt,name=repeats,proto3" json:"repeats,omitempty"` // delete_room, in a restore: only what is older goes, and the messages before seq
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -970,6 +972,98 @@ func (x *Moderate) GetCut() uint64 {
 	return 0
 }
 
+func (x *Moderate) GetRepeats() *RoomDeletion {
+	if x != nil {
+		return x.Repeats
+	}
+	return nil
+}
+
+// RoomDeletion records that a room was deleted, so that a restore can repeat it on older data.
+type RoomDeletion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // of day, by the room's shard
+	ShardTimeMs   int64                  `protobuf:"varint,3,opt,name=shard_time_ms,json=shardTimeMs,proto3" json:"shard_time_ms,omitempty"`
+	Found         bool                   `protobuf:"varint,4,opt,name=found,proto3" json:"found,omitempty"`       // the name had a room, settings or a review queue
+	Messages      uint64                 `protobuf:"varint,5,opt,name=messages,proto3" json:"messages,omitempty"` // that left the history
+	Feed          *RoomDeletion          `protobuf:"bytes,6,opt,name=feed,proto3" json:"feed,omitempty"`          // of the room's moderation feed, which may be in another shard
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomDeletion) Reset() {
+	*x = RoomDeletion{}
+	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomDeletion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomDeletion) ProtoMessage() {}
+
+func (x *RoomDeletion) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomDeletion.ProtoReflect.Descriptor instead.
+func (*RoomDeletion) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *RoomDeletion) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *RoomDeletion) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *RoomDeletion) GetShardTimeMs() int64 {
+	if x != nil {
+		return x.ShardTimeMs
+	}
+	return 0
+}
+
+func (x *RoomDeletion) GetFound() bool {
+	if x != nil {
+		return x.Found
+	}
+	return false
+}
+
+func (x *RoomDeletion) GetMessages() uint64 {
+	if x != nil {
+		return x.Messages
+	}
+	return 0
+}
+
+func (x *RoomDeletion) GetFeed() *RoomDeletion {
+	if x != nil {
+		return x.Feed
+	}
+	return nil
+}
+
 // Held is a message that the filter keeps back.
 type Held struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -982,7 +1076,7 @@ type Held struct {
 
 func (x *Held) Reset() {
 	*x = Held{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	mi := &file_protocol_rpc_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1088,7 @@ func (x *Held) String() string {
 func (*Held) ProtoMessage() {}
 
 func (x *Held) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[7]
+	mi := &file_protocol_rpc_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1101,7 @@ func (x *Held) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Held.ProtoReflect.Descriptor instead.
 func (*Held) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{7}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Held) GetItem() *wire.ReviewItem {
@@ -1043,7 +1137,7 @@ type RoomSettings struct {
 
 func (x *RoomSettings) Reset() {
 	*x = RoomSettings{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[8]
+	mi := &file_protocol_rpc_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1055,7 +1149,7 @@ func (x *RoomSettings) String() string {
 func (*RoomSettings) ProtoMessage() {}
 
 func (x *RoomSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[8]
+	mi := &file_protocol_rpc_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1068,7 +1162,7 @@ func (x *RoomSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomSettings.ProtoReflect.Descriptor instead.
 func (*RoomSettings) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{8}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RoomSettings) GetSettings() *wire.Settings {
@@ -1107,7 +1201,7 @@ type StoredReview struct {
 
 func (x *StoredReview) Reset() {
 	*x = StoredReview{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[9]
+	mi := &file_protocol_rpc_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1119,7 +1213,7 @@ func (x *StoredReview) String() string {
 func (*StoredReview) ProtoMessage() {}
 
 func (x *StoredReview) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[9]
+	mi := &file_protocol_rpc_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1132,7 +1226,7 @@ func (x *StoredReview) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredReview.ProtoReflect.Descriptor instead.
 func (*StoredReview) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{9}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StoredReview) GetItem() *wire.ReviewItem {
@@ -1194,7 +1288,7 @@ type Sanction struct {
 
 func (x *Sanction) Reset() {
 	*x = Sanction{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[10]
+	mi := &file_protocol_rpc_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1300,7 @@ func (x *Sanction) String() string {
 func (*Sanction) ProtoMessage() {}
 
 func (x *Sanction) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[10]
+	mi := &file_protocol_rpc_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1313,7 @@ func (x *Sanction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sanction.ProtoReflect.Descriptor instead.
 func (*Sanction) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Sanction) GetUser() string {
@@ -1291,7 +1385,7 @@ type PatternSanctions struct {
 
 func (x *PatternSanctions) Reset() {
 	*x = PatternSanctions{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[11]
+	mi := &file_protocol_rpc_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1397,7 @@ func (x *PatternSanctions) String() string {
 func (*PatternSanctions) ProtoMessage() {}
 
 func (x *PatternSanctions) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[11]
+	mi := &file_protocol_rpc_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1410,7 @@ func (x *PatternSanctions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PatternSanctions.ProtoReflect.Descriptor instead.
 func (*PatternSanctions) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PatternSanctions) GetVersion() uint64 {
@@ -1346,7 +1440,7 @@ type Moderation struct {
 
 func (x *Moderation) Reset() {
 	*x = Moderation{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[12]
+	mi := &file_protocol_rpc_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1358,7 +1452,7 @@ func (x *Moderation) String() string {
 func (*Moderation) ProtoMessage() {}
 
 func (x *Moderation) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[12]
+	mi := &file_protocol_rpc_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1371,7 +1465,7 @@ func (x *Moderation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moderation.ProtoReflect.Descriptor instead.
 func (*Moderation) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Moderation) GetSanctions() []*Sanction {
@@ -1406,7 +1500,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	mi := &file_protocol_rpc_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1512,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[13]
+	mi := &file_protocol_rpc_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1525,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Presence) GetRooms() []*RoomPresence {
@@ -1453,7 +1547,7 @@ type RoomPresence struct {
 
 func (x *RoomPresence) Reset() {
 	*x = RoomPresence{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	mi := &file_protocol_rpc_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1465,7 +1559,7 @@ func (x *RoomPresence) String() string {
 func (*RoomPresence) ProtoMessage() {}
 
 func (x *RoomPresence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[14]
+	mi := &file_protocol_rpc_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1478,7 +1572,7 @@ func (x *RoomPresence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomPresence.ProtoReflect.Descriptor instead.
 func (*RoomPresence) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RoomPresence) GetRoom() string {
@@ -1521,7 +1615,7 @@ type UserPresence struct {
 
 func (x *UserPresence) Reset() {
 	*x = UserPresence{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[15]
+	mi := &file_protocol_rpc_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1627,7 @@ func (x *UserPresence) String() string {
 func (*UserPresence) ProtoMessage() {}
 
 func (x *UserPresence) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[15]
+	mi := &file_protocol_rpc_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1640,7 @@ func (x *UserPresence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserPresence.ProtoReflect.Descriptor instead.
 func (*UserPresence) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UserPresence) GetUser() string {
@@ -1591,7 +1685,7 @@ type React struct {
 
 func (x *React) Reset() {
 	*x = React{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[16]
+	mi := &file_protocol_rpc_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1697,7 @@ func (x *React) String() string {
 func (*React) ProtoMessage() {}
 
 func (x *React) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[16]
+	mi := &file_protocol_rpc_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1710,7 @@ func (x *React) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use React.ProtoReflect.Descriptor instead.
 func (*React) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *React) GetRoom() string {
@@ -1650,7 +1744,7 @@ type ReactionCount struct {
 
 func (x *ReactionCount) Reset() {
 	*x = ReactionCount{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[17]
+	mi := &file_protocol_rpc_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1662,7 +1756,7 @@ func (x *ReactionCount) String() string {
 func (*ReactionCount) ProtoMessage() {}
 
 func (x *ReactionCount) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[17]
+	mi := &file_protocol_rpc_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1675,7 +1769,7 @@ func (x *ReactionCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReactionCount.ProtoReflect.Descriptor instead.
 func (*ReactionCount) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReactionCount) GetKind() string {
@@ -1705,7 +1799,7 @@ type Release struct {
 
 func (x *Release) Reset() {
 	*x = Release{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[18]
+	mi := &file_protocol_rpc_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1811,7 @@ func (x *Release) String() string {
 func (*Release) ProtoMessage() {}
 
 func (x *Release) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[18]
+	mi := &file_protocol_rpc_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1824,7 @@ func (x *Release) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Release.ProtoReflect.Descriptor instead.
 func (*Release) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Release) GetRooms() []string {
@@ -1750,7 +1844,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[19]
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1856,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[19]
+	mi := &file_protocol_rpc_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1869,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
 }
 
 // Term is a new leader's first command: every lease is renewed once, so that an
@@ -1789,7 +1883,7 @@ type Term struct {
 
 func (x *Term) Reset() {
 	*x = Term{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1895,7 @@ func (x *Term) String() string {
 func (*Term) ProtoMessage() {}
 
 func (x *Term) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[20]
+	mi := &file_protocol_rpc_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1908,7 @@ func (x *Term) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Term.ProtoReflect.Descriptor instead.
 func (*Term) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Term) GetNode() string {
@@ -1835,7 +1929,7 @@ type RaiseLevel struct {
 
 func (x *RaiseLevel) Reset() {
 	*x = RaiseLevel{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1941,7 @@ func (x *RaiseLevel) String() string {
 func (*RaiseLevel) ProtoMessage() {}
 
 func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[21]
+	mi := &file_protocol_rpc_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1954,7 @@ func (x *RaiseLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaiseLevel.ProtoReflect.Descriptor instead.
 func (*RaiseLevel) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RaiseLevel) GetLevel() uint32 {
@@ -1892,7 +1986,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1904,7 +1998,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[22]
+	mi := &file_protocol_rpc_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1917,7 +2011,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Webhook) GetName() string {
@@ -2007,7 +2101,7 @@ type WebhookHeader struct {
 
 func (x *WebhookHeader) Reset() {
 	*x = WebhookHeader{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2113,7 @@ func (x *WebhookHeader) String() string {
 func (*WebhookHeader) ProtoMessage() {}
 
 func (x *WebhookHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[23]
+	mi := &file_protocol_rpc_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2126,7 @@ func (x *WebhookHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookHeader.ProtoReflect.Descriptor instead.
 func (*WebhookHeader) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WebhookHeader) GetName() string {
@@ -2061,7 +2155,7 @@ type EraseName struct {
 
 func (x *EraseName) Reset() {
 	*x = EraseName{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2073,7 +2167,7 @@ func (x *EraseName) String() string {
 func (*EraseName) ProtoMessage() {}
 
 func (x *EraseName) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[24]
+	mi := &file_protocol_rpc_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2086,7 +2180,7 @@ func (x *EraseName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseName.ProtoReflect.Descriptor instead.
 func (*EraseName) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *EraseName) GetUser() string {
@@ -2123,7 +2217,7 @@ type Webhooks struct {
 
 func (x *Webhooks) Reset() {
 	*x = Webhooks{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2229,7 @@ func (x *Webhooks) String() string {
 func (*Webhooks) ProtoMessage() {}
 
 func (x *Webhooks) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[25]
+	mi := &file_protocol_rpc_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2242,7 @@ func (x *Webhooks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhooks.ProtoReflect.Descriptor instead.
 func (*Webhooks) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Webhooks) GetVersion() uint64 {
@@ -2194,7 +2288,7 @@ type RegionChange struct {
 
 func (x *RegionChange) Reset() {
 	*x = RegionChange{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[26]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2206,7 +2300,7 @@ func (x *RegionChange) String() string {
 func (*RegionChange) ProtoMessage() {}
 
 func (x *RegionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[26]
+	mi := &file_protocol_rpc_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2219,7 +2313,7 @@ func (x *RegionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionChange.ProtoReflect.Descriptor instead.
 func (*RegionChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RegionChange) GetNumber() uint64 {
@@ -2277,7 +2371,7 @@ type ReplayEvents struct {
 
 func (x *ReplayEvents) Reset() {
 	*x = ReplayEvents{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[27]
+	mi := &file_protocol_rpc_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2289,7 +2383,7 @@ func (x *ReplayEvents) String() string {
 func (*ReplayEvents) ProtoMessage() {}
 
 func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[27]
+	mi := &file_protocol_rpc_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2302,7 +2396,7 @@ func (x *ReplayEvents) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplayEvents.ProtoReflect.Descriptor instead.
 func (*ReplayEvents) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReplayEvents) GetWebhook() string {
@@ -2336,7 +2430,7 @@ type EventsDelivered struct {
 
 func (x *EventsDelivered) Reset() {
 	*x = EventsDelivered{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[28]
+	mi := &file_protocol_rpc_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2348,7 +2442,7 @@ func (x *EventsDelivered) String() string {
 func (*EventsDelivered) ProtoMessage() {}
 
 func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[28]
+	mi := &file_protocol_rpc_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2361,7 +2455,7 @@ func (x *EventsDelivered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsDelivered.ProtoReflect.Descriptor instead.
 func (*EventsDelivered) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *EventsDelivered) GetCursors() []*EventsCursor {
@@ -2383,7 +2477,7 @@ type EventsCursor struct {
 
 func (x *EventsCursor) Reset() {
 	*x = EventsCursor{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[29]
+	mi := &file_protocol_rpc_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2489,7 @@ func (x *EventsCursor) String() string {
 func (*EventsCursor) ProtoMessage() {}
 
 func (x *EventsCursor) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[29]
+	mi := &file_protocol_rpc_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2502,7 @@ func (x *EventsCursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsCursor.ProtoReflect.Descriptor instead.
 func (*EventsCursor) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *EventsCursor) GetWebhook() string {
@@ -2450,7 +2544,7 @@ type Policies struct {
 
 func (x *Policies) Reset() {
 	*x = Policies{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[30]
+	mi := &file_protocol_rpc_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2556,7 @@ func (x *Policies) String() string {
 func (*Policies) ProtoMessage() {}
 
 func (x *Policies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[30]
+	mi := &file_protocol_rpc_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2569,7 @@ func (x *Policies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policies.ProtoReflect.Descriptor instead.
 func (*Policies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Policies) GetVersion() uint64 {
@@ -2535,7 +2629,7 @@ type Policy struct {
 
 func (x *Policy) Reset() {
 	*x = Policy{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[31]
+	mi := &file_protocol_rpc_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2547,7 +2641,7 @@ func (x *Policy) String() string {
 func (*Policy) ProtoMessage() {}
 
 func (x *Policy) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[31]
+	mi := &file_protocol_rpc_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2560,7 +2654,7 @@ func (x *Policy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Policy.ProtoReflect.Descriptor instead.
 func (*Policy) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Policy) GetPattern() string {
@@ -2810,13 +2904,14 @@ type Result struct {
 	Settings      *RoomSettings          `protobuf:"bytes,10,opt,name=settings,proto3" json:"settings,omitempty"`                         // configure, and with settings_changed
 	Item          *wire.ReviewItem       `protobuf:"bytes,11,opt,name=item,proto3" json:"item,omitempty"`                                 // hold, report, approve, deny, and with decided
 	Cut           *CutShard              `protobuf:"bytes,12,opt,name=cut,proto3" json:"cut,omitempty"`                                   // cut_shard: the command that has decided the cut; unset: none has
+	Deletion      *RoomDeletion          `protobuf:"bytes,45,opt,name=deletion,proto3" json:"deletion,omitempty"`                         // delete_room
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_protocol_rpc_command_proto_msgTypes[32]
+	mi := &file_protocol_rpc_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2923,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_command_proto_msgTypes[32]
+	mi := &file_protocol_rpc_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2936,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Result) GetCode() uint32 {
@@ -2928,6 +3023,13 @@ func (x *Result) GetCut() *CutShard {
 	return nil
 }
 
+func (x *Result) GetDeletion() *RoomDeletion {
+	if x != nil {
+		return x.Deletion
+	}
+	return nil
+}
+
 var File_protocol_rpc_command_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_command_proto_rawDesc = "" +
@@ -2988,7 +3090,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	" \x01(\bR\aservice\x12\x14\n" +
 	"\x05facts\x18\v \x01(\fR\x05facts\x12\x1a\n" +
 	"\bsettings\x18\f \x01(\x04R\bsettings\x12\x1a\n" +
-	"\breserved\x18\r \x01(\bR\breserved\"\xd4\x03\n" +
+	"\breserved\x18\r \x01(\bR\breserved\"\x8c\x04\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +
@@ -3009,7 +3111,15 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\amessage\x18\x0e \x01(\v2\x13.barrage.v1.MessageR\amessage\x12\x14\n" +
 	"\x05epoch\x18\x0f \x01(\x04R\x05epoch\x12(\n" +
 	"\x04held\x18\x10 \x01(\v2\x14.barrage.rpc.v1.HeldR\x04held\x12\x10\n" +
-	"\x03cut\x18\x11 \x01(\x04R\x03cut\"]\n" +
+	"\x03cut\x18\x11 \x01(\x04R\x03cut\x126\n" +
+	"\arepeats\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\arepeats\"\xc3\x01\n" +
+	"\fRoomDeletion\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\"\n" +
+	"\rshard_time_ms\x18\x03 \x01(\x03R\vshardTimeMs\x12\x14\n" +
+	"\x05found\x18\x04 \x01(\bR\x05found\x12\x1a\n" +
+	"\bmessages\x18\x05 \x01(\x04R\bmessages\x120\n" +
+	"\x04feed\x18\x06 \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\x04feed\"]\n" +
 	"\x04Held\x12*\n" +
 	"\x04item\x18\x01 \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x17\n" +
@@ -3161,7 +3271,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04keep\x18\x1f \x01(\tR\x04keep\x12%\n" +
 	"\x0equota_messages\x18  \x01(\rR\rquotaMessages\x12\x1f\n" +
 	"\vquota_bytes\x18! \x01(\x04R\n" +
-	"quotaBytes\"\xa3\x03\n" +
+	"quotaBytes\"\xdd\x03\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x17\n" +
@@ -3176,7 +3286,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\bsettings\x18\n" +
 	" \x01(\v2\x1c.barrage.rpc.v1.RoomSettingsR\bsettings\x12*\n" +
 	"\x04item\x18\v \x01(\v2\x16.barrage.v1.ReviewItemR\x04item\x12*\n" +
-	"\x03cut\x18\f \x01(\v2\x18.barrage.rpc.v1.CutShardR\x03cut*H\n" +
+	"\x03cut\x18\f \x01(\v2\x18.barrage.rpc.v1.CutShardR\x03cut\x128\n" +
+	"\bdeletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionR\bdeletion*H\n" +
 	"\x04Rank\x12\n" +
 	"\n" +
 	"\x06MEMBER\x10\x00\x12\r\n" +
@@ -3198,7 +3309,7 @@ func file_protocol_rpc_command_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_command_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_protocol_rpc_command_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_protocol_rpc_command_proto_goTypes = []any{
 	(Rank)(0),                // 0: barrage.rpc.v1.Rank
 	(*Entry)(nil),            // 1: barrage.rpc.v1.Entry
@@ -3208,85 +3319,89 @@ var file_protocol_rpc_command_proto_goTypes = []any{
 	(*Lease)(nil),            // 5: barrage.rpc.v1.Lease
 	(*Publish)(nil),          // 6: barrage.rpc.v1.Publish
 	(*Moderate)(nil),         // 7: barrage.rpc.v1.Moderate
-	(*Held)(nil),             // 8: barrage.rpc.v1.Held
-	(*RoomSettings)(nil),     // 9: barrage.rpc.v1.RoomSettings
-	(*StoredReview)(nil),     // 10: barrage.rpc.v1.StoredReview
-	(*Sanction)(nil),         // 11: barrage.rpc.v1.Sanction
-	(*PatternSanctions)(nil), // 12: barrage.rpc.v1.PatternSanctions
-	(*Moderation)(nil),       // 13: barrage.rpc.v1.Moderation
-	(*Presence)(nil),         // 14: barrage.rpc.v1.Presence
-	(*RoomPresence)(nil),     // 15: barrage.rpc.v1.RoomPresence
-	(*UserPresence)(nil),     // 16: barrage.rpc.v1.UserPresence
-	(*React)(nil),            // 17: barrage.rpc.v1.React
-	(*ReactionCount)(nil),    // 18: barrage.rpc.v1.ReactionCount
-	(*Release)(nil),          // 19: barrage.rpc.v1.Release
-	(*Tick)(nil),             // 20: barrage.rpc.v1.Tick
-	(*Term)(nil),             // 21: barrage.rpc.v1.Term
-	(*RaiseLevel)(nil),       // 22: barrage.rpc.v1.RaiseLevel
-	(*Webhook)(nil),          // 23: barrage.rpc.v1.Webhook
-	(*WebhookHeader)(nil),    // 24: barrage.rpc.v1.WebhookHeader
-	(*EraseName)(nil),        // 25: barrage.rpc.v1.EraseName
-	(*Webhooks)(nil),         // 26: barrage.rpc.v1.Webhooks
-	(*RegionChange)(nil),     // 27: barrage.rpc.v1.RegionChange
-	(*ReplayEvents)(nil),     // 28: barrage.rpc.v1.ReplayEvents
-	(*EventsDelivered)(nil),  // 29: barrage.rpc.v1.EventsDelivered
-	(*EventsCursor)(nil),     // 30: barrage.rpc.v1.EventsCursor
-	(*Policies)(nil),         // 31: barrage.rpc.v1.Policies
-	(*Policy)(nil),           // 32: barrage.rpc.v1.Policy
-	(*Result)(nil),           // 33: barrage.rpc.v1.Result
-	(*CutShard)(nil),         // 34: barrage.rpc.v1.CutShard
-	(*wire.Configure)(nil),   // 35: barrage.v1.Configure
-	(*wire.Message)(nil),     // 36: barrage.v1.Message
-	(*wire.ReviewItem)(nil),  // 37: barrage.v1.ReviewItem
-	(*wire.Settings)(nil),    // 38: barrage.v1.Settings
-	(*wire.SpamRule)(nil),    // 39: barrage.v1.SpamRule
+	(*RoomDeletion)(nil),     // 8: barrage.rpc.v1.RoomDeletion
+	(*Held)(nil),             // 9: barrage.rpc.v1.Held
+	(*RoomSettings)(nil),     // 10: barrage.rpc.v1.RoomSettings
+	(*StoredReview)(nil),     // 11: barrage.rpc.v1.StoredReview
+	(*Sanction)(nil),         // 12: barrage.rpc.v1.Sanction
+	(*PatternSanctions)(nil), // 13: barrage.rpc.v1.PatternSanctions
+	(*Moderation)(nil),       // 14: barrage.rpc.v1.Moderation
+	(*Presence)(nil),         // 15: barrage.rpc.v1.Presence
+	(*RoomPresence)(nil),     // 16: barrage.rpc.v1.RoomPresence
+	(*UserPresence)(nil),     // 17: barrage.rpc.v1.UserPresence
+	(*React)(nil),            // 18: barrage.rpc.v1.React
+	(*ReactionCount)(nil),    // 19: barrage.rpc.v1.ReactionCount
+	(*Release)(nil),          // 20: barrage.rpc.v1.Release
+	(*Tick)(nil),             // 21: barrage.rpc.v1.Tick
+	(*Term)(nil),             // 22: barrage.rpc.v1.Term
+	(*RaiseLevel)(nil),       // 23: barrage.rpc.v1.RaiseLevel
+	(*Webhook)(nil),          // 24: barrage.rpc.v1.Webhook
+	(*WebhookHeader)(nil),    // 25: barrage.rpc.v1.WebhookHeader
+	(*EraseName)(nil),        // 26: barrage.rpc.v1.EraseName
+	(*Webhooks)(nil),         // 27: barrage.rpc.v1.Webhooks
+	(*RegionChange)(nil),     // 28: barrage.rpc.v1.RegionChange
+	(*ReplayEvents)(nil),     // 29: barrage.rpc.v1.ReplayEvents
+	(*EventsDelivered)(nil),  // 30: barrage.rpc.v1.EventsDelivered
+	(*EventsCursor)(nil),     // 31: barrage.rpc.v1.EventsCursor
+	(*Policies)(nil),         // 32: barrage.rpc.v1.Policies
+	(*Policy)(nil),           // 33: barrage.rpc.v1.Policy
+	(*Result)(nil),           // 34: barrage.rpc.v1.Result
+	(*CutShard)(nil),         // 35: barrage.rpc.v1.CutShard
+	(*wire.Configure)(nil),   // 36: barrage.v1.Configure
+	(*wire.Message)(nil),     // 37: barrage.v1.Message
+	(*wire.ReviewItem)(nil),  // 38: barrage.v1.ReviewItem
+	(*wire.Settings)(nil),    // 39: barrage.v1.Settings
+	(*wire.SpamRule)(nil),    // 40: barrage.v1.SpamRule
 }
 var file_protocol_rpc_command_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.Entry.sections:type_name -> barrage.rpc.v1.Section
 	3,  // 1: barrage.rpc.v1.Section.traces:type_name -> barrage.rpc.v1.Trace
 	5,  // 2: barrage.rpc.v1.Command.lease:type_name -> barrage.rpc.v1.Lease
 	6,  // 3: barrage.rpc.v1.Command.publish:type_name -> barrage.rpc.v1.Publish
-	14, // 4: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
-	19, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
+	15, // 4: barrage.rpc.v1.Command.presence:type_name -> barrage.rpc.v1.Presence
+	20, // 5: barrage.rpc.v1.Command.release:type_name -> barrage.rpc.v1.Release
 	7,  // 6: barrage.rpc.v1.Command.moderate:type_name -> barrage.rpc.v1.Moderate
-	17, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
-	20, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
-	21, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
-	31, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
-	22, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	26, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	29, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
-	12, // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	28, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
-	25, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
-	34, // 17: barrage.rpc.v1.Command.cut_shard:type_name -> barrage.rpc.v1.CutShard
-	35, // 18: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
-	36, // 19: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
-	8,  // 20: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
-	37, // 21: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
-	38, // 22: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
-	37, // 23: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
-	11, // 24: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
-	11, // 25: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
-	15, // 26: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
-	16, // 27: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
-	18, // 28: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
-	24, // 29: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
-	23, // 30: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
-	27, // 31: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
-	30, // 32: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
-	32, // 33: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
-	39, // 34: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
-	39, // 35: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
-	11, // 36: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
-	9,  // 37: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
-	37, // 38: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
-	34, // 39: barrage.rpc.v1.Result.cut:type_name -> barrage.rpc.v1.CutShard
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	18, // 7: barrage.rpc.v1.Command.react:type_name -> barrage.rpc.v1.React
+	21, // 8: barrage.rpc.v1.Command.tick:type_name -> barrage.rpc.v1.Tick
+	22, // 9: barrage.rpc.v1.Command.term:type_name -> barrage.rpc.v1.Term
+	32, // 10: barrage.rpc.v1.Command.policies:type_name -> barrage.rpc.v1.Policies
+	23, // 11: barrage.rpc.v1.Command.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	27, // 12: barrage.rpc.v1.Command.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	30, // 13: barrage.rpc.v1.Command.events_delivered:type_name -> barrage.rpc.v1.EventsDelivered
+	13, // 14: barrage.rpc.v1.Command.pattern_sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	29, // 15: barrage.rpc.v1.Command.replay_events:type_name -> barrage.rpc.v1.ReplayEvents
+	26, // 16: barrage.rpc.v1.Command.erase_name:type_name -> barrage.rpc.v1.EraseName
+	35, // 17: barrage.rpc.v1.Command.cut_shard:type_name -> barrage.rpc.v1.CutShard
+	36, // 18: barrage.rpc.v1.Moderate.configure:type_name -> barrage.v1.Configure
+	37, // 19: barrage.rpc.v1.Moderate.message:type_name -> barrage.v1.Message
+	9,  // 20: barrage.rpc.v1.Moderate.held:type_name -> barrage.rpc.v1.Held
+	8,  // 21: barrage.rpc.v1.Moderate.repeats:type_name -> barrage.rpc.v1.RoomDeletion
+	8,  // 22: barrage.rpc.v1.RoomDeletion.feed:type_name -> barrage.rpc.v1.RoomDeletion
+	38, // 23: barrage.rpc.v1.Held.item:type_name -> barrage.v1.ReviewItem
+	39, // 24: barrage.rpc.v1.RoomSettings.settings:type_name -> barrage.v1.Settings
+	38, // 25: barrage.rpc.v1.StoredReview.item:type_name -> barrage.v1.ReviewItem
+	12, // 26: barrage.rpc.v1.PatternSanctions.sanctions:type_name -> barrage.rpc.v1.Sanction
+	12, // 27: barrage.rpc.v1.Moderation.sanctions:type_name -> barrage.rpc.v1.Sanction
+	16, // 28: barrage.rpc.v1.Presence.rooms:type_name -> barrage.rpc.v1.RoomPresence
+	17, // 29: barrage.rpc.v1.RoomPresence.users:type_name -> barrage.rpc.v1.UserPresence
+	19, // 30: barrage.rpc.v1.React.counts:type_name -> barrage.rpc.v1.ReactionCount
+	25, // 31: barrage.rpc.v1.Webhook.headers:type_name -> barrage.rpc.v1.WebhookHeader
+	24, // 32: barrage.rpc.v1.Webhooks.webhooks:type_name -> barrage.rpc.v1.Webhook
+	28, // 33: barrage.rpc.v1.Webhooks.region_changes:type_name -> barrage.rpc.v1.RegionChange
+	31, // 34: barrage.rpc.v1.EventsDelivered.cursors:type_name -> barrage.rpc.v1.EventsCursor
+	33, // 35: barrage.rpc.v1.Policies.policies:type_name -> barrage.rpc.v1.Policy
+	40, // 36: barrage.rpc.v1.Policy.spam:type_name -> barrage.v1.SpamRule
+	40, // 37: barrage.rpc.v1.Policy.raid:type_name -> barrage.v1.SpamRule
+	12, // 38: barrage.rpc.v1.Result.sanction:type_name -> barrage.rpc.v1.Sanction
+	10, // 39: barrage.rpc.v1.Result.settings:type_name -> barrage.rpc.v1.RoomSettings
+	38, // 40: barrage.rpc.v1.Result.item:type_name -> barrage.v1.ReviewItem
+	35, // 41: barrage.rpc.v1.Result.cut:type_name -> barrage.rpc.v1.CutShard
+	8,  // 42: barrage.rpc.v1.Result.deletion:type_name -> barrage.rpc.v1.RoomDeletion
+	43, // [43:43] is the sub-list for method output_type
+	43, // [43:43] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_command_proto_init() }
@@ -3319,7 +3434,7 @@ func file_protocol_rpc_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_command_proto_rawDesc), len(file_protocol_rpc_command_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -168,6 +168,7 @@ type ControlCommand struct {
 	//	*ControlCommand_RemoveAnnouncement
 	//	*ControlCommand_BackupStored
 	//	*ControlCommand_Erasure
+	//	*ControlCommand_RoomDeletion
 	//	*ControlCommand_PauseRebalancing
 	//	*ControlCommand_ChangePlacement
 	//	*ControlCommand_SplitShard
@@ -420,6 +421,15 @@ func (x *ControlCommand) GetErasure() *Erasure {
 	return nil
 }
 
+func (x *ControlCommand) GetRoomDeletion() *RoomDeletion {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_RoomDeletion); ok {
+			return x.RoomDeletion
+		}
+	}
+	return nil
+}
+
 func (x *ControlCommand) GetPauseRebalancing() *PauseRebalancing {
 	if x != nil {
 		if x, ok := x.Op.(*ControlCommand_PauseRebalancing); ok {
@@ -559,6 +569,10 @@ type ControlCommand_Erasure struct {
 	Erasure *Erasure `protobuf:"bytes,31,opt,name=erasure,proto3,oneof"`
 }
 
+type ControlCommand_RoomDeletion struct {
+	RoomDeletion *RoomDeletion `protobuf:"bytes,45,opt,name=room_deletion,json=roomDeletion,proto3,oneof"` // from level 4 on
+}
+
 type ControlCommand_PauseRebalancing struct {
 	PauseRebalancing *PauseRebalancing `protobuf:"bytes,23,opt,name=pause_rebalancing,json=pauseRebalancing,proto3,oneof"`
 }
@@ -622,6 +636,8 @@ func (*ControlCommand_RemoveAnnouncement) isControlCommand_Op() {}
 func (*ControlCommand_BackupStored) isControlCommand_Op() {}
 
 func (*ControlCommand_Erasure) isControlCommand_Op() {}
+
+func (*ControlCommand_RoomDeletion) isControlCommand_Op() {}
 
 func (*ControlCommand_PauseRebalancing) isControlCommand_Op() {}
 
@@ -3409,7 +3425,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xdc\r\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xa1\x0e\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -3440,7 +3456,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\bannounce\x18\x15 \x01(\v2\x18.barrage.rpc.v1.AnnounceH\x00R\bannounce\x12U\n" +
 	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncement\x12C\n" +
 	"\rbackup_stored\x18\x1e \x01(\v2\x1c.barrage.rpc.v1.BackupStoredH\x00R\fbackupStored\x123\n" +
-	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasure\x12O\n" +
+	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasure\x12C\n" +
+	"\rroom_deletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionH\x00R\froomDeletion\x12O\n" +
 	"\x11pause_rebalancing\x18\x17 \x01(\v2 .barrage.rpc.v1.PauseRebalancingH\x00R\x10pauseRebalancing\x12L\n" +
 	"\x10change_placement\x18\x18 \x01(\v2\x1f.barrage.rpc.v1.ChangePlacementH\x00R\x0fchangePlacement\x12=\n" +
 	"\vsplit_shard\x18\x19 \x01(\v2\x1a.barrage.rpc.v1.SplitShardH\x00R\n" +
@@ -3747,17 +3764,18 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*RecoveryStep)(nil),       // 43: barrage.rpc.v1.RecoveryStep
 	(*RaiseLevel)(nil),         // 44: barrage.rpc.v1.RaiseLevel
 	(*Moderate)(nil),           // 45: barrage.rpc.v1.Moderate
-	(*SplitShard)(nil),         // 46: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),        // 47: barrage.rpc.v1.PauseLayout
-	(*LayoutStep)(nil),         // 48: barrage.rpc.v1.LayoutStep
-	(*Policy)(nil),             // 49: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 50: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 51: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 52: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 53: barrage.rpc.v1.PatternSanctions
-	(*Routes)(nil),             // 54: barrage.rpc.v1.Routes
-	(*Layout)(nil),             // 55: barrage.rpc.v1.Layout
-	(*Sanction)(nil),           // 56: barrage.rpc.v1.Sanction
+	(*RoomDeletion)(nil),       // 46: barrage.rpc.v1.RoomDeletion
+	(*SplitShard)(nil),         // 47: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),        // 48: barrage.rpc.v1.PauseLayout
+	(*LayoutStep)(nil),         // 49: barrage.rpc.v1.LayoutStep
+	(*Policy)(nil),             // 50: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 51: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 52: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 53: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 54: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 55: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 56: barrage.rpc.v1.Layout
+	(*Sanction)(nil),           // 57: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -3783,48 +3801,49 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	38, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
 	41, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
 	42, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	14, // 23: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
-	5,  // 24: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
-	46, // 25: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
-	47, // 26: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
-	48, // 27: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
-	4,  // 28: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	6,  // 29: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
-	8,  // 30: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	7,  // 31: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	49, // 32: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	22, // 33: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	13, // 34: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 35: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	12, // 36: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	19, // 37: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	19, // 38: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	23, // 39: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	25, // 40: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	50, // 41: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	30, // 42: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	4,  // 43: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 44: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	51, // 45: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	12, // 46: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	18, // 47: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	23, // 48: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	25, // 49: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	52, // 50: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	53, // 51: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	54, // 52: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
-	55, // 53: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
-	34, // 54: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	12, // 55: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	12, // 56: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	56, // 57: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	56, // 58: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	39, // 59: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	46, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
+	14, // 24: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	5,  // 25: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
+	47, // 26: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
+	48, // 27: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
+	49, // 28: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
+	4,  // 29: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	6,  // 30: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
+	8,  // 31: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	7,  // 32: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	50, // 33: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	22, // 34: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	13, // 35: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 36: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	12, // 37: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	19, // 38: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	19, // 39: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	23, // 40: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	25, // 41: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	51, // 42: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	30, // 43: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	4,  // 44: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 45: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	52, // 46: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	12, // 47: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	18, // 48: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	23, // 49: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	25, // 50: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	53, // 51: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	54, // 52: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	55, // 53: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	56, // 54: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	34, // 55: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	12, // 56: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	12, // 57: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	57, // 58: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	57, // 59: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	39, // 60: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3857,6 +3876,7 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_RemoveAnnouncement)(nil),
 		(*ControlCommand_BackupStored)(nil),
 		(*ControlCommand_Erasure)(nil),
+		(*ControlCommand_RoomDeletion)(nil),
 		(*ControlCommand_PauseRebalancing)(nil),
 		(*ControlCommand_ChangePlacement)(nil),
 		(*ControlCommand_SplitShard)(nil),

@@ -39,6 +39,7 @@ const (
 	Core_ReadReview_FullMethodName      = "/barrage.rpc.v1.Core/ReadReview"
 	Core_ReadSanctions_FullMethodName   = "/barrage.rpc.v1.Core/ReadSanctions"
 	Core_ReadTrack_FullMethodName       = "/barrage.rpc.v1.Core/ReadTrack"
+	Core_DeleteRoom_FullMethodName      = "/barrage.rpc.v1.Core/DeleteRoom"
 )
 
 // CoreClient is the client API for Core service.
@@ -85,6 +86,8 @@ type CoreClient interface {
 	ReadSanctions(ctx context.Context, in *RoomRequest, opts ...grpc.CallOption) (*SanctionsResponse, error)
 	// ReadTrack reads comments by their position in the video, from the nearest replica.
 	ReadTrack(ctx context.Context, in *TrackRequest, opts ...grpc.CallOption) (*TrackPage, error)
+	// DeleteRoom is Operator.DeleteRoom for a back end. The edge has checked its grant.
+	DeleteRoom(ctx context.Context, in *DeleteRoomRequest, opts ...grpc.CallOption) (*DeleteRoomResponse, error)
 }
 
 type coreClient struct {
@@ -270,6 +273,16 @@ func (c *coreClient) ReadTrack(ctx context.Context, in *TrackRequest, opts ...gr
 	return out, nil
 }
 
+func (c *coreClient) DeleteRoom(ctx context.Context, in *DeleteRoomRequest, opts ...grpc.CallOption) (*DeleteRoomResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteRoomResponse)
+	err := c.cc.Invoke(ctx, Core_DeleteRoom_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // CoreServer is the server API for Core service.
 // All implementations must embed UnimplementedCoreServer
 // for forward compatibility.
@@ -314,6 +327,8 @@ type CoreServer interface {
 	ReadSanctions(context.Context, *RoomRequest) (*SanctionsResponse, error)
 	// ReadTrack reads comments by their position in the video, from the nearest replica.
 	ReadTrack(context.Context, *TrackRequest) (*TrackPage, error)
+	// DeleteRoom is Operator.DeleteRoom for a back end. The edge has checked its grant.
+	DeleteRoom(context.Context, *DeleteRoomRequest) (*DeleteRoomResponse, error)
 	mustEmbedUnimplementedCoreServer()
 }
 
@@ -371,6 +386,9 @@ func (UnimplementedCoreServer) ReadSanctions(context.Context, *RoomRequest) (*Sa
 }
 func (UnimplementedCoreServer) ReadTrack(context.Context, *TrackRequest) (*TrackPage, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadTrack not implemented")
+}
+func (UnimplementedCoreServer) DeleteRoom(context.Context, *DeleteRoomRequest) (*DeleteRoomResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteRoom not implemented")
 }
 func (UnimplementedCoreServer) mustEmbedUnimplementedCoreServer() {}
 func (UnimplementedCoreServer) testEmbeddedByValue()              {}
@@ -652,6 +670,24 @@ func _Core_ReadTrack_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Core_DeleteRoom_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteRoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(CoreServer).DeleteRoom(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Core_DeleteRoom_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(CoreServer).DeleteRoom(ctx, req.(*DeleteRoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Core_ServiceDesc is the grpc.ServiceDesc for Core service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -710,6 +746,10 @@ var Core_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadTrack",
 			Handler:    _Core_ReadTrack_Handler,
+		},
+		{
+			MethodName: "DeleteRoom",
+			Handler:    _Core_DeleteRoom_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
@@ -1625,6 +1665,7 @@ const (
 	Operator_ReadReview_FullMethodName       = "/barrage.rpc.v1.Operator/ReadReview"
 	Operator_DropUser_FullMethodName         = "/barrage.rpc.v1.Operator/DropUser"
 	Operator_EraseUser_FullMethodName        = "/barrage.rpc.v1.Operator/EraseUser"
+	Operator_DeleteRoom_FullMethodName       = "/barrage.rpc.v1.Operator/DeleteRoom"
 	Operator_PushFilter_FullMethodName       = "/barrage.rpc.v1.Operator/PushFilter"
 	Operator_DropFilter_FullMethodName       = "/barrage.rpc.v1.Operator/DropFilter"
 	Operator_SetRegion_FullMethodName        = "/barrage.rpc.v1.Operator/SetRegion"
@@ -1678,6 +1719,8 @@ type OperatorClient interface {
 	// EraseUser purges what a user has written, in some of the rooms; the cursor goes on.
 	// It may be repeated.
 	EraseUser(ctx context.Context, in *EraseUserRequest, opts ...grpc.CallOption) (*EraseUserResponse, error)
+	// DeleteRoom deletes a room's content and its moderation feed, and records that for restores.
+	DeleteRoom(ctx context.Context, in *DeleteRoomRequest, opts ...grpc.CallOption) (*DeleteRoomResponse, error)
 	// PushFilter stores a bundle and puts it in force as the first message says.
 	PushFilter(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[PushFilterRequest, ControlResult], error)
 	DropFilter(ctx context.Context, in *RemoveFilter, opts ...grpc.CallOption) (*ControlResult, error)
@@ -1942,6 +1985,16 @@ func (c *operatorClient) EraseUser(ctx context.Context, in *EraseUserRequest, op
 	return out, nil
 }
 
+func (c *operatorClient) DeleteRoom(ctx context.Context, in *DeleteRoomRequest, opts ...grpc.CallOption) (*DeleteRoomResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteRoomResponse)
+	err := c.cc.Invoke(ctx, Operator_DeleteRoom_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) PushFilter(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[PushFilterRequest, ControlResult], error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	stream, err := c.cc.NewStream(ctx, &Operator_ServiceDesc.Streams[0], Operator_PushFilter_FullMethodName, cOpts...)
@@ -2104,6 +2157,8 @@ type OperatorServer interface {
 	// EraseUser purges what a user has written, in some of the rooms; the cursor goes on.
 	// It may be repeated.
 	EraseUser(context.Context, *EraseUserRequest) (*EraseUserResponse, error)
+	// DeleteRoom deletes a room's content and its moderation feed, and records that for restores.
+	DeleteRoom(context.Context, *DeleteRoomRequest) (*DeleteRoomResponse, error)
 	// PushFilter stores a bundle and puts it in force as the first message says.
 	PushFilter(grpc.ClientStreamingServer[PushFilterRequest, ControlResult]) error
 	DropFilter(context.Context, *RemoveFilter) (*ControlResult, error)
@@ -2206,6 +2261,9 @@ func (UnimplementedOperatorServer) DropUser(context.Context, *DisconnectUser) (*
 }
 func (UnimplementedOperatorServer) EraseUser(context.Context, *EraseUserRequest) (*EraseUserResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method EraseUser not implemented")
+}
+func (UnimplementedOperatorServer) DeleteRoom(context.Context, *DeleteRoomRequest) (*DeleteRoomResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteRoom not implemented")
 }
 func (UnimplementedOperatorServer) PushFilter(grpc.ClientStreamingServer[PushFilterRequest, ControlResult]) error {
 	return status.Error(codes.Unimplemented, "method PushFilter not implemented")
@@ -2678,6 +2736,24 @@ func _Operator_EraseUser_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_DeleteRoom_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteRoomRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).DeleteRoom(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_DeleteRoom_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).DeleteRoom(ctx, req.(*DeleteRoomRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_PushFilter_Handler(srv interface{}, stream grpc.ServerStream) error {
 	return srv.(OperatorServer).PushFilter(&grpc.GenericServerStream[PushFilterRequest, ControlResult]{ServerStream: stream})
 }
@@ -2981,6 +3057,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "EraseUser",
 			Handler:    _Operator_EraseUser_Handler,
+		},
+		{
+			MethodName: "DeleteRoom",
+			Handler:    _Operator_DeleteRoom_Handler,
 		},
 		{
 			MethodName: "DropFilter",

@@ -43,20 +43,23 @@ const (
 	// Manage lets an application's server remove users from rooms and disconnect them,
 	// and puts it above all roles of a room.
 	Manage = "manage"
+	// DeleteRoom lets an application's server delete rooms. A grant must name it: no role
+	// implies it, and neither Verbs nor ServerVerbs lists it.
+	DeleteRoom = "delete_room"
 )
 
 // Verbs lists the verbs for clients.
 func Verbs() []string { return []string{Join, Publish, History, Members, Moderate, Trace} }
 
-// ServerVerbs lists the verbs that are only for applications' servers.
+// ServerVerbs lists the verbs that are only for applications' servers, except DeleteRoom.
 func ServerVerbs() []string { return []string{Speak, Manage} }
 
-// ForServers reports whether one of the grants has a verb of ServerVerbs. Edges refuse
-// such a token on client connections, which limits the damage if it leaks into a web
-// page.
+// ForServers reports whether one of the grants has a verb of ServerVerbs, or DeleteRoom.
+// Edges refuse such a token on client connections, which limits the damage if it leaks
+// into a web page.
 func ForServers(grants []Grant) bool {
 	return slices.ContainsFunc(grants, func(g Grant) bool {
-		return slices.Contains(g.Verbs, Speak) || slices.Contains(g.Verbs, Manage)
+		return slices.Contains(g.Verbs, Speak) || slices.Contains(g.Verbs, Manage) || slices.Contains(g.Verbs, DeleteRoom)
 	})
 }
 

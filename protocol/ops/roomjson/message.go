@@ -29,7 +29,7 @@ type Message struct {
 	Text      string   `json:"text,omitempty"`
 	Data      []byte   `json:"data,omitempty"`
 	Retracts  uint64   `json:"retracts,omitempty" doc:"retracts the message with this seq"`
-	Purge     string   `json:"purge,omitempty" doc:"retracts all earlier messages of this user"`
+	Purge     string   `json:"purge,omitempty" doc:"retracts all earlier messages of this user; * means that the room was deleted"`
 	Gone      string   `json:"gone,omitempty" enum:"gone" doc:"why there is no content: retracted or withheld; in a review item also expired"`
 	Shadow    bool     `json:"shadow,omitempty" doc:"only its sender and moderators see it"`
 	Moderator bool     `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`

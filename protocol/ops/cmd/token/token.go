@@ -176,7 +176,7 @@ func (l roomList) grants() ([]token.Grant, error) {
 			last.Role = verb
 			continue
 		}
-		if verbs := slices.Concat(token.Verbs(), token.ServerVerbs()); !slices.Contains(verbs, verb) {
+		if verbs := slices.Concat(token.Verbs(), token.ServerVerbs(), []string{token.DeleteRoom}); !slices.Contains(verbs, verb) {
 			return nil, fmt.Errorf("--room: %q is neither a verb (%s) nor a role (%s)", verb,
 				strings.Join(verbs, ", "), strings.Join(protocol.Roles(), ", "))
 		}
