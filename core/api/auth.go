@@ -83,6 +83,8 @@ var allowed = map[string][]pki.Role{
 	rpc.Operator_SetPolicies_FullMethodName:      {pki.Operator, pki.Federation},
 	rpc.Operator_PlanPolicies_FullMethodName:     {pki.Operator, pki.Federation},
 
+	rpc.Operator_GetPolicyVersions_FullMethodName: {pki.Operator, pki.Federation},
+
 	rpc.Operator_SetWebhook_FullMethodName:  {pki.Operator, pki.Federation},
 	rpc.Operator_DropWebhook_FullMethodName: {pki.Operator, pki.Federation},
 

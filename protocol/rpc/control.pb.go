@@ -78,7 +78,7 @@ func (x EdgeLoad_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EdgeLoad_State.Descriptor instead.
 func (EdgeLoad_State) EnumDescriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12, 0}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18, 0}
 }
 
 type ControlEntry struct {
@@ -726,11 +726,13 @@ type Placement struct {
 	Survive string                 `protobuf:"bytes,3,opt,name=survive,proto3" json:"survive,omitempty"`       // goal: "region" or "zone"
 	Home    string                 `protobuf:"bytes,4,opt,name=home,proto3" json:"home,omitempty"`             // preferred region of the leaders; empty: none
 	// From level 3 on:
-	Regions       []string `protobuf:"bytes,5,rep,name=regions,proto3" json:"regions,omitempty"`                          // the only ones that may store its rooms, sorted; empty: all
-	Voters        uint32   `protobuf:"varint,6,opt,name=voters,proto3" json:"voters,omitempty"`                           // of each shard; 0: every node of its regions has every shard, in its own role
-	Learners      uint32   `protobuf:"varint,7,opt,name=learners,proto3" json:"learners,omitempty"`                       // of each shard, outside the home region
-	MinShards     uint32   `protobuf:"varint,8,opt,name=min_shards,json=minShards,proto3" json:"min_shards,omitempty"`    // its shards are split until there are this many
-	ConfinedMs    int64    `protobuf:"varint,9,opt,name=confined_ms,json=confinedMs,proto3" json:"confined_ms,omitempty"` // since when its rooms are stored only in regions; 0: not known yet
+	Regions    []string `protobuf:"bytes,5,rep,name=regions,proto3" json:"regions,omitempty"`                          // the only ones that may store its rooms, sorted; empty: all
+	Voters     uint32   `protobuf:"varint,6,opt,name=voters,proto3" json:"voters,omitempty"`                           // of each shard; 0: every node of its regions has every shard, in its own role
+	Learners   uint32   `protobuf:"varint,7,opt,name=learners,proto3" json:"learners,omitempty"`                       // of each shard, outside the home region
+	MinShards  uint32   `protobuf:"varint,8,opt,name=min_shards,json=minShards,proto3" json:"min_shards,omitempty"`    // its shards are split until there are this many
+	ConfinedMs int64    `protobuf:"varint,9,opt,name=confined_ms,json=confinedMs,proto3" json:"confined_ms,omitempty"` // since when its rooms are stored only in regions; 0: not known yet
+	// From level 4 on:
+	Rooms         []string `protobuf:"bytes,40,rep,name=rooms,proto3" json:"rooms,omitempty"` // patterns, sorted; they take precedence over the policies
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -828,20 +830,31 @@ func (x *Placement) GetConfinedMs() int64 {
 	return 0
 }
 
+func (x *Placement) GetRooms() []string {
+	if x != nil {
+		return x.Rooms
+	}
+	return nil
+}
+
 // ChangePlacement changes the fields of a placement that it has. A new placement has three
 // voters, and survives the loss of a region.
 type ChangePlacement struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Home          *string                `protobuf:"bytes,2,opt,name=home,proto3,oneof" json:"home,omitempty"`
-	Survive       *string                `protobuf:"bytes,3,opt,name=survive,proto3,oneof" json:"survive,omitempty"`
-	Regions       *RegionList            `protobuf:"bytes,4,opt,name=regions,proto3" json:"regions,omitempty"`
-	Voters        *uint32                `protobuf:"varint,5,opt,name=voters,proto3,oneof" json:"voters,omitempty"`
-	Learners      *uint32                `protobuf:"varint,6,opt,name=learners,proto3,oneof" json:"learners,omitempty"`
-	MinShards     *uint32                `protobuf:"varint,7,opt,name=min_shards,json=minShards,proto3,oneof" json:"min_shards,omitempty"`
-	Create        bool                   `protobuf:"varint,8,opt,name=create,proto3" json:"create,omitempty"`                // add the placement if there is none of this name
-	Remove        bool                   `protobuf:"varint,9,opt,name=remove,proto3" json:"remove,omitempty"`                // remove it; no policy may name it
-	DryRun        bool                   `protobuf:"varint,10,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check the change
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Home      *string                `protobuf:"bytes,2,opt,name=home,proto3,oneof" json:"home,omitempty"`
+	Survive   *string                `protobuf:"bytes,3,opt,name=survive,proto3,oneof" json:"survive,omitempty"`
+	Regions   *RegionList            `protobuf:"bytes,4,opt,name=regions,proto3" json:"regions,omitempty"`
+	Voters    *uint32                `protobuf:"varint,5,opt,name=voters,proto3,oneof" json:"voters,omitempty"`
+	Learners  *uint32                `protobuf:"varint,6,opt,name=learners,proto3,oneof" json:"learners,omitempty"`
+	MinShards *uint32                `protobuf:"varint,7,opt,name=min_shards,json=minShards,proto3,oneof" json:"min_shards,omitempty"`
+	Create    bool                   `protobuf:"varint,8,opt,name=create,proto3" json:"create,omitempty"`                // add the placement if there is none of this name
+	Remove    bool                   `protobuf:"varint,9,opt,name=remove,proto3" json:"remove,omitempty"`                // remove it; no policy may name it
+	DryRun    bool                   `protobuf:"varint,10,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // only check the change
+	// From level 4 on:
+	Rooms         *PatternList `protobuf:"bytes,40,opt,name=rooms,proto3" json:"rooms,omitempty"`
+	AcceptLoss    bool         `protobuf:"varint,41,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"` // as in PutPolicies
+	Basis         uint64       `protobuf:"fixed64,42,opt,name=basis,proto3" json:"basis,omitempty"`                            // as in PutPolicies
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -944,6 +957,27 @@ func (x *ChangePlacement) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *ChangePlacement) GetRooms() *PatternList {
+	if x != nil {
+		return x.Rooms
+	}
+	return nil
+}
+
+func (x *ChangePlacement) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
+	}
+	return false
+}
+
+func (x *ChangePlacement) GetBasis() uint64 {
+	if x != nil {
+		return x.Basis
+	}
+	return 0
 }
 
 type RegionList struct {
@@ -1264,19 +1298,488 @@ func (x *RemoveNode) GetLost() bool {
 	return false
 }
 
+type PatternList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Patterns      []string               `protobuf:"bytes,1,rep,name=patterns,proto3" json:"patterns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PatternList) Reset() {
+	*x = PatternList{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PatternList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PatternList) ProtoMessage() {}
+
+func (x *PatternList) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PatternList.ProtoReflect.Descriptor instead.
+func (*PatternList) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *PatternList) GetPatterns() []string {
+	if x != nil {
+		return x.Patterns
+	}
+	return nil
+}
+
+// PolicyPlan says what a change of the policies, or of a placement's patterns, does to rooms.
+type PolicyPlan struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Result        *ControlResult         `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
+	Shards        []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"`                 // that give rooms away
+	Placements    []string               `protobuf:"bytes,3,rep,name=placements,proto3" json:"placements,omitempty"`                 // that get them
+	NewShards     uint32                 `protobuf:"varint,4,opt,name=new_shards,json=newShards,proto3" json:"new_shards,omitempty"` // at most
+	Impact        *PolicyImpact          `protobuf:"bytes,40,opt,name=impact,proto3" json:"impact,omitempty"`                        // unset: the core node is too old to compute it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyPlan) Reset() {
+	*x = PolicyPlan{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyPlan) ProtoMessage() {}
+
+func (x *PolicyPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyPlan.ProtoReflect.Descriptor instead.
+func (*PolicyPlan) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *PolicyPlan) GetResult() *ControlResult {
+	if x != nil {
+		return x.Result
+	}
+	return nil
+}
+
+func (x *PolicyPlan) GetShards() []uint32 {
+	if x != nil {
+		return x.Shards
+	}
+	return nil
+}
+
+func (x *PolicyPlan) GetPlacements() []string {
+	if x != nil {
+		return x.Placements
+	}
+	return nil
+}
+
+func (x *PolicyPlan) GetNewShards() uint32 {
+	if x != nil {
+		return x.NewShards
+	}
+	return 0
+}
+
+func (x *PolicyPlan) GetImpact() *PolicyImpact {
+	if x != nil {
+		return x.Impact
+	}
+	return nil
+}
+
+type PolicyImpact struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Effects           []*PolicyEffect        `protobuf:"bytes,1,rep,name=effects,proto3" json:"effects,omitempty"` // the most serious first
+	OmittedEffects    uint32                 `protobuf:"varint,2,opt,name=omitted_effects,json=omittedEffects,proto3" json:"omitted_effects,omitempty"`
+	UncountedShards   []uint32               `protobuf:"varint,3,rep,packed,name=uncounted_shards,json=uncountedShards,proto3" json:"uncounted_shards,omitempty"` // their rooms are missing from the numbers
+	Warnings          []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	NeedsConfirmation bool                   `protobuf:"varint,5,opt,name=needs_confirmation,json=needsConfirmation,proto3" json:"needs_confirmation,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *PolicyImpact) Reset() {
+	*x = PolicyImpact{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyImpact) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyImpact) ProtoMessage() {}
+
+func (x *PolicyImpact) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyImpact.ProtoReflect.Descriptor instead.
+func (*PolicyImpact) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PolicyImpact) GetEffects() []*PolicyEffect {
+	if x != nil {
+		return x.Effects
+	}
+	return nil
+}
+
+func (x *PolicyImpact) GetOmittedEffects() uint32 {
+	if x != nil {
+		return x.OmittedEffects
+	}
+	return 0
+}
+
+func (x *PolicyImpact) GetUncountedShards() []uint32 {
+	if x != nil {
+		return x.UncountedShards
+	}
+	return nil
+}
+
+func (x *PolicyImpact) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *PolicyImpact) GetNeedsConfirmation() bool {
+	if x != nil {
+		return x.NeedsConfirmation
+	}
+	return false
+}
+
+// PolicyEffect describes rooms that a change affects in the same way.
+type PolicyEffect struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	FromPattern       string                 `protobuf:"bytes,1,opt,name=from_pattern,json=fromPattern,proto3" json:"from_pattern,omitempty"` // of their policy; empty: the built-in one
+	ToPattern         string                 `protobuf:"bytes,2,opt,name=to_pattern,json=toPattern,proto3" json:"to_pattern,omitempty"`
+	FromPlacement     string                 `protobuf:"bytes,3,opt,name=from_placement,json=fromPlacement,proto3" json:"from_placement,omitempty"` // both empty: the rooms do not move
+	ToPlacement       string                 `protobuf:"bytes,4,opt,name=to_placement,json=toPlacement,proto3" json:"to_placement,omitempty"`
+	LeavesRegions     []string               `protobuf:"bytes,5,rep,name=leaves_regions,json=leavesRegions,proto3" json:"leaves_regions,omitempty"` // to which the rooms were confined
+	LowerLimits       []string               `protobuf:"bytes,6,rep,name=lower_limits,json=lowerLimits,proto3" json:"lower_limits,omitempty"`       // keys of a policy
+	LostChecks        []string               `protobuf:"bytes,7,rep,name=lost_checks,json=lostChecks,proto3" json:"lost_checks,omitempty"`          // keys of a policy
+	EndsForever       bool                   `protobuf:"varint,8,opt,name=ends_forever,json=endsForever,proto3" json:"ends_forever,omitempty"`
+	NeedsConfirmation bool                   `protobuf:"varint,9,opt,name=needs_confirmation,json=needsConfirmation,proto3" json:"needs_confirmation,omitempty"`
+	Rooms             uint64                 `protobuf:"varint,10,opt,name=rooms,proto3" json:"rooms,omitempty"`
+	LostMessages      uint64                 `protobuf:"varint,11,opt,name=lost_messages,json=lostMessages,proto3" json:"lost_messages,omitempty"`
+	Examples          []*RoomLoss            `protobuf:"bytes,12,rep,name=examples,proto3" json:"examples,omitempty"`      // the rooms that lose most
+	Incomplete        bool                   `protobuf:"varint,13,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // an uncounted shard may have more such rooms
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *PolicyEffect) Reset() {
+	*x = PolicyEffect{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyEffect) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyEffect) ProtoMessage() {}
+
+func (x *PolicyEffect) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyEffect.ProtoReflect.Descriptor instead.
+func (*PolicyEffect) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *PolicyEffect) GetFromPattern() string {
+	if x != nil {
+		return x.FromPattern
+	}
+	return ""
+}
+
+func (x *PolicyEffect) GetToPattern() string {
+	if x != nil {
+		return x.ToPattern
+	}
+	return ""
+}
+
+func (x *PolicyEffect) GetFromPlacement() string {
+	if x != nil {
+		return x.FromPlacement
+	}
+	return ""
+}
+
+func (x *PolicyEffect) GetToPlacement() string {
+	if x != nil {
+		return x.ToPlacement
+	}
+	return ""
+}
+
+func (x *PolicyEffect) GetLeavesRegions() []string {
+	if x != nil {
+		return x.LeavesRegions
+	}
+	return nil
+}
+
+func (x *PolicyEffect) GetLowerLimits() []string {
+	if x != nil {
+		return x.LowerLimits
+	}
+	return nil
+}
+
+func (x *PolicyEffect) GetLostChecks() []string {
+	if x != nil {
+		return x.LostChecks
+	}
+	return nil
+}
+
+func (x *PolicyEffect) GetEndsForever() bool {
+	if x != nil {
+		return x.EndsForever
+	}
+	return false
+}
+
+func (x *PolicyEffect) GetNeedsConfirmation() bool {
+	if x != nil {
+		return x.NeedsConfirmation
+	}
+	return false
+}
+
+func (x *PolicyEffect) GetRooms() uint64 {
+	if x != nil {
+		return x.Rooms
+	}
+	return 0
+}
+
+func (x *PolicyEffect) GetLostMessages() uint64 {
+	if x != nil {
+		return x.LostMessages
+	}
+	return 0
+}
+
+func (x *PolicyEffect) GetExamples() []*RoomLoss {
+	if x != nil {
+		return x.Examples
+	}
+	return nil
+}
+
+func (x *PolicyEffect) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+type RoomLoss struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	LostMessages  uint64                 `protobuf:"varint,2,opt,name=lost_messages,json=lostMessages,proto3" json:"lost_messages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RoomLoss) Reset() {
+	*x = RoomLoss{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RoomLoss) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RoomLoss) ProtoMessage() {}
+
+func (x *RoomLoss) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RoomLoss.ProtoReflect.Descriptor instead.
+func (*RoomLoss) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *RoomLoss) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *RoomLoss) GetLostMessages() uint64 {
+	if x != nil {
+		return x.LostMessages
+	}
+	return 0
+}
+
+// PolicyVersion is a policy table that is or was in force. Control stores them from level 4 on.
+type PolicyVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint64                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	TimeMs        int64                  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // 0: unknown, like the actor
+	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	Count         uint32                 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"` // of its policies
+	Policies      []*Policy              `protobuf:"bytes,5,rep,name=policies,proto3" json:"policies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyVersion) Reset() {
+	*x = PolicyVersion{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyVersion) ProtoMessage() {}
+
+func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyVersion.ProtoReflect.Descriptor instead.
+func (*PolicyVersion) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *PolicyVersion) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *PolicyVersion) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *PolicyVersion) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *PolicyVersion) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *PolicyVersion) GetPolicies() []*Policy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
 // PutPolicies replaces the policy table if expect is its version (compare and
 // swap).
 type PutPolicies struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Expect        uint64                 `protobuf:"varint,1,opt,name=expect,proto3" json:"expect,omitempty"`
 	Policies      []*Policy              `protobuf:"bytes,2,rep,name=policies,proto3" json:"policies,omitempty"`
+	AcceptLoss    bool                   `protobuf:"varint,40,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"` // confirms the effects that need it
+	Basis         uint64                 `protobuf:"fixed64,41,opt,name=basis,proto3" json:"basis,omitempty"`                            // set by core from level 4 on: a hash of the state that the plan was made for
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PutPolicies) Reset() {
 	*x = PutPolicies{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1288,7 +1791,7 @@ func (x *PutPolicies) String() string {
 func (*PutPolicies) ProtoMessage() {}
 
 func (x *PutPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[10]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1301,7 +1804,7 @@ func (x *PutPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicies.ProtoReflect.Descriptor instead.
 func (*PutPolicies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{10}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutPolicies) GetExpect() uint64 {
@@ -1316,6 +1819,20 @@ func (x *PutPolicies) GetPolicies() []*Policy {
 		return x.Policies
 	}
 	return nil
+}
+
+func (x *PutPolicies) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
+	}
+	return false
+}
+
+func (x *PutPolicies) GetBasis() uint64 {
+	if x != nil {
+		return x.Basis
+	}
+	return 0
 }
 
 // Edge is an edge incarnation that is attached somewhere. Its lease is renewed
@@ -1338,7 +1855,7 @@ type Edge struct {
 
 func (x *Edge) Reset() {
 	*x = Edge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1867,7 @@ func (x *Edge) String() string {
 func (*Edge) ProtoMessage() {}
 
 func (x *Edge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[11]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1880,7 @@ func (x *Edge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edge.ProtoReflect.Descriptor instead.
 func (*Edge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{11}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Edge) GetIncarnation() uint64 {
@@ -1449,7 +1966,7 @@ type EdgeLoad struct {
 
 func (x *EdgeLoad) Reset() {
 	*x = EdgeLoad{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1461,7 +1978,7 @@ func (x *EdgeLoad) String() string {
 func (*EdgeLoad) ProtoMessage() {}
 
 func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[12]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1474,7 +1991,7 @@ func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeLoad.ProtoReflect.Descriptor instead.
 func (*EdgeLoad) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{12}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *EdgeLoad) GetState() EdgeLoad_State {
@@ -1517,7 +2034,7 @@ type PauseRebalancing struct {
 
 func (x *PauseRebalancing) Reset() {
 	*x = PauseRebalancing{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +2046,7 @@ func (x *PauseRebalancing) String() string {
 func (*PauseRebalancing) ProtoMessage() {}
 
 func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[13]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +2059,7 @@ func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRebalancing.ProtoReflect.Descriptor instead.
 func (*PauseRebalancing) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{13}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PauseRebalancing) GetRegion() string {
@@ -1575,7 +2092,7 @@ type PutEdge struct {
 
 func (x *PutEdge) Reset() {
 	*x = PutEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +2104,7 @@ func (x *PutEdge) String() string {
 func (*PutEdge) ProtoMessage() {}
 
 func (x *PutEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +2117,7 @@ func (x *PutEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEdge.ProtoReflect.Descriptor instead.
 func (*PutEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PutEdge) GetEdge() *Edge {
@@ -1619,7 +2136,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +2148,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +2161,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveEdge) GetIncarnation() uint64 {
@@ -1669,7 +2186,7 @@ type PutChunk struct {
 
 func (x *PutChunk) Reset() {
 	*x = PutChunk{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1681,7 +2198,7 @@ func (x *PutChunk) String() string {
 func (*PutChunk) ProtoMessage() {}
 
 func (x *PutChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1694,7 +2211,7 @@ func (x *PutChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChunk.ProtoReflect.Descriptor instead.
 func (*PutChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutChunk) GetDigest() []byte {
@@ -1738,7 +2255,7 @@ type FilterSet struct {
 
 func (x *FilterSet) Reset() {
 	*x = FilterSet{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +2267,7 @@ func (x *FilterSet) String() string {
 func (*FilterSet) ProtoMessage() {}
 
 func (x *FilterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +2280,7 @@ func (x *FilterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSet.ProtoReflect.Descriptor instead.
 func (*FilterSet) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *FilterSet) GetName() string {
@@ -1801,7 +2318,7 @@ type FilterStage struct {
 
 func (x *FilterStage) Reset() {
 	*x = FilterStage{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1813,7 +2330,7 @@ func (x *FilterStage) String() string {
 func (*FilterStage) ProtoMessage() {}
 
 func (x *FilterStage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1826,7 +2343,7 @@ func (x *FilterStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterStage.ProtoReflect.Descriptor instead.
 func (*FilterStage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FilterStage) GetVersion() uint64 {
@@ -1884,7 +2401,7 @@ type PutFilter struct {
 
 func (x *PutFilter) Reset() {
 	*x = PutFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +2413,7 @@ func (x *PutFilter) String() string {
 func (*PutFilter) ProtoMessage() {}
 
 func (x *PutFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +2426,7 @@ func (x *PutFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFilter.ProtoReflect.Descriptor instead.
 func (*PutFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PutFilter) GetName() string {
@@ -1942,7 +2459,7 @@ type RemoveFilter struct {
 
 func (x *RemoveFilter) Reset() {
 	*x = RemoveFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2471,7 @@ func (x *RemoveFilter) String() string {
 func (*RemoveFilter) ProtoMessage() {}
 
 func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2484,7 @@ func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFilter.ProtoReflect.Descriptor instead.
 func (*RemoveFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RemoveFilter) GetName() string {
@@ -1993,7 +2510,7 @@ type FilterReport struct {
 
 func (x *FilterReport) Reset() {
 	*x = FilterReport{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2005,7 +2522,7 @@ func (x *FilterReport) String() string {
 func (*FilterReport) ProtoMessage() {}
 
 func (x *FilterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2018,7 +2535,7 @@ func (x *FilterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterReport.ProtoReflect.Descriptor instead.
 func (*FilterReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FilterReport) GetName() string {
@@ -2088,7 +2605,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2100,7 +2617,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2113,7 +2630,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Region) GetName() string {
@@ -2169,7 +2686,7 @@ type PutRegion struct {
 
 func (x *PutRegion) Reset() {
 	*x = PutRegion{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2181,7 +2698,7 @@ func (x *PutRegion) String() string {
 func (*PutRegion) ProtoMessage() {}
 
 func (x *PutRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2194,7 +2711,7 @@ func (x *PutRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegion.ProtoReflect.Descriptor instead.
 func (*PutRegion) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PutRegion) GetRegion() *Region {
@@ -2228,7 +2745,7 @@ type Drill struct {
 
 func (x *Drill) Reset() {
 	*x = Drill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2757,7 @@ func (x *Drill) String() string {
 func (*Drill) ProtoMessage() {}
 
 func (x *Drill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2770,7 @@ func (x *Drill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drill.ProtoReflect.Descriptor instead.
 func (*Drill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Drill) GetPart() string {
@@ -2316,7 +2833,7 @@ type PutDrill struct {
 
 func (x *PutDrill) Reset() {
 	*x = PutDrill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2845,7 @@ func (x *PutDrill) String() string {
 func (*PutDrill) ProtoMessage() {}
 
 func (x *PutDrill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2858,7 @@ func (x *PutDrill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDrill.ProtoReflect.Descriptor instead.
 func (*PutDrill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *PutDrill) GetDrill() *Drill {
@@ -2360,7 +2877,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2889,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2902,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -2404,7 +2921,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2416,7 +2933,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2429,7 +2946,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -2456,7 +2973,7 @@ type DisconnectUser struct {
 
 func (x *DisconnectUser) Reset() {
 	*x = DisconnectUser{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2985,7 @@ func (x *DisconnectUser) String() string {
 func (*DisconnectUser) ProtoMessage() {}
 
 func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2998,7 @@ func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectUser.ProtoReflect.Descriptor instead.
 func (*DisconnectUser) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DisconnectUser) GetUser() string {
@@ -2541,7 +3058,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +3070,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +3083,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Disconnect) GetUser() string {
@@ -2622,7 +3139,7 @@ type Disconnects struct {
 
 func (x *Disconnects) Reset() {
 	*x = Disconnects{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2634,7 +3151,7 @@ func (x *Disconnects) String() string {
 func (*Disconnects) ProtoMessage() {}
 
 func (x *Disconnects) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2647,7 +3164,7 @@ func (x *Disconnects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnects.ProtoReflect.Descriptor instead.
 func (*Disconnects) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Disconnects) GetTimeMs() int64 {
@@ -2672,7 +3189,7 @@ type ControlTick struct {
 
 func (x *ControlTick) Reset() {
 	*x = ControlTick{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +3201,7 @@ func (x *ControlTick) String() string {
 func (*ControlTick) ProtoMessage() {}
 
 func (x *ControlTick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +3214,7 @@ func (x *ControlTick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTick.ProtoReflect.Descriptor instead.
 func (*ControlTick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
 }
 
 type ControlResult struct {
@@ -2705,13 +3222,14 @@ type ControlResult struct {
 	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // put_policies: the version now
+	Plan          *PolicyPlan            `protobuf:"bytes,40,opt,name=plan,proto3" json:"plan,omitempty"`       // from SetPolicies, and from SetPlacement with rooms
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ControlResult) Reset() {
 	*x = ControlResult{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2723,7 +3241,7 @@ func (x *ControlResult) String() string {
 func (*ControlResult) ProtoMessage() {}
 
 func (x *ControlResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2736,7 +3254,7 @@ func (x *ControlResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlResult.ProtoReflect.Descriptor instead.
 func (*ControlResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ControlResult) GetCode() uint32 {
@@ -2758,6 +3276,13 @@ func (x *ControlResult) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *ControlResult) GetPlan() *PolicyPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
 }
 
 // ControlState is what readers of control get: the whole of it, versioned.
@@ -2784,7 +3309,7 @@ type ControlState struct {
 
 func (x *ControlState) Reset() {
 	*x = ControlState{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +3321,7 @@ func (x *ControlState) String() string {
 func (*ControlState) ProtoMessage() {}
 
 func (x *ControlState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +3334,7 @@ func (x *ControlState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlState.ProtoReflect.Descriptor instead.
 func (*ControlState) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ControlState) GetCluster() string {
@@ -2933,7 +3458,7 @@ type StateChange struct {
 
 func (x *StateChange) Reset() {
 	*x = StateChange{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3470,7 @@ func (x *StateChange) String() string {
 func (*StateChange) ProtoMessage() {}
 
 func (x *StateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3483,7 @@ func (x *StateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
 func (*StateChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StateChange) GetFields() []uint32 {
@@ -3024,7 +3549,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3036,7 +3561,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3049,7 +3574,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -3106,7 +3631,7 @@ type Announce struct {
 
 func (x *Announce) Reset() {
 	*x = Announce{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3643,7 @@ func (x *Announce) String() string {
 func (*Announce) ProtoMessage() {}
 
 func (x *Announce) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3656,7 @@ func (x *Announce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announce.ProtoReflect.Descriptor instead.
 func (*Announce) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Announce) GetName() string {
@@ -3164,7 +3689,7 @@ type RemoveAnnouncement struct {
 
 func (x *RemoveAnnouncement) Reset() {
 	*x = RemoveAnnouncement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3176,7 +3701,7 @@ func (x *RemoveAnnouncement) String() string {
 func (*RemoveAnnouncement) ProtoMessage() {}
 
 func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3189,7 +3714,7 @@ func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
 func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveAnnouncement) GetName() string {
@@ -3210,7 +3735,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3222,7 +3747,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3235,7 +3760,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Announcement) GetName() string {
@@ -3268,7 +3793,7 @@ type Announcements struct {
 
 func (x *Announcements) Reset() {
 	*x = Announcements{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3805,7 @@ func (x *Announcements) String() string {
 func (*Announcements) ProtoMessage() {}
 
 func (x *Announcements) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3818,7 @@ func (x *Announcements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
 func (*Announcements) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Announcements) GetAnnouncements() []*Announcement {
@@ -3314,7 +3839,7 @@ type BackupStored struct {
 
 func (x *BackupStored) Reset() {
 	*x = BackupStored{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3326,7 +3851,7 @@ func (x *BackupStored) String() string {
 func (*BackupStored) ProtoMessage() {}
 
 func (x *BackupStored) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3339,7 +3864,7 @@ func (x *BackupStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
 func (*BackupStored) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BackupStored) GetSettingsOnly() bool {
@@ -3368,7 +3893,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[41]
+	mi := &file_protocol_rpc_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +3905,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[41]
+	mi := &file_protocol_rpc_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +3918,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Erasure) GetUser() string {
@@ -3472,7 +3997,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"placements\x18\x02 \x03(\v2\x19.barrage.rpc.v1.PlacementR\n" +
 	"placements\x12\x14\n" +
 	"\x05level\x18\x03 \x01(\rR\x05level\x12!\n" +
-	"\frenewed_from\x18\x04 \x03(\tR\vrenewedFrom\"\xf3\x01\n" +
+	"\frenewed_from\x18\x04 \x03(\tR\vrenewedFrom\"\x89\x02\n" +
 	"\tPlacement\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x18\n" +
@@ -3484,7 +4009,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\n" +
 	"min_shards\x18\b \x01(\rR\tminShards\x12\x1f\n" +
 	"\vconfined_ms\x18\t \x01(\x03R\n" +
-	"confinedMs\"\xfa\x02\n" +
+	"confinedMs\x12\x14\n" +
+	"\x05rooms\x18( \x03(\tR\x05rooms\"\xe4\x03\n" +
 	"\x0fChangePlacement\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
 	"\x04home\x18\x02 \x01(\tH\x00R\x04home\x88\x01\x01\x12\x1d\n" +
@@ -3497,7 +4023,11 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x06create\x18\b \x01(\bR\x06create\x12\x16\n" +
 	"\x06remove\x18\t \x01(\bR\x06remove\x12\x17\n" +
 	"\adry_run\x18\n" +
-	" \x01(\bR\x06dryRunB\a\n" +
+	" \x01(\bR\x06dryRun\x121\n" +
+	"\x05rooms\x18( \x01(\v2\x1b.barrage.rpc.v1.PatternListR\x05rooms\x12\x1f\n" +
+	"\vaccept_loss\x18) \x01(\bR\n" +
+	"acceptLoss\x12\x14\n" +
+	"\x05basis\x18* \x01(\x06R\x05basisB\a\n" +
 	"\x05_homeB\n" +
 	"\n" +
 	"\b_surviveB\t\n" +
@@ -3527,10 +4057,59 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04lost\x187 \x01(\bR\x04lost\"Y\n" +
+	"\x04lost\x187 \x01(\bR\x04lost\")\n" +
+	"\vPatternList\x12\x1a\n" +
+	"\bpatterns\x18\x01 \x03(\tR\bpatterns\"\xd0\x01\n" +
+	"\n" +
+	"PolicyPlan\x125\n" +
+	"\x06result\x18\x01 \x01(\v2\x1d.barrage.rpc.v1.ControlResultR\x06result\x12\x16\n" +
+	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x1e\n" +
+	"\n" +
+	"placements\x18\x03 \x03(\tR\n" +
+	"placements\x12\x1d\n" +
+	"\n" +
+	"new_shards\x18\x04 \x01(\rR\tnewShards\x124\n" +
+	"\x06impact\x18( \x01(\v2\x1c.barrage.rpc.v1.PolicyImpactR\x06impact\"\xe5\x01\n" +
+	"\fPolicyImpact\x126\n" +
+	"\aeffects\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.PolicyEffectR\aeffects\x12'\n" +
+	"\x0fomitted_effects\x18\x02 \x01(\rR\x0eomittedEffects\x12)\n" +
+	"\x10uncounted_shards\x18\x03 \x03(\rR\x0funcountedShards\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12-\n" +
+	"\x12needs_confirmation\x18\x05 \x01(\bR\x11needsConfirmation\"\xe8\x03\n" +
+	"\fPolicyEffect\x12!\n" +
+	"\ffrom_pattern\x18\x01 \x01(\tR\vfromPattern\x12\x1d\n" +
+	"\n" +
+	"to_pattern\x18\x02 \x01(\tR\ttoPattern\x12%\n" +
+	"\x0efrom_placement\x18\x03 \x01(\tR\rfromPlacement\x12!\n" +
+	"\fto_placement\x18\x04 \x01(\tR\vtoPlacement\x12%\n" +
+	"\x0eleaves_regions\x18\x05 \x03(\tR\rleavesRegions\x12!\n" +
+	"\flower_limits\x18\x06 \x03(\tR\vlowerLimits\x12\x1f\n" +
+	"\vlost_checks\x18\a \x03(\tR\n" +
+	"lostChecks\x12!\n" +
+	"\fends_forever\x18\b \x01(\bR\vendsForever\x12-\n" +
+	"\x12needs_confirmation\x18\t \x01(\bR\x11needsConfirmation\x12\x14\n" +
+	"\x05rooms\x18\n" +
+	" \x01(\x04R\x05rooms\x12#\n" +
+	"\rlost_messages\x18\v \x01(\x04R\flostMessages\x124\n" +
+	"\bexamples\x18\f \x03(\v2\x18.barrage.rpc.v1.RoomLossR\bexamples\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\r \x01(\bR\n" +
+	"incomplete\"C\n" +
+	"\bRoomLoss\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12#\n" +
+	"\rlost_messages\x18\x02 \x01(\x04R\flostMessages\"\xa2\x01\n" +
+	"\rPolicyVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x14\n" +
+	"\x05count\x18\x04 \x01(\rR\x05count\x122\n" +
+	"\bpolicies\x18\x05 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\x90\x01\n" +
 	"\vPutPolicies\x12\x16\n" +
 	"\x06expect\x18\x01 \x01(\x04R\x06expect\x122\n" +
-	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\"\xbd\x02\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x16.barrage.rpc.v1.PolicyR\bpolicies\x12\x1f\n" +
+	"\vaccept_loss\x18( \x01(\bR\n" +
+	"acceptLoss\x12\x14\n" +
+	"\x05basis\x18) \x01(\x06R\x05basis\"\xbd\x02\n" +
 	"\x04Edge\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -3639,11 +4218,12 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\vDisconnects\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12<\n" +
 	"\vdisconnects\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.DisconnectR\vdisconnects\"\r\n" +
-	"\vControlTick\"W\n" +
+	"\vControlTick\"\x87\x01\n" +
 	"\rControlResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"\xae\x05\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12.\n" +
+	"\x04plan\x18( \x01(\v2\x1a.barrage.rpc.v1.PolicyPlanR\x04plan\"\xae\x05\n" +
 	"\fControlState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x129\n" +
@@ -3716,7 +4296,7 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(EdgeLoad_State)(0),        // 0: barrage.rpc.v1.EdgeLoad.State
 	(*ControlEntry)(nil),       // 1: barrage.rpc.v1.ControlEntry
@@ -3729,121 +4309,134 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*LevelDecision)(nil),      // 8: barrage.rpc.v1.LevelDecision
 	(*PutNode)(nil),            // 9: barrage.rpc.v1.PutNode
 	(*RemoveNode)(nil),         // 10: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),        // 11: barrage.rpc.v1.PutPolicies
-	(*Edge)(nil),               // 12: barrage.rpc.v1.Edge
-	(*EdgeLoad)(nil),           // 13: barrage.rpc.v1.EdgeLoad
-	(*PauseRebalancing)(nil),   // 14: barrage.rpc.v1.PauseRebalancing
-	(*PutEdge)(nil),            // 15: barrage.rpc.v1.PutEdge
-	(*RemoveEdge)(nil),         // 16: barrage.rpc.v1.RemoveEdge
-	(*PutChunk)(nil),           // 17: barrage.rpc.v1.PutChunk
-	(*FilterSet)(nil),          // 18: barrage.rpc.v1.FilterSet
-	(*FilterStage)(nil),        // 19: barrage.rpc.v1.FilterStage
-	(*PutFilter)(nil),          // 20: barrage.rpc.v1.PutFilter
-	(*RemoveFilter)(nil),       // 21: barrage.rpc.v1.RemoveFilter
-	(*FilterReport)(nil),       // 22: barrage.rpc.v1.FilterReport
-	(*Region)(nil),             // 23: barrage.rpc.v1.Region
-	(*PutRegion)(nil),          // 24: barrage.rpc.v1.PutRegion
-	(*Drill)(nil),              // 25: barrage.rpc.v1.Drill
-	(*PutDrill)(nil),           // 26: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),         // 27: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),      // 28: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),     // 29: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),         // 30: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),        // 31: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),        // 32: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),      // 33: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),       // 34: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),        // 35: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),        // 36: barrage.rpc.v1.AuditRecord
-	(*Announce)(nil),           // 37: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil), // 38: barrage.rpc.v1.RemoveAnnouncement
-	(*Announcement)(nil),       // 39: barrage.rpc.v1.Announcement
-	(*Announcements)(nil),      // 40: barrage.rpc.v1.Announcements
-	(*BackupStored)(nil),       // 41: barrage.rpc.v1.BackupStored
-	(*Erasure)(nil),            // 42: barrage.rpc.v1.Erasure
-	(*RecoveryStep)(nil),       // 43: barrage.rpc.v1.RecoveryStep
-	(*RaiseLevel)(nil),         // 44: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 45: barrage.rpc.v1.Moderate
-	(*RoomDeletion)(nil),       // 46: barrage.rpc.v1.RoomDeletion
-	(*SplitShard)(nil),         // 47: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),        // 48: barrage.rpc.v1.PauseLayout
-	(*LayoutStep)(nil),         // 49: barrage.rpc.v1.LayoutStep
-	(*Policy)(nil),             // 50: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 51: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 52: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 53: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 54: barrage.rpc.v1.PatternSanctions
-	(*Routes)(nil),             // 55: barrage.rpc.v1.Routes
-	(*Layout)(nil),             // 56: barrage.rpc.v1.Layout
-	(*Sanction)(nil),           // 57: barrage.rpc.v1.Sanction
+	(*PatternList)(nil),        // 11: barrage.rpc.v1.PatternList
+	(*PolicyPlan)(nil),         // 12: barrage.rpc.v1.PolicyPlan
+	(*PolicyImpact)(nil),       // 13: barrage.rpc.v1.PolicyImpact
+	(*PolicyEffect)(nil),       // 14: barrage.rpc.v1.PolicyEffect
+	(*RoomLoss)(nil),           // 15: barrage.rpc.v1.RoomLoss
+	(*PolicyVersion)(nil),      // 16: barrage.rpc.v1.PolicyVersion
+	(*PutPolicies)(nil),        // 17: barrage.rpc.v1.PutPolicies
+	(*Edge)(nil),               // 18: barrage.rpc.v1.Edge
+	(*EdgeLoad)(nil),           // 19: barrage.rpc.v1.EdgeLoad
+	(*PauseRebalancing)(nil),   // 20: barrage.rpc.v1.PauseRebalancing
+	(*PutEdge)(nil),            // 21: barrage.rpc.v1.PutEdge
+	(*RemoveEdge)(nil),         // 22: barrage.rpc.v1.RemoveEdge
+	(*PutChunk)(nil),           // 23: barrage.rpc.v1.PutChunk
+	(*FilterSet)(nil),          // 24: barrage.rpc.v1.FilterSet
+	(*FilterStage)(nil),        // 25: barrage.rpc.v1.FilterStage
+	(*PutFilter)(nil),          // 26: barrage.rpc.v1.PutFilter
+	(*RemoveFilter)(nil),       // 27: barrage.rpc.v1.RemoveFilter
+	(*FilterReport)(nil),       // 28: barrage.rpc.v1.FilterReport
+	(*Region)(nil),             // 29: barrage.rpc.v1.Region
+	(*PutRegion)(nil),          // 30: barrage.rpc.v1.PutRegion
+	(*Drill)(nil),              // 31: barrage.rpc.v1.Drill
+	(*PutDrill)(nil),           // 32: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 33: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 34: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 35: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 36: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 37: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 38: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 39: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 40: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 41: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 42: barrage.rpc.v1.AuditRecord
+	(*Announce)(nil),           // 43: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 44: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 45: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 46: barrage.rpc.v1.Announcements
+	(*BackupStored)(nil),       // 47: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 48: barrage.rpc.v1.Erasure
+	(*RecoveryStep)(nil),       // 49: barrage.rpc.v1.RecoveryStep
+	(*RaiseLevel)(nil),         // 50: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 51: barrage.rpc.v1.Moderate
+	(*RoomDeletion)(nil),       // 52: barrage.rpc.v1.RoomDeletion
+	(*SplitShard)(nil),         // 53: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),        // 54: barrage.rpc.v1.PauseLayout
+	(*LayoutStep)(nil),         // 55: barrage.rpc.v1.LayoutStep
+	(*Policy)(nil),             // 56: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 57: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 58: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 59: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 60: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 61: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 62: barrage.rpc.v1.Layout
+	(*Sanction)(nil),           // 63: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
 	3,  // 1: barrage.rpc.v1.ControlCommand.init:type_name -> barrage.rpc.v1.Init
 	9,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
 	10, // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
-	11, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
-	15, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
-	16, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
-	32, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	43, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
-	17, // 9: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
-	20, // 10: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
-	21, // 11: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
-	24, // 12: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	26, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	44, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	27, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	28, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	29, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	45, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	37, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	38, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	41, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	42, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	46, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
-	14, // 24: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	17, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
+	21, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
+	22, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
+	38, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
+	49, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
+	23, // 9: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
+	26, // 10: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
+	27, // 11: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
+	30, // 12: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
+	32, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	50, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	33, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	34, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	35, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	51, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	43, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	44, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	47, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	48, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	52, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
+	20, // 24: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
 	5,  // 25: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
-	47, // 26: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
-	48, // 27: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
-	49, // 28: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
+	53, // 26: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
+	54, // 27: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
+	55, // 28: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
 	4,  // 29: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
 	6,  // 30: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
-	8,  // 31: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	7,  // 32: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	50, // 33: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	22, // 34: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	13, // 35: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 36: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	12, // 37: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	19, // 38: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	19, // 39: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	23, // 40: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	25, // 41: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	51, // 42: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	30, // 43: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	4,  // 44: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 45: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	52, // 46: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	12, // 47: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	18, // 48: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	23, // 49: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	25, // 50: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	53, // 51: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	54, // 52: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	55, // 53: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
-	56, // 54: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
-	34, // 55: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	12, // 56: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	12, // 57: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	57, // 58: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	57, // 59: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	39, // 60: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	11, // 31: barrage.rpc.v1.ChangePlacement.rooms:type_name -> barrage.rpc.v1.PatternList
+	8,  // 32: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	7,  // 33: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	39, // 34: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
+	13, // 35: barrage.rpc.v1.PolicyPlan.impact:type_name -> barrage.rpc.v1.PolicyImpact
+	14, // 36: barrage.rpc.v1.PolicyImpact.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	15, // 37: barrage.rpc.v1.PolicyEffect.examples:type_name -> barrage.rpc.v1.RoomLoss
+	56, // 38: barrage.rpc.v1.PolicyVersion.policies:type_name -> barrage.rpc.v1.Policy
+	56, // 39: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	28, // 40: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	19, // 41: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 42: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	18, // 43: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	25, // 44: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	25, // 45: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	29, // 46: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	31, // 47: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	57, // 48: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	36, // 49: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	12, // 50: barrage.rpc.v1.ControlResult.plan:type_name -> barrage.rpc.v1.PolicyPlan
+	4,  // 51: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 52: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	58, // 53: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	18, // 54: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	24, // 55: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	29, // 56: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	31, // 57: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	59, // 58: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	60, // 59: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	61, // 60: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	62, // 61: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	40, // 62: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	18, // 63: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	18, // 64: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	63, // 65: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	63, // 66: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	45, // 67: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -3890,7 +4483,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   42,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

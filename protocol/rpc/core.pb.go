@@ -4565,6 +4565,7 @@ type ShardQuery struct {
 	//	*ShardQuery_Look
 	//	*ShardQuery_Wrote
 	//	*ShardQuery_Backup
+	//	*ShardQuery_Plan
 	Query         isShardQuery_Query `protobuf_oneof:"query"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4673,6 +4674,15 @@ func (x *ShardQuery) GetBackup() *BackupRequest {
 	return nil
 }
 
+func (x *ShardQuery) GetPlan() *PlanQuery {
+	if x != nil {
+		if x, ok := x.Query.(*ShardQuery_Plan); ok {
+			return x.Plan
+		}
+	}
+	return nil
+}
+
 type isShardQuery_Query interface {
 	isShardQuery_Query()
 }
@@ -4697,6 +4707,10 @@ type ShardQuery_Backup struct {
 	Backup *BackupRequest `protobuf:"bytes,8,opt,name=backup,proto3,oneof"`
 }
 
+type ShardQuery_Plan struct {
+	Plan *PlanQuery `protobuf:"bytes,40,opt,name=plan,proto3,oneof"`
+}
+
 func (*ShardQuery_List) isShardQuery_Query() {}
 
 func (*ShardQuery_Names) isShardQuery_Query() {}
@@ -4706,6 +4720,8 @@ func (*ShardQuery_Look) isShardQuery_Query() {}
 func (*ShardQuery_Wrote) isShardQuery_Query() {}
 
 func (*ShardQuery_Backup) isShardQuery_Query() {}
+
+func (*ShardQuery_Plan) isShardQuery_Query() {}
 
 type AuthorSearch struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4765,6 +4781,7 @@ type ShardAnswer struct {
 	Glances       []*RoomGlance          `protobuf:"bytes,2,rep,name=glances,proto3" json:"glances,omitempty"`     // look
 	Wrote         []bool                 `protobuf:"varint,3,rep,packed,name=wrote,proto3" json:"wrote,omitempty"` // for as many of the first rooms as there was time for
 	Refusal       *Refusal               `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`     // wrote: why the next room could not be searched
+	Effects       []*PolicyEffect        `protobuf:"bytes,40,rep,name=effects,proto3" json:"effects,omitempty"`    // plan
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4823,6 +4840,13 @@ func (x *ShardAnswer) GetWrote() []bool {
 func (x *ShardAnswer) GetRefusal() *Refusal {
 	if x != nil {
 		return x.Refusal
+	}
+	return nil
+}
+
+func (x *ShardAnswer) GetEffects() []*PolicyEffect {
+	if x != nil {
+		return x.Effects
 	}
 	return nil
 }
@@ -6174,31 +6198,29 @@ func (x *RoomDetail) GetRecoverySource() string {
 	return ""
 }
 
-// PolicyPlan says what is needed until all rooms are in the placements of their policies.
-type PolicyPlan struct {
+// PlanQuery asks what a change does to the rooms of a shard. The states have only policies and placements.
+type PlanQuery struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Result        *ControlResult         `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
-	Shards        []uint32               `protobuf:"varint,2,rep,packed,name=shards,proto3" json:"shards,omitempty"`                 // that give rooms away
-	Placements    []string               `protobuf:"bytes,3,rep,name=placements,proto3" json:"placements,omitempty"`                 // that get them
-	NewShards     uint32                 `protobuf:"varint,4,opt,name=new_shards,json=newShards,proto3" json:"new_shards,omitempty"` // at most
+	Before        *ControlState          `protobuf:"bytes,1,opt,name=before,proto3" json:"before,omitempty"`
+	After         *ControlState          `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *PolicyPlan) Reset() {
-	*x = PolicyPlan{}
+func (x *PlanQuery) Reset() {
+	*x = PlanQuery{}
 	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *PolicyPlan) String() string {
+func (x *PlanQuery) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*PolicyPlan) ProtoMessage() {}
+func (*PlanQuery) ProtoMessage() {}
 
-func (x *PolicyPlan) ProtoReflect() protoreflect.Message {
+func (x *PlanQuery) ProtoReflect() protoreflect.Message {
 	mi := &file_protocol_rpc_core_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -6210,37 +6232,119 @@ func (x *PolicyPlan) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use PolicyPlan.ProtoReflect.Descriptor instead.
-func (*PolicyPlan) Descriptor() ([]byte, []int) {
+// Deprecated: Use PlanQuery.ProtoReflect.Descriptor instead.
+func (*PlanQuery) Descriptor() ([]byte, []int) {
 	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{80}
 }
 
-func (x *PolicyPlan) GetResult() *ControlResult {
+func (x *PlanQuery) GetBefore() *ControlState {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *PlanQuery) GetAfter() *ControlState {
+	if x != nil {
+		return x.After
+	}
+	return nil
+}
+
+type PolicyVersionsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       *uint64                `protobuf:"varint,1,opt,name=version,proto3,oneof" json:"version,omitempty"` // only this one, with its policies; unset: all, without their policies
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyVersionsRequest) Reset() {
+	*x = PolicyVersionsRequest{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyVersionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyVersionsRequest) ProtoMessage() {}
+
+func (x *PolicyVersionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyVersionsRequest.ProtoReflect.Descriptor instead.
+func (*PolicyVersionsRequest) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *PolicyVersionsRequest) GetVersion() uint64 {
+	if x != nil && x.Version != nil {
+		return *x.Version
+	}
+	return 0
+}
+
+type PolicyVersions struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Versions      []*PolicyVersion       `protobuf:"bytes,1,rep,name=versions,proto3" json:"versions,omitempty"` // the oldest first
+	Result        *ControlResult         `protobuf:"bytes,2,opt,name=result,proto3" json:"result,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PolicyVersions) Reset() {
+	*x = PolicyVersions{}
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PolicyVersions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PolicyVersions) ProtoMessage() {}
+
+func (x *PolicyVersions) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PolicyVersions.ProtoReflect.Descriptor instead.
+func (*PolicyVersions) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *PolicyVersions) GetVersions() []*PolicyVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *PolicyVersions) GetResult() *ControlResult {
 	if x != nil {
 		return x.Result
 	}
 	return nil
-}
-
-func (x *PolicyPlan) GetShards() []uint32 {
-	if x != nil {
-		return x.Shards
-	}
-	return nil
-}
-
-func (x *PolicyPlan) GetPlacements() []string {
-	if x != nil {
-		return x.Placements
-	}
-	return nil
-}
-
-func (x *PolicyPlan) GetNewShards() uint32 {
-	if x != nil {
-		return x.NewShards
-	}
-	return 0
 }
 
 type ListRoomsResponse struct {
@@ -6253,7 +6357,7 @@ type ListRoomsResponse struct {
 
 func (x *ListRoomsResponse) Reset() {
 	*x = ListRoomsResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6265,7 +6369,7 @@ func (x *ListRoomsResponse) String() string {
 func (*ListRoomsResponse) ProtoMessage() {}
 
 func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[81]
+	mi := &file_protocol_rpc_core_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6278,7 +6382,7 @@ func (x *ListRoomsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRoomsResponse.ProtoReflect.Descriptor instead.
 func (*ListRoomsResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{81}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ListRoomsResponse) GetRooms() []*RoomDetail {
@@ -6306,7 +6410,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6318,7 +6422,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[82]
+	mi := &file_protocol_rpc_core_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6331,7 +6435,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{82}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AuditRequest) GetAfter() uint64 {
@@ -6364,7 +6468,7 @@ type AuditResponse struct {
 
 func (x *AuditResponse) Reset() {
 	*x = AuditResponse{}
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6376,7 +6480,7 @@ func (x *AuditResponse) String() string {
 func (*AuditResponse) ProtoMessage() {}
 
 func (x *AuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_core_proto_msgTypes[83]
+	mi := &file_protocol_rpc_core_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6389,7 +6493,7 @@ func (x *AuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditResponse.ProtoReflect.Descriptor instead.
 func (*AuditResponse) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{83}
+	return file_protocol_rpc_core_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AuditResponse) GetRecords() []*AuditRecord {
@@ -6759,7 +6863,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"leads_term\x18\x04 \x01(\x04R\tleadsTerm\x12\x14\n" +
 	"\x05level\x18\x05 \x01(\rR\x05level\x12\x18\n" +
 	"\asurvive\x18\x06 \x01(\tR\asurvive\x12\x17\n" +
-	"\atime_ms\x18\a \x01(\x03R\x06timeMs\"\xee\x02\n" +
+	"\atime_ms\x18\a \x01(\x03R\x06timeMs\"\x9f\x03\n" +
 	"\n" +
 	"ShardQuery\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\x12\x10\n" +
@@ -6769,16 +6873,18 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05names\x18\x05 \x01(\v2 .barrage.rpc.v1.ListRoomsRequestH\x00R\x05names\x128\n" +
 	"\x04look\x18\x06 \x01(\v2\".barrage.rpc.v1.LookAtRoomsRequestH\x00R\x04look\x124\n" +
 	"\x05wrote\x18\a \x01(\v2\x1c.barrage.rpc.v1.AuthorSearchH\x00R\x05wrote\x127\n" +
-	"\x06backup\x18\b \x01(\v2\x1d.barrage.rpc.v1.BackupRequestH\x00R\x06backupB\a\n" +
+	"\x06backup\x18\b \x01(\v2\x1d.barrage.rpc.v1.BackupRequestH\x00R\x06backup\x12/\n" +
+	"\x04plan\x18( \x01(\v2\x19.barrage.rpc.v1.PlanQueryH\x00R\x04planB\a\n" +
 	"\x05query\"8\n" +
 	"\fAuthorSearch\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x14\n" +
-	"\x05rooms\x18\x02 \x03(\tR\x05rooms\"\xbe\x01\n" +
+	"\x05rooms\x18\x02 \x03(\tR\x05rooms\"\xf6\x01\n" +
 	"\vShardAnswer\x120\n" +
 	"\x05rooms\x18\x01 \x03(\v2\x1a.barrage.rpc.v1.RoomDetailR\x05rooms\x124\n" +
 	"\aglances\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.RoomGlanceR\aglances\x12\x14\n" +
 	"\x05wrote\x18\x03 \x03(\bR\x05wrote\x121\n" +
-	"\arefusal\x18\x04 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\",\n" +
+	"\arefusal\x18\x04 \x01(\v2\x17.barrage.rpc.v1.RefusalR\arefusal\x126\n" +
+	"\aeffects\x18( \x03(\v2\x1c.barrage.rpc.v1.PolicyEffectR\aeffects\",\n" +
 	"\x14BeginChecksumRequest\x12\x14\n" +
 	"\x05shard\x18\x01 \x01(\rR\x05shard\"[\n" +
 	"\x15BeginChecksumResponse\x12\x12\n" +
@@ -6896,16 +7002,17 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x06voters\x18\x10 \x01(\rR\x06voters\x12\x1c\n" +
 	"\tplacement\x18\x11 \x01(\tR\tplacement\x12\x12\n" +
 	"\x04home\x18\x12 \x01(\tR\x04home\x12'\n" +
-	"\x0frecovery_source\x187 \x01(\tR\x0erecoverySource\"\x9a\x01\n" +
+	"\x0frecovery_source\x187 \x01(\tR\x0erecoverySource\"u\n" +
+	"\tPlanQuery\x124\n" +
+	"\x06before\x18\x01 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x06before\x122\n" +
+	"\x05after\x18\x02 \x01(\v2\x1c.barrage.rpc.v1.ControlStateR\x05after\"B\n" +
+	"\x15PolicyVersionsRequest\x12\x1d\n" +
+	"\aversion\x18\x01 \x01(\x04H\x00R\aversion\x88\x01\x01B\n" +
 	"\n" +
-	"PolicyPlan\x125\n" +
-	"\x06result\x18\x01 \x01(\v2\x1d.barrage.rpc.v1.ControlResultR\x06result\x12\x16\n" +
-	"\x06shards\x18\x02 \x03(\rR\x06shards\x12\x1e\n" +
-	"\n" +
-	"placements\x18\x03 \x03(\tR\n" +
-	"placements\x12\x1d\n" +
-	"\n" +
-	"new_shards\x18\x04 \x01(\rR\tnewShards\"]\n" +
+	"\b_version\"\x82\x01\n" +
+	"\x0ePolicyVersions\x129\n" +
+	"\bversions\x18\x01 \x03(\v2\x1d.barrage.rpc.v1.PolicyVersionR\bversions\x125\n" +
+	"\x06result\x18\x02 \x01(\v2\x1d.barrage.rpc.v1.ControlResultR\x06result\"]\n" +
 	"\x11ListRoomsResponse\x120\n" +
 	"\x05rooms\x18\x01 \x03(\v2\x1a.barrage.rpc.v1.RoomDetailR\x05rooms\x12\x16\n" +
 	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"P\n" +
@@ -6958,7 +7065,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12E\n" +
 	"\n" +
 	"QueryShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.ShardAnswer\x12F\n" +
-	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xf6\x15\n" +
+	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xd2\x16\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -6970,7 +7077,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\vRoomMembers\x12\x1e.barrage.rpc.v1.MembersRequest\x1a\x1f.barrage.rpc.v1.MembersResponse\x12F\n" +
 	"\vGetPolicies\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x18.barrage.rpc.v1.Policies\x12I\n" +
 	"\vSetPolicies\x12\x1b.barrage.rpc.v1.PutPolicies\x1a\x1d.barrage.rpc.v1.ControlResult\x12G\n" +
-	"\fPlanPolicies\x12\x1b.barrage.rpc.v1.PutPolicies\x1a\x1a.barrage.rpc.v1.PolicyPlan\x12G\n" +
+	"\fPlanPolicies\x12\x1b.barrage.rpc.v1.PutPolicies\x1a\x1a.barrage.rpc.v1.PolicyPlan\x12Z\n" +
+	"\x11GetPolicyVersions\x12%.barrage.rpc.v1.PolicyVersionsRequest\x1a\x1e.barrage.rpc.v1.PolicyVersions\x12G\n" +
 	"\n" +
 	"SetWebhook\x12\x1a.barrage.rpc.v1.PutWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
 	"\vDropWebhook\x12\x1d.barrage.rpc.v1.RemoveWebhook\x1a\x1d.barrage.rpc.v1.ControlResult\x12P\n" +
@@ -7015,7 +7123,7 @@ func file_protocol_rpc_core_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_core_proto_rawDescData
 }
 
-var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 84)
+var file_protocol_rpc_core_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
 var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TrackRequest)(nil),          // 0: barrage.rpc.v1.TrackRequest
 	(*TrackPage)(nil),             // 1: barrage.rpc.v1.TrackPage
@@ -7097,86 +7205,91 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*TransferLeaderRequest)(nil), // 77: barrage.rpc.v1.TransferLeaderRequest
 	(*ListRoomsRequest)(nil),      // 78: barrage.rpc.v1.ListRoomsRequest
 	(*RoomDetail)(nil),            // 79: barrage.rpc.v1.RoomDetail
-	(*PolicyPlan)(nil),            // 80: barrage.rpc.v1.PolicyPlan
-	(*ListRoomsResponse)(nil),     // 81: barrage.rpc.v1.ListRoomsResponse
-	(*AuditRequest)(nil),          // 82: barrage.rpc.v1.AuditRequest
-	(*AuditResponse)(nil),         // 83: barrage.rpc.v1.AuditResponse
-	(*Sanction)(nil),              // 84: barrage.rpc.v1.Sanction
-	(*wire.Message)(nil),          // 85: barrage.v1.Message
-	(*RoomSettings)(nil),          // 86: barrage.rpc.v1.RoomSettings
-	(*wire.ReviewPage)(nil),       // 87: barrage.v1.ReviewPage
-	(*Moderation)(nil),            // 88: barrage.rpc.v1.Moderation
-	(*Edge)(nil),                  // 89: barrage.rpc.v1.Edge
-	(*ControlState)(nil),          // 90: barrage.rpc.v1.ControlState
-	(*Disconnects)(nil),           // 91: barrage.rpc.v1.Disconnects
-	(*Trace)(nil),                 // 92: barrage.rpc.v1.Trace
-	(*Result)(nil),                // 93: barrage.rpc.v1.Result
-	(*Policy)(nil),                // 94: barrage.rpc.v1.Policy
-	(*ReactionCount)(nil),         // 95: barrage.rpc.v1.ReactionCount
-	(*wire.ReviewState)(nil),      // 96: barrage.v1.ReviewState
-	(*UserPresence)(nil),          // 97: barrage.rpc.v1.UserPresence
-	(*EraseName)(nil),             // 98: barrage.rpc.v1.EraseName
-	(*BackupRequest)(nil),         // 99: barrage.rpc.v1.BackupRequest
-	(*Node)(nil),                  // 100: barrage.rpc.v1.Node
-	(*PutFilter)(nil),             // 101: barrage.rpc.v1.PutFilter
-	(*ControlResult)(nil),         // 102: barrage.rpc.v1.ControlResult
-	(*AuditRecord)(nil),           // 103: barrage.rpc.v1.AuditRecord
-	(*DisconnectUser)(nil),        // 104: barrage.rpc.v1.DisconnectUser
-	(*Moderate)(nil),              // 105: barrage.rpc.v1.Moderate
-	(*ControlCommand)(nil),        // 106: barrage.rpc.v1.ControlCommand
-	(*Cut)(nil),                   // 107: barrage.rpc.v1.Cut
-	(*CutShard)(nil),              // 108: barrage.rpc.v1.CutShard
-	(*Replicas)(nil),              // 109: barrage.rpc.v1.Replicas
-	(*CleanUpRequest)(nil),        // 110: barrage.rpc.v1.CleanUpRequest
-	(*RemoveNode)(nil),            // 111: barrage.rpc.v1.RemoveNode
-	(*PutPolicies)(nil),           // 112: barrage.rpc.v1.PutPolicies
-	(*PutWebhook)(nil),            // 113: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),         // 114: barrage.rpc.v1.RemoveWebhook
-	(*Announce)(nil),              // 115: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil),    // 116: barrage.rpc.v1.RemoveAnnouncement
-	(*RemoveFilter)(nil),          // 117: barrage.rpc.v1.RemoveFilter
-	(*PutRegion)(nil),             // 118: barrage.rpc.v1.PutRegion
-	(*ChangePlacement)(nil),       // 119: barrage.rpc.v1.ChangePlacement
-	(*SplitShard)(nil),            // 120: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),           // 121: barrage.rpc.v1.PauseLayout
-	(*PauseRebalancing)(nil),      // 122: barrage.rpc.v1.PauseRebalancing
-	(*PutDrill)(nil),              // 123: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 124: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 125: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 126: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 127: barrage.rpc.v1.Policies
-	(*Announcements)(nil),         // 128: barrage.rpc.v1.Announcements
+	(*PlanQuery)(nil),             // 80: barrage.rpc.v1.PlanQuery
+	(*PolicyVersionsRequest)(nil), // 81: barrage.rpc.v1.PolicyVersionsRequest
+	(*PolicyVersions)(nil),        // 82: barrage.rpc.v1.PolicyVersions
+	(*ListRoomsResponse)(nil),     // 83: barrage.rpc.v1.ListRoomsResponse
+	(*AuditRequest)(nil),          // 84: barrage.rpc.v1.AuditRequest
+	(*AuditResponse)(nil),         // 85: barrage.rpc.v1.AuditResponse
+	(*Sanction)(nil),              // 86: barrage.rpc.v1.Sanction
+	(*wire.Message)(nil),          // 87: barrage.v1.Message
+	(*RoomSettings)(nil),          // 88: barrage.rpc.v1.RoomSettings
+	(*wire.ReviewPage)(nil),       // 89: barrage.v1.ReviewPage
+	(*Moderation)(nil),            // 90: barrage.rpc.v1.Moderation
+	(*Edge)(nil),                  // 91: barrage.rpc.v1.Edge
+	(*ControlState)(nil),          // 92: barrage.rpc.v1.ControlState
+	(*Disconnects)(nil),           // 93: barrage.rpc.v1.Disconnects
+	(*Trace)(nil),                 // 94: barrage.rpc.v1.Trace
+	(*Result)(nil),                // 95: barrage.rpc.v1.Result
+	(*Policy)(nil),                // 96: barrage.rpc.v1.Policy
+	(*ReactionCount)(nil),         // 97: barrage.rpc.v1.ReactionCount
+	(*wire.ReviewState)(nil),      // 98: barrage.v1.ReviewState
+	(*UserPresence)(nil),          // 99: barrage.rpc.v1.UserPresence
+	(*EraseName)(nil),             // 100: barrage.rpc.v1.EraseName
+	(*BackupRequest)(nil),         // 101: barrage.rpc.v1.BackupRequest
+	(*PolicyEffect)(nil),          // 102: barrage.rpc.v1.PolicyEffect
+	(*Node)(nil),                  // 103: barrage.rpc.v1.Node
+	(*PutFilter)(nil),             // 104: barrage.rpc.v1.PutFilter
+	(*PolicyVersion)(nil),         // 105: barrage.rpc.v1.PolicyVersion
+	(*ControlResult)(nil),         // 106: barrage.rpc.v1.ControlResult
+	(*AuditRecord)(nil),           // 107: barrage.rpc.v1.AuditRecord
+	(*DisconnectUser)(nil),        // 108: barrage.rpc.v1.DisconnectUser
+	(*Moderate)(nil),              // 109: barrage.rpc.v1.Moderate
+	(*ControlCommand)(nil),        // 110: barrage.rpc.v1.ControlCommand
+	(*Cut)(nil),                   // 111: barrage.rpc.v1.Cut
+	(*CutShard)(nil),              // 112: barrage.rpc.v1.CutShard
+	(*Replicas)(nil),              // 113: barrage.rpc.v1.Replicas
+	(*CleanUpRequest)(nil),        // 114: barrage.rpc.v1.CleanUpRequest
+	(*RemoveNode)(nil),            // 115: barrage.rpc.v1.RemoveNode
+	(*PutPolicies)(nil),           // 116: barrage.rpc.v1.PutPolicies
+	(*PutWebhook)(nil),            // 117: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),         // 118: barrage.rpc.v1.RemoveWebhook
+	(*Announce)(nil),              // 119: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil),    // 120: barrage.rpc.v1.RemoveAnnouncement
+	(*RemoveFilter)(nil),          // 121: barrage.rpc.v1.RemoveFilter
+	(*PutRegion)(nil),             // 122: barrage.rpc.v1.PutRegion
+	(*ChangePlacement)(nil),       // 123: barrage.rpc.v1.ChangePlacement
+	(*SplitShard)(nil),            // 124: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),           // 125: barrage.rpc.v1.PauseLayout
+	(*PauseRebalancing)(nil),      // 126: barrage.rpc.v1.PauseRebalancing
+	(*PutDrill)(nil),              // 127: barrage.rpc.v1.PutDrill
+	(*LevelDecision)(nil),         // 128: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 129: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 130: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 131: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 132: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 133: barrage.rpc.v1.Announcements
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
-	84,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
-	85,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
-	84,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
+	86,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
+	87,  // 1: barrage.rpc.v1.TrackPage.comments:type_name -> barrage.v1.Message
+	86,  // 2: barrage.rpc.v1.Refusal.ban:type_name -> barrage.rpc.v1.Sanction
 	3,   // 3: barrage.rpc.v1.SettingsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	86,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
+	88,  // 4: barrage.rpc.v1.SettingsResponse.settings:type_name -> barrage.rpc.v1.RoomSettings
 	3,   // 5: barrage.rpc.v1.ReviewResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	87,  // 6: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
+	89,  // 6: barrage.rpc.v1.ReviewResponse.page:type_name -> barrage.v1.ReviewPage
 	3,   // 7: barrage.rpc.v1.SanctionsResponse.refusal:type_name -> barrage.rpc.v1.Refusal
-	88,  // 8: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
+	90,  // 8: barrage.rpc.v1.SanctionsResponse.page:type_name -> barrage.rpc.v1.Moderation
 	8,   // 9: barrage.rpc.v1.FindKeysRequest.keys:type_name -> barrage.rpc.v1.SoughtKey
 	10,  // 10: barrage.rpc.v1.FindKeysResponse.keys:type_name -> barrage.rpc.v1.FoundKey
 	13,  // 11: barrage.rpc.v1.LookAtRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomGlance
 	15,  // 12: barrage.rpc.v1.HeartbeatShare.classes:type_name -> barrage.rpc.v1.HeartbeatClass
 	17,  // 13: barrage.rpc.v1.Spans.spans:type_name -> barrage.rpc.v1.Span
-	89,  // 14: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
+	91,  // 14: barrage.rpc.v1.AttachRequest.hello:type_name -> barrage.rpc.v1.Edge
 	29,  // 15: barrage.rpc.v1.AttachRequest.proposal:type_name -> barrage.rpc.v1.Proposal
 	23,  // 16: barrage.rpc.v1.AttachRequest.hand_over:type_name -> barrage.rpc.v1.HandOver
 	32,  // 17: barrage.rpc.v1.AttachResponse.welcome:type_name -> barrage.rpc.v1.Welcome
 	30,  // 18: barrage.rpc.v1.AttachResponse.results:type_name -> barrage.rpc.v1.ProposalResults
 	31,  // 19: barrage.rpc.v1.AttachResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	90,  // 20: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
-	91,  // 21: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
+	92,  // 20: barrage.rpc.v1.AttachResponse.state:type_name -> barrage.rpc.v1.ControlState
+	93,  // 21: barrage.rpc.v1.AttachResponse.disconnects:type_name -> barrage.rpc.v1.Disconnects
 	27,  // 22: barrage.rpc.v1.AttachResponse.health:type_name -> barrage.rpc.v1.Health
 	26,  // 23: barrage.rpc.v1.AttachResponse.changes:type_name -> barrage.rpc.v1.StateChanges
 	25,  // 24: barrage.rpc.v1.AttachResponse.share:type_name -> barrage.rpc.v1.Share
 	28,  // 25: barrage.rpc.v1.Health.problems:type_name -> barrage.rpc.v1.ShardProblem
-	92,  // 26: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
-	93,  // 27: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
-	90,  // 28: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
+	94,  // 26: barrage.rpc.v1.Proposal.traces:type_name -> barrage.rpc.v1.Trace
+	95,  // 27: barrage.rpc.v1.ProposalResults.results:type_name -> barrage.rpc.v1.Result
+	92,  // 28: barrage.rpc.v1.Welcome.state:type_name -> barrage.rpc.v1.ControlState
 	33,  // 29: barrage.rpc.v1.Welcome.times:type_name -> barrage.rpc.v1.ShardTime
 	27,  // 30: barrage.rpc.v1.Welcome.health:type_name -> barrage.rpc.v1.Health
 	35,  // 31: barrage.rpc.v1.FeedRequest.hello:type_name -> barrage.rpc.v1.FeedHello
@@ -7189,203 +7302,210 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	44,  // 38: barrage.rpc.v1.FeedResponse.gap:type_name -> barrage.rpc.v1.FeedGap
 	45,  // 39: barrage.rpc.v1.FeedResponse.update:type_name -> barrage.rpc.v1.RoomUpdate
 	46,  // 40: barrage.rpc.v1.FeedResponse.gone:type_name -> barrage.rpc.v1.RoomGone
-	94,  // 41: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
-	88,  // 42: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
-	95,  // 43: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	96,  // 41: barrage.rpc.v1.Subscribed.policy:type_name -> barrage.rpc.v1.Policy
+	90,  // 42: barrage.rpc.v1.Subscribed.moderation:type_name -> barrage.rpc.v1.Moderation
+	97,  // 43: barrage.rpc.v1.Subscribed.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	41,  // 44: barrage.rpc.v1.Subscribed.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	86,  // 45: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
-	96,  // 46: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
-	84,  // 47: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
-	84,  // 48: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
+	88,  // 45: barrage.rpc.v1.Subscribed.settings:type_name -> barrage.rpc.v1.RoomSettings
+	98,  // 46: barrage.rpc.v1.Subscribed.review:type_name -> barrage.v1.ReviewState
+	86,  // 47: barrage.rpc.v1.ModerationChanges.given:type_name -> barrage.rpc.v1.Sanction
+	86,  // 48: barrage.rpc.v1.ModerationChanges.ended:type_name -> barrage.rpc.v1.Sanction
 	43,  // 49: barrage.rpc.v1.Block.traces:type_name -> barrage.rpc.v1.TracedMessage
-	97,  // 50: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
-	97,  // 51: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
-	94,  // 52: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
-	88,  // 53: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
-	95,  // 54: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
+	99,  // 50: barrage.rpc.v1.RoomUpdate.joined:type_name -> barrage.rpc.v1.UserPresence
+	99,  // 51: barrage.rpc.v1.RoomUpdate.left:type_name -> barrage.rpc.v1.UserPresence
+	96,  // 52: barrage.rpc.v1.RoomUpdate.policy:type_name -> barrage.rpc.v1.Policy
+	90,  // 53: barrage.rpc.v1.RoomUpdate.moderation:type_name -> barrage.rpc.v1.Moderation
+	97,  // 54: barrage.rpc.v1.RoomUpdate.reactions:type_name -> barrage.rpc.v1.ReactionCount
 	41,  // 55: barrage.rpc.v1.RoomUpdate.moderation_changes:type_name -> barrage.rpc.v1.ModerationChanges
-	86,  // 56: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
-	96,  // 57: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
-	84,  // 58: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
-	98,  // 59: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
-	97,  // 60: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
-	84,  // 61: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
+	88,  // 56: barrage.rpc.v1.RoomUpdate.settings:type_name -> barrage.rpc.v1.RoomSettings
+	98,  // 57: barrage.rpc.v1.RoomUpdate.review:type_name -> barrage.v1.ReviewState
+	86,  // 58: barrage.rpc.v1.HistoryPage.ban:type_name -> barrage.rpc.v1.Sanction
+	100, // 59: barrage.rpc.v1.EraseNameRequest.erase:type_name -> barrage.rpc.v1.EraseName
+	99,  // 60: barrage.rpc.v1.MembersResponse.users:type_name -> barrage.rpc.v1.UserPresence
+	86,  // 61: barrage.rpc.v1.MembersResponse.ban:type_name -> barrage.rpc.v1.Sanction
 	59,  // 62: barrage.rpc.v1.ReplicaReports.replicas:type_name -> barrage.rpc.v1.ReplicaReport
 	78,  // 63: barrage.rpc.v1.ShardQuery.list:type_name -> barrage.rpc.v1.ListRoomsRequest
 	78,  // 64: barrage.rpc.v1.ShardQuery.names:type_name -> barrage.rpc.v1.ListRoomsRequest
 	11,  // 65: barrage.rpc.v1.ShardQuery.look:type_name -> barrage.rpc.v1.LookAtRoomsRequest
 	61,  // 66: barrage.rpc.v1.ShardQuery.wrote:type_name -> barrage.rpc.v1.AuthorSearch
-	99,  // 67: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
-	79,  // 68: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	13,  // 69: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
-	3,   // 70: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
-	33,  // 71: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
-	29,  // 72: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
-	30,  // 73: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
-	31,  // 74: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
-	100, // 75: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
-	90,  // 76: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
-	93,  // 77: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
-	101, // 78: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
-	100, // 79: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
-	74,  // 80: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
-	90,  // 81: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
-	75,  // 82: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
-	94,  // 83: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
-	102, // 84: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
-	79,  // 85: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
-	103, // 86: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
-	22,  // 87: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
-	34,  // 88: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	47,  // 89: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	54,  // 90: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
-	56,  // 91: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
-	20,  // 92: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
-	14,  // 93: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 94: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
-	7,   // 95: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	11,  // 96: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
-	104, // 97: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
-	105, // 98: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	2,   // 99: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 100: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 101: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
-	0,   // 102: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
-	49,  // 103: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	67,  // 104: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
-	56,  // 105: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
-	106, // 106: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
-	69,  // 107: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
-	73,  // 108: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
-	65,  // 109: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
-	105, // 110: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	52,  // 111: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
-	14,  // 112: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
-	19,  // 113: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
-	7,   // 114: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
-	63,  // 115: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	107, // 116: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
-	108, // 117: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
-	109, // 118: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
-	110, // 119: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
-	73,  // 120: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
-	34,  // 121: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
-	60,  // 122: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
-	60,  // 123: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
-	73,  // 124: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
-	73,  // 125: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
-	111, // 126: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
-	77,  // 127: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
-	78,  // 128: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
-	56,  // 129: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
-	47,  // 130: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
-	54,  // 131: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
-	73,  // 132: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
-	112, // 133: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	112, // 134: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
-	113, // 135: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
-	114, // 136: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
-	73,  // 137: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
-	115, // 138: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
-	116, // 139: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
-	82,  // 140: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
-	105, // 141: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
-	56,  // 142: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
-	2,   // 143: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
-	2,   // 144: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
-	104, // 145: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
-	51,  // 146: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
-	49,  // 147: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
-	72,  // 148: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
-	117, // 149: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
-	118, // 150: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
-	119, // 151: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
-	120, // 152: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
-	121, // 153: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
-	122, // 154: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
-	123, // 155: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	124, // 156: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	73,  // 157: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	19,  // 158: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	63,  // 159: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	24,  // 160: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	39,  // 161: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	48,  // 162: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	55,  // 163: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	57,  // 164: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	21,  // 165: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	14,  // 166: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 167: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	9,   // 168: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	12,  // 169: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	102, // 170: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	71,  // 171: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 172: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	5,   // 173: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	6,   // 174: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 175: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	50,  // 176: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	68,  // 177: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	57,  // 178: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	102, // 179: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	70,  // 180: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	75,  // 181: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	66,  // 182: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	93,  // 183: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	93,  // 184: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	14,  // 185: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 186: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	9,   // 187: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	64,  // 188: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	125, // 189: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	93,  // 190: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	125, // 191: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	125, // 192: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	58,  // 193: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	39,  // 194: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	62,  // 195: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	126, // 196: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	76,  // 197: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	75,  // 198: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	102, // 199: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	102, // 200: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	81,  // 201: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	79,  // 202: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	48,  // 203: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	55,  // 204: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	127, // 205: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	102, // 206: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	80,  // 207: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	102, // 208: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	102, // 209: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	128, // 210: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	102, // 211: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	102, // 212: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	83,  // 213: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	71,  // 214: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	88,  // 215: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	4,   // 216: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	5,   // 217: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	102, // 218: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	53,  // 219: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	50,  // 220: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	102, // 221: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	102, // 222: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	102, // 223: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	102, // 224: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	102, // 225: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	102, // 226: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	102, // 227: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	102, // 228: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	102, // 229: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	14,  // 230: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 231: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	64,  // 232: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	160, // [160:233] is the sub-list for method output_type
-	87,  // [87:160] is the sub-list for method input_type
-	87,  // [87:87] is the sub-list for extension type_name
-	87,  // [87:87] is the sub-list for extension extendee
-	0,   // [0:87] is the sub-list for field type_name
+	101, // 67: barrage.rpc.v1.ShardQuery.backup:type_name -> barrage.rpc.v1.BackupRequest
+	80,  // 68: barrage.rpc.v1.ShardQuery.plan:type_name -> barrage.rpc.v1.PlanQuery
+	79,  // 69: barrage.rpc.v1.ShardAnswer.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	13,  // 70: barrage.rpc.v1.ShardAnswer.glances:type_name -> barrage.rpc.v1.RoomGlance
+	3,   // 71: barrage.rpc.v1.ShardAnswer.refusal:type_name -> barrage.rpc.v1.Refusal
+	102, // 72: barrage.rpc.v1.ShardAnswer.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	33,  // 73: barrage.rpc.v1.ClockResponse.times:type_name -> barrage.rpc.v1.ShardTime
+	29,  // 74: barrage.rpc.v1.RelayRequest.proposal:type_name -> barrage.rpc.v1.Proposal
+	30,  // 75: barrage.rpc.v1.RelayResponse.results:type_name -> barrage.rpc.v1.ProposalResults
+	31,  // 76: barrage.rpc.v1.RelayResponse.reset:type_name -> barrage.rpc.v1.LaneReset
+	103, // 77: barrage.rpc.v1.JoinRequest.node:type_name -> barrage.rpc.v1.Node
+	92,  // 78: barrage.rpc.v1.JoinResponse.state:type_name -> barrage.rpc.v1.ControlState
+	95,  // 79: barrage.rpc.v1.ModerateResponse.result:type_name -> barrage.rpc.v1.Result
+	104, // 80: barrage.rpc.v1.PushFilterRequest.put:type_name -> barrage.rpc.v1.PutFilter
+	103, // 81: barrage.rpc.v1.NodeStatus.node:type_name -> barrage.rpc.v1.Node
+	74,  // 82: barrage.rpc.v1.NodeStatus.shards:type_name -> barrage.rpc.v1.ShardStatus
+	92,  // 83: barrage.rpc.v1.ClusterStatusResponse.state:type_name -> barrage.rpc.v1.ControlState
+	75,  // 84: barrage.rpc.v1.ClusterStatusResponse.nodes:type_name -> barrage.rpc.v1.NodeStatus
+	96,  // 85: barrage.rpc.v1.RoomDetail.policy:type_name -> barrage.rpc.v1.Policy
+	92,  // 86: barrage.rpc.v1.PlanQuery.before:type_name -> barrage.rpc.v1.ControlState
+	92,  // 87: barrage.rpc.v1.PlanQuery.after:type_name -> barrage.rpc.v1.ControlState
+	105, // 88: barrage.rpc.v1.PolicyVersions.versions:type_name -> barrage.rpc.v1.PolicyVersion
+	106, // 89: barrage.rpc.v1.PolicyVersions.result:type_name -> barrage.rpc.v1.ControlResult
+	79,  // 90: barrage.rpc.v1.ListRoomsResponse.rooms:type_name -> barrage.rpc.v1.RoomDetail
+	107, // 91: barrage.rpc.v1.AuditResponse.records:type_name -> barrage.rpc.v1.AuditRecord
+	22,  // 92: barrage.rpc.v1.Core.Attach:input_type -> barrage.rpc.v1.AttachRequest
+	34,  // 93: barrage.rpc.v1.Core.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	47,  // 94: barrage.rpc.v1.Core.ReadHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	54,  // 95: barrage.rpc.v1.Core.ListMembers:input_type -> barrage.rpc.v1.MembersRequest
+	56,  // 96: barrage.rpc.v1.Core.Head:input_type -> barrage.rpc.v1.HeadRequest
+	20,  // 97: barrage.rpc.v1.Core.FetchFilter:input_type -> barrage.rpc.v1.FetchFilterRequest
+	14,  // 98: barrage.rpc.v1.Core.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 99: barrage.rpc.v1.Core.KeepSpans:input_type -> barrage.rpc.v1.Spans
+	7,   // 100: barrage.rpc.v1.Core.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	11,  // 101: barrage.rpc.v1.Core.LookAtRooms:input_type -> barrage.rpc.v1.LookAtRoomsRequest
+	108, // 102: barrage.rpc.v1.Core.Disconnect:input_type -> barrage.rpc.v1.DisconnectUser
+	109, // 103: barrage.rpc.v1.Core.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	2,   // 104: barrage.rpc.v1.Core.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 105: barrage.rpc.v1.Core.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 106: barrage.rpc.v1.Core.ReadSanctions:input_type -> barrage.rpc.v1.RoomRequest
+	0,   // 107: barrage.rpc.v1.Core.ReadTrack:input_type -> barrage.rpc.v1.TrackRequest
+	49,  // 108: barrage.rpc.v1.Core.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	67,  // 109: barrage.rpc.v1.Peer.Relay:input_type -> barrage.rpc.v1.RelayRequest
+	56,  // 110: barrage.rpc.v1.Peer.Head:input_type -> barrage.rpc.v1.HeadRequest
+	110, // 111: barrage.rpc.v1.Peer.Propose:input_type -> barrage.rpc.v1.ControlCommand
+	69,  // 112: barrage.rpc.v1.Peer.Join:input_type -> barrage.rpc.v1.JoinRequest
+	73,  // 113: barrage.rpc.v1.Peer.Status:input_type -> barrage.rpc.v1.StatusRequest
+	65,  // 114: barrage.rpc.v1.Peer.Clock:input_type -> barrage.rpc.v1.ClockRequest
+	109, // 115: barrage.rpc.v1.Peer.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	52,  // 116: barrage.rpc.v1.Peer.EraseName:input_type -> barrage.rpc.v1.EraseNameRequest
+	14,  // 117: barrage.rpc.v1.Peer.ShareHeartbeats:input_type -> barrage.rpc.v1.HeartbeatShare
+	19,  // 118: barrage.rpc.v1.Peer.FindSpans:input_type -> barrage.rpc.v1.TraceRequest
+	7,   // 119: barrage.rpc.v1.Peer.FindKeys:input_type -> barrage.rpc.v1.FindKeysRequest
+	63,  // 120: barrage.rpc.v1.Peer.BeginChecksum:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	111, // 121: barrage.rpc.v1.Peer.PrepareSplit:input_type -> barrage.rpc.v1.Cut
+	112, // 122: barrage.rpc.v1.Peer.DecideCut:input_type -> barrage.rpc.v1.CutShard
+	113, // 123: barrage.rpc.v1.Peer.MoveReplicas:input_type -> barrage.rpc.v1.Replicas
+	114, // 124: barrage.rpc.v1.Peer.CleanUp:input_type -> barrage.rpc.v1.CleanUpRequest
+	73,  // 125: barrage.rpc.v1.Peer.WatchReplicas:input_type -> barrage.rpc.v1.StatusRequest
+	34,  // 126: barrage.rpc.v1.Peer.Feed:input_type -> barrage.rpc.v1.FeedRequest
+	60,  // 127: barrage.rpc.v1.Peer.QueryShard:input_type -> barrage.rpc.v1.ShardQuery
+	60,  // 128: barrage.rpc.v1.Peer.CopyShard:input_type -> barrage.rpc.v1.ShardQuery
+	73,  // 129: barrage.rpc.v1.Operator.ClusterStatus:input_type -> barrage.rpc.v1.StatusRequest
+	73,  // 130: barrage.rpc.v1.Operator.GetNode:input_type -> barrage.rpc.v1.StatusRequest
+	115, // 131: barrage.rpc.v1.Operator.DropNode:input_type -> barrage.rpc.v1.RemoveNode
+	77,  // 132: barrage.rpc.v1.Operator.TransferLeader:input_type -> barrage.rpc.v1.TransferLeaderRequest
+	78,  // 133: barrage.rpc.v1.Operator.ListRooms:input_type -> barrage.rpc.v1.ListRoomsRequest
+	56,  // 134: barrage.rpc.v1.Operator.ShowRoom:input_type -> barrage.rpc.v1.HeadRequest
+	47,  // 135: barrage.rpc.v1.Operator.RoomHistory:input_type -> barrage.rpc.v1.HistoryRequest
+	54,  // 136: barrage.rpc.v1.Operator.RoomMembers:input_type -> barrage.rpc.v1.MembersRequest
+	73,  // 137: barrage.rpc.v1.Operator.GetPolicies:input_type -> barrage.rpc.v1.StatusRequest
+	116, // 138: barrage.rpc.v1.Operator.SetPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	116, // 139: barrage.rpc.v1.Operator.PlanPolicies:input_type -> barrage.rpc.v1.PutPolicies
+	81,  // 140: barrage.rpc.v1.Operator.GetPolicyVersions:input_type -> barrage.rpc.v1.PolicyVersionsRequest
+	117, // 141: barrage.rpc.v1.Operator.SetWebhook:input_type -> barrage.rpc.v1.PutWebhook
+	118, // 142: barrage.rpc.v1.Operator.DropWebhook:input_type -> barrage.rpc.v1.RemoveWebhook
+	73,  // 143: barrage.rpc.v1.Operator.GetAnnouncements:input_type -> barrage.rpc.v1.StatusRequest
+	119, // 144: barrage.rpc.v1.Operator.SetAnnouncement:input_type -> barrage.rpc.v1.Announce
+	120, // 145: barrage.rpc.v1.Operator.DropAnnouncement:input_type -> barrage.rpc.v1.RemoveAnnouncement
+	84,  // 146: barrage.rpc.v1.Operator.Audit:input_type -> barrage.rpc.v1.AuditRequest
+	109, // 147: barrage.rpc.v1.Operator.ModerateRoom:input_type -> barrage.rpc.v1.Moderate
+	56,  // 148: barrage.rpc.v1.Operator.RoomModeration:input_type -> barrage.rpc.v1.HeadRequest
+	2,   // 149: barrage.rpc.v1.Operator.ReadSettings:input_type -> barrage.rpc.v1.RoomRequest
+	2,   // 150: barrage.rpc.v1.Operator.ReadReview:input_type -> barrage.rpc.v1.RoomRequest
+	108, // 151: barrage.rpc.v1.Operator.DropUser:input_type -> barrage.rpc.v1.DisconnectUser
+	51,  // 152: barrage.rpc.v1.Operator.EraseUser:input_type -> barrage.rpc.v1.EraseUserRequest
+	49,  // 153: barrage.rpc.v1.Operator.DeleteRoom:input_type -> barrage.rpc.v1.DeleteRoomRequest
+	72,  // 154: barrage.rpc.v1.Operator.PushFilter:input_type -> barrage.rpc.v1.PushFilterRequest
+	121, // 155: barrage.rpc.v1.Operator.DropFilter:input_type -> barrage.rpc.v1.RemoveFilter
+	122, // 156: barrage.rpc.v1.Operator.SetRegion:input_type -> barrage.rpc.v1.PutRegion
+	123, // 157: barrage.rpc.v1.Operator.SetPlacement:input_type -> barrage.rpc.v1.ChangePlacement
+	124, // 158: barrage.rpc.v1.Operator.RequestSplit:input_type -> barrage.rpc.v1.SplitShard
+	125, // 159: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
+	126, // 160: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
+	127, // 161: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
+	128, // 162: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	73,  // 163: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	19,  // 164: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	63,  // 165: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	24,  // 166: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	39,  // 167: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	48,  // 168: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	55,  // 169: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	57,  // 170: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	21,  // 171: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	14,  // 172: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 173: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	9,   // 174: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	12,  // 175: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	106, // 176: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	71,  // 177: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 178: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	5,   // 179: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	6,   // 180: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 181: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	50,  // 182: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	68,  // 183: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	57,  // 184: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	106, // 185: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	70,  // 186: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	75,  // 187: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	66,  // 188: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	95,  // 189: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	95,  // 190: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	14,  // 191: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 192: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	9,   // 193: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	64,  // 194: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	129, // 195: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	95,  // 196: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	129, // 197: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	129, // 198: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	58,  // 199: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	39,  // 200: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	62,  // 201: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	130, // 202: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	76,  // 203: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	75,  // 204: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	106, // 205: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	106, // 206: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	83,  // 207: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	79,  // 208: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	48,  // 209: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	55,  // 210: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	131, // 211: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	106, // 212: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	132, // 213: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	82,  // 214: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	106, // 215: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	106, // 216: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	133, // 217: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	106, // 218: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	106, // 219: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	85,  // 220: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	71,  // 221: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	90,  // 222: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	4,   // 223: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	5,   // 224: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	106, // 225: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	53,  // 226: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	50,  // 227: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	106, // 228: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	106, // 229: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	106, // 230: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	106, // 231: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	106, // 232: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	106, // 233: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	106, // 234: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	106, // 235: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	106, // 236: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	14,  // 237: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 238: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	64,  // 239: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	166, // [166:240] is the sub-list for method output_type
+	92,  // [92:166] is the sub-list for method input_type
+	92,  // [92:92] is the sub-list for extension type_name
+	92,  // [92:92] is the sub-list for extension extendee
+	0,   // [0:92] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_core_proto_init() }
@@ -7430,6 +7550,7 @@ func file_protocol_rpc_core_proto_init() {
 		(*ShardQuery_Look)(nil),
 		(*ShardQuery_Wrote)(nil),
 		(*ShardQuery_Backup)(nil),
+		(*ShardQuery_Plan)(nil),
 	}
 	file_protocol_rpc_core_proto_msgTypes[68].OneofWrappers = []any{
 		(*RelayResponse_Results)(nil),
@@ -7441,13 +7562,14 @@ func file_protocol_rpc_core_proto_init() {
 	}
 	file_protocol_rpc_core_proto_msgTypes[75].OneofWrappers = []any{}
 	file_protocol_rpc_core_proto_msgTypes[76].OneofWrappers = []any{}
+	file_protocol_rpc_core_proto_msgTypes[81].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_core_proto_rawDesc), len(file_protocol_rpc_core_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   84,
+			NumMessages:   86,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

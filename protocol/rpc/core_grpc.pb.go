@@ -1642,42 +1642,43 @@ var Peer_ServiceDesc = grpc.ServiceDesc{
 }
 
 const (
-	Operator_ClusterStatus_FullMethodName    = "/barrage.rpc.v1.Operator/ClusterStatus"
-	Operator_GetNode_FullMethodName          = "/barrage.rpc.v1.Operator/GetNode"
-	Operator_DropNode_FullMethodName         = "/barrage.rpc.v1.Operator/DropNode"
-	Operator_TransferLeader_FullMethodName   = "/barrage.rpc.v1.Operator/TransferLeader"
-	Operator_ListRooms_FullMethodName        = "/barrage.rpc.v1.Operator/ListRooms"
-	Operator_ShowRoom_FullMethodName         = "/barrage.rpc.v1.Operator/ShowRoom"
-	Operator_RoomHistory_FullMethodName      = "/barrage.rpc.v1.Operator/RoomHistory"
-	Operator_RoomMembers_FullMethodName      = "/barrage.rpc.v1.Operator/RoomMembers"
-	Operator_GetPolicies_FullMethodName      = "/barrage.rpc.v1.Operator/GetPolicies"
-	Operator_SetPolicies_FullMethodName      = "/barrage.rpc.v1.Operator/SetPolicies"
-	Operator_PlanPolicies_FullMethodName     = "/barrage.rpc.v1.Operator/PlanPolicies"
-	Operator_SetWebhook_FullMethodName       = "/barrage.rpc.v1.Operator/SetWebhook"
-	Operator_DropWebhook_FullMethodName      = "/barrage.rpc.v1.Operator/DropWebhook"
-	Operator_GetAnnouncements_FullMethodName = "/barrage.rpc.v1.Operator/GetAnnouncements"
-	Operator_SetAnnouncement_FullMethodName  = "/barrage.rpc.v1.Operator/SetAnnouncement"
-	Operator_DropAnnouncement_FullMethodName = "/barrage.rpc.v1.Operator/DropAnnouncement"
-	Operator_Audit_FullMethodName            = "/barrage.rpc.v1.Operator/Audit"
-	Operator_ModerateRoom_FullMethodName     = "/barrage.rpc.v1.Operator/ModerateRoom"
-	Operator_RoomModeration_FullMethodName   = "/barrage.rpc.v1.Operator/RoomModeration"
-	Operator_ReadSettings_FullMethodName     = "/barrage.rpc.v1.Operator/ReadSettings"
-	Operator_ReadReview_FullMethodName       = "/barrage.rpc.v1.Operator/ReadReview"
-	Operator_DropUser_FullMethodName         = "/barrage.rpc.v1.Operator/DropUser"
-	Operator_EraseUser_FullMethodName        = "/barrage.rpc.v1.Operator/EraseUser"
-	Operator_DeleteRoom_FullMethodName       = "/barrage.rpc.v1.Operator/DeleteRoom"
-	Operator_PushFilter_FullMethodName       = "/barrage.rpc.v1.Operator/PushFilter"
-	Operator_DropFilter_FullMethodName       = "/barrage.rpc.v1.Operator/DropFilter"
-	Operator_SetRegion_FullMethodName        = "/barrage.rpc.v1.Operator/SetRegion"
-	Operator_SetPlacement_FullMethodName     = "/barrage.rpc.v1.Operator/SetPlacement"
-	Operator_RequestSplit_FullMethodName     = "/barrage.rpc.v1.Operator/RequestSplit"
-	Operator_SetLayoutPaused_FullMethodName  = "/barrage.rpc.v1.Operator/SetLayoutPaused"
-	Operator_SetRebalancing_FullMethodName   = "/barrage.rpc.v1.Operator/SetRebalancing"
-	Operator_StartDrill_FullMethodName       = "/barrage.rpc.v1.Operator/StartDrill"
-	Operator_DecideLevel_FullMethodName      = "/barrage.rpc.v1.Operator/DecideLevel"
-	Operator_HeartbeatClasses_FullMethodName = "/barrage.rpc.v1.Operator/HeartbeatClasses"
-	Operator_TraceMessage_FullMethodName     = "/barrage.rpc.v1.Operator/TraceMessage"
-	Operator_CompareReplicas_FullMethodName  = "/barrage.rpc.v1.Operator/CompareReplicas"
+	Operator_ClusterStatus_FullMethodName     = "/barrage.rpc.v1.Operator/ClusterStatus"
+	Operator_GetNode_FullMethodName           = "/barrage.rpc.v1.Operator/GetNode"
+	Operator_DropNode_FullMethodName          = "/barrage.rpc.v1.Operator/DropNode"
+	Operator_TransferLeader_FullMethodName    = "/barrage.rpc.v1.Operator/TransferLeader"
+	Operator_ListRooms_FullMethodName         = "/barrage.rpc.v1.Operator/ListRooms"
+	Operator_ShowRoom_FullMethodName          = "/barrage.rpc.v1.Operator/ShowRoom"
+	Operator_RoomHistory_FullMethodName       = "/barrage.rpc.v1.Operator/RoomHistory"
+	Operator_RoomMembers_FullMethodName       = "/barrage.rpc.v1.Operator/RoomMembers"
+	Operator_GetPolicies_FullMethodName       = "/barrage.rpc.v1.Operator/GetPolicies"
+	Operator_SetPolicies_FullMethodName       = "/barrage.rpc.v1.Operator/SetPolicies"
+	Operator_PlanPolicies_FullMethodName      = "/barrage.rpc.v1.Operator/PlanPolicies"
+	Operator_GetPolicyVersions_FullMethodName = "/barrage.rpc.v1.Operator/GetPolicyVersions"
+	Operator_SetWebhook_FullMethodName        = "/barrage.rpc.v1.Operator/SetWebhook"
+	Operator_DropWebhook_FullMethodName       = "/barrage.rpc.v1.Operator/DropWebhook"
+	Operator_GetAnnouncements_FullMethodName  = "/barrage.rpc.v1.Operator/GetAnnouncements"
+	Operator_SetAnnouncement_FullMethodName   = "/barrage.rpc.v1.Operator/SetAnnouncement"
+	Operator_DropAnnouncement_FullMethodName  = "/barrage.rpc.v1.Operator/DropAnnouncement"
+	Operator_Audit_FullMethodName             = "/barrage.rpc.v1.Operator/Audit"
+	Operator_ModerateRoom_FullMethodName      = "/barrage.rpc.v1.Operator/ModerateRoom"
+	Operator_RoomModeration_FullMethodName    = "/barrage.rpc.v1.Operator/RoomModeration"
+	Operator_ReadSettings_FullMethodName      = "/barrage.rpc.v1.Operator/ReadSettings"
+	Operator_ReadReview_FullMethodName        = "/barrage.rpc.v1.Operator/ReadReview"
+	Operator_DropUser_FullMethodName          = "/barrage.rpc.v1.Operator/DropUser"
+	Operator_EraseUser_FullMethodName         = "/barrage.rpc.v1.Operator/EraseUser"
+	Operator_DeleteRoom_FullMethodName        = "/barrage.rpc.v1.Operator/DeleteRoom"
+	Operator_PushFilter_FullMethodName        = "/barrage.rpc.v1.Operator/PushFilter"
+	Operator_DropFilter_FullMethodName        = "/barrage.rpc.v1.Operator/DropFilter"
+	Operator_SetRegion_FullMethodName         = "/barrage.rpc.v1.Operator/SetRegion"
+	Operator_SetPlacement_FullMethodName      = "/barrage.rpc.v1.Operator/SetPlacement"
+	Operator_RequestSplit_FullMethodName      = "/barrage.rpc.v1.Operator/RequestSplit"
+	Operator_SetLayoutPaused_FullMethodName   = "/barrage.rpc.v1.Operator/SetLayoutPaused"
+	Operator_SetRebalancing_FullMethodName    = "/barrage.rpc.v1.Operator/SetRebalancing"
+	Operator_StartDrill_FullMethodName        = "/barrage.rpc.v1.Operator/StartDrill"
+	Operator_DecideLevel_FullMethodName       = "/barrage.rpc.v1.Operator/DecideLevel"
+	Operator_HeartbeatClasses_FullMethodName  = "/barrage.rpc.v1.Operator/HeartbeatClasses"
+	Operator_TraceMessage_FullMethodName      = "/barrage.rpc.v1.Operator/TraceMessage"
+	Operator_CompareReplicas_FullMethodName   = "/barrage.rpc.v1.Operator/CompareReplicas"
 )
 
 // OperatorClient is the client API for Operator service.
@@ -1697,8 +1698,10 @@ type OperatorClient interface {
 	RoomMembers(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
 	GetPolicies(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*Policies, error)
 	SetPolicies(ctx context.Context, in *PutPolicies, opts ...grpc.CallOption) (*ControlResult, error)
-	// PlanPolicies checks policies as SetPolicies does, and says which rooms would move. It changes nothing.
+	// PlanPolicies checks policies as SetPolicies does, and says what they would do to rooms. It changes nothing.
 	PlanPolicies(ctx context.Context, in *PutPolicies, opts ...grpc.CallOption) (*PolicyPlan, error)
+	// GetPolicyVersions reads the current and earlier versions of the policies.
+	GetPolicyVersions(ctx context.Context, in *PolicyVersionsRequest, opts ...grpc.CallOption) (*PolicyVersions, error)
 	// SetWebhook adds a webhook, or replaces the one of that name.
 	SetWebhook(ctx context.Context, in *PutWebhook, opts ...grpc.CallOption) (*ControlResult, error)
 	DropWebhook(ctx context.Context, in *RemoveWebhook, opts ...grpc.CallOption) (*ControlResult, error)
@@ -1859,6 +1862,16 @@ func (c *operatorClient) PlanPolicies(ctx context.Context, in *PutPolicies, opts
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(PolicyPlan)
 	err := c.cc.Invoke(ctx, Operator_PlanPolicies_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) GetPolicyVersions(ctx context.Context, in *PolicyVersionsRequest, opts ...grpc.CallOption) (*PolicyVersions, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PolicyVersions)
+	err := c.cc.Invoke(ctx, Operator_GetPolicyVersions_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -2135,8 +2148,10 @@ type OperatorServer interface {
 	RoomMembers(context.Context, *MembersRequest) (*MembersResponse, error)
 	GetPolicies(context.Context, *StatusRequest) (*Policies, error)
 	SetPolicies(context.Context, *PutPolicies) (*ControlResult, error)
-	// PlanPolicies checks policies as SetPolicies does, and says which rooms would move. It changes nothing.
+	// PlanPolicies checks policies as SetPolicies does, and says what they would do to rooms. It changes nothing.
 	PlanPolicies(context.Context, *PutPolicies) (*PolicyPlan, error)
+	// GetPolicyVersions reads the current and earlier versions of the policies.
+	GetPolicyVersions(context.Context, *PolicyVersionsRequest) (*PolicyVersions, error)
 	// SetWebhook adds a webhook, or replaces the one of that name.
 	SetWebhook(context.Context, *PutWebhook) (*ControlResult, error)
 	DropWebhook(context.Context, *RemoveWebhook) (*ControlResult, error)
@@ -2225,6 +2240,9 @@ func (UnimplementedOperatorServer) SetPolicies(context.Context, *PutPolicies) (*
 }
 func (UnimplementedOperatorServer) PlanPolicies(context.Context, *PutPolicies) (*PolicyPlan, error) {
 	return nil, status.Error(codes.Unimplemented, "method PlanPolicies not implemented")
+}
+func (UnimplementedOperatorServer) GetPolicyVersions(context.Context, *PolicyVersionsRequest) (*PolicyVersions, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetPolicyVersions not implemented")
 }
 func (UnimplementedOperatorServer) SetWebhook(context.Context, *PutWebhook) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method SetWebhook not implemented")
@@ -2516,6 +2534,24 @@ func _Operator_PlanPolicies_Handler(srv interface{}, ctx context.Context, dec fu
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(OperatorServer).PlanPolicies(ctx, req.(*PutPolicies))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_GetPolicyVersions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PolicyVersionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).GetPolicyVersions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_GetPolicyVersions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).GetPolicyVersions(ctx, req.(*PolicyVersionsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -3009,6 +3045,10 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "PlanPolicies",
 			Handler:    _Operator_PlanPolicies_Handler,
+		},
+		{
+			MethodName: "GetPolicyVersions",
+			Handler:    _Operator_GetPolicyVersions_Handler,
 		},
 		{
 			MethodName: "SetWebhook",
