@@ -74,6 +74,8 @@ func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRe
 		switch level, known := s.directory.Level(id); {
 		case known && rpc.NeedsLeader(m.GetAction()) && level < rpc.LevelSettings:
 			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(m.GetAction(), rpc.LevelSettings, level))
+		case known && m.GetAction() == rpc.ActionDeleteRoom && level < rpc.LevelDeleteRoom:
+			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("deleting a room", rpc.LevelDeleteRoom, level))
 		case known && rpc.Purges(m) && level < rpc.LevelPurge:
 			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a purge", rpc.LevelPurge, level))
 		}

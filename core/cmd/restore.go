@@ -60,6 +60,7 @@ type restored struct {
 	Node     string        `json:"node"`
 	Data     string        `json:"data,omitempty"`
 	Repeated int           `json:"retractions_repeated"`
+	Deleted  int           `json:"room_deletions_repeated"`
 	Plan     *restore.Plan `json:"plan"`
 }
 
@@ -78,6 +79,9 @@ func restoreData(ctx context.Context, c *cli.Call, o *restoreOptions) error {
 func (r *restored) nextSteps() (text string) {
 	if r.Repeated > 0 {
 		text = fmt.Sprintf("applied %s again\n", human.Count(r.Repeated, "later retraction or erasure", "later retractions and erasures"))
+	}
+	if r.Deleted > 0 {
+		text += fmt.Sprintf("deleted %s again\n", human.Count(r.Deleted, "room", "rooms"))
 	}
 	return text + fmt.Sprintf(`%s has the new cluster %s, with node %s as its only member
 1. start that node with --data %[1]s, and its other settings as before
@@ -113,7 +117,7 @@ func (o *restoreOptions) run(ctx context.Context, c *cli.Call) (r *restored, err
 		}
 		c.Progressf("writing %s", o.Data)
 		err := b.Run(ctx, target.New)
-		r = &restored{b.Cluster, b.Node.ID, o.Data, b.Repeated, b.Plan}
+		r = &restored{b.Cluster, b.Node.ID, o.Data, b.Repeated, b.Deleted, b.Plan}
 		return err
 	})
 	if err == nil {
@@ -156,6 +160,7 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 		}
 	}
 	b.Erasures = append(b.Erasures, all.Erasures()...)
+	b.Deletions = all.Deletions()
 	if b.Plan, err = restore.NewPlan(ctx, all.List, abandon, b.Now); err != nil {
 		return err
 	}

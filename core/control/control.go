@@ -79,6 +79,7 @@ type Control struct {
 	announcements map[string]*rpc.Announcement // by name; each is replaced, never changed
 	backups       Backups
 	erasures      uint64 // number of the newest one
+	deletions     deletionLog
 
 	// Derived.
 	state       *rpc.ControlState
@@ -233,6 +234,8 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.noteBackup(cmd.Actor, op.BackupStored)
 	case *rpc.ControlCommand_Erasure:
 		return c.noteErasure(op.Erasure)
+	case *rpc.ControlCommand_RoomDeletion:
+		return c.deletions.add(c, op.RoomDeletion)
 	case *rpc.ControlCommand_Tick:
 		return nil // a tick only moves the time, which Apply has done
 	default:

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"bytes"
 	"hash/maphash"
 
 	"google.golang.org/protobuf/proto"
@@ -11,9 +12,10 @@ import (
 
 // A Census collects what the stored pairs of control hold.
 type Census struct {
-	Erasures []*rpc.Erasure // the oldest first
-	Audit    uint64
-	Sum      uint64 // of hashes of the pairs; it can be compared within one process
+	Erasures  []*rpc.Erasure // the oldest first
+	Deletions Deletions
+	Audit     uint64
+	Sum       uint64 // of hashes of the pairs; it can be compared within one process
 
 	control *Control
 }
@@ -36,6 +38,13 @@ func (c *Census) Add(key, value []byte) error {
 	case keyErasure:
 		c.Erasures = append(c.Erasures, &rpc.Erasure{})
 		return proto.Unmarshal(content, c.Erasures[len(c.Erasures)-1])
+	case keyDeletion:
+		if len(c.Deletions.Records) == 0 {
+			c.Deletions.Dropped = !bytes.Equal(key, deletionKey(1))
+		}
+		d := &rpc.RoomDeletion{}
+		c.Deletions.Records = append(c.Deletions.Records, d)
+		return proto.Unmarshal(content, d)
 	case keyChunk:
 	default:
 		return c.control.loadPair(key, content)

@@ -32,6 +32,7 @@ import (
 //	v name         rpc.Announcement
 //	k              the times of the last backups, of everything and of the settings (8 bytes each)
 //	x number       rpc.Erasure; big endian
+//	X number       rpc.RoomDeletion; big endian
 //	b digest       a bundle: its size, received bytes, time of the last chunk (uvarints)
 //	c digest offset a bundle's chunk; big endian, so that the chunks are in order. Load
 //	               does not read them
@@ -54,6 +55,7 @@ const (
 	keyAnnouncement = 'v'
 	keyBackups      = 'k'
 	keyErasure      = 'x'
+	keyDeletion     = 'X'
 	keyRoutes       = 'o'
 	keyLayout       = 'y'
 )
@@ -244,6 +246,8 @@ func (c *Control) load(key, content []byte) bool {
 		return c.loadBackups(content)
 	case keyErasure:
 		return c.loadErasure(key)
+	case keyDeletion:
+		return c.deletions.load(key)
 	case keyBundle:
 		return c.loadBundle(key, content)
 	case keyAudit:

@@ -53,16 +53,18 @@ func (p *Plan) Node(name, address string) (Node, error) {
 
 // A Build carries a plan out.
 type Build struct {
-	Plan     *Plan
-	Node     Node
-	Replaces []string       // further clusters whose edges should follow
-	Erasures []*rpc.Erasure // see room.Restore.Finish
-	Now      time.Time
-	Log      *slog.Logger
+	Plan      *Plan
+	Node      Node
+	Replaces  []string       // further clusters whose edges should follow
+	Erasures  []*rpc.Erasure // see room.Restore.Finish
+	Deletions []*rpc.RoomDeletion
+	Now       time.Time
+	Log       *slog.Logger
 
 	// Set by Run.
 	Cluster  string
 	Repeated int // retractions and purges that were applied again
+	Deleted  int // rooms that were deleted again
 }
 
 // Run writes a data directory. It compares each shard with its sources, and loads it as a node will. After an error, the
@@ -133,9 +135,10 @@ func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) 
 		err = compare(store, c)
 	}
 	if err == nil {
-		err = x.Finish(b.Erasures)
+		err = x.Finish(b.Erasures, b.Deletions)
 	}
 	b.Repeated += x.Repeated
+	b.Deleted += x.Deleted
 	return x.Tables, err
 }
 

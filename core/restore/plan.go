@@ -52,6 +52,7 @@ func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.
 	}
 	p.describe(now)
 	p.describeLayout()
+	p.warnOfDroppedDeletions()
 	for _, s := range sources {
 		for _, part := range s.Shards[1:] {
 			if !slices.Contains(p.ids, part.ID) {
@@ -184,7 +185,8 @@ func (p *Plan) describe(now time.Time) {
 	}
 	p.Missing = append(p.Missing, "sanctions, policies, word lists and other changes "+after(settings.SettingsTime))
 	if len(withHistory) > 0 {
-		p.Missing = append(p.Missing, "retractions and erasures after that time: their text is visible again, unless --erase names its authors")
+		p.Missing = append(p.Missing, "retractions and erasures after that time: their text is visible again, unless --erase names its authors",
+			"deletions of rooms after that time: delete these rooms again")
 	}
 	for _, r := range p.control().state.GetRegions() {
 		if r.GetState() != rpc.RegionActive {

@@ -57,6 +57,7 @@ type Part struct {
 	source            *Source
 	state             *rpc.ControlState // of control
 	erasures          []*rpc.Erasure    // of control
+	deletions         control.Deletions // of control
 	history, settings uint64            // as in room.Census
 }
 
@@ -70,6 +71,7 @@ type Counts struct {
 	WordLists int    `json:"word_lists,omitempty"`
 	Webhooks  int    `json:"webhooks,omitempty"`
 	Erasures  uint64 `json:"erasures,omitempty"`
+	Deletions int    `json:"room_deletions,omitempty"`
 }
 
 // Sources reads sources, and keeps them open until Close.
@@ -261,8 +263,9 @@ func (p *Part) count(each func(visitor) error) error {
 		return errNoCluster
 	}
 	p.Time, p.state, p.erasures, p.settings = time.UnixMilli(day).UTC(), state, c.Erasures, c.Sum
+	p.deletions = c.Deletions
 	p.Counts = Counts{
-		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)),
+		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)), Deletions: len(c.Deletions.Records),
 		Policies: len(state.GetPolicies().GetPolicies()), WordLists: len(state.GetFilters()), Webhooks: len(state.GetWebhooks().GetWebhooks()),
 	}
 	return nil

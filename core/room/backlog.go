@@ -17,7 +17,7 @@ type backlog struct {
 
 // extendBacklog adds what the room's policy no longer retains.
 func (r *room) extendBacklog(now int64) {
-	if r.kept {
+	if !r.expires() {
 		return
 	}
 	p, b := r.policy, &r.backlog

@@ -18,7 +18,7 @@ func restoredSide(before *replica, cut *rpc.Cut, shard uint32, by int64) (*repli
 	r := &replica{Shard: room.New(shard), index: before.index + uint64(by)}
 	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastCut: cut}
 	each := func(visit func(key, value []byte) error) error { return machine.All(&before.store, visit) }
-	return r, errors.Join(room.DividePairs(cut, shard, each, x.AddHistory), x.Finish(nil), r.Load(&r.store), r.Check(&r.store))
+	return r, errors.Join(room.DividePairs(cut, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
 }
 
 // A room is the same whether a backup is divided while it is restored, or is restored whole.

@@ -27,7 +27,8 @@ type room struct {
 	//	head <= protocol.MaxSeq
 	//	first and keys.first never decrease
 	first, head uint64
-	trimmedDay  int64 // time of day of message first-1; 0: unknown, or there is none
+	trimmedDay  int64  // time of day of message first-1; 0: unknown, or there is none
+	deleted     uint64 // seq of the latest notice that the room was deleted, <= first; 0: none
 	extent
 	backlog     backlog
 	keys        keys             // keys of records keys.first … head
@@ -119,7 +120,7 @@ func (r *room) nextDue(now int64) int64 {
 		return now + trimPauseMS
 	}
 	at := never
-	if r.first <= r.head && !r.kept {
+	if r.first <= r.head && r.expires() {
 		at = min(at, r.frontTime+int64(r.policy.RetainAgeMs))
 	}
 	if r.keys.first <= r.head {
@@ -207,6 +208,9 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 	}
 	v = binary.LittleEndian.AppendUint64(v, r.fingerprint)
 	v = r.erasure.encode(append(v, r.flags()))
+	if r.deleted != 0 {
+		v = binary.AppendUvarint(v, r.deleted)
+	}
 	if r.trimmedDay != 0 || r.storesExtent {
 		v = binary.AppendUvarint(v, uint64(r.trimmedDay))
 	}
@@ -223,10 +227,11 @@ const (
 	flagKept
 	flagIndexed
 	flagErasure // an erasing follows the flags
+	flagDeleted // then the seq of a deletion follows; from level 4 on
 )
 
 func (r *room) flags() (flags byte) {
-	for i, set := range [...]bool{r.countsOnly, r.kept, r.indexed, r.erasure != nil} {
+	for i, set := range [...]bool{r.countsOnly, r.kept, r.indexed, r.erasure != nil, r.deleted != 0} {
 		if set {
 			flags |= 1 << i
 		}

@@ -169,6 +169,9 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	if flags&flagErasure != 0 {
 		r.erasure = decodeErasing(&f)
 	}
+	if flags&flagDeleted != 0 {
+		r.deleted = f.uvarint()
+	}
 	r.trimmedDay = int64(f.optional())
 	if r.storesExtent = len(f.b) > 0; r.storesExtent {
 		r.extent, r.backlog = decodeExtent(&f), decodeBacklog(&f)

@@ -93,6 +93,9 @@ func (s *Shard) moderation(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		}
 		return act(s, m, res)
 	}
+	if m.Action == rpc.ActionDeleteRoom && s.Level() >= rpc.LevelDeleteRoom {
+		return deletion{s, m}.apply(res)
+	}
 	purges := s.purges(m)
 	switch m.Action {
 	case protocol.Retract:

@@ -38,7 +38,7 @@ func restored(t *testing.T, old *replica, by int64) *replica {
 	r := newReplica()
 	r.index = old.index + uint64(by)
 	x := &room.Restore{ID: 1, Store: &r.store, Index: r.index, OldIndex: old.index}
-	if err := errors.Join(machine.All(&old.store, x.AddHistory), x.Finish(nil)); err != nil {
+	if err := errors.Join(machine.All(&old.store, x.AddHistory), x.Finish(nil, nil)); err != nil {
 		t.Fatal(err)
 	}
 	r.reload(t)

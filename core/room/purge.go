@@ -46,7 +46,7 @@ func (s *Shard) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 		s.afterPurge(m)
 		return protocol.NotFound
 	}
-	if by := s.purgedBy(r, m.User); by != 0 && by == r.head { // nothing was written since, but something may be held
+	if by := max(s.purgedBy(r, m.User), r.deleted); by != 0 && by == r.head { // nothing was written since, but something may be held
 		s.afterPurge(m)
 		return s.answerRepeated(r, by, res)
 	}
@@ -94,7 +94,7 @@ type purged map[string]uint64
 
 // covers reports whether a record was purged.
 func (p purged) covers(seq uint64, record []byte) bool {
-	return len(p) > 0 && seq < p[string(protocol.RecordSender(record))]
+	return len(p) > 0 && seq < max(p[string(protocol.RecordSender(record))], p[protocol.PurgeAll])
 }
 
 // readPurged reads the rules of a room.
@@ -129,7 +129,7 @@ func Wrote(r machine.Reader, info Info, user string) (found bool, err *protocol.
 	if err != nil {
 		return false, err
 	}
-	from := rules[user] + 1
+	from := max(rules[user], rules[protocol.PurgeAll]) + 1
 	err = scan(r, info, 0, info.Head, true, func(b block) (bool, *protocol.Error) {
 		if b.last() < from {
 			return false, nil

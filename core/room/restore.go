@@ -33,12 +33,14 @@ type Restore struct {
 	Tables *rpc.ControlState
 	// Repeated counts the retractions and purges that Finish has added to the history.
 	Repeated int
+	// Deleted counts the deletions of rooms that Finish has repeated.
+	Deleted int
 
 	// By how much earlier restores have shifted the epochs. These differ if one lies between the two sources.
 	historyShift, settingsShift uint64
 
 	shard *Shard
-	later []*rpc.Moderate // retractions and purges that the history lacks
+	later []*rpc.Moderate // deletions, retractions and purges that the history lacks
 }
 
 // AddHistory takes a pair of a whole state. All rooms get new epochs, because clients may have read further.
@@ -88,6 +90,9 @@ func (x *Restore) noteRetraction(key, value []byte) error {
 		return err
 	}
 	epoch, name, rest, _ := cutRoomKey(key[1:])
+	if key[0] == keyPurge && string(rest) == protocol.PurgeAll {
+		return nil // a deletion is repeated from control's record, which has its time
+	}
 	roomKey := append([]byte{keyRoom}, name...)
 	stored, ok, err := x.Store.Get(roomKey)
 	if err != nil || !ok {
@@ -106,8 +111,9 @@ func (x *Restore) noteRetraction(key, value []byte) error {
 }
 
 // Finish loads the committed store as a node will, and brings it up to date: members leave until their edges report them
-// again, and what was retracted or erased later is retracted here too. An erasure without a time covers all messages.
-func (x *Restore) Finish(erasures []*rpc.Erasure) error {
+// again, and what was retracted, erased or deleted later is removed here too.
+// An erasure without a time covers all messages.
+func (x *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion) error {
 	x.shard = New(x.ID)
 	if err := x.storeCut(); err != nil {
 		return err
@@ -118,7 +124,8 @@ func (x *Restore) Finish(erasures []*rpc.Erasure) error {
 	if err := x.shard.Load(x.Store); err != nil {
 		return err
 	}
-	for _, step := range []func() error{x.readTables, x.storeShifts, x.endLeases, x.retractLater} {
+	planDeletions := func() error { return x.planDeletions(deletions) }
+	for _, step := range []func() error{x.readTables, x.storeShifts, x.endLeases, planDeletions, x.retractLater} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -191,6 +198,10 @@ func (x *Restore) retractLater() error {
 		case code == protocol.KeysFull:
 			wait = res.RetryAfterMs + 1
 			continue
+		case code == protocol.OK && m.Repeats != nil:
+			if !res.Duplicate && !protocol.IsFeed(m.Room) {
+				x.Deleted++
+			}
 		case code == protocol.OK:
 			x.Repeated++
 		case code == protocol.NotFound, code == protocol.Trimmed, code == protocol.Future, code == protocol.BadArgument:

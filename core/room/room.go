@@ -24,7 +24,7 @@ type Effects struct {
 	// References to events that were deleted before all webhooks had received them: because they were too old, and
 	// because there were too many.
 	EventsExpired, EventsOverflowed int
-	// Erased is set if a user was erased. Events that were read before may still have the name or the messages.
+	// Erased is set if a user was erased or a room deleted. Events that were read before may still have the name or the messages.
 	Erased bool
 
 	// Cut is the cut that the entry has carried out, after all of its sections; nil: none. Shared, read only.

@@ -170,7 +170,7 @@ func describe(x *wire.Settings, changed []string) string {
 func (s *Shard) checkCopy(m *rpc.Moderate) protocol.Code {
 	r, copied := s.rooms[m.Room], m.Message
 	switch {
-	case r == nil || copied == nil || r.epoch != m.Epoch:
+	case r == nil || copied == nil || r.epoch != m.Epoch || copied.Seq < r.deleted:
 		return protocol.NotFound
 	case copied.Gone != "" || copied.Shadow || copied.Retracts != 0 || s.retractedBy(r, copied.Seq) != 0 || s.purgedBy(r, copied.Sender) > copied.Seq:
 		return protocol.NotFound

@@ -17,7 +17,7 @@ import (
 //	h edge room                a room that a lane holds
 //	r room                     room; from level 2 on it may end with the time of its newest trimmed message,
 //	                           and from level 3 on with that time, its extent and maybe its backlog; its flags say whether
-//	                           it has an erasure
+//	                           it has an erasure, and from level 4 on the seq of a deletion
 //	b roomkey seq              block that begins with seq
 //	e roomkey edge             sessions of an edge in a room
 //	u roomkey edge user        sessions of a user on an edge, and its name; from level 3 on maybe its profile

@@ -254,6 +254,9 @@ func (g *trackLog) next() []byte {
 		user, action := rapid.SampledFrom(userNames).Draw(t, "user"), rapid.IntRange(0, 15).Draw(t, "action")
 		d, verdict := &wire.Danmaku{AtMs: rapid.Uint32Range(0, 5).Draw(t, "at")}, uint32(rpc.VerdictPass)
 		switch {
+		case action == 15 && d.AtMs > 2:
+			commands = append(commands, moderate(&rpc.Moderate{Room: "live", Actor: "shop", Rank: uint32(rpc.Rank_BACK_END), Action: rpc.ActionDeleteRoom}))
+			continue
 		case action > 12:
 			commands = append(commands, moderate(&rpc.Moderate{
 				Room: "live", Actor: "m", Rank: 1, Action: []string{"retract", "purge"}[action/15], User: user, Seq: uint64(rapid.IntRange(1, g.head).Draw(t, "seq")),

@@ -1,0 +1,60 @@
+package core_test
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestRestoreRepeatsDeletionsAfterSplitAndFailover(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c, dir := startRegions(t, "eu", "eu", "eu"), t.TempDir()
+	before, after, settings := filepath.Join(dir, "before"), filepath.Join(dir, "after"), filepath.Join(dir, "settings")
+	rooms := c.fillShard(1)
+	kept, reused, feed := rooms[0], rooms[1], protocol.FeedRoom(rooms[2])
+	c.say(c.nodes[0], feed, "flagged")
+	c.command(c.nodes[0], "backup", "--out", before)
+	c.split(1)
+	c.settle()
+	down := c.leads(1)
+	n := c.nodes[(slices.Index(c.nodes, down)+1)%3]
+	down.kill(t)
+	for _, room := range rooms[1:] {
+		eventually(t, "the deletion of "+room, func() bool {
+			res, err := c.operator(n).DeleteRoom(t.Context(), &rpc.DeleteRoomRequest{Room: room})
+			return err == nil && res.GetFound()
+		})
+	}
+	c.say(n, reused, "hello", "new") // the first is a retry
+	c.command(n, "backup", "--out", after)
+	c.command(n, "backup", "--out", settings, "--only", "settings")
+
+	for history, actor := range map[string]string{before: "restore", after: "op"} {
+		c, n, said := restoreFrom(t, history+","+settings)
+		notice := actor + " (purges * and 2)"
+		c.shows(n, kept, "ann hello")
+		for _, room := range append([]string{feed}, rooms[2:]...) {
+			c.shows(n, room, notice)
+		}
+		if history == after {
+			c.shows(n, reused, notice, "ann new")
+		} else if !strings.Contains(said, "deleted 11 rooms again") {
+			t.Errorf("the restore does not count the deletions:\n%s", said)
+		}
+	}
+}
+
+func TestDeleteRoomNeedsLevel(t *testing.T) {
+	t.Parallel()
+	c, n := startFirstRelease(t)
+	res, err := c.operator(n).DeleteRoom(t.Context(), &rpc.DeleteRoomRequest{Room: "lobby"})
+	if err != nil || protocol.Code(res.GetCode()) != protocol.Unsupported || !strings.Contains(res.GetMessage(), "barrage core level") {
+		t.Errorf("got %v, %v", res, err)
+	}
+}

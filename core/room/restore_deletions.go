@@ -1,0 +1,33 @@
+package room
+
+import "github.com/barrage-im/barrage/protocol/rpc"
+
+// planDeletions queues the deletions of this shard's names. They come before the retractions, which they make needless.
+func (x *Restore) planDeletions(records []*rpc.RoomDeletion) error {
+	s := x.shard
+	var commands []*rpc.Moderate
+	for _, record := range records {
+		for d := record; d != nil; d = d.Feed {
+			m := &rpc.Moderate{Room: d.Room, Action: rpc.ActionDeleteRoom, Repeats: d}
+			if !(deletion{s, m}).found() {
+				continue
+			}
+			if r := s.rooms[d.Room]; r != nil && r.oldest != 0 {
+				stored := Info{Room: r.name, Epoch: r.epoch, First: r.oldest, Head: r.head}
+				firstNewer, err := search(x.Store, stored, func(b blockInfo) bool { return !d.Covers(b.time, b.day) })
+				if err != nil {
+					return err
+				}
+				m.Seq = firstNewer
+			}
+			commands = append(commands, m)
+		}
+	}
+	x.later = append(commands, x.later...)
+	if s.failed != nil || len(commands) == 0 || s.Level() >= rpc.LevelDeleteRoom {
+		return s.failed
+	}
+	// The history is from before an upgrade. The records show that the cluster has reached this level since.
+	_, err := x.apply(0, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.LevelDeleteRoom}}})
+	return err
+}
