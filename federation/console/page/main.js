@@ -1085,7 +1085,8 @@ var NEWEST = 100;
 var HELD = 300;
 var NEAR_END = 24;
 function notice(m) {
-  const what = m.purge ? `purged the messages of ${m.purge}` : `retracted message ${m.retracts}`;
+  const purged = m.purge === "*" ? "deleted the room" : `purged the messages of ${m.purge}`;
+  const what = m.purge ? purged : `retracted message ${m.retracts}`;
   return el("p", { class: "text" }, userText(actor(m.sender ?? "")), ` ${what}`, m.text && [": ", userText(m.text)]);
 }
 function row2(room, m, current) {

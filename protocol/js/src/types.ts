@@ -193,7 +193,7 @@ export interface RoomEvents<T> {
   gap: Gap;
   /** The seq of a message that was retracted. After a purge, it fires for each of the user's messages among the last 10,000. */
   retract: number;
-  /** All of a user's messages before `seq` were retracted. */
+  /** All of a user's messages before `seq` were retracted. If `user` is `"*"`, the room was deleted. */
   purge: Purge;
   /** `messages` was replaced. Remove what you have drawn from earlier events. */
   reset: Reset;
@@ -354,7 +354,10 @@ export interface Message<T = undefined> {
   readonly value: T;
   /** The seq of the message that this one retracts. `text` is then the reason. */
   readonly retracts?: number;
-  /** The id of a user whose earlier messages are all retracted. `retracts` is then one of those, or this message's own seq. */
+  /**
+   * The id of a user whose earlier messages are all retracted, or `"*"` if the room was deleted. `retracts` is then one of those
+   * messages, or this message's own seq.
+   */
   readonly purge?: string;
   /** Why the content is missing: `retracted`, or `withheld` if this user may not see it. */
   readonly gone?: string;

@@ -1,6 +1,7 @@
 // The position of a comment in the main entry. fleet/test/e2e/web/players.mjs tests the entry /danmaku, with a real server.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openTrack } from "@barrage-im/client/danmaku";
 import { outcome, settle, setup, url } from "./core-help.mjs";
 
 test("a comment has its position for its writer and its readers", async (t) => {
@@ -42,3 +43,34 @@ test("a position that JSON would change is refused before it is sent", async (t)
     assert.deepEqual([code, sent], ["bad_argument", "not_sent"], JSON.stringify(danmaku));
   }
 });
+
+for (const away of [false, true]) {
+  test(`a deletion empties the list and the track of a viewer who is ${away ? "offline" : "online"}`, async (t) => {
+    const { server, client, pass } = setup(t);
+    const track = openTrack("video:1", { url: "http://test", client: client("ada") });
+    const [removed, retracted] = [[], []];
+    track.on("remove", ({ text }) => removed.push(text));
+    track.room.on("retract", (seq) => retracted.push(seq));
+    await pass(100);
+    const fake = server.room("video:1");
+    fake.publish({ text: "old", danmaku: { at: 5 } }, "eve");
+    await pass(100);
+    // A cache keeps serving this response.
+    const cached = { epoch: track.room.messages[0].epoch, head: 1, comments: [{ seq: 1, at_ms: 5, text: "old", author: "a" }] };
+    t.mock.method(globalThis, "fetch", async () => Response.json(cached));
+    await track.load(0);
+    if (away) server.down(url);
+    fake.publish({ text: "maybe missed" }, "eve");
+    fake.delete("removed");
+    fake.publish({ text: "new" }, "eve");
+    server.up(url);
+    await pass(70_000);
+    await track.load(0);
+    assert.deepEqual([removed, track.between(0, 1000), retracted[0]], [["old"], [], 1]);
+    assert.deepEqual(
+      track.room.messages.map(({ text }) => text),
+      ["new"],
+    );
+    track.close();
+  });
+}

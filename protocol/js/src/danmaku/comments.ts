@@ -28,13 +28,15 @@ export class Comments {
   private readonly retracted = new Set<number>();
   /** The seq of each author's last purge. */
   private readonly purges = new Map<string, number>();
+  /** The seq of the notice that the track was deleted. */
+  private deleted = 0;
 
   constructor(private readonly removed: (comment: TrackComment) => void) {}
 
   /** Does nothing if the comment's segment already has `limit` comments. */
   add(comment: TrackComment, limit = Infinity): void {
     const { seq, at, author } = comment;
-    if (this.retracted.has(seq) || seq < (this.purges.get(author) ?? 0)) return;
+    if (seq < this.deleted || this.retracted.has(seq) || seq < (this.purges.get(author) ?? 0)) return;
     const segment = this.segments.get(segmentOf(at)) ?? new Map<number, TrackComment>();
     this.segments.set(segmentOf(at), segment);
     if (segment.size < limit) segment.set(seq, comment);
@@ -63,6 +65,11 @@ export class Comments {
     this.remove((comment) => comment.author === author && comment.seq < seq);
   }
 
+  deleteBefore(seq: number): void {
+    this.deleted = Math.max(seq, this.deleted);
+    this.remove((comment) => comment.seq < seq);
+  }
+
   remove(matches: (comment: TrackComment) => boolean): void {
     for (const segment of this.segments.values()) {
       for (const comment of segment.values()) {
@@ -78,5 +85,6 @@ export class Comments {
     this.remove(() => true);
     this.retracted.clear();
     this.purges.clear();
+    this.deleted = 0;
   }
 }

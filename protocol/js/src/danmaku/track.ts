@@ -5,6 +5,7 @@ import { now } from "../clock.js";
 import { BarrageError, temporary, warn } from "../errors.js";
 import { events } from "../events.js";
 import { maxPosition, maxSegment } from "../limits.js";
+import { allUsers } from "../room/retractions.js";
 import type { Danmaku, Gap, Message, PublishOptions, Room } from "../types.js";
 import { authorOf, Comments, commentOf, segmentLength, segmentOf } from "./comments.js";
 import { TrackRoutes } from "./http.js";
@@ -72,6 +73,10 @@ class OpenTrack implements Track {
   ) {
     this.routes = new TrackRoutes(name, options);
     this.room = options.client?.room(name, options.roomOptions ?? { recent: 0 });
+    // The stream may be stopped, for example by a gap just before the notice.
+    this.room?.on("purge", ({ user, seq }) => {
+      if (user === allUsers) this.comments.deleteBefore(seq);
+    });
     let wasLost = false;
     this.room?.on("state", ({ phase }) => {
       if (phase === "joined" && wasLost) this.stopStream(0);
@@ -143,7 +148,8 @@ class OpenTrack implements Track {
     if (this.pastEpochs.has(epoch)) throw temporary("unavailable", `A cache still has the deleted track ${this.name}`);
     this.enterEpoch(epoch);
     const listed = new Set(comments.map(({ seq }) => seq));
-    this.comments.remove(({ seq, at }) => segmentOf(at) === index && seq <= head && !listed.has(seq));
+    const upTo = epoch || this.room ? head : Infinity; // a deleted track is dropped in the end, and has no head then
+    this.comments.remove(({ seq, at }) => segmentOf(at) === index && seq <= upTo && !listed.has(seq));
     const own = this.ownAuthor();
     for (const { seq, at_ms: at, text, author, ...style } of comments) {
       this.comments.add(commentOf(seq, text, { ...style, at }, author, author === own));
@@ -172,7 +178,8 @@ class OpenTrack implements Track {
 
   private takeMessage({ seq, sender, text, danmaku, retracts, purge, gone, shadow }: Message): void {
     const own = sender === this.room?.state.user;
-    if (purge) this.comments.purge(authorOf(this.name, purge), seq);
+    if (purge === allUsers) this.comments.deleteBefore(seq);
+    else if (purge) this.comments.purge(authorOf(this.name, purge), seq);
     if (retracts) this.comments.retract(retracts);
     else if (gone === "retracted") this.comments.retract(seq);
     else if (danmaku && !gone && (own || !shadow)) {

@@ -5,7 +5,7 @@ import { renderInterval } from "../times.js";
 import type { Ack, Arrival, BarrageError, Draft, Entry, Gap, Message } from "../types.js";
 import { compare, type Line, Lines, type Place } from "./lines.js";
 import { type Decode, messageOf, noValue, tombstone } from "./message.js";
-import { Retractions } from "./retractions.js";
+import { allUsers, Retractions } from "./retractions.js";
 
 export interface ListOptions<T> {
   keep: number;
@@ -156,10 +156,21 @@ export class MessageList<T> {
   /** Applies a retraction or a purge to the lines, and to messages that arrive later. */
   private retract(message: Message<T>): void {
     this.retractions.add(message);
+    if (message.purge === allUsers) return this.removeBefore(message.seq);
     this.lines.uncount(({ seq, sender }) => seq === message.retracts || sender === message.purge);
     for (const line of this.lines.all) {
       const now = this.lines.isMessage(line) ? this.retractions.apply(line.entry) : line.entry;
       if (now !== line.entry) this.replace(line, now);
+    }
+  }
+
+  /** The room was deleted. No tombstones stay, nor do the lines of earlier epochs. */
+  private removeBefore(seq: number): void {
+    const { lines } = this;
+    lines.uncount((dropped) => dropped.seq < seq);
+    lines.cursor = Math.max(lines.cursor, seq);
+    for (const line of lines.remove((line) => !isUnsent(line) && compare(line.place, lines.placeOf(seq)) < 0)) {
+      if (lines.isMessage(line) && !line.entry.gone) this.options.erased?.(line.entry.seq);
     }
   }
 
@@ -197,6 +208,7 @@ export class MessageList<T> {
   }
 
   private put(message: Message<T>, key?: string): void {
+    if (this.retractions.hasPurge(allUsers, message.seq)) return;
     // A room that has lost its newest messages reuses their seqs.
     const reused = this.lines.find(message.seq);
     if (reused) this.lines.remove((line) => line === reused);

@@ -3,6 +3,9 @@ import { maxDelivered, maxRetractions } from "../bounds.js";
 import type { Message } from "../types.js";
 import { tombstone } from "./message.js";
 
+/** The `purge` of the notice that a room was deleted. */
+export const allUsers = "*";
+
 /** Adds an item as the newest, and removes the oldest if the map is too large. */
 function remember<K, V>(map: Map<K, V>, key: K, value: V, limit: number): void {
   map.delete(key);
@@ -31,7 +34,7 @@ export class Retractions {
   apply<T>(message: Message<T>): Message<T> {
     if (message.retracts || message.gone === "withheld") return message;
     // A purge also erases the display name, which is user content too.
-    const purged = this.hasPurge(message.sender, message.seq);
+    const purged = this.hasPurge(message.sender, message.seq) || this.hasPurge(allUsers, message.seq);
     if (purged && (message.name || !message.gone)) return tombstone({ ...message, name: "" });
     return this.retracted.has(message.seq) && !message.gone ? tombstone(message) : message;
   }
@@ -56,7 +59,9 @@ export class Delivered {
 
   /** Removes a user's messages before a seq, and returns their seqs. */
   purge(user: string, before: number): number[] {
-    const seqs = [...this.senders].filter(([seq, sender]) => sender === user && seq < before).map(([seq]) => seq);
+    const seqs = [...this.senders]
+      .filter(([seq, sender]) => (sender === user || user === allUsers) && seq < before)
+      .map(([seq]) => seq);
     for (const seq of seqs) this.senders.delete(seq);
     return seqs;
   }

@@ -1,5 +1,6 @@
 // A room on a shared connection. The edge has answered one join; this answers the joins of all other tabs.
 import type * as wire from "../frames.js";
+import { allUsers } from "../room/retractions.js";
 
 /** Messages kept per room. A tab that has missed more gets a gap. */
 const maxLog = 1000;
@@ -58,7 +59,8 @@ export class JoinedRoom {
     this.log = this.log.map((message) => {
       const { seq = 0, time_ms, sender, name, shadow } = message;
       if (message.retracts || message.gone === "withheld") return message;
-      if (purge && sender === purge && seq < retraction) return { seq, time_ms, sender, shadow, gone: "retracted" };
+      if (purge && (sender === purge || purge === allUsers) && seq < retraction)
+        return { seq, time_ms, sender, shadow, gone: "retracted" };
       return seq === retracts ? { seq, time_ms, sender, name, shadow, gone: "retracted" } : message;
     });
   }

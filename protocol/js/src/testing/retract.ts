@@ -1,5 +1,6 @@
 // Retractions and purges on the fake server.
 import type { Moderate } from "../frames.js";
+import { allUsers } from "../room/retractions.js";
 import type { Queued, Room, User } from "./room.js";
 import type { Service } from "./service.js";
 
@@ -23,6 +24,17 @@ export function purge(service: Service, room: Room, { user, seq, reason = "" }: 
   for (const { item } of queued) item.message = { seq: item.message?.seq, sender: user, gone: "retracted" };
   settle(service, room, queued, by);
   return next;
+}
+
+/** Deletes the room's content. Returns the seq of the notice. */
+export function deleteRoom(service: Service, room: Room, reason: string): number {
+  room.first += room.log.splice(0).length;
+  const seq = room.first;
+  service.deliver(room, [room.append({ sender: "operator", text: reason, retracts: seq, purge: allUsers })]);
+  room.queueVersion += room.queue.splice(0).length;
+  room.settings = {};
+  service.tellState(room);
+  return seq;
 }
 
 /** Removes a pin whose message is gone, and denies those of the items that wait. */
