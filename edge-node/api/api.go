@@ -101,6 +101,11 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *API) admit(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
+	// The mux would redirect the removal of the member ".." to the deletion of its room.
+	if r.Method == http.MethodDelete && strings.Contains(r.URL.EscapedPath()+"/", "/../") {
+		refusalOf(protocol.Errorf(protocol.BadArgument, `the path has the segment ".."; percent-encode the names in it`)).write(w)
+		return
+	}
 	select {
 	case a.turns <- struct{}{}:
 		defer func() { <-a.turns }()

@@ -6,6 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
@@ -66,6 +67,7 @@ func (a *API) table() []route {
 			"to report a message, to retract one's own where the policy allows it, and "+ifAppointed),
 		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/review", "Read a room's review queue, in pages.", a.review, protocol.Banned, protocol.Unsupported), ifAppointed),
 		forMembers(op(token.Moderate, "GET /v1/rooms/{room}/sanctions", "List a room's mutes and bans, in pages.", a.sanctions, protocol.Banned, protocol.Unsupported), ifAppointed),
+		op(token.DeleteRoom, "DELETE /v1/rooms/{room}", roomjson.DeleteSummary, a.deleteRoom, protocol.Unsupported, protocol.KeysFull),
 		op(token.Manage, "DELETE /v1/rooms/{room}/members/{user}", "Remove a user from a room, on all edges, for at least ten seconds.", a.takeOut, protocol.NotFound),
 		op(token.Manage, "POST /v1/users/{user}/disconnect", "End the user's connections to all edges and, with revoke, refuse the user's existing tokens.", a.disconnect),
 	}

@@ -58,5 +58,5 @@ func forClients(claims *Claims) error {
 	if !claims.Service {
 		return nil
 	}
-	return refuse("for_servers", "the token has the claim service, or the verb speak or manage, which are only for the server API; give clients a token without them")
+	return refuse("for_servers", "the token has the claim service, or the verb speak, manage or delete_room, which are only for the server API; give clients a token without them")
 }

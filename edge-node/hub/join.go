@@ -73,7 +73,7 @@ func (h *Hub) answerFromTail(m *Member) {
 	var after, start uint64
 	switch {
 	case !req.Resume, req.Epoch != 0 && req.Epoch != r.epoch:
-		after = max(r.tail.base, r.flushed-min(r.flushed, uint64(req.Recent)))
+		after = max(r.tail.base, min(r.tail.deleted, r.flushed), r.flushed-min(r.flushed, uint64(req.Recent)))
 		records, start = r.tail.read(after, r.flushed, maxJoined)
 		if start < r.flushed { // not all of them fit: send the newest ones
 			after, records, start = r.newest(after)

@@ -8,9 +8,17 @@ type purge struct {
 	by   uint64 // seq of the purge
 }
 
+// covers reports whether the purge retracts a message. The placeholder of a shadow message has no sender, and stays.
+func (p purge) covers(seq uint64, sender string) bool {
+	return seq < p.by && (sender == p.user || p.user == protocol.PurgeAll && sender != "")
+}
+
 // purge replaces a user's messages by their tombstones, as history does, for members that
 // join or resume later.
 func (t *tail) purge(p purge) {
+	if p.user == protocol.PurgeAll {
+		t.deleted = max(t.deleted, p.by-1)
+	}
 	for i := range t.chunks {
 		c := &t.chunks[i]
 		if c.first >= p.by {
@@ -25,7 +33,7 @@ func (t *tail) purge(p purge) {
 func (c *chunk) purge(p purge) {
 	for i := range c.shadows {
 		s := &c.shadows[i]
-		if s.seq < p.by && s.sender == p.user {
+		if p.covers(s.seq, s.sender) {
 			s.record = purged(nil, s.record)
 		}
 	}
@@ -33,7 +41,7 @@ func (c *chunk) purge(p purge) {
 	lo := uint32(0)
 	for i, hi := range c.ends {
 		record := c.records[lo:hi]
-		if c.first+uint64(i) < p.by && string(protocol.RecordSender(record)) == p.user {
+		if p.covers(c.first+uint64(i), string(protocol.RecordSender(record))) {
 			if out == nil {
 				out = append(make([]byte, 0, len(c.records)), c.records[:lo]...)
 			}

@@ -174,6 +174,7 @@ func (r *Room) Block(b *rpc.Block) {
 		}
 		return
 	}
+	r.first = max(r.first, r.tail.deleted+1)
 	if r.count == 0 && !r.flushing {
 		r.flushed = r.tail.head
 	}

@@ -54,6 +54,7 @@ func (c *chunk) part(after, to uint64) []byte {
 // them from its cursor. It covers (base, head] without gaps; base <= head.
 type tail struct {
 	base, head uint64
+	deleted    uint64 // the messages up to this seq were deleted with their room; joins skip their tombstones
 	chunks     []chunk
 	bytes      int
 	count      int

@@ -174,7 +174,7 @@ func (s *Service) AllowedInFeed(claims *auth.Claims, verb, moderationFeed, room 
 		return p, protocol.Errorf(protocol.Forbidden, "this is the moderation feed of a room; it is for the room's moderators")
 	case verb == token.Publish || verb == token.Speak:
 		return p, protocol.Errorf(protocol.Forbidden, "clients cannot publish to a moderation feed; publish to the room instead")
-	case verb == token.Moderate || verb == token.Manage:
+	case verb == token.Moderate || verb == token.Manage || verb == token.DeleteRoom:
 		return p, protocol.Errorf(protocol.Forbidden, "a moderation feed cannot be moderated; moderate the room instead")
 	}
 	return p, nil

@@ -105,6 +105,11 @@ func (c *Client) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Modera
 	return ask(ctx, c, m.GetAction(), rpc.CoreClient.ModerateRoom, m)
 }
 
+// DeleteRoom deletes a room for a back end. After an error the outcome is unknown.
+func (c *Client) DeleteRoom(ctx context.Context, req *rpc.DeleteRoomRequest) (*rpc.DeleteRoomResponse, error) {
+	return ask(ctx, c, "the deletion of a room", rpc.CoreClient.DeleteRoom, req)
+}
+
 // ReadSettings reads a room's settings from the region's replica.
 func (c *Client) ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
 	return ask(ctx, c, "settings", rpc.CoreClient.ReadSettings, req)

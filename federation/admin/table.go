@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/protocol/ops/export"
+	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 )
 
 const (
@@ -64,6 +65,7 @@ func (a *API) table() []route {
 		op(access.Moderator, "GET /v1/rooms/{room}/settings", "A room's own settings.", a.settings),
 		strictOp(access.Moderator, "PATCH /v1/rooms/{room}/settings", "Change the settings that the body has; null resets one. The answer has all of them.", a.configure),
 		op(access.Moderator, "GET /v1/rooms/{room}/export", export.Summary, a.export),
+		strictOp(access.Operator, "DELETE /v1/rooms/{room}", roomjson.DeleteSummary, a.deleteRoom),
 		op(access.Operator, "POST /v1/users/{user}/erase", "Retract everything that a user has written, in all rooms or in those of a pattern. It may be repeated.", a.erase),
 
 		op(access.Moderator, "POST /v1/users/{user}/disconnect", "End a user's connections to all edges and, with revoke, refuse the user's tokens from before.", a.disconnect),

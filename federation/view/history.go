@@ -28,7 +28,7 @@ type Message struct {
 	Retracts uint64 `json:"retracts,omitempty" doc:"seq of the message that this one retracts"`
 	Gone     string `json:"gone,omitempty" enum:"gone" doc:"why the message no longer has content"`
 	Shadow   bool   `json:"shadow,omitempty" doc:"shown to its sender and to moderators only"`
-	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them"`
+	Purge    string `json:"purge,omitempty" doc:"user whose earlier messages this one retracts, all of them; * means that the room was deleted"`
 
 	Moderator bool              `json:"moderator,omitempty" doc:"its sender was a moderator or an owner"`
 	BackEnd   bool              `json:"back_end,omitempty" doc:"the application's back end has published it, perhaps as another user"`

@@ -50,7 +50,7 @@ func TestCommentsMoveInAndOut(t *testing.T) {
 	})
 	for name, test := range map[string]func(importer){
 		"round trip": testRoundTrip, "causes": testImportCauses, "quota": testImportQuota, "faults": testImportFaults, "refusals": testImportRefusals,
-		"from live": testFromLive, "long stream": testLongStream,
+		"from live": testFromLive, "long stream": testLongStream, "delete": testDeleteTrack,
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := importer{application: a}

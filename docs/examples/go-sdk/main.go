@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
@@ -72,6 +73,8 @@ func run(endpoint, room string) error {
 // show prints a message. A program with a list of messages would remove the retracted ones.
 func show(m client.Message) {
 	switch {
+	case m.Purge == protocol.PurgeAll:
+		log.Print("the room was deleted")
 	case m.Purge != "":
 		log.Printf("all messages of %s were removed", m.Purge)
 	case m.Retracts != 0:

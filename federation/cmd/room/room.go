@@ -140,6 +140,12 @@ func Command() *cli.Command {
 				Examples: "barrage room erase eve --reason 'account deleted'\nbarrage room erase eve 'live:*'",
 				Action:   cli.Do(func() reasonOptions { return reasoned }, erase),
 			},
+			{
+				Name: "delete", Args: "ROOM", Summary: "Delete a room or a track", Group: moderation,
+				About:    "Deletes the room's messages, settings, review queue and moderation feed. Mutes and bans stay.\nThis cannot be undone, and a restore repeats it. Members stay joined and may write again.",
+				Examples: "barrage room delete video:42 --reason 'video removed'\nbarrage room delete video:42 --yes",
+				Action:   cli.Do(func() deleteOptions { return deleteOptions{Options: plain} }, deleteRoom),
+			},
 		},
 	}
 }

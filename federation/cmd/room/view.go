@@ -135,6 +135,8 @@ func writeMessages(w io.Writer, messages []view.Message) error {
 			text += fmt.Sprintf(" (+%s of data)", human.Size(len(m.Data)))
 		}
 		switch {
+		case m.Purge == protocol.PurgeAll:
+			text = "(deleted the room) " + text
 		case m.Purge != "":
 			text = fmt.Sprintf("(retracts all earlier messages of %s) %s", operator.Printable(m.Purge), text)
 		case m.Retracts != 0:

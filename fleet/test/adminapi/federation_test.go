@@ -293,6 +293,17 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			return history["messages"].([]any)[0].(map[string]any)["gone"] == "retracted"
 		})
 	})
+	t.Run("an operator deletes a room", func(t *testing.T) {
+		o.ask(t, "mia", "moderator", "PATCH /v1/rooms/closed/settings", `{"raid":true}`)
+		if code, _ := o.ask(t, "mia", "moderator", "DELETE /v1/rooms/closed", ""); code != http.StatusForbidden {
+			t.Errorf("a moderator deletes a room: %d", code)
+		}
+		for _, found := range []bool{true, false} {
+			if code, answer := o.ask(t, "olga", "operator", "DELETE /v1/rooms/closed", ""); code != http.StatusOK || answer["found"] != found {
+				t.Errorf("%d %v, want found: %t", code, answer, found)
+			}
+		}
+	})
 	t.Run("history is read by time", func(t *testing.T) { historyByTime(t, o, ann) })
 	t.Run("sanctions are read in pages", func(t *testing.T) { sanctionsInPages(t, o) })
 	t.Run("policies change if nobody else changed them", func(t *testing.T) {

@@ -1,9 +1,7 @@
 package roomjson
 
-import "github.com/barrage-im/barrage/protocol/rpc"
-
 // DeleteSummary describes the operation in the server API and the admin API.
-const DeleteSummary = "Delete a room or a track: its messages, settings, review queue, reactions and moderation feed. Mutes and bans stay. This cannot be undone."
+const DeleteSummary = "Delete a room or a track: its messages, settings, review queue and moderation feed. Mutes and bans stay. This cannot be undone."
 
 // DeleteRoom is the request to delete a room.
 type DeleteRoom struct {
@@ -16,9 +14,4 @@ type DeletedRoom struct {
 	Room     string `json:"room"`
 	Found    bool   `json:"found" doc:"false: nothing is stored under this name"`
 	Messages uint64 `json:"messages" doc:"number of messages that were deleted, including retractions"`
-}
-
-// DeletedRoomOf converts core's response.
-func DeletedRoomOf(room string, res *rpc.DeleteRoomResponse) *DeletedRoom {
-	return &DeletedRoom{room, res.GetFound(), res.GetMessages()}
 }

@@ -172,6 +172,8 @@ func (t *talk) messages(ms []client.Message) {
 		switch {
 		case t.json != nil:
 			t.printJSON(m)
+		case m.Purge == protocol.PurgeAll:
+			t.screen.note("the room was deleted by %s%s", clean(m.Sender), because(m.Text))
 		case m.Purge != "":
 			t.screen.note("all messages of %s were retracted by %s%s", clean(m.Purge), clean(cmp.Or(m.Name, m.Sender)), because(m.Text))
 		case m.Retracts != 0:

@@ -44,8 +44,8 @@ func Command() *cli.Command {
 				Name: "sign", Summary: "Sign a token",
 				About: `
 --room grants verbs or a role in the rooms that match a pattern. The verbs are join, publish,
-history, members, moderate and trace, and for the server API speak and manage. The roles are
-owner, moderator, member and muted; each implies verbs.`,
+history, members, moderate and trace, and for the server API speak, manage and delete_room.
+The roles are owner, moderator, member and muted; each implies verbs.`,
 				Examples: `
 barrage token sign --key key.pem --user ann --room 'lobby:*=join,publish'
 barrage token sign --key key.pem --user mia --room 'lobby:*=moderator'
@@ -109,7 +109,7 @@ type signOptions struct {
 	Tag     []string      `yaml:"tag" value:"NAME" help:"tag of the user, such as subscriber; may be repeated"`
 	Room    roomList      `yaml:"room" value:"GRANT" help:"PATTERN=VERB,VERB or PATTERN=ROLE; may be repeated"`
 	Admin   string        `yaml:"admin" value:"ROLE" help:"role in the admin API: viewer, moderator, operator or admin"`
-	Service bool          `yaml:"service" help:"the token is for a back end: it has a service's rate limit, and cannot open a connection. The verbs speak and manage imply this"`
+	Service bool          `yaml:"service" help:"the token is for a back end: it has a service's rate limit, and cannot open a connection. The verbs speak, manage and delete_room imply this"`
 	TTL     time.Duration `yaml:"ttl" help:"how long the token is valid; 0 means no expiry"`
 	Aud     []string      `yaml:"aud" help:"audience (aud)"`
 	Iss     string        `yaml:"iss" help:"issuer (iss)"`

@@ -1,0 +1,40 @@
+package rooms
+
+import (
+	"context"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// DeleteRoom deletes a room or a track.
+func (b Backend) DeleteRoom(ctx context.Context, claims *auth.Claims, room, reason string) (*rpc.DeleteRoomResponse, *protocol.Error) {
+	req := &rpc.DeleteRoomRequest{Room: room, Reason: reason, Actor: claims.User}
+	if err := req.Check(); err != nil {
+		return nil, err
+	}
+	if err := b.Allowed(claims, token.DeleteRoom, room); err != nil {
+		return nil, err
+	}
+	if !b.svc.reached(rpc.LevelDeleteRoom) && b.svc.core.State() != nil {
+		return nil, protocol.Errorf(protocol.Unsupported, "deleting a room needs level %d of the cluster; try again when its upgrade is finished", rpc.LevelDeleteRoom)
+	}
+	if err := b.svc.rates.allowService(claims); err != nil {
+		return nil, err
+	}
+	res, err := b.svc.core.DeleteRoom(ctx, req)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.Timeout, "core did not respond, so the room may or may not be deleted; repeat the request")
+	}
+	if code := protocol.Code(res.GetCode()); code != protocol.OK {
+		rejected := &protocol.Error{Code: code, Message: res.GetMessage()}
+		if code.Temporary() {
+			rejected.RetryAfter = 1000
+		}
+		return nil, rejected
+	}
+	b.svc.met.moderated.WithLabelValues(rpc.ActionDeleteRoom).Inc()
+	return res, nil
+}
