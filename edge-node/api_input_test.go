@@ -21,7 +21,8 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))
 	foreign, _ := signer(t)
-	all := token.Grant{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}
+	all := token.Grant{Pattern: "*", Role: protocol.RoleModerator, Verbs: append(token.ServerVerbs(), token.DeleteRoom)}
+	b.token = sign("shop", time.Hour, all)
 	wrongTypes := map[string]struct{ query, body, says string }{
 		"post /v1/rooms/{room}/messages":         {"", `{"text":5}`, "body: text must be a string"},
 		"post /v1/messages":                      {"", `{"messages":[{"text":5}]}`, "body: messages[0].text must be a string"},
@@ -35,6 +36,7 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 		"get /v1/rooms":                          {"?name=%ff", "", "name is not UTF-8"},
 		"post /v1/rooms/query":                   {"", `{"names":"lobby"}`, "names must be a list"},
 		"post /v1/rooms/{room}/moderation":       {"", `{"action":"retract","seq":"1"}`, "seq must be a whole number"},
+		"delete /v1/rooms/{room}":                {"?reason=%ff", "", "reason is not UTF-8"},
 		"delete /v1/rooms/{room}/members/{user}": {"?reason=%ff", "", "reason is not UTF-8"},
 		"post /v1/users/{user}/disconnect":       {"", `{"revoke":"yes"}`, "revoke must be true or false"},
 

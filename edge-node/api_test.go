@@ -309,7 +309,7 @@ func TestCommandsOfBackEndsAreCheckedLikeThoseOfClients(t *testing.T) {
 // less harm.
 func TestTokensOfBackEndsOpenNoConnections(t *testing.T) {
 	b, sign := startAPI(t, startCore(t))
-	for _, verb := range token.ServerVerbs() {
+	for _, verb := range append(token.ServerVerbs(), token.DeleteRoom) {
 		raw := sign("shop", time.Hour, token.Grant{Pattern: "*", Role: protocol.RoleMember, Verbs: []string{verb}})
 		c := dial(t, b.edge, "ws-json")
 		c.send(connect(raw))

@@ -29,8 +29,9 @@ func TestAConfinedIssuerReachesNoOtherApplication(t *testing.T) {
 		return raw
 	}
 	core.Append("game:1", "secret")
-	b.token = sign(token.ServerVerbs()...)
+	b.token = sign(append(token.ServerVerbs(), token.DeleteRoom)...)
 	for _, room := range []string{"game:1", "mod:game:1"} {
+		b.call(http.MethodDelete, "/v1/rooms/"+room, "").want(t, 403, "forbidden", "confined")
 		for _, what := range []string{"messages", "export", "members", "settings", "review", "sanctions"} {
 			b.call(http.MethodGet, "/v1/rooms/"+room+"/"+what, "").want(t, 403, "forbidden", "confined")
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -54,6 +55,7 @@ func (s *site) restoreWith(deletions ...*rpc.RoomDeletion) (_ *site, deleted int
 }
 
 func TestDeleteLargeTrackLeavesNothing(t *testing.T) {
+	need.Tier(t, need.Slow)
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	s.importAll(10_000, func(i int) uint32 { return uint32(i) }, "secret")
 	s.wait(hourMS)
