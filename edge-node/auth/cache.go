@@ -4,31 +4,44 @@ import (
 	"context"
 	"crypto/sha256"
 	"sync"
+	"time"
 )
 
-// maxCached bounds the tokens that are remembered. A service needs one at a time.
-const maxCached = 10_000
+const (
+	// maxCached bounds the tokens that are remembered. A service needs one at a time.
+	maxCached = 10_000
+	// cacheTTL is how long a verification is reused. The token's key may be withdrawn meanwhile.
+	cacheTTL = time.Second
+)
 
 // A cache remembers the claims of verified tokens, because an application's server sends the
 // same token with every request, and a signature costs more than the request.
 type cache struct {
 	mu    sync.RWMutex // guards the field below
-	known map[[sha256.Size]byte]*Claims
+	known map[[sha256.Size]byte]cached
 }
 
-func (c *cache) find(id *[sha256.Size]byte) *Claims {
+type cached struct {
+	claims   *Claims
+	verified time.Time
+}
+
+func (c *cache) find(id *[sha256.Size]byte, now time.Time) *Claims {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return c.known[*id]
+	if entry := c.known[*id]; now.Sub(entry.verified).Abs() < cacheTTL {
+		return entry.claims
+	}
+	return nil
 }
 
-func (c *cache) add(id *[sha256.Size]byte, claims *Claims) {
+func (c *cache) add(id *[sha256.Size]byte, claims *Claims, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.known == nil || len(c.known) >= maxCached {
-		c.known = make(map[[sha256.Size]byte]*Claims)
+		c.known = make(map[[sha256.Size]byte]cached)
 	}
-	c.known[*id] = claims
+	c.known[*id] = cached{claims, now}
 }
 
 func (c *cache) clear() {
@@ -38,18 +51,18 @@ func (c *cache) clear() {
 }
 
 // VerifyRequest checks the token of an HTTP request. It also accepts tokens for
-// applications' servers, which Verify refuses. A token is verified once, and then accepted
-// until it expires or Reload is called. Errors are those of Verify.
+// applications' servers, which Verify refuses. The result is reused for cacheTTL, or
+// until Reload is called. Errors are those of Verify.
 func (v *Verifier) VerifyRequest(ctx context.Context, raw string) (*Claims, error) {
-	id := sha256.Sum256([]byte(raw))
-	if claims := v.cache.find(&id); claims != nil && (claims.Expires.IsZero() || v.now().Before(claims.Expires.Add(v.leeway))) {
+	id, now := sha256.Sum256([]byte(raw)), v.now()
+	if claims := v.cache.find(&id, now); claims != nil && (claims.Expires.IsZero() || now.Before(claims.Expires.Add(v.leeway))) {
 		return claims, nil
 	}
 	claims, err := v.verify(ctx, raw)
 	if err != nil {
 		return nil, v.refusal(err)
 	}
-	v.cache.add(&id, claims)
+	v.cache.add(&id, claims, now)
 	return claims, nil
 }
 

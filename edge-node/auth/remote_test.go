@@ -362,3 +362,20 @@ func FuzzKeySet(f *testing.F) {
 		}
 	})
 }
+
+func TestWithdrawnKeyIsRejectedInRequests(t *testing.T) {
+	old, next := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
+	p, c := newProvider(t, serve(keySet(t, map[string]pair{"old": old}))), &clock{at: noon}
+	v, raw := remoteVerifier(t, c.now, p.URL), old.by(t, 0, "old")
+	if _, err := v.VerifyRequest(t.Context(), raw); err != nil {
+		t.Fatal(err)
+	}
+	p.set(serve(keySet(t, map[string]pair{"next": next})))
+	c.advance(2 * time.Minute)
+	if _, err := v.VerifyRequest(t.Context(), next.by(t, 0, "next")); err != nil { // fetches the keys
+		t.Fatal(err)
+	}
+	if _, err := v.VerifyRequest(t.Context(), raw); err == nil {
+		t.Error("a token of the withdrawn key is still accepted")
+	}
+}
