@@ -58,9 +58,39 @@ func (c claims) texts(path string) (all []string) {
 	return all
 }
 
+// groups returns the values that decide a user's role. An e-mail address counts only if the provider says that it
+// has verified it. Microsoft Entra ID says that with xms_edov.
+func (c claims) groups(claim string) []string {
+	if claim == "email" && !slices.ContainsFunc(emailProofs, func(name string) bool { return c[name] == true || c[name] == "true" }) {
+		return nil
+	}
+	return c.texts(claim)
+}
+
+var emailProofs = []string{"email_verified", "xms_edov"}
+
+// merge adds userinfo to the claims of an ID token, which rank higher. It changes both.
+func (c claims) merge(info claims, groupsClaim string) claims {
+	own, _ := c["email"].(string)
+	if other, _ := info["email"].(string); own != other { // a verification holds only for the address beside it
+		unused := info
+		if own == "" {
+			unused = c
+		}
+		for _, name := range append([]string{"email"}, emailProofs...) {
+			delete(unused, name)
+		}
+	}
+	if groups := info.find(groupsClaim); groups != nil && len(c.texts(groupsClaim)) == 0 {
+		c[groupsClaim] = groups
+	}
+	maps.Copy(info, c)
+	return info
+}
+
 // complete reports whether there is no need to ask for userinfo.
 func (c claims) complete(cfg Config) bool {
-	return len(c.texts(cfg.GroupsClaim)) > 0 && c.text(cmp.Or(cfg.UserClaim, "email")) != ""
+	return len(c.groups(cfg.GroupsClaim)) > 0 && c.text(cmp.Or(cfg.UserClaim, "email")) != ""
 }
 
 // user returns the person's name for the audit log, which must be a valid user id.
@@ -84,10 +114,13 @@ func (c claims) user(claim string) (string, error) {
 // noRole explains why a user has no role, with all that an operator needs to correct the settings.
 func (c claims) noRole(user, claim string) error {
 	p := &rest.Problem{Status: http.StatusForbidden, Code: "no_role"}
-	switch groups := c.texts(claim); {
+	switch groups := c.groups(claim); {
 	case len(groups) > 0:
 		p.Message = fmt.Sprintf("you are signed in as %s, but none of your groups has a role here: %s", user, listed(groups))
 		p.Hint = "ask an operator to add one of them to oidc.roles"
+	case claim == "email" && c[claim] != nil:
+		p.Message = fmt.Sprintf("you are signed in as %s, but the identity provider does not say that your e-mail address is verified", user)
+		p.Hint = "verify the address there; an operator can have it send email_verified, or set oidc.groups_claim to sub"
 	case c.find("_claim_names."+claim) != nil:
 		p.Message = fmt.Sprintf("you are signed in as %s, but the identity provider left your groups out, as some do if there are many", user)
 		p.Hint = "an operator can have it send only the groups that are assigned to this application"

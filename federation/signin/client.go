@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -125,11 +124,7 @@ func (c *client) identify(ctx context.Context, in *finishIn) (_ claims, signOut 
 	if info.text("sub") != who.text("sub") {
 		return nil, "", refused("the identity provider's userinfo is about another user than its ID token")
 	}
-	if groups := info.find(c.cfg.GroupsClaim); groups != nil && len(who.texts(c.cfg.GroupsClaim)) == 0 {
-		who[c.cfg.GroupsClaim] = groups
-	}
-	maps.Copy(info, who) // otherwise the ID token ranks higher
-	return info, signOut, nil
+	return who.merge(info, c.cfg.GroupsClaim), signOut, nil
 }
 
 type tokens struct {

@@ -173,7 +173,7 @@ func (s *Service) finish(ctx context.Context, in *finishIn) (*signedIn, error) {
 	if err != nil {
 		return nil, err
 	}
-	groups := who.texts(s.cfg.GroupsClaim)
+	groups := who.groups(s.cfg.GroupsClaim)
 	role := s.cfg.Roles.of(groups)
 	if role == access.NoRole {
 		return nil, who.noRole(user, s.cfg.GroupsClaim)

@@ -166,3 +166,29 @@ func TestAWrongConfigurationNamesItsKey(t *testing.T) {
 		}
 	}
 }
+
+func TestRoleByEmailNeedsVerification(t *testing.T) {
+	ca := must(pki.NewCA("test", time.Now()))
+	const mia = "mia@example.com"
+	for name, c := range map[string]struct {
+		id, userinfo object
+		want         bool
+	}{
+		"verified":                    {object{"email_verified": true}, object{}, true},
+		"verified, as a string":       {object{"email_verified": "true"}, object{}, true},
+		"verified domain":             {object{"xms_edov": true}, object{}, true},
+		"verified in userinfo":        {object{}, object{"email": mia, "email_verified": true}, true},
+		"only in userinfo":            {object{"email": nil}, object{"email": mia, "email_verified": true}, true},
+		"no statement":                {object{}, object{"email": mia}, false},
+		"not verified":                {object{"email_verified": false}, object{"email": mia}, false},
+		"userinfo verifies another":   {object{}, object{"email": "eve@example.com", "email_verified": true}, false},
+		"ID token verifies no e-mail": {object{"email": nil, "email_verified": true}, object{"email": mia}, false},
+	} {
+		c.userinfo["sub"] = "42"
+		cfg := provider(t, c.id, c.userinfo)
+		cfg.GroupsClaim, cfg.Roles = "email", signin.Roles{Admin: []string{mia}}
+		if session, why := finish(t, service(cfg, ca, pki.Federation)); (session != "") != c.want {
+			t.Errorf("%s: signed in: %t, want %t (%s)", name, session != "", c.want, why)
+		}
+	}
+}
