@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -22,6 +23,7 @@ var errAbstains = errors.New("this node does not stand for election, because its
 
 type abstention struct {
 	flagFile
+	upTo atomic.Uint64 // an earlier life of this replica may have had the entries up to this index
 
 	heard sync.Mutex // guards the field below
 	ends  map[string]logEnd
@@ -41,8 +43,25 @@ func (s *Shard) abstain(why string) error {
 	return s.abstention.set(why)
 }
 
+// abstainIfEmpty covers a replica that was deleted, and a data directory from before this node got the shard. Raft would
+// grant any vote. A new replica loses nothing by this, because it begins as a learner.
+func (s *Shard) abstainIfEmpty() error {
+	last, err := s.logs.LastIndex()
+	if err != nil || last > 0 || s.snaps.index() > 0 || plantedForgottenVotes {
+		return err
+	}
+	return s.abstention.set("it has no data yet")
+}
+
+// covers reports whether an earlier life of this replica may have applied an entry. If that is a split, it may also
+// have acknowledged entries of the child, which are lost.
+func (a *abstention) covers(index uint64) bool { return a.isSet() || index <= a.upTo.Load() }
+
 // endAbstention is called when the log has all committed entries.
 func (s *Shard) endAbstention() {
+	if s.abstention.isSet() {
+		s.abstention.upTo.Store(s.raft.LastIndex())
+	}
 	if was, err := s.abstention.clear(); err != nil {
 		s.node.fatal(err)
 	} else if was {

@@ -26,8 +26,9 @@ type children struct {
 
 // A newborn is what a split passes on to the replica of its child.
 type newborn struct {
-	machine machine.Machine // loaded
-	parent  *Shard
+	machine  machine.Machine // loaded
+	parent   *Shard
+	repeated bool // this node may have had the child before
 }
 
 // expectChild reserves the keys of a new shard. It returns false if this node has the shard, or has had it.
@@ -79,8 +80,9 @@ func (s *Shard) inheritClock(parent *Shard) {
 	}
 }
 
-// markBirth gives a shard that a split has made its first members, as if it had installed a snapshot.
-func (s *Shard) markBirth() error {
+// markBirth gives a shard that a split has made its first members, as if it had installed a snapshot. child is nil
+// if the split was before a restart.
+func (s *Shard) markBirth(child *newborn) error {
 	stored, born, err := get(s.node.store.db, metaKey(s.id, keyBirth))
 	if err != nil || !born {
 		return err
@@ -91,6 +93,11 @@ func (s *Shard) markBirth() error {
 	}
 	if at, err := s.node.store.position(s.id); err != nil || at.index != cmd.GetFirstIndex() {
 		return err
+	}
+	if s.snaps.index() == 0 && (child == nil || child.repeated) {
+		if err := s.abstention.set("this node may have repeated the split that made it"); err != nil {
+			return err
+		}
 	}
 	var peers []Peer
 	for _, m := range cmd.GetMembers() {

@@ -333,6 +333,7 @@ func (c *cluster) restart(m *member, tune func(*Config)) (*member, error) {
 // bootstrap makes peers the first members, starting with a node without members.
 func (c *cluster) bootstrap(m *member, peers []Peer) *member {
 	c.t.Helper()
+	c.allowEmptyVotes()
 	c.stop(m.cfg.Node)
 	tune := m.tune
 	m = c.must(c.restart(m, func(cfg *Config) {
@@ -343,6 +344,15 @@ func (c *cluster) bootstrap(m *member, peers []Peer) *member {
 	}))
 	c.leader(c.shards[0])
 	return m
+}
+
+// allowEmptyVotes lets a test begin with several voters. A real cluster begins with one.
+func (c *cluster) allowEmptyVotes() {
+	for _, m := range c.nodes {
+		for _, s := range m.Shards() {
+			s.endAbstention()
+		}
+	}
 }
 
 // three starts three voters and waits for a leader.

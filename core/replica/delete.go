@@ -15,7 +15,7 @@ import (
 )
 
 // A deleted replica leaves a file with its last term. A peer that has missed the removal may still count it as a voter.
-// So if the replica comes back, it refuses the leaders of older terms, and abstains until a leader has refilled it.
+// So if the replica comes back, it refuses the leaders of older terms.
 const deletedSuffix = ".deleted"
 
 func deletedFile(dir string, id uint32) string { return shardDir(dir, id) + deletedSuffix }
@@ -110,9 +110,6 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 func (s *Shard) comeBack(lastTerm uint64) error {
 	if plantedForgottenVotes {
 		return os.Remove(deletedFile(s.node.cfg.Dir, s.id))
-	}
-	if err := s.abstention.set("this node had deleted its replica"); err != nil {
-		return err
 	}
 	if err := s.logs.SetUint64([]byte(keyCurrentTerm), lastTerm); err != nil {
 		return err

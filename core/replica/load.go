@@ -96,7 +96,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			return nil, fmt.Errorf("bootstrap shard %d: %w", id, storeError(err))
 		}
 	}
-	if err := s.markBirth(); err != nil {
+	if err := s.markBirth(born); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, storeError(err))
 	}
 	if plantedSecondGroup && !slices.Contains(n.cfg.Shards, id) {

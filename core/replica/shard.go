@@ -78,6 +78,9 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.abstainIfEmpty(); err != nil {
+		return nil, errors.Join(err, s.logs.Close())
+	}
 	if err := s.replay(s.progress.get().Applied); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
@@ -161,6 +164,7 @@ func (s *Shard) startRaft() (err error) {
 		return s.raft.Shutdown()
 	})
 	s.start = s.raft.LastIndex()
+	s.abstention.upTo.Store(s.start)
 	s.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
 	return nil
 }
@@ -272,7 +276,7 @@ func (s *Shard) Status() *rpc.ShardStatus {
 	st := &rpc.ShardStatus{
 		Shard: s.id, Leader: id, Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
 		CommitIndex: max(s.raft.CommitIndex(), s.AppliedIndex()), AppliedIndex: s.AppliedIndex(), SnapshotIndex: s.snaps.index(),
-		Bytes: s.bytes(), Level: s.Level(),
+		Bytes: s.bytes(), Level: s.Level(), Abstains: s.abstention.isSet(),
 	}
 	lag, _ := s.lag.at(st.AppliedIndex, time.Now())
 	st.LagMs = uint64(lag.Milliseconds())

@@ -80,7 +80,7 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next position) err
 	s.setPosition(next)
 	s.noteTime()
 	if c.bears {
-		n.bearChild(id, &newborn{machine: child, parent: s})
+		n.bearChild(id, &newborn{machine: child, parent: s, repeated: s.abstention.covers(next.index)})
 	}
 	if err := n.cfg.hooks.at("split: switched"); err != nil {
 		return err

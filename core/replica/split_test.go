@@ -207,6 +207,7 @@ func TestTheParentsLeaderElectsItselfInTheChild(t *testing.T) {
 	for _, id := range []string{"a", "b", "c"} {
 		peers = append(peers, Peer{ID: id, Address: c.must(c.open(id, "", nil)).cfg.Address, Voter: true})
 	}
+	c.allowEmptyVotes()
 	m := c.nodes["a"]
 	c.stop("a")
 	m = c.must(c.restart(m, func(cfg *Config) { cfg.Bootstrap = peers }))
