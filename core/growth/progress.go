@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -104,6 +105,8 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 			add(n, "deleting shard %d on %s", shard, strings.Join(r.GetDeleting(), ", "))
 		case chooser.Needed(r) != nil:
 			add(note{}, "shard %d is to move", shard)
+		case n.blocked:
+			add(n, "checking shard %d", shard)
 		}
 	}
 	return steps, blocked
@@ -116,15 +119,25 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		if len(p.GetRegions()) == 0 || p.GetConfinedMs() != 0 || state.GetLayout().GetPaused() {
 			continue
 		}
-		outside := slices.DeleteFunc(slices.Clone(state.GetNodes()), func(n *rpc.Node) bool {
-			return n.GetRemoved() || slices.Contains(p.GetRegions(), n.GetRegion())
-		})
+		var inside, outside []*rpc.Node
+		for _, node := range rpc.Holders(state, shards.ControlID) {
+			if !slices.Contains(p.GetRegions(), node.GetRegion()) {
+				outside = append(outside, node)
+			} else if holdsCutShard(state, node.GetId()) {
+				inside = append(inside, node)
+			}
+		}
 		if steps, _ := c.stepsOf(state, p); len(steps) > 0 {
 			continue
 		}
-		_, left := c.askAll(ctx, outside, func(ctx context.Context, peer Peer) (*rpc.StepResult, error) {
+		scrub := func(ctx context.Context, peer Peer) (*rpc.StepResult, error) {
 			return peer.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision(), Scrub: true})
-		})
+		}
+		// A leader inside would send its old log, with the rooms that were cut off, to the next node that joins.
+		_, left := c.askAll(ctx, inside, scrub)
+		if left == nil {
+			_, left = c.askAll(ctx, outside, scrub)
+		}
 		if left == nil {
 			left = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
 				if now.GetLayout().GetWish() != state.GetLayout().GetWish() {
@@ -136,4 +149,8 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		n = cmp.Or(n, left)
 	}
 	return n
+}
+
+func holdsCutShard(state *rpc.ControlState, node string) bool {
+	return slices.ContainsFunc(state.GetRoutes().GetCuts(), func(cut *rpc.Cut) bool { return rpc.ReplicasOf(state, cut.GetFrom()).Holds(node) })
 }
