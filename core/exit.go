@@ -13,7 +13,7 @@ import (
 type Fault struct{ Err error }
 
 func (f *Fault) Error() string {
-	return f.Err.Error() + "; to repair: if the other nodes have a leader, move this data directory away and start the node again, so that it joins under a new id (runbook replica-damaged)"
+	return f.Err.Error() + "; to repair: if barrage core status shows a leader for every shard, move this data directory away and start the node again, so that it joins under a new id; otherwise keep it, because it may hold the last copy (runbook replica-damaged)"
 }
 
 func (f *Fault) Unwrap() error { return f.Err }

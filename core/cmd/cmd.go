@@ -52,8 +52,9 @@ The JSON output has all Raft indexes.`,
 			{Name: "join-info", Summary: "Show how to add a node", Examples: "barrage core join-info", Action: operator.Do(defaults, joinInfo)},
 			{
 				Name: "remove", Args: "NODE", Summary: "Remove a node from the cluster",
+				About:    "Each shard of the node must have a quorum without it.",
 				Examples: "barrage core remove c3",
-				Action:   operator.Do(defaults, remove),
+				Action:   operator.Do(removeOptions{Options: defaults}, remove),
 			},
 			{
 				Name: "transfer", Args: "SHARD [NODE]", Summary: "Transfer the leadership of a shard",
@@ -145,12 +146,18 @@ func joinInfo(ctx context.Context, c operator.Call, o *operator.Options) error {
 	return err
 }
 
-func remove(ctx context.Context, c operator.Call, _ *operator.Options) error {
-	res, err := c.Core.DropNode(ctx, &rpc.RemoveNode{Id: c.Args[0]})
+type removeOptions struct {
+	operator.Options `yaml:",inline"`
+
+	Lost bool `yaml:"lost" help:"its data is gone for good: remove it even from room shards that have no quorum"`
+}
+
+func remove(ctx context.Context, c operator.Call, o *removeOptions) error {
+	res, err := c.Core.DropNode(ctx, &rpc.RemoveNode{Id: c.Args[0], Lost: o.Lost})
 	if err := refused(res, err); err != nil {
 		return err
 	}
-	return c.Printf(map[string]any{"node": c.Args[0], "removed": true}, "removed %s from the cluster; stop the node and remove its data directory", c.Args[0])
+	return c.Printf(map[string]any{"node": c.Args[0], "removed": true}, "removed %s from the cluster; stop the node, and keep its data directory until every shard has all its voters", c.Args[0])
 }
 
 func transfer(ctx context.Context, c operator.Call, _ *operator.Options) error {

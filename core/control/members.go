@@ -33,7 +33,7 @@ func (c *Control) putNode(actor string, n *rpc.Node) *protocol.Error {
 	i, ok := c.findNode(n.Id)
 	switch {
 	case ok && c.nodes[i].Removed:
-		return protocol.Errorf(protocol.Forbidden, "node %s was removed, and its id cannot be used again: start it with an empty data directory", n.Id)
+		return protocol.Errorf(protocol.Forbidden, "node %s was removed, and its id cannot be used again: run barrage core set-aside, which keeps its data, and start it", n.Id)
 	case ok && proto.Equal(c.nodes[i], n):
 		return nil
 	case ok:

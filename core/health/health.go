@@ -52,7 +52,7 @@ func (m *Monitor) Troubled() bool {
 }
 
 var (
-	errRemoved  = errors.New("this node was removed from the cluster: stop it, or start it with an empty data directory to add it again")
+	errRemoved  = errors.New("this node was removed from the cluster: stop it. To add it again, run barrage core set-aside, which keeps its data, and start it")
 	errNoLeader = errors.New("this node has no replica of the shard, and reaches no leader of it")
 	errNoRelay  = errors.New("this node cannot connect to the shard's leader")
 )

@@ -60,6 +60,12 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 	if err := m.reach(ctx, node); err != nil {
 		return err
 	}
+	for _, old := range m.predecessors(node) { // the node may only have missed its volume
+		nodes, _ := m.cfg.Statuses(ctx)
+		if err := safeToDrop(m.shards.State(), nodes, &rpc.RemoveNode{Id: old}, nil); err != nil {
+			return fmt.Errorf("%s cannot replace %s yet: %w", node.GetId(), old, err)
+		}
+	}
 	res, err := m.control.ProposeHere(ctx, PutNode(actor, node))
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -34,7 +35,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 	}
 	defer m.changing.Unlock()
 	nodes, _ := m.cfg.Statuses(ctx)
-	if err := cmp.Or(refilled(m.shards.State(), nodes, id), safeToDrop(nodes, id, m.drill())); err != nil {
+	if err := cmp.Or(refilled(m.shards.State(), nodes, id), safeToDrop(m.shards.State(), nodes, req, m.drill())); err != nil {
 		return call.Refusal(protocol.Forbidden, err.Error()), nil
 	}
 	by := call.Actor(ctx)
@@ -55,7 +56,7 @@ func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlRe
 		if err != nil {
 			return call.Refusal(protocol.Unavailable, err.Error()), nil
 		}
-		if m.isGone(id) {
+		if m.isGone(id, req.GetLost()) {
 			break
 		}
 		if round == 2 {
@@ -117,9 +118,13 @@ func (m *Manager) dropHere(ctx context.Context, id string) error {
 	return nil
 }
 
-// isGone reports whether the node is in none of the shards, as far as this node knows.
-func (m *Manager) isGone(id string) bool {
+// isGone reports whether the node is in none of the shards, as far as this node knows. A lost node may remain in
+// shards without a leader.
+func (m *Manager) isGone(id string, lost bool) bool {
 	for _, shard := range m.shards.Served() {
+		if _, _, led := shard.Leader(); lost && !led && shard.ID() != shards.ControlID {
+			continue
+		}
 		if slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.ID == id }) {
 			return false
 		}
@@ -143,43 +148,37 @@ func refilled(state *rpc.ControlState, answered []*rpc.NodeStatus, id string) er
 	return nil
 }
 
-// safeToDrop returns an error if a node cannot be removed safely. A majority of the remaining voters of each shard
-// must have answered, and must be spared by the drill, which may be nil.
-func safeToDrop(answered []*rpc.NodeStatus, id string, drill *rpc.Drill) error {
-	alive := map[string]bool{}
-	voters := map[uint32][]string{}
-	newest := map[uint32]uint64{}
-	for _, n := range answered {
-		node := n.GetNode()
-		_, cut := rpc.DrillFarEnd(drill, node.GetRegion())
-		alive[node.GetId()] = !cut && !rpc.DrillHits(drill, node.GetRegion(), rpc.PartCore, node.GetId())
-		for _, sh := range n.GetShards() { // use the member list of the node that has applied most
-			if len(sh.GetVoters()) == 0 {
-				continue // the replica is still empty
-			}
-			if _, ok := voters[sh.GetShard()]; !ok || sh.GetAppliedIndex() > newest[sh.GetShard()] {
-				voters[sh.GetShard()], newest[sh.GetShard()] = sh.GetVoters(), sh.GetAppliedIndex()
-			}
-		}
+// safeToDrop returns an error if a node cannot be removed safely. Each of its shards needs a quorum now, and another one
+// without the node and without those that the drill hits. drill may be nil.
+func safeToDrop(state *rpc.ControlState, answered []*rpc.NodeStatus, req *rpc.RemoveNode, drill *rpc.Drill) error {
+	id := req.GetId()
+	isNode := func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }
+	if req.GetLost() && slices.ContainsFunc(answered, isNode) {
+		return fmt.Errorf("%s responds, so it is not lost: check the id, or remove it without --lost", id)
 	}
-	for shard, all := range voters {
-		left, up := 0, 0
-		for _, v := range all {
-			if v == id {
-				continue
-			}
-			left++
-			if alive[v] {
-				up++
-			}
+	spared := slices.DeleteFunc(slices.Clone(answered), func(n *rpc.NodeStatus) bool {
+		_, cut := rpc.DrillFarEnd(drill, n.GetNode().GetRegion())
+		return isNode(n) || cut || rpc.DrillHits(drill, n.GetNode().GetRegion(), rpc.PartCore, n.GetNode().GetId())
+	})
+	for _, shard := range rpc.AllShards(state, answered) {
+		number, left, up := shard.GetShard(), len(shard.GetVoters()), len(layout.UpVoters(shard, spared))
+		if slices.Contains(shard.GetVoters(), id) {
+			left--
+		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
+			continue
 		}
-		switch {
+		switch quorum := layout.HasQuorum(shard, answered); {
+		case !quorum && number == shards.ControlID:
+			return errors.New("the control shard has no quorum: start its other nodes first, or if they are lost follow the runbook lost-majority")
+		case !quorum && req.GetLost():
+		case !quorum:
+			return fmt.Errorf("shard %d has no quorum, and %s may hold its last copy: start its nodes with their data, or if that is lost follow the runbook lost-zone", number, id)
 		case left == 0:
-			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, shard)
-		case up < left/2+1 && drill != nil:
-			return fmt.Errorf("without %s, shard %d could lose its majority during the running drill: wait until that has ended", id, shard)
-		case up < left/2+1:
-			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, up, left, shard)
+			return fmt.Errorf("%s is the last voter of shard %d: add another node first", id, number)
+		case up <= left/2 && drill != nil:
+			return fmt.Errorf("without %s, shard %d could lose its majority during the running drill: wait until that has ended", id, number)
+		case up <= left/2:
+			return fmt.Errorf("without %s, only %d of the remaining %d voters of shard %d would be up: start the others first, or if they are lost follow the runbook lost-majority", id, up, left, number)
 		}
 	}
 	return nil

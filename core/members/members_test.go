@@ -21,7 +21,7 @@ func TestNodesAreOnlyDroppedWhileAMajorityRemains(t *testing.T) {
 		{[]*rpc.NodeStatus{status("a", 1, "a")}, "a", false},
 		{[]*rpc.NodeStatus{status("a", 9, "a", "b"), status("b", 1, "a", "b", "c")}, "a", true}, // b has not received the change yet
 	} {
-		if err := safeToDrop(c.answered, c.drop, nil); (err == nil) != c.safe {
+		if err := safeToDrop(nil, c.answered, &rpc.RemoveNode{Id: c.drop}, nil); (err == nil) != c.safe {
 			t.Errorf("drop %s of %v: %v", c.drop, c.answered, err)
 		}
 	}

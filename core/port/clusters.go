@@ -131,7 +131,7 @@ func (p *Port) knows(name string) bool {
 func (p *Port) OtherCluster(who, id string) error {
 	advice := "stop the process that is in the wrong one"
 	if slices.Contains(p.cfg.Cluster.RenewedFrom, id) {
-		advice = "that cluster was replaced by this one, so stop the node and start it with an empty data directory"
+		advice = "that cluster was replaced by this one, so stop the node, run barrage core set-aside, and start it"
 	}
 	err := fmt.Errorf("%w: %s belongs to cluster %.64q, and core node %s to %q: %s",
 		clusterid.ErrOther, who, id, p.shards.Self().GetId(), p.cfg.Cluster.ID, advice)

@@ -23,6 +23,7 @@ func (a *API) listNodes(_ context.Context, in *placeIn) (*nodeList, error) {
 
 type nodeIn struct {
 	Node string `path:"node" doc:"an id from GET /v1/nodes"`
+	Lost bool   `query:"lost" doc:"its data is gone for good: remove it even from room shards that have no quorum"`
 }
 
 type removal struct {
@@ -40,7 +41,7 @@ func (a *API) removeNode(ctx context.Context, in *nodeIn) (*removal, error) {
 	if gone(st) {
 		return nil, notFound("%.80q is not a member of the cluster; GET /v1/nodes lists the ids", in.Node)
 	}
-	if err := failure(a.core.DropNode(ctx, &rpc.RemoveNode{Id: in.Node})); err != nil {
+	if err := failure(a.core.DropNode(ctx, &rpc.RemoveNode{Id: in.Node, Lost: in.Lost})); err != nil {
 		return nil, err
 	}
 	a.await(ctx, rpc.Hearsay, gone)

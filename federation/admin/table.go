@@ -30,7 +30,7 @@ func (a *API) table() []route {
 		op(access.Operator, "PUT /v1/regions/{region}/rebalancing", "Pause or resume the rebalancing of clients between the region's edges.", a.setRebalancing),
 
 		op(access.Viewer, "GET /v1/nodes", "All core nodes.", a.listNodes),
-		strictOp(access.Admin, "DELETE /v1/nodes/{node}", "Remove a core node for good, unless a shard would lose its majority. Then stop it, and delete its data.", a.removeNode),
+		strictOp(access.Admin, "DELETE /v1/nodes/{node}", "Remove a core node for good, unless a shard would lose its majority. Then stop it.", a.removeNode),
 		op(access.Viewer, "GET /v1/edges", "All edges that are attached to core.", a.listEdges),
 		op(access.Viewer, "GET /v1/shards", "All shards, with their leaders and voters.", a.listShards),
 		op(access.Operator, "POST /v1/shards/{shard}/transfer", "Transfer the leadership of a shard.", a.transfer),
