@@ -43,7 +43,7 @@ func (s *Server) status() *rpc.NodeStatus {
 	if ahead, ok := s.clocks.Ahead(); ok {
 		out.ClockAheadMs = proto.Int64(ahead.Milliseconds())
 	}
-	if err := cmp.Or(s.health.Ready(), s.members.NotJoined()); err != nil {
+	if err := s.problem(); err != nil {
 		out.Problem = err.Error()
 	}
 	out.Warnings, out.WriteMs = s.currentWarnings(time.Now()), uint64(s.node.WriteTime().Milliseconds())
@@ -110,7 +110,7 @@ func (s *Server) askAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachab
 
 func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	survive := s.shards.Survives(shard)
-	point, recovery := shards.Objectives(survive)
+	objectives := s.shards.Objectives(shard, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Day())
 	leader, _, _ := shard.Leader()
 	placement, voters := rpc.PlacementOf(s.shards.State(), shard.ID()), uint32(0)
 	for _, p := range shard.Peers() {
@@ -121,7 +121,7 @@ func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	return &rpc.RoomDetail{
 		Room: info.Room, Shard: shard.ID(), Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members,
 		Bytes: info.Bytes, CreatedMs: info.CreatedMS, ActiveMs: info.ActiveMS, Policy: info.Policy, Survive: survive, Leader: leader,
-		RecoveryPointMs: uint64(point.Milliseconds()), RecoveryTimeMs: uint64(recovery.Milliseconds()),
+		RecoveryPointMs: uint64(objectives.Point.Milliseconds()), RecoveryTimeMs: uint64(objectives.Time.Milliseconds()), RecoverySource: objectives.Source,
 		Voters: voters, Placement: placement.GetName(), Home: placement.GetHome(),
 	}
 }

@@ -83,6 +83,7 @@ type Server struct {
 	lanes     *lane.Router
 	members   *members.Manager
 	health    *health.Monitor
+	startup   *health.Startup
 	feeds     *feed.Server
 	events    *events.Server
 	level     *duty.Level
@@ -138,6 +139,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	}, s.shards, s.peers, s.control, log)
 	s.lanes = lane.NewRouter(s.ctx, lane.Config{Node: cfg.Self.GetId(), Shards: s.directory, Conn: s.peers.Conn, SubmitTraced: s.tracing.Submit}, log, reg)
 	s.health = health.NewMonitor(s.shards, s.directory, s.peers, s.lanes.RelayFails, s.members.NotJoined, log)
+	s.startup = &health.Startup{Shards: s.shards, Peers: s.peers, Joined: func() bool { return s.members.Joined() && s.health.Ready() == nil }}
 	s.feeds = feed.NewServer(s.ctx, feed.Config{
 		Directory: s.directory, Conn: s.peers.Conn, History: s.historyAnywhere,
 		Head: s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
@@ -160,6 +162,8 @@ func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.shards.Open(node)
 	s.startGrowth()
+	empty := s.shards.Control().LastIndex() == 0
+	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })
@@ -203,6 +207,7 @@ func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
 		if shard.ID() == shards.ControlID {
 			s.health.Check(ctx)
 			s.reportBackups()
+			s.node.ReportLeaders(s.health.Leaders())
 			s.feeds.Sweep(time.Now())
 		} else {
 			s.lanes.ResetStale(shard.ID())
@@ -289,9 +294,14 @@ func (s *Server) Members() *members.Manager { return s.members }
 // BelowFirstLevel reports whether a new cluster does not use all that its first node understands yet.
 func (s *Server) BelowFirstLevel() bool { return s.level.BelowFirst() }
 
+// problem returns why this node is not ready, apart from the level of a new cluster.
+func (s *Server) problem() error {
+	return cmp.Or(s.health.Ready(), s.members.NotJoined(), s.startup.Err())
+}
+
 // Ready returns the reason why this node cannot serve edges yet, or nil if it can.
 func (s *Server) Ready() error {
-	if err := cmp.Or(s.health.Ready(), s.members.NotJoined()); err != nil {
+	if err := s.problem(); err != nil {
 		return err
 	}
 	if s.level.Starting() {

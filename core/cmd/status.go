@@ -102,28 +102,24 @@ func entriesBehind(s, newest *rpc.ShardStatus) string {
 	return fmt.Sprint(newest.GetAppliedIndex() - s.GetAppliedIndex())
 }
 
-// votes says whether a node votes. "later" is a new voter that is still catching up. With a layout each node has only
-// some shards, and they move, so one vote is enough; "spare" is a voter that no shard needs.
+// votes says whether a node votes. "later" is a voter that is still catching up in one of its shards, and "spare" is one
+// that no shard needs.
 func votes(st *rpc.ClusterStatusResponse, n *rpc.Node) string {
-	state, shards := st.GetState(), rpc.AllShards(st.GetState(), st.GetNodes())
-	has, lacks, wanted := false, false, false
-	for _, s := range shards {
-		planned := rpc.ReplicasOf(state, s.GetShard())
-		if s.GetShard() == 0 && state.GetLayout() != nil {
-			planned = layout.Control(state, s.GetVoters())
-		}
-		voter := slices.Contains(s.GetVoters(), n.GetId())
-		has, lacks, wanted = has || voter, lacks || !voter, wanted || slices.Contains(planned.GetVoters(), n.GetId())
+	i := slices.IndexFunc(st.GetNodes(), func(s *rpc.NodeStatus) bool { return s.GetNode().GetId() == n.GetId() })
+	has, lacks := false, false
+	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || layout.HasVote(st.GetNodes()[i], s.GetShard()))
+		has, lacks = has || voter, lacks || !voter && slices.Contains(layout.PlannedVoters(st.GetState(), s), n.GetId())
 	}
 	switch {
-	case !n.GetVoter():
-		return "no"
-	case !lacks || has && state.GetLayout() != nil:
-		return "yes"
-	case wanted || state.GetLayout() == nil:
+	case lacks:
 		return "later"
+	case has:
+		return "yes"
+	case n.GetVoter():
+		return "spare"
 	}
-	return "spare"
+	return "no"
 }
 
 func nodeRow(n *rpc.Node, st *rpc.NodeStatus, votes string) []string {

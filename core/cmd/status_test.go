@@ -47,7 +47,7 @@ REPLICA|STATE|TERM|BEHIND|LAG|PROBLEM
 func TestVotesDuringAMove(t *testing.T) {
 	eu := []string{"eu1", "eu2", "eu3"}
 	st := &rpc.ClusterStatusResponse{
-		State: &rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Home: "eu", Shards: []uint32{1, 2}}}},
+		State: &rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Home: "eu", Voters: 3, Shards: []uint32{1, 2}}}},
 		Nodes: []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Voters: eu}, {Shard: 1, Voters: eu}, {Shard: 2, Voters: []string{"eu1", "eu2", "ap1"}}}}},
 	}
 	for _, id := range append(eu, "ap1", "ap2", "ap3", "us1") {
@@ -65,5 +65,5 @@ func TestVotesDuringAMove(t *testing.T) {
 	}
 	check("yes yes later later later later no")
 	st.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 1, Voters: eu}, {Shard: 2, Voters: []string{"ap1", "ap2", "eu3"}}}}
-	check("yes yes yes yes later spare no")
+	check("yes yes later yes later spare no")
 }

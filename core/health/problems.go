@@ -97,3 +97,12 @@ func (m *Monitor) Objection(h *rpc.Health, most uint32, region string) *rpc.Shar
 	}
 	return nil
 }
+
+// Leaders reports for each room shard of the cluster whether this node knows a leader.
+func (m *Monitor) Leaders() map[uint32]bool {
+	known := map[uint32]bool{}
+	for _, id := range rpc.RoomShards(m.shards.State()) {
+		_, _, known[id] = m.directory.Leader(id)
+	}
+	return known
+}

@@ -8,6 +8,8 @@ import (
 
 // metrics of a node. Shards are few and numbered, so they may be a label.
 type metrics struct {
+	reported map[uint32]bool // owned by ReportLeaders
+
 	entries, sections, bytes, skipped, notified *prometheus.CounterVec
 	commit, apply, fsync                        *prometheus.HistogramVec
 	leader, known, unreachable, pending         *prometheus.GaugeVec
@@ -109,4 +111,24 @@ func (m *metrics) forget(id uint32) {
 	for _, vec := range []*prometheus.GaugeVec{m.leader, m.known, m.unreachable, m.pending, m.lag, m.problem, m.rooms} {
 		vec.DeletePartialMatch(prometheus.Labels{"shard": strconv.FormatUint(uint64(id), 10)})
 	}
+}
+
+// ReportLeaders sets the metric leader_known for the shards that this node has no replica of. Otherwise a shard whose
+// nodes are all down would have no series to alert on. Calls must not overlap.
+func (n *Node) ReportLeaders(known map[uint32]bool) {
+	for id := range n.metrics.reported {
+		if _, exists := known[id]; !exists && n.Shard(id) == nil {
+			n.metrics.known.DeleteLabelValues(strconv.Itoa(int(id)))
+		}
+	}
+	for id, led := range known {
+		value := 0.0
+		if led {
+			value = 1
+		}
+		if n.Shard(id) == nil {
+			n.metrics.known.WithLabelValues(strconv.Itoa(int(id))).Set(value)
+		}
+	}
+	n.metrics.reported = known
 }

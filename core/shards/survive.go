@@ -3,6 +3,7 @@ package shards
 import (
 	"time"
 
+	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -13,7 +14,7 @@ const (
 	regionRecovery = 10 * time.Second
 	// zonePoint is how far the learners in other regions may be behind.
 	zonePoint = time.Second
-	// zoneRecovery is long because an operator must promote a learner by hand.
+	// zoneRecovery is long because an operator must recover the shard.
 	zoneRecovery = 15 * time.Minute
 )
 
@@ -35,10 +36,29 @@ func (s *Set) Survives(shard *replica.Shard) string {
 	return rpc.Survives(regions)
 }
 
-// Objectives returns the recovery point and the recovery time after the loss of a region.
-func Objectives(survive string) (point, recovery time.Duration) {
-	if survive == rpc.SurviveRegion {
-		return 0, regionRecovery
+// Objectives say what the loss of a region would cost a room now.
+type Objectives struct {
+	Source      string // of the data afterwards: see rpc.RoomDetail
+	Point, Time time.Duration
+}
+
+// Objectives follows from the regions of a shard's members and from the last backup. created is that of the room.
+func (s *Set) Objectives(shard *replica.Shard, created, now time.Time) Objectives {
+	regions := map[string]bool{}
+	for _, p := range shard.Peers() {
+		if n := NodeOf(s.State(), p.ID); n != nil && (!shard.IsLeader() || shard.Answers(p.ID)) {
+			regions[n.GetRegion()] = true
+		}
 	}
-	return zonePoint, zoneRecovery
+	var backup time.Time
+	s.ViewControl(func(c *control.Control) { backup = time.UnixMilli(c.Backups().All) })
+	switch {
+	case s.Survives(shard) == rpc.SurviveRegion:
+		return Objectives{"quorum", 0, regionRecovery}
+	case len(regions) > 1:
+		return Objectives{rpc.FromReplica, zonePoint, zoneRecovery}
+	case backup.After(created):
+		return Objectives{rpc.FromBackup, max(now.Sub(backup).Round(time.Second), zonePoint), zoneRecovery}
+	}
+	return Objectives{"none", max(now.Sub(created).Round(time.Second), zonePoint), zoneRecovery}
 }

@@ -27,7 +27,8 @@ type Room struct {
 	Created         time.Time `json:"created"`
 	Active          time.Time `json:"active"`
 	Survive         string    `json:"survive" doc:"what can fail without a lost message: region or zone. It is zone also with too few voters for that: see voters"`
-	RecoveryPointMS uint64    `json:"recovery_point_ms"`
+	RecoveryPointMS uint64    `json:"recovery_point_ms" doc:"how much of the newest history the loss of a region would cost now"`
+	RecoverySource  string    `json:"recovery_source,omitempty" doc:"what is left after the loss of a region: quorum, replica, backup or none"`
 	RecoveryTimeMS  uint64    `json:"recovery_time_ms"`
 	Policy          *Policy   `json:"policy,omitempty" doc:"the policy in force, including defaults"`
 }
@@ -39,7 +40,7 @@ func OfRoom(r *rpc.RoomDetail) Room {
 		First: r.GetFirst(), Head: r.GetHead(), Members: r.GetMembers(), Bytes: r.GetBytes(),
 		Created: time.UnixMilli(r.GetCreatedMs()).UTC(), Active: time.UnixMilli(r.GetActiveMs()).UTC(),
 		Survive: r.GetSurvive(), RecoveryPointMS: r.GetRecoveryPointMs(), RecoveryTimeMS: r.GetRecoveryTimeMs(),
-		Placement: r.GetPlacement(), Home: r.GetHome(), Voters: r.GetVoters(),
+		Placement: r.GetPlacement(), Home: r.GetHome(), Voters: r.GetVoters(), RecoverySource: r.GetRecoverySource(),
 	}
 	if p := r.GetPolicy(); p != nil {
 		v.Policy = OfPolicy(p)

@@ -65,7 +65,14 @@ func writeRoom(w io.Writer, r view.Room) error {
 	} else {
 		row("survives the loss of", "a %s", r.Survive)
 	}
-	row("recovery point", "%s", milliseconds(r.RecoveryPointMS))
+	switch r.RecoverySource {
+	case "none":
+		row("recovery point", "none: no other region and no backup has this room")
+	case rpc.FromBackup:
+		row("recovery point", "%s: the last backup", milliseconds(r.RecoveryPointMS))
+	default:
+		row("recovery point", "%s", milliseconds(r.RecoveryPointMS))
+	}
 	row("recovery time", "%s", milliseconds(r.RecoveryTimeMS))
 	if p := r.Policy; p != nil {
 		row("policy", "%s", operator.Printable(p.Pattern))

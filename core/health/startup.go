@@ -1,0 +1,71 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// The pause between two checks of a Startup grows from the first value to the second.
+const minStartupPause, maxStartupPause = 5 * time.Millisecond, 250 * time.Millisecond
+
+// A Startup keeps a node unready until it votes in the shards that need it, because automation stops the next node when
+// this one is ready. It passes once: later moves must not take serving nodes out of their load balancers.
+type Startup struct {
+	Shards *shards.Set
+	Peers  *peers.Pool
+	// Joined reports whether this node serves, and the cluster has no earlier id of it.
+	Joined func() bool
+
+	result atomic.Pointer[error] // nil before the first check
+}
+
+var errStarting = errors.New("this node has not finished joining its shards")
+
+// Err returns what the node is waiting for, or nil.
+func (s *Startup) Err() error {
+	if err := s.result.Load(); err != nil {
+		return *err
+	}
+	return errStarting
+}
+
+// Run checks until the node has its votes, or ctx ends. empty says that the node has started without data.
+func (s *Startup) Run(ctx context.Context, empty bool) {
+	id := s.Shards.Self().GetId()
+	for pause := minStartupPause; ; {
+		if s.Joined() {
+			err := s.check(ctx, empty && shards.BaseName(id) != id)
+			s.result.Store(&err)
+			if err == nil {
+				return
+			}
+			pause = min(2*pause, maxStartupPause)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+	}
+}
+
+// check asks the other nodes only if necessary, because one that is down delays the answer.
+func (s *Startup) check(ctx context.Context, replaces bool) error {
+	state, self := s.Shards.State(), &rpc.NodeStatus{Node: s.Shards.Self()}
+	for _, shard := range s.Shards.All() {
+		self.Shards = append(self.Shards, shard.Status())
+	}
+	err := layout.MissingVote(state, self, nil, replaces)
+	if err == nil || state.GetLayout() == nil {
+		return err
+	}
+	others, _ := s.Peers.Statuses(ctx)
+	return layout.MissingVote(state, self, others, replaces)
+}
