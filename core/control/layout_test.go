@@ -132,3 +132,15 @@ func TestANodeIsNotWantedWhileItDeletesItsReplica(t *testing.T) {
 	r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Deleted{Deleted: &rpc.Deleted{Shard: 1, Node: "c"}}})
 	r.step(t, "ok", want("a", "c"))
 }
+
+func TestRegionShardSkipsPlacementsWithoutShards(t *testing.T) {
+	r := placed(t)
+	r.must(t, 1, changePlacement(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone), Home: new("eu")}))
+	r.must(t, 1, changePlacement(&rpc.ChangePlacement{Name: "unused", Create: true}))
+	hook := &rpc.Webhook{Name: "w", Url: "https://example.com/", Events: []string{rpc.EventRegionChanged}}
+	r.must(t, 1, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutWebhook{PutWebhook: &rpc.PutWebhook{Webhook: hook}}})
+	r.must(t, 1, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutRegion{PutRegion: &rpc.PutRegion{Region: &rpc.Region{Name: "jp", State: "lost"}}}})
+	if got := r.State().GetWebhooks().GetRegionShard(); got != 1 {
+		t.Errorf("the events of regions are in shard %d, want 1", got)
+	}
+}

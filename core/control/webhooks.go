@@ -75,10 +75,11 @@ func (c *Control) noteRegionChange(r *rpc.Region, previous string) {
 }
 
 // regionShard returns the shard that has the events of regions. If possible, it is one that survives the loss of a region,
-// so that it can report that loss. Placements never change, so it is always the same one.
+// so that it can report that loss. A placement may have no shard.
 func (c *Control) regionShard() uint32 {
-	i := slices.IndexFunc(c.init.Placements, func(p *rpc.Placement) bool { return p.Survive == "region" })
-	return c.init.Placements[max(i, 0)].Shards[0]
+	used := slices.DeleteFunc(slices.Clone(c.init.Placements), func(p *rpc.Placement) bool { return len(p.Shards) == 0 })
+	i := slices.IndexFunc(used, func(p *rpc.Placement) bool { return p.Survive == "region" })
+	return used[max(i, 0)].Shards[0]
 }
 
 func (c *Control) setWebhooks(hooks []*rpc.Webhook, changes []*rpc.RegionChange) {
