@@ -38,7 +38,8 @@ type Options struct {
 	Registry prometheus.Registerer // nil: a new one
 	Clock    replica.Clock         // the system's clocks, except in tests
 
-	level uint32 // the level that this node supports; 0: rpc.Level. Only tests set it
+	level uint32                      // the level that this node supports; 0: rpc.Level. Only tests set it
+	disk  func() (free, total uint64) // replaces the size of the file system. Only tests set it
 
 	waiting func(error) // is told what a node without data is waiting for; may be nil
 }
@@ -49,6 +50,7 @@ type Core struct {
 	log     *slog.Logger
 	address string
 	member  *datadir.Member
+	disk    func() (free, total uint64)
 	level   uint32 // the level that this node supports
 	server  *api.Server
 	node    *replica.Node
@@ -159,7 +161,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	}
 	ln = socket.Listener(ln)
 	c := &Core{
-		cfg: cfg, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
+		cfg: cfg, disk: opts.disk, member: member, level: cmp.Or(opts.level, rpc.Level), log: opts.Log, secure: opts.Credentials,
 		fatal: make(chan error, 1), work: make(chan struct{}, 1), cancel: func() {},
 	}
 	defer func() {
@@ -226,7 +228,7 @@ func (c *Core) replicaConfig(self *rpc.Node, server *api.Server, clock replica.C
 		Node:      self.GetId(), Address: self.GetAddress(), Dir: c.cfg.Data, Shards: c.member.All(),
 		Clock: clock, Work: c.work,
 		Heartbeat: c.cfg.Heartbeat, WriteTimeout: c.cfg.Storage.WriteTimeout, SnapshotEntries: c.cfg.Storage.SnapshotEntries,
-		LogBytes: int64(c.cfg.Storage.LogBytes), CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast)},
+		LogBytes: int64(c.cfg.Storage.LogBytes), CacheBytes: int64(c.cfg.Storage.Cache), Disk: replica.DiskLimits{Ballast: int64(c.cfg.Storage.Ballast), Measure: c.disk},
 		Fatal: func(err error) { c.fail(classify(err)) },
 	})
 }

@@ -17,6 +17,12 @@ func (o Options) WithLevel(level uint32) Options {
 	return o
 }
 
+// WithDisk returns o for a node with a simulated amount of free space.
+func (o Options) WithDisk(measure func() (free, total uint64)) Options {
+	o.disk = measure
+	return o
+}
+
 // WithWaiting returns o for a node that reports what it waits for while it has no data.
 func (o Options) WithWaiting(report func(error)) Options {
 	o.waiting = report

@@ -17,7 +17,7 @@ import (
 
 // startGrowth begins the work on the layout, with the opened replicas.
 func (s *Server) startGrowth() {
-	s.keeper = growth.NewKeeper(s.node, s.shards, s.catchUpWithControl, s.log)
+	s.keeper = growth.NewKeeper(s.node, s.shards, s.peers, s.catchUpWithControl, s.log)
 	s.wg.Go(func() { s.keeper.Run(s.ctx) })
 	s.wg.Go(func() { s.coordinator.Run(s.ctx) })
 }

@@ -40,6 +40,7 @@ func (s *Server) status() *rpc.NodeStatus {
 	}
 	out.Edges = uint64(s.lanes.Edges())
 	out.DiskFreeBytes, out.DiskTotalBytes = s.node.Disk()
+	out.DiskSpareBytes = new(s.node.SpareBytes())
 	if ahead, ok := s.clocks.Ahead(); ok {
 		out.ClockAheadMs = proto.Int64(ahead.Milliseconds())
 	}
@@ -68,8 +69,11 @@ func (s *Server) currentWarnings(now time.Time) []string {
 	case now.Add(certificateNotice).After(end):
 		all = append(all, "its certificate expires at "+end.UTC().Format(time.RFC3339))
 	}
+	if s.shards.Control().NearlyFull() {
+		all = append(all, "its disk is nearly full: follow the runbook disk-nearly-full")
+	}
 	for _, shard := range s.shards.All() {
-		if why := shard.Abstains(); why != "" {
+		if why := shard.Abstains(); why != "" && shard.AppliedIndex() > 0 { // an empty replica is being filled
 			all = append(all, fmt.Sprintf("shard %d: %s", shard.ID(), why))
 		}
 		if shard.Disputed() {

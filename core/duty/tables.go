@@ -12,9 +12,10 @@ import (
 
 // Tables copies the policies, sanctions and webhooks from the control state to the room shards.
 type Tables struct {
-	shards *shards.Set
-	log    *slog.Logger
-	asked  sync.Map // tableCopy → the version that is being written to the shard's log
+	shards    *shards.Set
+	log       *slog.Logger
+	asked     sync.Map // tableCopy → the version that is being written to the shard's log
+	reclaimed sync.Map // shard → the version of the policies that its idle rooms were told to adopt
 }
 
 // NewTables returns the duty for all shards of a node.
@@ -53,6 +54,25 @@ func (d *Tables) Sync(shard *replica.Shard) {
 	d.syncTable(shard, controlTable{
 		name: "webhooks", level: hooks.Level(), version: hooks.GetVersion(), copied: (*room.Shard).WebhooksVersion,
 		command: &rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: hooks}},
+	})
+	d.reclaim(shard)
+}
+
+// reclaim applies a shorter retention to idle rooms too if the disk is nearly full. Otherwise they keep their messages
+// until they are used, which leaves time to correct a mistake.
+func (d *Tables) reclaim(shard *replica.Shard) {
+	if !shard.NearlyFull() || !shard.Allows(rpc.LevelDiskFull) {
+		return
+	}
+	var version uint64
+	shards.ViewRooms(shard, func(rooms *room.Shard) { version = rooms.PoliciesVersion() })
+	if before, _ := d.reclaimed.Swap(shard.ID(), version); before == version {
+		return
+	}
+	shard.Submit(shards.LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{Reclaim: true}}}), func(_ int, _ any, err error) {
+		if err != nil {
+			d.reclaimed.Delete(shard.ID())
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package growth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ func (k *Keeper) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*rpc.Ste
 	if rpc.ReplicasOf(state, want.GetShard()).GetRevision() != want.GetRevision() { // the caller may be a former leader of control
 		return &rpc.StepResult{Waiting: "its leader does not have the newest layout yet"}, nil
 	}
-	res, err := move(ctx, shard, state, want)
+	res, err := move(ctx, shard, state, want, k.space)
 	if err == nil && res.GetWaiting() == "" && !want.GetSettled() {
 		// An earlier call may have left a change that is not committed. Former members must not delete anything before it is.
 		err = shard.Barrier(ctx)
@@ -29,7 +30,7 @@ func (k *Keeper) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*rpc.Ste
 	return res, err
 }
 
-func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, want *rpc.Replicas) (*rpc.StepResult, error) {
+func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, want *rpc.Replicas, space *spaceCheck) (*rpc.StepResult, error) {
 	var wanted []replica.Peer
 	for _, n := range state.GetNodes() {
 		if want.Wants(n.GetId()) {
@@ -46,44 +47,52 @@ func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, wa
 			}
 		}
 	}
-	if res, err := addMembers(ctx, shard, wanted); res != nil || err != nil {
+	if res, err := addMembers(ctx, shard, wanted, space); res != nil || err != nil {
 		return res, err
 	}
 	return removeMembers(ctx, shard, wanted)
 }
 
-// addMembers returns a result unless all wanted nodes are members, and the voters among them vote.
-func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer) (*rpc.StepResult, error) {
-	var promote []replica.Peer
-	for _, p := range wanted {
-		peers := shard.Peers()
-		i := slices.IndexFunc(peers, func(have replica.Peer) bool { return have.ID == p.ID })
-		votes := i >= 0 && peers[i].Voter
-		if i < 0 || peers[i].Address != p.Address {
-			if err := shard.AddPeer(ctx, replica.Peer{ID: p.ID, Address: p.Address, Voter: votes}); err != nil {
-				return nil, err
+// addMembers returns a result unless all wanted nodes are members, and the voters among them vote. It fills one voter at a
+// time. A node that is down or lacks space does not hold up the others.
+func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer, space *spaceCheck) (blocked *rpc.StepResult, _ error) {
+	peers := shard.Peers()
+	index := func(p replica.Peer) int {
+		return slices.IndexFunc(peers, func(have replica.Peer) bool { return have.ID == p.ID })
+	}
+	order := func(p replica.Peer) int { return 2*rank(!p.Voter) + rank(index(p) < 0) } // voters first, and what has begun
+	for _, p := range slices.SortedStableFunc(slices.Values(wanted), func(a, b replica.Peer) int { return order(a) - order(b) }) {
+		i := index(p)
+		if i < 0 {
+			if res := space.objection(ctx, shard, p); res != nil {
+				blocked = cmp.Or(blocked, res)
+				continue
 			}
+		} else if p.Voter = p.Voter || peers[i].Voter; p == peers[i] { // removeMembers takes votes
+			continue
 		}
-		if p.Voter && !votes {
-			promote = append(promote, p)
-		}
-	}
-	for _, p := range promote {
 		switch err := shard.AddPeer(ctx, p); {
-		case errors.Is(err, replica.ErrNotCaughtUp):
-			return copying(shard, p), nil
-		case err != nil:
+		case err == nil:
+		case !errors.Is(err, replica.ErrNotCaughtUp):
 			return nil, err
+		case shard.Answers(p.ID):
+			return copying(shard, p), nil
+		default:
+			blocked = cmp.Or(blocked, silent(p))
 		}
 	}
-	return nil, nil //nolint:nilnil // nothing is left to wait for
+	return blocked, nil
 }
 
 func copying(shard *replica.Shard, to replica.Peer) *rpc.StepResult {
 	if !shard.Answers(to.ID) {
-		return &rpc.StepResult{Waiting: to.ID + " does not answer: start it, or remove it with barrage core remove", Blocked: true}
+		return silent(to)
 	}
 	return &rpc.StepResult{Waiting: "copying to " + to.ID}
+}
+
+func silent(p replica.Peer) *rpc.StepResult {
+	return &rpc.StepResult{Waiting: p.ID + " does not answer: start it, or remove it with barrage core remove", Blocked: true}
 }
 
 // removeMembers takes the vote or the membership from those that are not to have it.

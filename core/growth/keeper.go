@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -19,6 +20,7 @@ type Keeper struct {
 	// Set by NewKeeper, never changed.
 	node    *replica.Node
 	shards  *shards.Set
+	space   *spaceCheck
 	catchUp func(context.Context) error
 	log     *slog.Logger
 	scrubs  chan struct{} // capacity 1: the coordinator has asked for a scrub
@@ -32,8 +34,8 @@ type Keeper struct {
 }
 
 // NewKeeper returns a keeper. catchUp waits until this node has all that control has committed.
-func NewKeeper(node *replica.Node, set *shards.Set, catchUp func(context.Context) error, log *slog.Logger) *Keeper {
-	return &Keeper{node: node, shards: set, catchUp: catchUp, log: log, scrubs: make(chan struct{}, 1), changes: 1}
+func NewKeeper(node *replica.Node, set *shards.Set, pool *peers.Pool, catchUp func(context.Context) error, log *slog.Logger) *Keeper {
+	return &Keeper{node: node, shards: set, space: newSpaceCheck(pool), catchUp: catchUp, log: log, scrubs: make(chan struct{}, 1), changes: 1}
 }
 
 // Run follows the layout until ctx ends.

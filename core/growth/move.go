@@ -135,7 +135,7 @@ func (c *Coordinator) spreadControl(ctx context.Context, state *rpc.ControlState
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	shard := c.shards.Control()
-	res, err := move(ctx, shard, state, layout.Control(state, votersOf(shard)))
+	res, err := move(ctx, shard, state, layout.Control(state, votersOf(shard)), newSpaceCheck(c.pool))
 	if err == nil && res.GetWaiting() != "" {
 		err = errors.New(res.GetWaiting())
 	}

@@ -119,6 +119,14 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 	}
 	generation, first := p.GetGeneration(), p.GetFirst()
 	done := func(i int, effects any, err error) { l.applied(key, generation, first, n, i, effects, err) }
+	if shard.NearlyFull() {
+		stripped, found := stripContent(p.GetCommands())
+		if found && !shard.Allows(rpc.LevelDiskFull) {
+			done(0, nil, replica.ErrDiskFull)
+			return nil
+		}
+		p.Commands = stripped
+	}
 	if len(p.GetTraces()) > 0 {
 		l.router.cfg.SubmitTraced(shard, edge, p, done)
 		return nil

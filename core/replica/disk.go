@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diskGuard limits the effects of a full disk. First, proposals are refused. If the disk gets even fuller, this node
-// stops voting: a leader that cannot write would otherwise be elected again and again.
+// diskGuard limits the effects of a full disk. First, new content is rejected, and other voters lead if they can. If
+// the disk gets even fuller, this node stops voting: a leader that cannot write would be elected again and again.
 type diskGuard struct {
 	node        *Node
 	opened      os.FileInfo // the data directory; nil if os.Stat failed
@@ -37,11 +37,42 @@ func newDiskGuard(n *Node) *diskGuard {
 
 func (d *diskGuard) refusing() bool { return d.refuse.Load() }
 
+// NearlyFull reports whether this node's disk has no space for new content. Submit accepts everything until the node
+// stops voting, because expiry and the remedies need entries too. So its callers must leave new content out.
+func (s *Shard) NearlyFull() bool { return s.node.disk.refusing() }
+
+// SpareBytes returns how much can be written before the disk is nearly full.
+func (n *Node) SpareBytes() uint64 {
+	free, total := n.Disk()
+	return free - min(free, n.cfg.Disk.reserve(total))
+}
+
+// reserve returns the free bytes below which a disk is nearly full.
+func (l DiskLimits) reserve(total uint64) uint64 {
+	return min(uint64(l.RefuseFraction*float64(total)), l.RefuseBytes)
+}
+
+// floor returns the free bytes below which a node stops voting.
+func (l DiskLimits) floor(total uint64) uint64 {
+	return min(uint64(l.StopFraction*float64(total)), l.StopBytes)
+}
+
 // lacks returns how many bytes must be freed before size bytes can be written without reaching the first limit.
 func (d *diskGuard) lacks(size uint64) uint64 {
-	l := d.node.cfg.Disk
-	need := size + min(uint64(l.RefuseFraction*float64(d.total.Load())), l.RefuseBytes)
+	need := size + d.node.cfg.Disk.reserve(d.total.Load())
 	return need - min(need, d.free.Load())
+}
+
+// admitsCopy reports whether the next part of a shard's copy may be written. It measures anew, because a copy can fill
+// the disk between two checks. A replica that only catches up may use half of the reserve, since its old state goes
+// afterwards. s is nil for a new shard.
+func (d *diskGuard) admitsCopy(s *Shard) bool {
+	free, total, err := d.statfs()
+	limit := d.node.cfg.Disk.reserve(total)
+	if s != nil && s.AppliedIndex() > 0 {
+		limit = (limit + d.node.cfg.Disk.floor(total)) / 2
+	}
+	return err != nil || free >= limit // measure reports the error
 }
 
 func (d *diskGuard) layBallast() error {
@@ -53,7 +84,7 @@ func (d *diskGuard) layBallast() error {
 }
 
 func (d *diskGuard) statfs() (free, total uint64, err error) {
-	if ask := d.node.cfg.hooks.statfs; ask != nil {
+	if ask := d.node.cfg.Disk.Measure; ask != nil {
 		free, total = ask()
 		return free, total, nil
 	}
@@ -75,22 +106,18 @@ func (d *diskGuard) measure() (stop bool) {
 	d.total.Store(total)
 	d.node.metrics.diskFree.Set(float64(free))
 	d.node.metrics.diskTotal.Set(float64(total))
-	l := d.node.cfg.Disk
-	below := func(fraction float64, bytes uint64) bool {
-		return float64(free) < fraction*float64(total) && free < bytes
-	}
-	refuse := below(l.RefuseFraction, l.RefuseBytes)
+	refuse := free < d.node.cfg.Disk.reserve(total)
 	if refuse != d.refuse.Load() {
 		if refuse {
-			// The file may not exist. It is removed before the first proposal is refused.
+			// The file may not exist. It is removed before the first message is rejected.
 			_ = os.Remove(filepath.Join(d.node.cfg.Dir, ballastFile))
-			d.node.log.Error("disk nearly full: refusing proposals", "free", free, "total", total)
+			d.node.log.Error("disk nearly full: rejecting new messages", "free", free, "total", total)
 		} else {
-			d.node.log.Info("the disk has free space again: accepting proposals", "free", free, "total", total)
+			d.node.log.Info("the disk has free space again: accepting messages", "free", free, "total", total)
 		}
 		d.refuse.Store(refuse)
 	}
-	return below(l.StopFraction, l.StopBytes)
+	return free < d.node.cfg.Disk.floor(total)
 }
 
 // check is called by Node.watch.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"path/filepath"
 	"testing"
 
@@ -32,11 +31,10 @@ func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 		// The node measures only once a second, and a tmpfs can fill up faster. That the node measures by itself
 		// is shown by TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater.
 		m.disk.measure()
-		a := submit(m, 1, body)
-		if errors.Is(a.err, ErrDiskFull) {
+		if m.Shard(1).NearlyFull() {
 			break
 		}
-		if a.err != nil {
+		if a := submit(m, 1, body); a.err != nil {
 			t.Fatalf("after %d acknowledged sections: %v", acked, a.err)
 		}
 		acked++
@@ -46,6 +44,11 @@ func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 		t.Fatalf("the disk was full before proposals were refused: %v", err)
 	default:
 	}
+	before, _ := m.Disk()
+	if err := m.reclaim(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the log's space to be freed", func() bool { free, _ := m.Disk(); return free > before+32<<20 })
 	c.stop("a")
 	m = c.must(c.restart(m, func(cfg *Config) { cfg.Disk = DiskLimits{RefuseFraction: 0.01} }))
 	c.leader(1)

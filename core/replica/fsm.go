@@ -285,7 +285,7 @@ func (s *Shard) loadAside(src io.Reader, generation uint32) error {
 		if w.err != nil || b.Len() < maxBatchBytes {
 			return w.err
 		}
-		if s.node.disk.refusing() {
+		if !s.node.disk.admitsCopy(s) {
 			return fmt.Errorf("load snapshot: %w", ErrDiskFull)
 		}
 		if err := b.Commit(pebble.NoSync); err != nil {

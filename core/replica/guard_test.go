@@ -257,7 +257,7 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 	var full atomic.Pointer[string]
 	c := three(t, func(cfg *Config) {
 		cfg.Disk.Ballast = 1 << 20
-		cfg.hooks.statfs = func() (uint64, uint64) {
+		cfg.Disk.Measure = func() (uint64, uint64) {
 			if f := full.Load(); f != nil && *f == cfg.Node {
 				return free.Load(), 100 << 30
 			}
@@ -271,15 +271,15 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 	}
 	free.Store(3 << 30)
 	full.Store(&old.cfg.Node)
-	eventually(t, "proposals refused", func() bool { return errors.Is(submit(old, 1, "x").err, ErrDiskFull) })
+	eventually(t, "a node with space to lead", func() bool { return old.Shard(1).NearlyFull() && c.leader(1) != old })
 	if _, err := os.Stat(ballast); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("the ballast is still there: %v", err)
 	}
 	if st := old.Shard(1).Status().State; st == "stopped" {
-		t.Fatal("the node stopped voting when it refused proposals")
+		t.Fatal("the node stopped voting above the floor")
 	}
 	free.Store(50 << 30)
-	eventually(t, "proposals accepted again", func() bool { return !errors.Is(submit(old, 1, "x").err, ErrDiskFull) })
+	eventually(t, "space again", func() bool { return !old.Shard(1).NearlyFull() })
 
 	free.Store(100 << 20)
 	eventually(t, "the node to stop voting", func() bool { return old.Shard(1).Status().State == "stopped" })

@@ -166,7 +166,7 @@ func (s *Shard) tick() {
 	}
 	due := s.due.Load()
 	silent, idle := s.proposer.idle()
-	stale := silent > s.node.cfg.SilentFor && !s.node.disk.refusing()
+	stale := silent > s.node.cfg.SilentFor
 	if s.codec.Tick != nil && idle && (stale || due != 0 && due <= s.clock.now()) {
 		s.Submit(s.codec.Tick(), func(int, any, error) {})
 	}

@@ -92,6 +92,8 @@ const (
 	snapshotChunk = 256 << 10
 	// maxSnapshotChunk is the largest chunk that is accepted, in bytes.
 	maxSnapshotChunk = 64 << 20
+	// storeFlushDelay is how long a deletion may stay in memory. Its space is freed only after it is written.
+	storeFlushDelay = 2 * time.Minute
 	// spaceCheckEvery is the number of received bytes between two checks of the free disk space.
 	spaceCheckEvery = 4 << 20
 

@@ -128,7 +128,9 @@ func (s *Shard) transferTarget(ctx context.Context, id string) (Peer, error) {
 	if !slices.ContainsFunc(s.Peers(), named) {
 		return Peer{}, errors.New("the shard has no such voter")
 	}
-	return s.awaitCaughtUp(ctx, func(p Peer, f follower) bool { return named(p) && !f.unfit })
+	// If all disks are nearly full, no voter is fit. A shutdown or a removal must still be able to hand over.
+	anyone := s.NearlyFull() && !s.hasFitVoter()
+	return s.awaitCaughtUp(ctx, func(p Peer, f follower) bool { return named(p) && (anyone || !f.unfit) })
 }
 
 // Barrier waits until all earlier entries are committed. Leader only.

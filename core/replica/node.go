@@ -83,6 +83,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 	n.run(n.watch)
 	n.run(n.keepClocks)
 	n.run(n.scrubDaily)
+	n.run(n.reclaimWhenFull)
 	return n, nil
 }
 

@@ -52,7 +52,7 @@ func (s *Shard) reportProblem(now time.Time) {
 	}
 	for reason, holds := range map[string]bool{
 		"stopped": errors.Is(problem, ErrStopped), "no_leader": errors.Is(problem, ErrNoLeader), "slow_disk": s.slowDisk(now),
-		"behind": s.behind(now), "no_vote": s.abstention.isSet(), "differs": s.differs.isSet() || s.Disputed(),
+		"behind": s.behind(now), "no_vote": s.abstention.isSet(), "differs": s.differs.isSet() || s.Disputed(), "disk_full": s.NearlyFull(),
 	} {
 		value := 0.0
 		if holds {

@@ -130,7 +130,7 @@ func (p *proposer) submit(sec section) error {
 	if len(sec.bytes) > MaxSection {
 		return ErrTooLarge
 	}
-	if p.shard.node.disk.refusing() {
+	if p.shard.node.disk.stopped.Load() {
 		return ErrDiskFull
 	}
 	p.mu.Lock()

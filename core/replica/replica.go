@@ -142,7 +142,9 @@ type Config struct {
 // DiskLimits define when a disk is too full. A limit is reached when the free space is below both the fraction and
 // the number of bytes.
 type DiskLimits struct {
-	RefuseFraction float64 // proposals are refused below this; default 0.10
+	Measure func() (free, total uint64) // nil: the file system is asked
+
+	RefuseFraction float64 // the disk is nearly full below this; default 0.10
 	RefuseBytes    uint64  // default 4 GiB
 	StopFraction   float64 // the node stops voting and leading below this; default 0.03
 	StopBytes      uint64  // default 512 MiB
@@ -151,13 +153,12 @@ type DiskLimits struct {
 
 // hooks inject faults for tests. Nil functions are not called.
 type hooks struct {
-	store   func() error                // called before the log is written
-	failAt  func(step string) error     // called at each step of installing a snapshot
-	term    func(uint64)                // called before a term is stored
-	statfs  func() (free, total uint64) // replaces the call to the file system
-	request int64                       // replaces maxRequest
-	stall   time.Duration               // replaces maxStall
-	commit  time.Duration               // replaces commitTimeout in Raft
+	store   func() error            // called before the log is written
+	failAt  func(step string) error // called at each step of installing a snapshot
+	term    func(uint64)            // called before a term is stored
+	request int64                   // replaces maxRequest
+	stall   time.Duration           // replaces maxStall
+	commit  time.Duration           // replaces commitTimeout in Raft
 }
 
 func (h *hooks) requestStall() time.Duration { return cmp.Or(h.stall, maxStall) }

@@ -49,7 +49,7 @@ func (n *Node) compact(ctx context.Context, r keyRange) error {
 	}
 	from := r.lo
 	for _, to := range append(ends, r.hi) {
-		if n.disk.refusing() {
+		if n.disk.stopped.Load() {
 			return ErrDiskFull
 		}
 		if err := n.store.db.Compact(ctx, from, to, false); err != nil {

@@ -48,11 +48,12 @@ func (s *Shard) slowDisk(now time.Time) bool {
 
 // unfitToLead is stricter than slowDisk, so that nodes whose disks are about equally slow keep their leader.
 func (s *Shard) unfitToLead(now time.Time) bool {
-	return s.node.writes.slow(s.logs.hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet() || s.misaddressed.Load()
+	return s.node.writes.slow(s.logs.hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet() || s.misaddressed.Load() ||
+		s.NearlyFull()
 }
 
-// leaveIfUseless hands the leadership over if this node's disk is slow, its state differs, or its address is in doubt.
-// Every commit waits for the leader's disk, and the leader's state decides what is acknowledged.
+// leaveIfUseless hands the leadership over if this node's disk is slow or nearly full, its state differs, or its address
+// is in doubt. Every commit waits for the leader's disk, and the leader's state decides what is acknowledged.
 func (s *Shard) leaveIfUseless(now time.Time) {
 	if now.Before(s.nextHandOver) {
 		return
@@ -71,7 +72,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
 			}
 		})
-	case s.differs.isSet(), s.checkAddress():
+	case s.differs.isSet(), s.checkAddress(), s.NearlyFull() && s.hasFitVoter():
 		s.run(func(ctx context.Context) {
 			if err := s.Transfer(ctx, ""); err != nil {
 				s.log.Warn("this replica should not lead, but the leadership could not be transferred", "shard", s.id, "error", err)
@@ -81,6 +82,13 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 		return
 	}
 	s.nextHandOver = now.Add(3 * s.node.unit())
+}
+
+// hasFitVoter reports whether another voter responds to this leader and is fit to lead.
+func (s *Shard) hasFitVoter() bool {
+	return slices.ContainsFunc(s.Peers(), func(p Peer) bool {
+		return p.Voter && p.ID != s.node.cfg.Node && s.Answers(p.ID) && !s.followers.get(s.raft.CurrentTerm(), p.ID).unfit
+	})
 }
 
 // checkAddress reports whether the other members have not accepted the address that this node advertises. Such a node

@@ -223,7 +223,7 @@ func (k *sink) Write(p []byte) (int, error) {
 	}
 	if k.meta.Size-k.checked >= spaceCheckEvery {
 		k.checked = k.meta.Size
-		if k.s.shard.node.disk.refusing() {
+		if !k.s.shard.node.disk.admitsCopy(k.s.shard) {
 			return 0, fmt.Errorf("receive snapshot: %w", ErrDiskFull)
 		}
 	}

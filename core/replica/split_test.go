@@ -299,7 +299,7 @@ func TestASplitNeedsFreeSpace(t *testing.T) {
 	free.Store(1 << 30)
 	c, m := one(t, func(cfg *Config) {
 		withRooms(cfg)
-		cfg.hooks.statfs = func() (uint64, uint64) { return free.Load(), 1 << 30 }
+		cfg.Disk.Measure = func() (uint64, uint64) { return free.Load(), 1 << 30 }
 	})
 	c.snapshot(filled(c).nodes["a"])
 	free.Store(1<<30/10 + 1000)

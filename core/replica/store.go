@@ -69,6 +69,7 @@ func openStore(cfg Config, log *slog.Logger, fatal func(error)) (*store, error) 
 		MemTableStopWritesThreshold: storeMemStopAll,
 		L0CompactionThreshold:       storeL0Compact,
 		L0StopWritesThreshold:       storeL0Stop,
+		FlushDelayDeleteRange:       storeFlushDelay,
 		MaxOpenFiles:                storeOpenFiles,
 		FormatMajorVersion:          storeFormat,
 		Logger:                      pebbleLog{log, fatal},

@@ -22,8 +22,13 @@ func (s *Shard) wakeReleased() {
 	if !slices.ContainsFunc(s.table.policies, func(p *rpc.Policy) bool { return p.Keep == rpc.KeepRetention }) {
 		return
 	}
+	s.wake(func(r *room) bool { return r.kept && s.table.match(r.name).Keep == rpc.KeepRetention })
+}
+
+// wake makes some rooms due, so that they adopt their policies.
+func (s *Shard) wake(which func(*room) bool) {
 	s.order.after("", func(r *room) bool {
-		if r.kept && s.table.match(r.name).Keep == rpc.KeepRetention {
+		if which(r) {
 			s.timers.set(r, s.time)
 			s.deferred.of(r)
 		}

@@ -18,7 +18,7 @@ const (
 	MaxWindowBytes = 1 << 30
 	// What MaxWindowBytes counts for each message and for each block, with the unused parts of queues and tables.
 	keyMemory, blockMemory = 72, 64
-	// roomsWait is when a client should retry if the shard has no space for a new room or key, in ms.
+	// roomsWait is when a client should retry if the shard has no space for a new room, key or message, in ms.
 	roomsWait = 1000
 	// bodyOverhead is the size that a body may have in addition to text and data: the fields sender, name and kind,
 	// and the tags and lengths of all five fields. A comment may have protocol.MaxDanmaku more.
@@ -35,11 +35,14 @@ func (s *Shard) validPublish(p *rpc.PublishView) bool {
 	if p.Verdict == rpc.VerdictRefused && s.Level() < rpc.LevelLookUp || p.Service && s.Level() < rpc.LevelSlowMode {
 		return false
 	}
+	if p.Verdict == rpc.VerdictNoSpace && s.Level() < rpc.LevelDiskFull {
+		return false
+	}
 	if (len(p.Facts) > 0 || p.Settings != 0 || p.Reserved) && s.Level() < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
 		return false
 	}
 	return validName(p.Room, protocol.MaxRoomName) && validName(p.User, protocol.MaxUser) && validName(p.Key, protocol.MaxKey) &&
-		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictRefused && protocol.PlainBody(p.Body)
+		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictNoSpace && protocol.PlainBody(p.Body)
 }
 
 func validName[T string | []byte](name T, limit int) bool {
@@ -122,6 +125,11 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 	}
 	if l.holds(p.Room) {
 		res.Code = uint32(protocol.OutOfOrder)
+		return
+	}
+	if p.Verdict == rpc.VerdictNoSpace {
+		res.Code, res.RetryAfterMs = uint32(protocol.DiskFull), roomsWait
+		s.hold(l, string(p.Room))
 		return
 	}
 	pause := s.pauseFor(p, policy, mod)

@@ -248,7 +248,11 @@ func (s *Shard) laneCommand(l *lane, c command, res *rpc.Result) {
 // leaderCommand applies a command of the shard's leader.
 func (s *Shard) leaderCommand(c command, res *rpc.Result) {
 	switch c.op {
-	case opTick, opTerm: // ApplyDeferred has already moved the time and renewed the leases
+	case opTerm: // ApplyDeferred has already moved the time and renewed the leases
+	case opTick:
+		if tick := (&rpc.Tick{}); s.Level() >= rpc.LevelDiskFull && proto.Unmarshal(c.body, tick) == nil && tick.Reclaim {
+			s.wake(func(r *room) bool { return r.fingerprint != s.table.match(r.name).fingerprint })
+		}
 	case opRaiseLevel:
 		s.raiseLevel(c.body, res)
 	case opModerate:

@@ -1838,6 +1838,7 @@ func (x *Release) GetRooms() []string {
 // rooms.
 type Tick struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reclaim       bool                   `protobuf:"varint,55,opt,name=reclaim,proto3" json:"reclaim,omitempty"` // idle rooms adopt the newest policies now, and not at their next activity. From level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1870,6 +1871,13 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
 	return file_protocol_rpc_command_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Tick) GetReclaim() bool {
+	if x != nil {
+		return x.Reclaim
+	}
+	return false
 }
 
 // Term is a new leader's first command: every lease is renewed once, so that an
@@ -3177,8 +3185,9 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"\x1f\n" +
 	"\aRelease\x12\x14\n" +
-	"\x05rooms\x18\x01 \x03(\tR\x05rooms\"\x06\n" +
-	"\x04Tick\"\x1a\n" +
+	"\x05rooms\x18\x01 \x03(\tR\x05rooms\" \n" +
+	"\x04Tick\x12\x18\n" +
+	"\areclaim\x187 \x01(\bR\areclaim\"\x1a\n" +
 	"\x04Term\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\"\"\n" +
 	"\n" +

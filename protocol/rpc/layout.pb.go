@@ -1113,13 +1113,13 @@ func (x *RecoveryStep) GetStep() isRecoveryStep_Step {
 	return nil
 }
 
-func (x *RecoveryStep) GetReserve() bool {
+func (x *RecoveryStep) GetReserve() uint32 {
 	if x != nil {
 		if x, ok := x.Step.(*RecoveryStep_Reserve); ok {
 			return x.Reserve
 		}
 	}
-	return false
+	return 0
 }
 
 func (x *RecoveryStep) GetAbort() uint32 {
@@ -1159,7 +1159,7 @@ type isRecoveryStep_Step interface {
 }
 
 type RecoveryStep_Reserve struct {
-	Reserve bool `protobuf:"varint,1,opt,name=reserve,proto3,oneof"` // a number for the new shard, which the result has as its version
+	Reserve uint32 `protobuf:"varint,1,opt,name=reserve,proto3,oneof"` // the next free number, for the new shard
 }
 
 type RecoveryStep_Abort struct {
@@ -1476,7 +1476,7 @@ const file_protocol_rpc_layout_proto_rawDesc = "" +
 	" \x01(\tH\x00R\bconfinedB\x06\n" +
 	"\x04step\"\xa5\x01\n" +
 	"\fRecoveryStep\x12\x1a\n" +
-	"\areserve\x18\x01 \x01(\bH\x00R\areserve\x12\x16\n" +
+	"\areserve\x18\x01 \x01(\rH\x00R\areserve\x12\x16\n" +
 	"\x05abort\x18\x02 \x01(\rH\x00R\x05abort\x12-\n" +
 	"\x06commit\x18\x03 \x01(\v2\x13.barrage.rpc.v1.CutH\x00R\x06commit\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x12\x16\n" +
