@@ -144,7 +144,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	}
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
-		Region: cfg.Region, Client: client,
+		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client,
 	}, log, status.Registry())
 	if err != nil {
 		return nil, err

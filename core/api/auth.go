@@ -98,6 +98,9 @@ var allowed = map[string][]pki.Role{
 	rpc.Backups_Take_FullMethodName:    {pki.Operator, pki.Backup},
 	rpc.Backups_Confirm_FullMethodName: {pki.Operator, pki.Backup},
 
+	rpc.Recovery_Plan_FullMethodName:    {pki.Operator, pki.Federation},
+	rpc.Recovery_Recover_FullMethodName: {pki.Operator, pki.Federation, pki.Core},
+
 	rpc.Events_Follow_FullMethodName: {pki.Federation},
 	rpc.Events_Replay_FullMethodName: {pki.Federation},
 

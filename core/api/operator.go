@@ -34,7 +34,7 @@ func (s *Server) status() *rpc.NodeStatus {
 	for _, shard := range s.shards.All() {
 		st := shard.Status()
 		if shard.ID() != shards.ControlID {
-			shards.ViewRooms(shard, func(rooms *room.Shard) { st.Rooms = uint64(rooms.Len()) })
+			shards.ViewRooms(shard, func(rooms *room.Shard) { st.Rooms, st.AppliedMs = uint64(rooms.Len()), rooms.Day() })
 		}
 		out.Shards = append(out.Shards, st)
 	}

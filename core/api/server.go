@@ -29,6 +29,7 @@ import (
 	"github.com/barrage-im/barrage/core/networks"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/port"
+	"github.com/barrage-im/barrage/core/recovery"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -162,6 +163,9 @@ func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.shards.Open(node)
 	s.startGrowth()
+	rpc.RegisterRecoveryServer(s.port, &recovery.Server{
+		Life: s.ctx, Node: node, Shards: s.shards, Peers: s.peers, Control: s.control, Log: s.log, CatchUp: s.catchUpWithControl, Statuses: s.askAll,
+	})
 	empty := s.shards.Control().LastIndex() == 0
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })

@@ -100,6 +100,7 @@ barrage core restore --from backups/ --dry-run
 barrage core restore --from backups/,old/c2 --data data/c1 --node c1`,
 				Action: cli.Do(nil, restoreData),
 			},
+			recoverCommand(),
 			{
 				Name: "set-aside", Summary: "Empty a stopped node's data directory without deleting anything",
 				About:    "Moves the data into a folder within the directory. That folder can be a source of a restore.",

@@ -214,6 +214,8 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return c.pauseLayout(cmd.Actor, op.PauseLayout.GetPaused())
 	case *rpc.ControlCommand_LayoutStep:
 		return c.layoutStep(op.LayoutStep)
+	case *rpc.ControlCommand_RecoveryStep:
+		return recoveries{c}.step(cmd.Actor, op.RecoveryStep)
 	case *rpc.ControlCommand_PutDrill:
 		return c.putDrill(cmd.Actor, op.PutDrill.GetDrill())
 	case *rpc.ControlCommand_PutWebhook:

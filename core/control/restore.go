@@ -113,7 +113,7 @@ func (c *Control) renewLayout(r Renewal) error {
 		}
 	}
 	c.changeWish(func(l *rpc.Layout) {
-		l.Planned = nil
+		l.Planned, l.Recovering = nil, 0
 		for i, old := range l.Replicas {
 			l.Replicas[i] = &rpc.Replicas{Shard: old.Shard, Revision: l.Revision, Voters: []string{r.Node}, Settled: true}
 		}

@@ -96,7 +96,7 @@ func (k *Keeper) unwanted(state *rpc.ControlState) (ids []uint32) {
 		return nil
 	}
 	for _, shard := range k.node.Shards() {
-		if r := rpc.ReplicasOf(state, shard.ID()); r != nil && !r.Holds(self) {
+		if r := rpc.ReplicasOf(state, shard.ID()); r != nil && !r.Holds(self) || rpc.Obsolete(state, shard.ID()) {
 			ids = append(ids, shard.ID())
 		}
 	}
@@ -126,7 +126,7 @@ func (k *Keeper) deleteUnwanted(ctx context.Context, state *rpc.ControlState) (e
 		k.mu.Lock()
 		k.changes++
 		k.mu.Unlock()
-		k.log.Info("deleted a replica that has moved to other nodes", "shard", id)
+		k.log.Info("deleted a replica that has moved to other nodes or was replaced", "shard", id)
 	}
 	return nil
 }

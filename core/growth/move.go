@@ -91,6 +91,9 @@ type mover struct {
 // move does the next step. It also repairs a group that was changed otherwise, as by a removal that has failed.
 func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 	l, r := state.GetLayout(), rpc.ReplicasOf(state, m.shard)
+	if r == nil { // a recovery has replaced it
+		return nil
+	}
 	if due := !r.GetSettled() || time.Since(m.checked) >= checkEvery; due && !l.GetPaused() && l.GetPlanned().GetCut().GetFrom() != m.shard {
 		res, err := askLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
 			return p.MoveReplicas(ctx, r)

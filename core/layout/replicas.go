@@ -59,7 +59,7 @@ func Check(state *rpc.ControlState, p *rpc.Placement) error {
 func votersByRegion(state *rpc.ControlState, p *rpc.Placement) string {
 	count := map[string]int{}
 	for _, n := range state.GetNodes() {
-		if n.GetVoter() && mayStore(p, n) {
+		if n.GetVoter() && MayStore(p, n) {
 			count[n.GetRegion()]++
 		}
 	}
@@ -70,7 +70,8 @@ func votersByRegion(state *rpc.ControlState, p *rpc.Placement) string {
 	return cmp.Or(strings.Join(parts, ", "), "none")
 }
 
-func mayStore(p *rpc.Placement, n *rpc.Node) bool {
+// MayStore reports whether a placement allows a node to have its shards.
+func MayStore(p *rpc.Placement, n *rpc.Node) bool {
 	return !n.GetRemoved() && (len(p.GetRegions()) == 0 || slices.Contains(p.GetRegions(), n.GetRegion()))
 }
 
@@ -137,7 +138,7 @@ func (c *Chooser) choose(p *rpc.Placement, now *rpc.Replicas) *rpc.Replicas {
 // ranked returns the nodes that may have the shard, the best one first.
 func (c *Chooser) ranked(p *rpc.Placement, now *rpc.Replicas) []*rpc.Node {
 	nodes := slices.DeleteFunc(slices.Clone(c.state.GetNodes()), func(n *rpc.Node) bool {
-		return !mayStore(p, n) || slices.Contains(now.GetDeleting(), n.GetId())
+		return !MayStore(p, n) || slices.Contains(now.GetDeleting(), n.GetId())
 	})
 	rank := func(n *rpc.Node) []int {
 		id := n.GetId()

@@ -20,6 +20,11 @@ const (
 	childDistance = 1 << 41
 )
 
+func firstPosition() position {
+	index := minStart + rand.Uint64N(maxStart-minStart)
+	return position{index: index, term: 1, restored: index}
+}
+
 // bootstrap makes peers the members of a shard that has none. The shard gets an empty state at a random index, as if
 // it had installed a snapshot. Nodes that join later receive this state as a snapshot. If the process crashes in
 // between, the shard still has no members, and bootstrap runs again.
@@ -33,8 +38,7 @@ func (s *Shard) bootstrap(peers []Peer) error {
 		return err
 	}
 	if at.index == 0 {
-		at = position{index: minStart + rand.Uint64N(maxStart-minStart), term: 1}
-		at.restored = at.index
+		at = firstPosition()
 		if err := s.node.store.switchTo(s.id, at); err != nil {
 			return err
 		}

@@ -81,6 +81,19 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 	return out
 }
 
+// An applyError stops a replica at an entry. The other replicas will probably stop there too.
+type applyError struct {
+	shard uint32
+	index uint64
+	err   error
+}
+
+func (e *applyError) Error() string {
+	return fmt.Sprintf("shard %d cannot apply entry %d: %v; keep the data directory, and if the entry is of a newer version, upgrade this node", e.shard, e.index, e.err)
+}
+
+func (e *applyError) Unwrap() error { return e.err }
+
 func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err error) {
 	if s.broken != nil {
 		return nil, s.broken
@@ -111,7 +124,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			lastCut := s.lastCut()
 			effects, err := s.apply(l.Index, l.Data)
 			if err != nil {
-				return nil, fmt.Errorf("shard %d cannot apply entry %d: %w; if the entry is of a newer version, upgrade this node; otherwise move its data directory away and start it again, so that it joins under a new id", s.id, l.Index, err)
+				return nil, &applyError{s.id, l.Index, err}
 			}
 			if err := s.splitIfCut(lastCut, &pos); err != nil {
 				return nil, err

@@ -171,6 +171,9 @@ func (n *Node) Close() error {
 
 // fatal stores and reports the first fatal error. Config.Fatal then ends the process.
 func (n *Node) fatal(err error) {
+	if n.cfg.salvage && errors.Is(err, ErrCorrupt) {
+		return // the read fails too, and other shards may be intact
+	}
 	n.mu.Lock()
 	first := n.why == nil
 	if first {

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -78,10 +79,21 @@ type Replayed struct {
 	Index, Term uint64
 	Address     string // of the node, in the newest list of members
 	Differs     bool   // a majority of the replicas had another state
+	Stopped     string // why the end of the log was not applied; empty: it was
 }
 
 // Replay applies all entries of a shard's log, even those that may not have reached a majority, and verifies the state.
+// It stops before an entry that cannot be applied, unless a newer version could apply it.
 func (o *Offline) Replay(id uint32) (*Replayed, error) {
+	r, err := o.replay(id, math.MaxUint64)
+	if bad, ok := errors.AsType[*applyError](err); ok && errors.Is(err, machine.ErrCorrupt) {
+		r, err = o.replay(id, bad.index-1) // again, because the machine has applied a part of that entry
+		r.Stopped = fmt.Sprintf("entry %d cannot be applied (%v)", bad.index, bad.err)
+	}
+	return r, err
+}
+
+func (o *Offline) replay(id uint32, upTo uint64) (*Replayed, error) {
 	r := &Replayed{}
 	return r, o.node.watched(func() error {
 		s, err := loadShard(o.node, id)
@@ -89,7 +101,7 @@ func (o *Offline) Replay(id uint32) (*Replayed, error) {
 			return err
 		}
 		if r.Address, err = s.lastAddress(); err == nil {
-			err = s.replay(math.MaxUint64)
+			err = s.replay(upTo)
 		}
 		if err == nil {
 			r.Reader, r.Index, r.Term, r.Differs = viewReader{s}.open(), s.position.index, s.position.term, s.differs.isSet()
@@ -103,28 +115,36 @@ func (o *Offline) Replay(id uint32) (*Replayed, error) {
 type Draft struct {
 	reader
 	*batch
-	of *Offline
+	node     *Node
+	hasSpace func() bool // nil: no running shard shares the disk
 
 	Index uint64 // at which the shard's log begins
 }
 
 // NewShard creates an empty shard.
 func (o *Offline) NewShard(id uint32) (*Draft, error) {
-	d := &Draft{of: o}
+	d := &Draft{}
 	return d, o.node.watched(func() error {
 		s, err := loadShard(o.node, id)
 		if err != nil {
 			return err
 		}
-		db, under := o.node.store.db, prefix(id, s.position.generation)
-		d.reader, d.batch, d.Index = reader{db, under}, &batch{b: db.NewBatch(), prefix: under}, s.position.index
+		*d = *o.node.newDraft(id, s.position)
 		return s.logs.Close()
 	})
 }
 
+func (n *Node) newDraft(id uint32, at position) *Draft {
+	db, under := n.store.db, prefix(id, at.generation)
+	return &Draft{reader: reader{db, under}, batch: &batch{b: db.NewBatch(), prefix: under}, node: n, Index: at.index}
+}
+
 // Commit makes the writes visible.
 func (d *Draft) Commit() error {
-	return d.of.node.watched(func() error {
+	if d.hasSpace != nil && !d.hasSpace() {
+		return fmt.Errorf("%w: free space on %s for a copy of the shard", ErrDiskFull, d.node.cfg.Node)
+	}
+	return d.node.watched(func() error {
 		defer d.b.Reset()
 		return errors.Join(d.err, d.b.Commit(pebble.NoSync))
 	})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -82,6 +83,9 @@ func openStore(cfg Config, log *slog.Logger, fatal func(error)) (*store, error) 
 			},
 			DiskSlow: func(i pebble.DiskSlowInfo) { log.Warn("slow disk", "path", i.Path, "duration", i.Duration) },
 		},
+	}
+	if cfg.salvage { // a compaction would fail at damage again and again
+		opts.DisableAutomaticCompactions, opts.DisableTableStats, opts.L0StopWritesThreshold = true, true, math.MaxInt32
 	}
 	// The top level is soon read and written again, so compression is not worth it. A level without its own setting
 	// inherits it from the level above.

@@ -55,7 +55,7 @@ func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.
 	p.warnOfDroppedDeletions()
 	for _, s := range sources {
 		for _, part := range s.Shards[1:] {
-			if !slices.Contains(p.ids, part.ID) {
+			if !slices.Contains(p.ids, rpc.Successor(p.control().state, part.ID)) {
 				p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s is not used, because the newest control data does not have it: add a source with newer control data", part.ID, s.Name))
 			}
 		}
@@ -154,6 +154,9 @@ func (p *Plan) add(c Choice, problems []string) {
 	}
 	if part := cmp.Or(c.history, c.settings); part.Differs {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s differed from the other replicas: prefer another source", c.ID, part.source.Name))
+	}
+	if part := cmp.Or(c.history, c.settings); part.Stopped != "" {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s ends early, because %s: that entry and all later ones are left out", c.ID, part.source.Name, part.Stopped))
 	}
 	p.Shards = append(p.Shards, c)
 }

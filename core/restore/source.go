@@ -47,6 +47,7 @@ type Part struct {
 	backup.Shard
 	Time    time.Time `json:"time"`               // of the backup, or of a directory's last entry
 	Problem string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
+	Stopped string    `json:"stopped,omitempty"`  // why it lacks the end of its log
 	Differs bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
 	LastCut uint64    `json:"last_cut,omitempty"` // that the shard had carried out
 	Counts
@@ -211,6 +212,7 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 		state, err := offline.Replay(id)
 		if err == nil {
 			p.read = func(visit visitor) error { return machine.All(state, visit) }
+			p.Stopped = state.Stopped
 			s.address, p.Index, p.Term, p.Differs = cmp.Or(s.address, state.Address), state.Index, state.Term, state.Differs
 			err = p.count(func(visit visitor) error { return p.each(ctx, visit) })
 		}

@@ -28,6 +28,8 @@ type Restore struct {
 	NewerSettings bool
 	// LastCut is the newest cut of the routes that has made the shard or taken names from it; nil: none.
 	LastCut *rpc.Cut
+	// Control is the state of the running cluster that the shard will join; nil if the whole cluster is restored.
+	Control *rpc.ControlState
 
 	// Tables are the shard's copies of control's tables. Finish sets them.
 	Tables *rpc.ControlState
@@ -125,7 +127,7 @@ func (x *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion)
 		return err
 	}
 	planDeletions := func() error { return x.planDeletions(deletions) }
-	for _, step := range []func() error{x.readTables, x.storeShifts, x.endLeases, planDeletions, x.retractLater} {
+	for _, step := range []func() error{x.readTables, x.storeShifts, x.adoptTables, x.endLeases, planDeletions, x.retractLater} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -157,6 +159,35 @@ func (x *Restore) readTables() error {
 		})
 	}
 	return errors.Join(read(keyPolicies, t.Policies), read(keyPatterns, t.Sanctions), read(keyWebhooks, t.Webhooks))
+}
+
+// adoptTables gives the shard the level and the tables of the running cluster. If that waited for its first leader, an
+// old retention could delete messages first, and banned users could publish.
+func (x *Restore) adoptTables() error {
+	now, old := x.Control, x.Tables
+	if now == nil {
+		return nil
+	}
+	for _, table := range []struct {
+		now, old uint64
+		command  *rpc.Command
+	}{
+		{uint64(now.GetLevel()), uint64(x.shard.Level()), &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: now.GetLevel()}}}},
+		{now.GetPolicies().GetVersion(), old.Policies.Version, &rpc.Command{Op: &rpc.Command_Policies{Policies: now.GetPolicies()}}},
+		{now.GetSanctions().GetVersion(), old.Sanctions.Version, &rpc.Command{Op: &rpc.Command_PatternSanctions{PatternSanctions: now.GetSanctions()}}},
+		{now.GetWebhooks().GetVersion(), old.Webhooks.Version, &rpc.Command{Op: &rpc.Command_Webhooks{Webhooks: now.GetWebhooks()}}},
+	} {
+		if table.old > table.now {
+			return errors.New("the source has newer settings than the cluster, which was restored from older data: use a backup from after that restore")
+		}
+		if table.old == table.now {
+			continue
+		}
+		if res, err := x.apply(0, table.command); err != nil || res.GetCode() != 0 {
+			return cmp.Or(err, fmt.Errorf("copy the cluster's settings: %s", protocol.Code(res.GetCode())))
+		}
+	}
+	return nil
 }
 
 func (x *Restore) storeShifts() error {

@@ -358,6 +358,9 @@ func (s *Shard) Due() int64 {
 // Time returns the shard's time, in Unix milliseconds.
 func (s *Shard) Time() int64 { return s.time }
 
+// Day returns the time of day of the last entry, in Unix milliseconds.
+func (s *Shard) Day() int64 { return s.day.Of(s.time) }
+
 // Len returns the number of rooms.
 func (s *Shard) Len() int { return len(s.rooms) }
 

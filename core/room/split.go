@@ -58,6 +58,8 @@ func (*Shard) Divide(cut *rpc.Cut, key, value []byte) (parent, child []byte, err
 		return nil, nil, err
 	}
 	switch rule := splitRules[key[0]]; {
+	case cut.GetRecovery(): // the parent ends
+		return nil, value, nil
 	case rule.stays:
 		return value, nil, nil
 	case rule.blanked:

@@ -41,10 +41,10 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 }
 
 // newCuts returns the cuts that state has in addition to old. ok is false if its routes do not continue those of old,
-// which happens when a cluster is restored from older data.
+// which happens when a cluster is restored from older data, or a shard is recovered.
 func newCuts(old, state *rpc.ControlState) (cuts []*rpc.Cut, ok bool) {
 	had, has := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
-	if len(has) < len(had) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) {
+	if len(has) < len(had) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) || slices.ContainsFunc(has[len(had):], (*rpc.Cut).GetRecovery) {
 		return nil, false
 	}
 	same := func(a, b *rpc.Cut) bool { return proto.Equal(a, b) }

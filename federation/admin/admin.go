@@ -44,6 +44,7 @@ type Cluster interface {
 type Options struct {
 	Cluster  Cluster
 	Core     rpc.OperatorClient
+	Recovery rpc.RecoveryClient
 	Verifier *access.Verifier
 	Webhooks *webhook.Service
 	Region   string // region of this process
@@ -57,6 +58,7 @@ type API struct {
 	// Set by New, never changed.
 	cluster  Cluster
 	core     rpc.OperatorClient
+	recovery shardRecovery
 	verifier *access.Verifier
 	webhooks *webhook.Service
 	region   string
@@ -77,7 +79,7 @@ type API struct {
 // New makes the API.
 func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, error) {
 	a := &API{
-		cluster: o.Cluster, core: o.Core, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, client: o.Client,
+		cluster: o.Cluster, core: o.Core, recovery: shardRecovery{o.Recovery}, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, client: o.Client,
 		log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_requests_total", Help: "Requests to the admin API, by operation and HTTP status.",

@@ -34,6 +34,7 @@ func (a *API) table() []route {
 		op(access.Viewer, "GET /v1/edges", "All edges that are attached to core.", a.listEdges),
 		op(access.Viewer, "GET /v1/shards", "All shards, with their leaders and voters.", a.listShards),
 		op(access.Operator, "POST /v1/shards/{shard}/transfer", "Transfer the leadership of a shard.", a.transfer),
+		strictOp(access.Admin, "POST /v1/shards/{shard}/recover", "Plan or carry out the replacement of a room shard that has lost its quorum. The work continues if the request times out.", a.recovery.recover),
 		op(access.Viewer, "GET /v1/placements", "All placements: where their rooms should be, where they are, and the progress of changes.", a.listPlacements),
 		op(access.Viewer, "GET /v1/placements/{placement}", "One placement.", a.showPlacement),
 		strictOp(access.Admin, "POST /v1/placements/{placement}", "Add a placement, which policies can then choose. By default it has three voters, and survives the loss of a region.", a.addPlacement),

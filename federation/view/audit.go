@@ -113,11 +113,12 @@ func shardsEver(state *rpc.ControlState, room string) []uint32 {
 	if !ok {
 		return nil
 	}
-	shards := []uint32{shard}
+	shards := []uint32{rpc.Successor(state, shard)} // a recovery takes the records along
 	for _, cut := range state.GetRoutes().GetCuts() {
 		if cut.GetFrom() == shard && cut.Moves(room) {
-			if shard = cut.GetTo(); !slices.Contains(shards, shard) {
-				shards = append(shards, shard)
+			shard = cut.GetTo()
+			if now := rpc.Successor(state, shard); !slices.Contains(shards, now) {
+				shards = append(shards, now)
 			}
 		}
 	}

@@ -130,7 +130,7 @@ func (s *Service) compare(ctx context.Context, state cluster.Status) {
 		}
 	}
 	for _, t := range s.running() {
-		if w := on[t.name]; w == nil || w.GetUrl() != t.url || t.life.Err() != nil {
+		if w := on[t.name]; w == nil || w.GetUrl() != t.url || t.life.Err() != nil || t.followsReplaced(state.State) {
 			s.remove(t)
 		}
 	}
@@ -150,6 +150,16 @@ func (s *Service) compare(ctx context.Context, state cluster.Status) {
 	}
 	s.attempts.keep(webhooks)
 	s.skips.keep(webhooks)
+}
+
+// followsReplaced reports whether a sender follows a shard that a recovery has replaced.
+func (t *target) followsReplaced(state *rpc.ControlState) bool {
+	for at := range t.senders {
+		if rpc.Successor(state, at.shard) != at.shard {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *Service) add(ctx context.Context, w *rpc.Webhook) *target {

@@ -13,9 +13,26 @@ const (
 	FromEmpty   = "empty"
 )
 
-// Err returns the reason why a recovery was rejected, or nil.
-func (p *RecoveryPlan) Err() error {
-	return (&ControlResult{Code: p.GetCode(), Message: p.GetMessage()}).Err()
+// A ShardRecovery is a RecoveryPlan as the command and the admin API show it.
+type ShardRecovery struct {
+	Shard     uint32   `json:"shard"`
+	Placement string   `json:"placement"`
+	Source    string   `json:"source"`
+	Node      string   `json:"node" doc:"gets the first replica of the new shard"`
+	Rooms     uint64   `json:"rooms" doc:"that the source has"`
+	Lost      []string `json:"lost"`
+	NewShard  uint32   `json:"new_shard,omitempty" doc:"missing in a plan"`
+}
+
+// DescribeRecovery converts a response, or returns the reason why the request was rejected.
+func DescribeRecovery(p *RecoveryPlan, err error) (*ShardRecovery, error) {
+	if err == nil {
+		err = (&ControlResult{Code: p.GetCode(), Message: p.GetMessage()}).Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &ShardRecovery{p.GetShard(), p.GetPlacement(), p.GetSource(), p.GetNode(), p.GetRooms(), p.GetLost(), p.GetNewShard()}, nil
 }
 
 // Recover sends a request, and then the chunks that data passes to its argument. data may be nil.
@@ -44,4 +61,11 @@ func Successor(state *ControlState, shard uint32) uint32 {
 		}
 	}
 	return shard
+}
+
+// Obsolete reports whether a shard's number was given out, but no route will ever lead to it again: a recovery has
+// replaced the shard, or was aborted.
+func Obsolete(state *ControlState, shard uint32) bool {
+	l := state.GetLayout()
+	return shard != 0 && shard <= l.GetLastShard() && ReplicasOf(state, shard) == nil && shard != l.GetRecovering() && shard != l.GetPlanned().GetCut().GetTo()
 }

@@ -40,7 +40,9 @@ func NewestShards(nodes []*NodeStatus) []*ShardStatus {
 // AllShards is NewestShards, and also has the shards of which no answering node has a replica with data. Those have no
 // leader, and the members that they are meant to have.
 func AllShards(state *ControlState, nodes []*NodeStatus) []*ShardStatus {
-	all := NewestShards(nodes)
+	all := slices.DeleteFunc(NewestShards(nodes), func(s *ShardStatus) bool {
+		return Obsolete(state, s.GetShard()) || s.GetShard() != 0 && s.GetShard() == state.GetLayout().GetRecovering()
+	})
 	for _, id := range RoomShards(state) {
 		i, found := slices.BinarySearchFunc(all, id, func(s *ShardStatus, id uint32) int { return cmp.Compare(s.GetShard(), id) })
 		r := ReplicasOf(state, id)

@@ -1,0 +1,136 @@
+package cmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"google.golang.org/grpc"
+
+	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/recovery"
+	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+)
+
+func recoverCommand() *cli.Command {
+	return &cli.Command{
+		Name: "recover", Args: "SHARD", Summary: "Replace a room shard that has lost its quorum",
+		About: `
+Says what will be lost, asks, and replaces the shard while the others serve. By default, the
+source is the newest replica that still runs, such as a learner. The rooms get a new shard
+number and new epochs. --timeout does not limit the copy. Follow the runbook lost-zone.`,
+		Examples: "barrage core recover 2 --dry-run\nbarrage core recover 2 --from backups/\nbarrage core recover 2 --empty",
+		Action:   cli.Do(func() recoverOptions { return recoverOptions{Options: operator.Defaults()} }, recoverShard),
+	}
+}
+
+type recoverOptions struct {
+	From  []string `yaml:"from" value:"SOURCE,SOURCE" help:"use backups or the data directories of stopped nodes, as restore does"`
+	Empty bool     `yaml:"empty" help:"give up all data of the shard"`
+
+	SourceOptions `yaml:",inline"`
+
+	DryRun bool `yaml:"dry_run" help:"only say what would be lost"`
+	Yes    bool `yaml:"yes" help:"do not ask"`
+
+	operator.Options `yaml:",inline"`
+}
+
+func (o *recoverOptions) Validate() error {
+	if o.Empty && len(o.From) > 0 {
+		return errors.New("use either --from or --empty")
+	}
+	return o.Options.Validate()
+}
+
+// recoverShard is "barrage core recover".
+func recoverShard(ctx context.Context, c *cli.Call, o *recoverOptions) error {
+	shard, err := strconv.ParseUint(c.Args[0], 10, 32)
+	if err != nil {
+		return ops.Usagef("shard %.40q: use a number from barrage core status", c.Args[0])
+	}
+	conn, err := o.Dial(c.Err)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	req := &rpc.RecoveryRequest{Shard: uint32(shard), Source: rpc.FromReplica}
+	if len(o.From) > 0 {
+		return inScratch("", func(scratch string) error { return rpc.Explain(o.fromBackup(ctx, c, conn, req, scratch), o.Server) })
+	}
+	if o.Empty {
+		req.Source = rpc.FromEmpty
+	}
+	return rpc.Explain(o.run(ctx, c, conn, req, nil), o.Server)
+}
+
+func (o *recoverOptions) fromBackup(ctx context.Context, c *cli.Call, conn *grpc.ClientConn, req *rpc.RecoveryRequest, scratch string) error {
+	short, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	st, err := rpc.NewOperatorClient(conn).ClusterStatus(short, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	if err := control.CheckRecovery(st.GetState(), req.Shard); err != nil {
+		return err
+	}
+	all, err := o.open(c, scratch)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = all.Close() }() // only copies were written to
+	for _, name := range o.From {
+		c.Progressf("checking %s", location.Public(name))
+		if err := all.Add(ctx, name); err != nil {
+			return err
+		}
+	}
+	c.Progressf("")
+	data, err := restore.ChooseShard(ctx, st.GetState(), req.Shard, all.List)
+	if err != nil {
+		return err
+	}
+	for _, warning := range data.Warnings {
+		fmt.Fprintln(c.Err, "Warning:", warning)
+	}
+	req.Source, req.Backup = rpc.FromBackup, data.Info
+	return o.run(ctx, c, conn, req, func(send func(*rpc.RecoveryChunk) error) error { return recovery.Send(data, send) })
+}
+
+func (o *recoverOptions) run(ctx context.Context, c *cli.Call, conn *grpc.ClientConn, req *rpc.RecoveryRequest, data func(func(*rpc.RecoveryChunk) error) error) error {
+	short, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	client := rpc.NewRecoveryClient(conn)
+	plan, err := rpc.DescribeRecovery(client.Plan(short, req))
+	if err != nil {
+		return err
+	}
+	text := fmt.Sprintf("Shard %d of placement %s will be recovered on %s (source: %s, %s).\nWhat will be lost:\n  - %s\nIts rooms get new epochs, so clients get a gap.",
+		plan.Shard, plan.Placement, plan.Node, plan.Source, human.Count(plan.Rooms, "room", "rooms"), strings.Join(plan.Lost, "\n  - "))
+	if o.DryRun {
+		return c.Printf(plan, "%s", text)
+	}
+	if _, err := io.WriteString(c.Err, text+"\n"); err != nil {
+		return err
+	}
+	if !o.Yes {
+		if err := c.Confirm(ctx, "Recover?"); err != nil {
+			return fmt.Errorf("nothing was recovered, because %w", err)
+		}
+	}
+	req.Node = plan.Node
+	if plan, err = rpc.DescribeRecovery(rpc.Recover(ctx, client, req, data)); err != nil {
+		return err
+	}
+	return c.Printf(plan, "shard %d has replaced shard %d, with %s as its only voter so far; barrage placement show %s says when it has the others",
+		plan.NewShard, plan.Shard, plan.Node, plan.Placement)
+}

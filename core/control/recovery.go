@@ -1,0 +1,88 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CheckRecovery returns why a state does not allow the recovery of a shard, or nil.
+func CheckRecovery(state *rpc.ControlState, shard uint32) *protocol.Error {
+	switch planned := state.GetLayout().GetPlanned().GetCut(); {
+	case shard == 0:
+		return protocol.Errorf(protocol.BadArgument, "the control shard cannot be recovered alone: follow the runbook lost-majority")
+	case rpc.Successor(state, shard) != shard:
+		return protocol.Errorf(protocol.NotFound, "shard %d has already been recovered, as shard %d", shard, rpc.Successor(state, shard))
+	case rpc.PlacementOf(state, shard) == nil:
+		return protocol.Errorf(protocol.NotFound, "there is no room shard %d; barrage core status lists the shards", shard)
+	case state.GetLevel() < rpc.LevelRecovery:
+		return protocol.Errorf(protocol.Forbidden, "recovering a shard needs level %d, and the cluster uses level %d: see barrage core level, or restore the whole cluster",
+			rpc.LevelRecovery, state.GetLevel())
+	case planned != nil && planned.GetFrom() != shard: // cuts are published in order
+		return protocol.Errorf(protocol.Forbidden, "shard %d is being split: wait, or run barrage placement pause; if that shard is lost too, recover it first", planned.GetFrom())
+	}
+	return nil
+}
+
+// NextShard returns the number that the next new shard gets.
+func NextShard(state *rpc.ControlState) uint32 {
+	return slices.Max(append(rpc.RoomShards(state), state.GetLayout().GetLastShard())) + 1
+}
+
+// recoveries applies the steps by which a new shard replaces one that has lost its quorum.
+type recoveries struct{ *Control }
+
+var errOvertaken = protocol.Errorf(protocol.EpochChanged, "a split or another recovery began meanwhile, so nothing was changed: run barrage placement pause, and try again")
+
+func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
+	if c.Level() < rpc.LevelRecovery {
+		return errBadStep
+	}
+	c.build()
+	switch step := in.GetStep().(type) {
+	case *rpc.RecoveryStep_Reserve:
+		if step.Reserve != NextShard(c.state) {
+			return errOvertaken
+		}
+		if step.Reserve > maxShardNumber {
+			return errTooManyShards
+		}
+		c.changeLayout(func(l *rpc.Layout) { l.LastShard, l.Recovering = step.Reserve, step.Reserve })
+	case *rpc.RecoveryStep_Abort:
+		if c.layout != nil && c.layout.Recovering == step.Abort {
+			c.changeLayout(func(l *rpc.Layout) { l.Recovering = 0 })
+		}
+	case *rpc.RecoveryStep_Commit:
+		return c.commit(actor, in)
+	default:
+		return errBadStep
+	}
+	return nil
+}
+
+func (c recoveries) commit(actor string, in *rpc.RecoveryStep) *protocol.Error {
+	cut := in.GetCommit()
+	if !cut.GetRecovery() || cut.To == 0 {
+		return errBadStep
+	}
+	if rpc.Successor(c.state, cut.From) == cut.To {
+		return nil // a retry
+	}
+	if err := CheckRecovery(c.state, cut.From); err != nil {
+		return err
+	}
+	if i, ok := c.findNode(in.Node); !ok || c.nodes[i].Removed || c.layout.GetRecovering() != cut.To || cut.Id != c.layout.LastCut+1 {
+		return errOvertaken
+	}
+	c.changeWish(func(l *rpc.Layout) {
+		l.Recovering, l.Planned, l.LastCut, l.Splits = 0, nil, cut.Id, except(l.Splits, cut.From)
+		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == cut.From })
+		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: cut.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})
+	})
+	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), cut)})
+	c.editPlacement(rpc.PlacementOf(c.state, cut.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, cut.From), cut.To) })
+	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", cut.From, cut.To, in.Node, in.Source))
+	return nil
+}

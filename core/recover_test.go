@@ -1,0 +1,154 @@
+package core_test
+
+import (
+	crand "crypto/rand"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func (c *cluster) recoverArgs(shard uint32, flags ...string) []string {
+	return append([]string{"recover", fmt.Sprint(shard), "--server", c.nodes[0].cfg.Advertise, "--tls", c.certificate(pki.Operator)}, flags...)
+}
+
+// recoverShard returns the new shard once it has a leader, and every running node knows it.
+func (c *cluster) recoverShard(shard uint32, flags ...string) uint32 {
+	c.t.Helper()
+	offline(c.t, c.recoverArgs(shard, append(flags, "--yes")...)...)
+	await.True(c.t, "all nodes have the new route", func() bool {
+		return !slices.ContainsFunc(c.nodes, func(n *node) bool { return n.Core != nil && rpc.Successor(c.status(n), shard) == shard })
+	})
+	next := rpc.Successor(c.newest(), shard)
+	c.leads(next)
+	return next
+}
+
+func TestRecoverFromALearner(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startRegions(t, "eu", "eu", "eu", "jp", "jp", "jp")
+	eu, jp := c.nodes[0], c.nodes[3:]
+	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Home: new("eu"), Survive: new(rpc.SurviveZone), Voters: new(uint32(3))})
+	c.place(&rpc.ChangePlacement{Name: "tokyo", Home: new("jp"), Survive: new(rpc.SurviveZone), Learners: new(uint32(1))}, "jp-*")
+	old, _ := rpc.ShardOf(c.settle(), "jp-a")
+	c.operate(jp[0], &rpc.Moderate{Room: "jp-a", Action: protocol.Ban, User: "eve"})
+	before, lobby := c.say(jp[0], "jp-a", "one")[0], c.say(eu, "lobby", "one")[0]
+	await.True(t, "the learner has the message", func() bool {
+		return slices.ContainsFunc(c.nodes[:3], func(n *node) bool {
+			return n.Shard(old) != nil && n.Shard(old).AppliedIndex() >= c.leads(old).Shard(old).AppliedIndex()
+		})
+	})
+	refuses(t, "needs no recovery", c.recoverArgs(old, "--empty", "--yes")...)
+	refuses(t, "control shard", c.recoverArgs(0, "--empty", "--yes")...)
+
+	for _, n := range jp {
+		n.kill(t)
+	}
+	await.Success(t, "the shard has no leader", func() error { _, err := run(t, c.recoverArgs(old, "--dry-run")...); return err })
+	refuses(t, "add --yes", c.recoverArgs(old)...)
+	next := c.recoverShard(old)
+	if r := c.say(eu, "jp-a", "two")[0]; r.GetSeq() != 2 || r.GetEpoch() == before.GetEpoch() {
+		t.Errorf("the room began with %v, and goes on with %v", before, r)
+	}
+	if r := c.say(eu, "lobby", "two")[0]; r.GetEpoch() != lobby.GetEpoch() {
+		t.Error("a room of another shard has a new epoch")
+	}
+	audit, err := c.operator(c.leads(next)).Audit(t.Context(), &rpc.AuditRequest{Shard: next})
+	if got := c.banned(c.leads(next), "jp-a"); !slices.Equal(got, []string{"eve"}) || len(audit.GetRecords()) != 1 {
+		t.Errorf("banned: %v; audit: %v, %v", got, audit, err)
+	}
+	refuses(t, "already been recovered", c.recoverArgs(old, "--yes")...)
+
+	for _, n := range jp { // the region was not lost after all
+		c.start(n)
+	}
+	c.settle()
+	await.True(t, "the old replicas are deleted", func() bool { return len(c.holders(old)) == 0 })
+	c.shows(jp[0], "jp-a", "ann one", "ann two")
+}
+
+func TestRecoverAConfinedShard(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c, jp, old := startTokyo(t, inJapan(0))
+	eu, dir, marked := c.nodes[0], t.TempDir(), crand.Text()
+	erased := roomOf(t, c.newest(), old, "jp-erased")
+	recoveryPoint := func(want string) {
+		await.True(t, "the recovery source is "+want, func() bool {
+			d, _ := c.operator(jp).ShowRoom(t.Context(), &rpc.HeadRequest{Room: "jp-a"})
+			return d.GetRecoverySource() == want
+		})
+	}
+	c.say(jp, "jp-a", marked)
+	c.say(jp, erased, "private")
+	recoveryPoint("none")
+	full, settings := filepath.Join(dir, "full"), filepath.Join(dir, "settings")
+	offline(t, c.backupOf(eu, "--out", full)...)
+	recoveryPoint("backup")
+	c.operate(jp, &rpc.Moderate{Room: "jp-a", Action: protocol.Ban, User: "eve"})
+	offline(t, c.backupOf(eu, "--out", settings, "--only", "settings")...)
+	if res, err := c.operator(jp).EraseUser(t.Context(), &rpc.EraseUserRequest{User: "ann", Rooms: erased}); err != nil || res.GetCode() != 0 {
+		t.Fatal(res, err)
+	}
+
+	id := jp.Node()
+	jp.kill(t)
+	await.True(t, "the lost shard has a series to alert on", func() bool {
+		families, _ := eu.registry.Gather()
+		for _, f := range families {
+			for _, m := range f.GetMetric() {
+				if f.GetName() == "barrage_replica_leader_known" && m.GetLabel()[0].GetValue() == fmt.Sprint(old) {
+					return m.GetGauge().GetValue() == 0
+				}
+			}
+		}
+		return false
+	})
+	refuses(t, "no node that responds has a replica", c.recoverArgs(old, "--yes")...)
+	refuses(t, "may be stored only in jp", c.recoverArgs(old, "--from", full, "--yes")...)
+	c.command(eu, "remove", id, "--lost")
+	c.replaceDisk(jp)
+	await.Success(t, "the new node has joined", func() error { _, err := run(t, c.recoverArgs(old, "--empty", "--dry-run")...); return err })
+	others := slices.DeleteFunc(slices.Clone(rpc.FindPlacement(c.newest(), "tokyo").GetShards()), func(s uint32) bool { return s == old })
+	c.recoverShard(old, "--from", full+","+settings)
+	for _, shard := range others {
+		c.recoverShard(shard, "--empty")
+	}
+	c.settle()
+	c.restart(jp)
+	c.shows(jp, "jp-a", "ann "+marked)
+	if got := brief(c.history(jp, erased, 2)); strings.Contains(fmt.Sprint(got), "private") || len(c.banned(jp, "jp-a")) != 1 {
+		t.Errorf("the erased room has %q, and jp-a bans %v", got, c.banned(jp, "jp-a"))
+	}
+	if files := hasText(t, eu, marked); len(files) > 0 {
+		t.Errorf("the confined text is in %v", files)
+	}
+
+	// A backup from before the recovery still fits newer settings.
+	offline(t, c.backupOf(eu, "--out", settings+"2", "--only", "settings")...)
+	restored, n, _ := restoreFrom(t, full+","+settings+"2")
+	restored.shows(n, "jp-a", "ann "+marked)
+}
+
+func TestRecoverEmpty(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c, jp, old := startTokyo(t, inJapan(0))
+	c.say(jp, "jp-a", "lost")
+	jp.kill(t)
+	spare := &node{cfg: c.config(len(c.nodes))}
+	spare.cfg.Region, c.nodes = "jp", append(c.nodes, spare)
+	c.start(spare)
+	await.Success(t, "the new node has joined", func() error { _, err := run(t, c.recoverArgs(old, "--empty", "--dry-run")...); return err })
+	c.recoverShard(old, "--empty")
+	c.say(c.nodes[0], "jp-a", "new")
+	c.shows(spare, "jp-a", "ann new")
+}

@@ -1,0 +1,74 @@
+package recovery
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// chunkBytes is the size at which a chunk is sent.
+const chunkBytes = 64 << 10
+
+type visitor = func(key, value []byte) error
+
+// Send passes a shard's data to send, in chunks.
+func Send(d *restore.ShardData, send func(*rpc.RecoveryChunk) error) (err error) {
+	chunk, size := &rpc.RecoveryChunk{}, 0
+	add := func(to *[][]byte, key, value []byte) error {
+		*to, size = append(*to, bytes.Clone(key), bytes.Clone(value)), size+len(key)+len(value)
+		if size < chunkBytes {
+			return nil
+		}
+		full := chunk
+		chunk, size = &rpc.RecoveryChunk{}, 0
+		return send(full)
+	}
+	if d.Info.GetHistoryIndex() != 0 {
+		err = d.History(func(key, value []byte) error { return add(&chunk.History, key, value) })
+	}
+	if err == nil && d.Info.GetNewerSettings() {
+		err = d.Settings(func(key, value []byte) error { return add(&chunk.Settings, key, value) })
+	}
+	if err != nil {
+		return err
+	}
+	chunk.Last = true
+	return send(chunk)
+}
+
+// receive is the counterpart of Send.
+func receive(info *rpc.RecoveryBackup, recv func() (*rpc.RecoveryChunk, error)) *restore.ShardData {
+	var chunk *rpc.RecoveryChunk
+	each := func(part func(*rpc.RecoveryChunk) [][]byte, done func() bool) func(visitor) error {
+		return func(visit visitor) (err error) {
+			for {
+				if err := visitAll(part(chunk), visit); err != nil || done() {
+					return err
+				}
+				if chunk, err = recv(); err != nil {
+					return fmt.Errorf("the backup has not arrived completely: %w", err)
+				}
+			}
+		}
+	}
+	return &restore.ShardData{
+		Info:     info,
+		History:  each((*rpc.RecoveryChunk).GetHistory, func() bool { return chunk.GetLast() || info.GetNewerSettings() && len(chunk.GetSettings()) > 0 }),
+		Settings: each((*rpc.RecoveryChunk).GetSettings, func() bool { return chunk.GetLast() }),
+	}
+}
+
+func visitAll(list [][]byte, visit visitor) error {
+	for ; len(list) > 0; list = list[2:] {
+		if len(list) < 2 || len(list[0]) == 0 {
+			return errors.New("a chunk of the backup is malformed")
+		}
+		if err := visit(list[0], list[1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}

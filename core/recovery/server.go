@@ -1,0 +1,192 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Server implements rpc.RecoveryServer. Its exported fields must be set before it serves.
+type Server struct {
+	rpc.UnimplementedRecoveryServer
+
+	Life    context.Context //nolint:containedctx // of the node; a recovery outlasts the timeout of its caller
+	Node    *replica.Node
+	Shards  *shards.Set
+	Peers   *peers.Pool
+	Control *peers.Control
+	Log     *slog.Logger
+	// CatchUp waits until this node has all that control has committed.
+	CatchUp func(context.Context) error
+	// Statuses asks all nodes for their status, this one included.
+	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
+
+	building sync.Mutex // one recovery at a time
+}
+
+// Plan says what a recovery would do.
+func (s *Server) Plan(ctx context.Context, req *rpc.RecoveryRequest) (*rpc.RecoveryPlan, error) {
+	p, _, err := s.plan(ctx, req)
+	return response(p, err), nil
+}
+
+func (s *Server) plan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc.RecoveryPlan, state *rpc.ControlState, err error) {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	if err := s.CatchUp(ctx); err != nil {
+		return nil, nil, fmt.Errorf("a recovery needs the control shard; if that is lost, follow the runbook lost-majority: %w", err)
+	}
+	s.Shards.ViewControl(func(c *control.Control) { state = c.State() })
+	nodes, _ := s.Statuses(ctx)
+	nodes = slices.DeleteFunc(nodes, func(n *rpc.NodeStatus) bool { return shards.NodeOf(state, n.GetNode().GetId()) == nil })
+	p, err = plan(state, nodes, req)
+	return p, state, err
+}
+
+func response(p *rpc.RecoveryPlan, err error) *rpc.RecoveryPlan {
+	if rejected, ok := errors.AsType[*protocol.Error](err); ok {
+		return &rpc.RecoveryPlan{Code: uint32(rejected.Code), Message: rejected.Message}
+	} else if err != nil {
+		return &rpc.RecoveryPlan{Code: uint32(protocol.Unavailable), Message: err.Error()}
+	}
+	return p
+}
+
+// Recover carries a plan out, or forwards the stream to the node of the plan.
+func (s *Server) Recover(stream rpc.Recovery_RecoverServer) error {
+	first, err := stream.Recv()
+	if err != nil {
+		return err
+	}
+	ctx, req := stream.Context(), first.GetRequest()
+	switch node := shards.NodeOf(s.Shards.State(), req.GetNode()); {
+	case node.GetId() == s.Shards.Self().GetId():
+		return stream.SendAndClose(response(s.recover(s.Life, call.Actor(ctx), req, stream.Recv)))
+	case node == nil || call.Forwarded(ctx):
+		return stream.SendAndClose(response(nil, protocol.Errorf(protocol.BadArgument, "node %.80q: name the node of the plan", req.GetNode())))
+	default:
+		return stream.SendAndClose(response(s.forward(ctx, node, req, stream.Recv)))
+	}
+}
+
+func (s *Server) forward(ctx context.Context, to *rpc.Node, req *rpc.RecoveryRequest, recv func() (*rpc.RecoveryChunk, error)) (*rpc.RecoveryPlan, error) {
+	conn, err := s.Peers.Conn(to.GetAddress())
+	if err != nil {
+		return nil, err
+	}
+	return rpc.Recover(call.Forwarding(ctx, call.Actor(ctx)), rpc.NewRecoveryClient(conn), req, func(send func(*rpc.RecoveryChunk) error) error {
+		for {
+			chunk, err := recv()
+			if err == nil {
+				err = send(chunk)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// recover changes nothing that clients see until its last step. If it fails, growth.Keeper deletes the new shard.
+func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryRequest, recv func() (*rpc.RecoveryChunk, error)) (*rpc.RecoveryPlan, error) {
+	if !s.building.TryLock() {
+		return nil, errors.New("this node is still recovering a shard: wait, and see barrage core status")
+	}
+	defer s.building.Unlock()
+	p, state, err := s.plan(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	p.NewShard = control.NextShard(state)
+	cut := &rpc.Cut{
+		Id: max(state.GetLayout().GetLastCut(), rpc.NewestCut(state)) + 1, From: p.Shard, To: p.NewShard,
+		Split: true, Recovery: true, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}},
+	}
+	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: cut.To}}); err != nil {
+		return nil, err
+	}
+	err = s.Node.SeedShard(cut.To, func(draft *replica.Draft) error {
+		switch p.Source {
+		case rpc.FromReplica:
+			return s.fillFromReplica(ctx, draft, cut, state)
+		case rpc.FromBackup:
+			return s.fill(ctx, draft, cut, receive(req.GetBackup(), recv))
+		}
+		return s.fill(ctx, draft, cut, &restore.ShardData{})
+	})
+	if err == nil {
+		_, _, err = s.plan(ctx, req) // the old shard may be back
+	}
+	if err == nil {
+		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: cut}, Node: p.Node, Source: p.Source})
+	}
+	if err != nil {
+		s.Log.Warn("could not recover a shard", "shard", p.Shard, "error", err)
+		return nil, cmp.Or(err, s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: cut.To}}))
+	}
+	s.Log.Info("recovered a shard", "shard", p.Shard, "new", cut.To, "source", p.Source, "actor", actor)
+	return p, nil
+}
+
+func (s *Server) record(ctx context.Context, actor string, step *rpc.RecoveryStep) error {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	return s.Control.Change(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_RecoveryStep{RecoveryStep: step}}).Err()
+}
+
+func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, cut *rpc.Cut, state *rpc.ControlState) error {
+	shard := s.Node.Shard(cut.From)
+	if shard == nil {
+		return replica.ErrClosed
+	}
+	frozen := shard.Freeze(ctx)
+	defer func() { _ = frozen.Close() }()
+	source, err := restore.ReplicaSource(state, cut.From, frozen)
+	if err != nil {
+		return err
+	}
+	data, err := restore.ChooseShard(ctx, state, cut.From, []*restore.Source{source})
+	if err != nil {
+		return err
+	}
+	return s.fill(ctx, draft, cut, data)
+}
+
+// fill writes the new shard, with the tables, erasures and deletions that control has now.
+func (s *Server) fill(ctx context.Context, draft *replica.Draft, cut *rpc.Cut, data *restore.ShardData) error {
+	x := &room.Restore{ID: cut.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastCut: cut}
+	if x.OldIndex != 0 {
+		if err := cmp.Or(room.DividePairs(cut, cut.To, data.History, x.AddHistory), draft.Commit()); err != nil {
+			return err
+		}
+	}
+	if x.NewerSettings {
+		if err := cmp.Or(room.DividePairs(cut, cut.To, data.Settings, x.AddSetting), draft.Commit()); err != nil {
+			return err
+		}
+	}
+	census, frozen := control.NewCensus(), s.Shards.Control().Freeze(ctx)
+	if err := errors.Join(machine.All(frozen, census.Add), frozen.Close()); err != nil {
+		return err
+	}
+	x.Control, _ = census.State()
+	if known := census.Deletions; known.Dropped && x.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
+		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", cut.From, "recorded_since", day(known.Records[0].GetTimeMs()))
+	}
+	return x.Finish(census.Erasures, census.Deletions.Records)
+}

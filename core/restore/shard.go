@@ -1,0 +1,60 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// ShardData is what some sources have of one shard of a running cluster.
+type ShardData struct {
+	Info     *rpc.RecoveryBackup
+	Warnings []string
+	// History and Settings visit the stored keys and values. Info says which of them may be called, in this order.
+	History, Settings func(visit func(key, value []byte) error) error
+}
+
+// ChooseShard is NewPlan for one shard, by the routes of a running cluster.
+func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sources []*Source) (*ShardData, error) {
+	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), cuts: state.GetRoutes().GetCuts()}
+	for _, s := range sources {
+		if !slices.Contains(p.clusters, s.Cluster) {
+			return nil, fmt.Errorf("%s belongs to cluster %s, and this is cluster %s: name a backup of this one", s.Name, s.Cluster, state.GetCluster())
+		}
+	}
+	c, problems := p.choose(sources, shard)
+	if c.settings == nil {
+		return nil, errors.New(strings.Join(append(problems, fmt.Sprintf("no source has shard %d: name a backup or a data directory that has it", shard)), "; "))
+	}
+	if err := cmp.Or(c.history.recount(ctx), c.settings.recount(ctx)); err != nil {
+		return nil, err
+	}
+	p.add(c, problems)
+	d := &ShardData{
+		Info:     &rpc.RecoveryBackup{Cut: rpc.NewestCut(state), SettingsMs: c.settings.Time.UnixMilli(), NewerSettings: c.settings != c.history},
+		Warnings: p.Warnings,
+		History:  func(visit visitor) error { return c.history.each(ctx, visit) },
+		Settings: func(visit visitor) error { return c.settings.each(ctx, visit) },
+	}
+	if h := c.history; h != nil {
+		d.Info.HistoryIndex, d.Info.HistoryMs, d.Info.Rooms, d.Info.Messages = h.Index, h.Time.UnixMilli(), h.Rooms, h.Messages
+	}
+	return d, nil
+}
+
+// ReplicaSource returns a running node's replica of a shard as a source.
+func ReplicaSource(state *rpc.ControlState, shard uint32, frozen *replica.Frozen) (*Source, error) {
+	s := &Source{Name: "the replica", Content: backup.All, Cluster: state.GetCluster()}
+	p := &Part{Shard: backup.Shard{ID: shard, Index: frozen.Index, Term: frozen.Term}, source: s}
+	p.read = func(visit visitor) error { return machine.All(frozen, visit) }
+	s.Shards = []*Part{{state: state, source: s}, p}
+	return s, p.count(p.read)
+}
