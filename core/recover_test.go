@@ -144,7 +144,7 @@ func TestRecoverEmpty(t *testing.T) {
 	c, jp, old := startTokyo(t, inJapan(0))
 	c.say(jp, "jp-a", "lost")
 	jp.kill(t)
-	spare := &node{cfg: c.config(len(c.nodes))}
+	spare := &node{cfg: c.config(len(c.nodes) + 1)}
 	spare.cfg.Region, c.nodes = "jp", append(c.nodes, spare)
 	c.start(spare)
 	await.Success(t, "the new node has joined", func() error { _, err := run(t, c.recoverArgs(old, "--empty", "--dry-run")...); return err })
