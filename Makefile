@@ -23,8 +23,8 @@ ACTIONLINT := $(TOOLS)/actionlint@v1.7.12
 GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
 export GOTESTSUM
 
-# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm into TOOLS.
-export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin
+# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm and SeaweedFS into TOOLS.
+export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin
 
 ##@ Every day
 .PHONY: run test check lint gen help
