@@ -117,7 +117,8 @@ func TestOnlyAStoredBackupCounts(t *testing.T) {
 		"AccessDenied":         {"--out", store + "/b?sig=old-secret"},
 		"status 302":           {"--out", store + "/moved?sig=secret"},
 		"has accepted nothing": {"--out", store + "/hangs?sig=secret", "--timeout", "5s"},
-		"signed URL":           {"--out", "s3://bucket/b"},
+		"signed URL":           {"--out", "ftp://127.0.0.1/b"},
+		"replace the full":     {"--out", store + "/b?sig=secret", "--only", "settings", "--shared-target"},
 		"never overwritten":    {"--out", writeFile(t, dir, "notes", "important")},
 		"needs a folder":       {"--out", filepath.Join(dir, "b"), "--keep", "2"},
 		"not a public key":     {"--out", dir, "--encrypt-to", "AGE-secret"},
@@ -128,6 +129,10 @@ func TestOnlyAStoredBackupCounts(t *testing.T) {
 		}
 	}
 	offline(t, c.backupOf(n, "--out", dir, "--only", "settings")...)
+	offline(t, c.backupOf(n, "--out", store+"/folder/?sig=secret", "--only", "settings", "--shared-target")...)
+	if said := offline(t, c.backupOf(n, "--out", store+"/own?sig=secret", "--only", "settings")...); !strings.Contains(said, "another URL") {
+		t.Errorf("there is no warning:\n%s", said)
+	}
 	eventually(t, "the backup to count", func() bool { return n.lastBackup(t, "settings") > 0 })
 	if at := n.lastBackup(t, "all"); at != 0 {
 		t.Errorf("a backup of everything is recorded at %v", at)

@@ -29,11 +29,13 @@ const cleanUpFor = time.Second
 type backupOptions struct {
 	operator.Options `yaml:",inline"`
 
-	Out       string   `yaml:"out" value:"TARGET" help:"a file, a folder that ends in /, a signed URL for PUT, or - for standard output"`
+	Out       string   `yaml:"out" value:"TARGET" help:"a file, a folder that ends in /, s3://BUCKET/PREFIX/, a signed URL for PUT, or - for standard output"`
 	OutFrom   string   `yaml:"out_from" value:"FILE" help:"read the target from this file, so that a signed URL stays secret"`
 	Only      string   `yaml:"only" value:"settings" help:"leave out the messages"`
 	EncryptTo []string `yaml:"encrypt_to" value:"KEY,KEY" help:"encrypt with age to these public keys"`
-	Keep      int      `yaml:"keep" help:"in a folder, keep only this many backups of the same content; 0: all"`
+	Keep      int      `yaml:"keep" help:"in a folder or a bucket, keep only this many backups of the same content; 0: all"`
+
+	SharedTarget bool `yaml:"shared_target" help:"full backups go to this target too: fail if --only settings would replace one"`
 }
 
 func defaultBackupOptions() backupOptions {
@@ -72,7 +74,17 @@ func (o *backupOptions) target(c *cli.Call) (t location.Target, err error) {
 	if t.Name == location.Pipe && isTerminal(c.Out) {
 		return t, errors.New("a backup is not written to a terminal: add a pipe, or name a file")
 	}
-	return t, t.Check()
+	if err := t.Check(); err != nil {
+		return t, err
+	}
+	if o.Only != "" && t.Overwrites() {
+		if o.SharedTarget {
+			return t, fmt.Errorf("%s is one object, so a backup of the settings would replace the full backup: use a bucket (backup.bucket), "+
+				"or schedule only full backups (backup.settingsEvery: 0s in the chart, backup.settings_every: 0s in a fleet)", location.Public(t.Name))
+		}
+		c.Warnf("this backup has no messages, and replaces whatever is at %s: send full backups to another URL", location.Public(t.Name))
+	}
+	return t, nil
 }
 
 // takeBackup is "barrage core backup".

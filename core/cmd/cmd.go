@@ -77,9 +77,11 @@ possible. "release" lets it rise at once.`,
 The backup has everything that was acknowledged before the command began, and is checked while
 it is written. --server may name several nodes, with commas: the first one that is up to date
 is used. The certificate may have the role operator or backup. --timeout is how long the node
-or the target may make no progress.`,
+or the target may make no progress.
+` + aboutBuckets,
 				Examples: `
 barrage core backup --out backups/ --keep 7
+barrage core backup --out s3://example-backups/chat/ --keep 7
 barrage core backup --out settings.backup --only settings`,
 				Action: cli.Do(defaultBackupOptions, takeBackup),
 			},

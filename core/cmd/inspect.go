@@ -26,8 +26,13 @@ import (
 )
 
 const aboutSources = `
-A source is a backup file, a signed URL, - for standard input, a folder of backups, or the
-data directory of a stopped node. Sources are only read.`
+A source is a backup file, a folder of backups, s3://BUCKET/PREFIX/ or one backup there, a
+signed URL, - for standard input, or the data directory of a stopped node. Sources are only read.
+` + aboutBuckets
+
+const aboutBuckets = `
+A bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a workload identity. AWS_REGION
+names its region, and AWS_ENDPOINT_URL a server other than Amazon S3.`
 
 // SourceOptions are the flags of the commands that read backups.
 type SourceOptions struct {

@@ -3,11 +3,9 @@ package location
 import (
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/core/backup"
@@ -36,23 +34,18 @@ func seriesOf(name string) string {
 	return ""
 }
 
-// list returns the paths of a folder's backups by series, the oldest first.
-func list(dir string) (map[string][]string, error) {
+func list(dir string) (catalog, error) {
 	entries, err := os.ReadDir(dir)
-	all := map[string][]string{}
+	all := catalog{}
 	for _, e := range entries {
-		if series := seriesOf(e.Name()); series != "" {
-			all[series] = append(all[series], filepath.Join(dir, e.Name()))
-		}
+		all.add(e.Name(), filepath.Join(dir, e.Name()))
 	}
 	return all, err
 }
 
-func newestIn(dir string) (paths []string, err error) {
+func newestIn(dir string) ([]string, error) {
 	all, err := list(dir)
-	for _, series := range slices.Sorted(maps.Keys(all)) {
-		paths = append(paths, slices.Max(all[series]))
-	}
+	paths := all.newest()
 	if err == nil && len(paths) == 0 {
 		err = fmt.Errorf("%s has neither a node's data nor backups with the names that barrage gives them: name the files, or a folder within it, such as set-aside-TIME", dir)
 	}
@@ -76,19 +69,10 @@ func (t Target) storeInFolder(h backup.Header, write func(io.Writer) error) (str
 		return path, err
 	}
 	all, err := list(t.Name)
-	var others []string
-	// The backups of replaced clusters expire too, or erased text would stay for ever.
-	for _, h.Cluster = range append(slices.Clone(h.RenewedFrom), h.Cluster) {
-		others = append(others, all[seriesOf(fileName(h))]...)
+	for old := all.expired(h, path, t.Keep); err == nil && len(old) > 0; old = old[1:] {
+		err = os.Remove(old[0])
 	}
-	others = slices.DeleteFunc(others, func(other string) bool { return other == path }) // a clock may have gone back
-	for ; err == nil && len(others) >= t.Keep; others = others[1:] {
-		err = os.Remove(others[0])
-	}
-	if err != nil {
-		err = fmt.Errorf("%s is complete, but older backups could not be removed: %w", path, err)
-	}
-	return path, err
+	return path, notRemoved(path, err)
 }
 
 // removeAbandoned removes what killed backups have left. If that fails, the next backup tries again.

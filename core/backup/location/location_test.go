@@ -46,7 +46,16 @@ func contents(t *testing.T, place string, stdin io.Reader, ids ...age.Identity) 
 }
 
 func TestAFolderKeepsTheBackupsThatAreNeeded(t *testing.T) {
-	target := location.Target{Name: t.TempDir(), Keep: 2, Progress: func() {}}
+	dir := t.TempDir()
+	testKeep(t, dir, func() int {
+		files, _ := os.ReadDir(dir)
+		return len(files)
+	})
+}
+
+// testKeep is the contract of Target.Keep. count returns how many backups the target has.
+func testKeep(t *testing.T, name string, count func() int) {
+	target := location.Target{Name: name, Keep: 2, Progress: func() {}}
 	for day, step := range []struct {
 		header backup.Header
 		fails  error
@@ -65,13 +74,16 @@ func TestAFolderKeepsTheBackupsThatAreNeeded(t *testing.T) {
 		// After the restore, the earlier backups stay until the new cluster has enough of its own.
 		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 3, "3 8 1"},
 		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 3, "9 1"},
+		// Backups of the settings never push out full ones.
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.Settings}, nil, 4, "9 1 10"},
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.Settings}, nil, 4, "9 11"},
 	} {
 		step.header.Time = time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
 		if _, err := target.Store(t.Context(), step.header, text(fmt.Sprint(day), step.fails)); !errors.Is(err, step.fails) {
 			t.Fatal(err)
 		}
-		files, _ := os.ReadDir(target.Name)
-		if newest, err := contents(t, target.Name, nil); err != nil || newest != step.newest || len(files) != step.files {
+		files := count()
+		if newest, err := contents(t, target.Name, nil); err != nil || newest != step.newest || files != step.files {
 			t.Fatalf("day %d: the newest are %q of %v, %v", day, newest, files, err)
 		}
 	}

@@ -19,8 +19,11 @@ type File struct {
 	path string
 }
 
-// Find returns the backups at a place: a file, a URL, Pipe, or the newest of each kind in a folder. What can be read only
-// once is copied into scratch, and may be a tar archive of several backups.
+// Path returns where the backup is on this machine.
+func (f File) Path() string { return f.path }
+
+// Find returns the backups at a place: a file, a URL, an object in a bucket, Pipe, or the newest of each kind in a folder or
+// under a bucket's prefix. All but regular files are copied into scratch. A URL or a pipe may have a tar archive of backups.
 func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (files []File, err error) {
 	if err := checkScheme(name); err != nil {
 		return nil, err
@@ -28,6 +31,8 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 	switch info, err := os.Stat(name); {
 	case name == Pipe:
 		return spool("standard input", stdin, scratch)
+	case IsBucket(name):
+		return findInBucket(ctx, name, scratch)
 	case isURL(name):
 		err := download(ctx, name, func(body io.Reader) (err error) {
 			files, err = spool(Public(name), body, scratch)

@@ -1,5 +1,5 @@
-// Package location moves backups to and from where they are kept: files, folders, pipes and signed URLs, with or without
-// encryption by age. It does not look into them.
+// Package location moves backups to and from where they are kept: files, folders, S3 buckets, pipes and signed URLs, with or
+// without encryption by age. It does not look into them.
 package location
 
 import (
@@ -22,9 +22,9 @@ const Pipe = "-"
 
 // A Target is where a backup goes.
 type Target struct {
-	Name       string // a file, a folder, a URL or Pipe
+	Name       string // a file, a folder, s3://BUCKET/PREFIX/, a URL or Pipe
 	Stdout     io.Writer
-	Keep       int // backups in a folder; 0: all
+	Keep       int // backups in a folder or a bucket; 0: all
 	Recipients Recipients
 	// Progress is called whenever the target has accepted something.
 	Progress func()
@@ -32,8 +32,13 @@ type Target struct {
 
 // Check returns an error if the target cannot work.
 func (t Target) Check() error {
-	if t.Keep > 0 && !t.isFolder() {
-		return errors.New("--keep needs a folder as the target: end its name in /. Object storage has its own rules for expiry")
+	switch {
+	case IsBucket(t.Name):
+		return CheckBucket(t.Name)
+	case strings.HasPrefix(t.Name, "s3:/") || strings.HasPrefix(t.Name, "s3//"):
+		return errors.New("the target looks like a mistyped bucket: use s3://BUCKET/PREFIX/, or begin a local path with ./")
+	case t.Keep > 0 && !t.isFolder():
+		return errors.New("--keep needs a folder that ends in /, or s3://BUCKET/PREFIX/, as the target")
 	}
 	return checkScheme(t.Name)
 }
@@ -49,6 +54,8 @@ func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer
 	switch info, err := os.Stat(t.Name); {
 	case t.Name == Pipe:
 		return "standard output", write(t.Stdout)
+	case IsBucket(t.Name):
+		return t.storeInBucket(ctx, h, write)
 	case isURL(t.Name):
 		return t.put(ctx, fileName(h), write)
 	case t.isFolder():

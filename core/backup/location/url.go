@@ -16,21 +16,35 @@ import (
 // downloadStall is for how long a server may send nothing.
 const downloadStall = time.Minute
 
+var errStalled = fmt.Errorf("the server has sent nothing for %s", downloadStall)
+
 func isURL(name string) bool { return strings.Contains(name, "://") }
 
 func checkScheme(name string) error {
-	if u, err := url.Parse(name); isURL(name) && (err != nil || u.Scheme != "https" && u.Scheme != "http") {
-		return errors.New("only valid https and http URLs are supported: use a signed URL, or - with a pipe to or from your storage's own tool")
+	if u, err := url.Parse(name); isURL(name) && !IsBucket(name) && (err != nil || u.Scheme != "https" && u.Scheme != "http") {
+		return errors.New("only valid s3, https and http URLs are supported: use s3://BUCKET/PREFIX/, a signed URL, or - with a pipe to or from your storage's own tool")
 	}
 	return nil
 }
 
 // Public returns the name of a target or a source without a URL's signature and password.
 func Public(name string) string {
+	if IsBucket(name) {
+		if _, err := parseBucket(name); err != nil {
+			return bucketScheme + "…"
+		}
+		return name
+	}
 	if u, err := url.Parse(name); isURL(name) && err == nil {
 		return u.Scheme + "://" + u.Host + u.EscapedPath()
 	}
 	return name
+}
+
+// Overwrites reports whether the target is the URL of one object, so that each backup replaces the previous one.
+func (t Target) Overwrites() bool {
+	u, err := url.Parse(t.Name)
+	return err == nil && isURL(t.Name) && !IsBucket(t.Name) && u.Path != "" && !strings.HasSuffix(u.Path, "/")
 }
 
 // put uploads from a temporary file, because object storage wants to know the size first. So only a complete backup is sent.
@@ -51,7 +65,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 	if err != nil {
 		return "", err
 	}
-	if req.URL.Path == "" || strings.HasSuffix(req.URL.Path, "/") {
+	if !t.Overwrites() {
 		req.URL = req.URL.JoinPath("/", name)
 	}
 	req.ContentLength = size
@@ -64,7 +78,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 func download(ctx context.Context, address string, read func(io.Reader) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stall := time.AfterFunc(downloadStall, func() { cancel(fmt.Errorf("the server has sent nothing for %s", downloadStall)) })
+	stall := time.AfterFunc(downloadStall, func() { cancel(errStalled) })
 	defer stall.Stop()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

@@ -84,6 +84,7 @@ var light = map[string][]string{
 // doors are the only folders that import a large dependency, so that it can be replaced there.
 var doors = map[string][]string{
 	"filippo.io/age":                          {"core/backup/location", "core", "fleet/restore"}, // the last two only in tests
+	"github.com/minio/minio-go":               {"core/backup/location"},
 	"github.com/hashicorp/raft":               {"core/replica"},
 	"github.com/hashicorp/raft-wal":           {"core/replica"},
 	"github.com/cockroachdb/pebble":           {"core/replica"},

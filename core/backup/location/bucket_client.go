@@ -1,0 +1,138 @@
+package location
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+const (
+	awsEndpoint = "https://s3.amazonaws.com"
+	// metadataTimeout bounds a request for the machine's role. Outside a cloud, nothing responds.
+	metadataTimeout = 3 * time.Second
+
+	credentialsRemedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give the workload an identity"
+)
+
+// A bucketClient accesses a path in a bucket. The environment variables of the AWS tools configure it.
+type bucketClient struct {
+	bucketPath
+
+	s3        *minio.Core
+	transport *http.Transport
+}
+
+func openBucket(name string) (*bucketClient, error) {
+	p, err := parseBucket(name)
+	if err != nil {
+		return nil, err
+	}
+	endpoint, err := ParseEndpoint(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), awsEndpoint))
+	if err != nil {
+		return nil, fmt.Errorf("AWS_ENDPOINT_URL: %w", err)
+	}
+	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	provider, err := findCredentials(region)
+	if err != nil {
+		return nil, err
+	}
+	transport, err := minio.DefaultTransport(true)
+	if err != nil {
+		return nil, err
+	}
+	s3, err := minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: credentials.New(provider), Secure: endpoint.Scheme == "https", Region: region, Transport: transport,
+	})
+	return &bucketClient{p, s3, transport}, err
+}
+
+func (b *bucketClient) close() { b.transport.CloseIdleConnections() }
+
+// ParseEndpoint parses the address of an S3 server.
+func ParseEndpoint(address string) (*url.URL, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.TrimSuffix(address, "/") != u.Scheme+"://"+u.Host {
+		return nil, errors.New("want https://HOST or http://HOST, with an optional port, and without a bucket or keys")
+	}
+	return u, nil
+}
+
+// findCredentials chooses the first source that is configured. The client's own chain would hide the error of that
+// source, and go on with another identity or with none.
+func findCredentials(region string) (credentials.Provider, error) {
+	// Secrets that were created from files often end in a newline.
+	env := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+	switch id, secret := env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY"); {
+	case id != "" && secret != "":
+		return &credentials.Static{Value: credentials.Value{
+			AccessKeyID: id, SecretAccessKey: secret, SessionToken: env("AWS_SESSION_TOKEN"), SignerType: credentials.SignatureV4,
+		}}, nil
+	case id != "" || secret != "":
+		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both")
+	case env("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
+		sts := cmp.Or(env("AWS_ENDPOINT_URL_STS"), env("AWS_ENDPOINT_URL"))
+		return namedProvider{&credentials.IAM{Endpoint: sts, Region: region}, "the web identity", "check AWS_ROLE_ARN and the role's trust policy"}, nil
+	case env("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "" || env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") != "":
+		return namedProvider{&credentials.IAM{}, "the container's identity", "check its role, and that it can reach the credentials agent"}, nil
+	}
+	profile := namedProvider{&credentials.FileAWSCredentials{}, "the AWS credentials file", "check AWS_PROFILE, " + credentialsRemedy}
+	if _, err := profile.RetrieveWithCredContext(nil); err == nil || env("AWS_PROFILE") != "" {
+		return profile, err
+	}
+	if strings.EqualFold(env("AWS_EC2_METADATA_DISABLED"), "true") {
+		return nil, errors.New("no credentials for S3: " + credentialsRemedy)
+	}
+	direct := &http.Client{Timeout: metadataTimeout, Transport: &http.Transport{DisableKeepAlives: true}} // never through a proxy
+	return namedProvider{&credentials.IAM{Endpoint: env("AWS_EC2_METADATA_SERVICE_ENDPOINT"), Client: direct}, "the machine's role", credentialsRemedy}, nil
+}
+
+// A namedProvider says in its errors where the credentials should have come from.
+type namedProvider struct {
+	credentials.Provider
+
+	name, remedy string
+}
+
+func (p namedProvider) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	v, err := p.Provider.RetrieveWithCredContext(cc)
+	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+		err = errors.New("it has no keys")
+	}
+	if err != nil {
+		err = fmt.Errorf("no credentials for S3 from %s: %w; %s", p.name, err, p.remedy)
+	}
+	return v, err
+}
+
+// remedies are by S3 error code.
+var remedies = map[string]string{
+	"AccessDenied":                 "check the credentials, and their permissions for this bucket and prefix",
+	"AuthorizationHeaderMalformed": "set AWS_REGION to the bucket's region",
+	"BadDigest":                    "the data was damaged in transit; try again",
+	"ExpiredToken":                 "renew the credentials",
+	"InvalidAccessKeyId":           "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL",
+	"NoSuchBucket":                 "check the name and AWS_ENDPOINT_URL, or create the bucket",
+	"NoSuchKey":                    "check the name, or give only the prefix for the newest backups",
+	"PermanentRedirect":            "set AWS_REGION to the bucket's region",
+	"RequestTimeTooSkewed":         "correct this machine's clock",
+	"SignatureDoesNotMatch":        "check AWS_SECRET_ACCESS_KEY",
+}
+
+// explain adds the operation, the server and a remedy to an error, if there is one.
+func (b *bucketClient) explain(operation, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		err = fmt.Errorf("status %d, %s: %s", response.StatusCode, response.Code, cmp.Or(remedies[response.Code], fmt.Sprintf("%.200q", response.Message)))
+	}
+	return fmt.Errorf("%s %s at %s: %w", operation, b.url(key), b.s3.EndpointURL().Host, err)
+}
