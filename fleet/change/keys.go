@@ -99,7 +99,7 @@ func backupConsequence(key string, was, is spec.Backup) string {
 		return "backups begin, and " + is.Cluster + " needs the Secret backup-tls"
 	case key == "backup.cluster":
 		return fmt.Sprintf("backups and their alert move to %s, which needs the Secret backup-tls and the target; %s", is.Cluster, left)
-	case key == "backup.claim", key == "backup.url_secret", key == "backup.storage" && was.Storage == 0:
+	case key == "backup.bucket", key == "backup.endpoint", key == "backup.claim", key == "backup.url_secret", key == "backup.storage" && was.Storage == 0:
 		return "new backups go to another target; " + left
 	case key == "backup.keep" && is.Keep < was.Keep:
 		return fmt.Sprintf("the next backup of each kind deletes all but the newest %d", is.Keep)

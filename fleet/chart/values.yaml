@@ -100,15 +100,20 @@ predictor:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 256Mi}
 
-backup: # scheduled backups. One of storage, claim and urlSecret turns them on
+backup: # scheduled backups. One of bucket, storage, claim and urlSecret turns them on
+  bucket: "" # s3://BUCKET/PREFIX/
+  endpoint: "" # URL of the bucket's server; empty: Amazon S3
+  region: "" # of the bucket
+  keysSecret: "" # Secret with the entries AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; empty: workload identity
+  serviceAccountAnnotations: {} # for workload identity, such as eks.amazonaws.com/role-arn
   storage: "" # size of a volume for them, such as 50Gi; it stays after an uninstall
   storageClass: "" # empty: core.storageClass
   claim: "" # your own PersistentVolumeClaim
-  urlSecret: "" # Secret whose entry "url" is the address for an HTTP PUT; if its path ends in /, the file's name is added
+  urlSecret: "" # Secret whose entry "url" is the address for an HTTP PUT; if its path ends in /, the file's name is added; otherwise set settingsEvery to 0s
   encryptTo: [] # public keys of age (age1…) whose owners can read the backups
   # every: 24h # whole backups: minutes that divide an hour, hours that divide a day, or 168h
   # settingsEvery: 1h # the settings alone; 0s: never
-  # keep: 7 # of each kind, on a volume
+  # keep: 7 # of each kind, in a bucket or on a volume
   resources:
     requests: {cpu: 100m, memory: 256Mi}
     limits: {memory: 256Mi}

@@ -61,7 +61,7 @@ predictor:
 #   cluster: eu-1                             # takes them; it needs the Secret backup-tls, of the role backup
 #   every: 24h                                # everything
 #   settings_every: 1h                        # bans, policies, word lists and the audit log
-#   storage: 50GiB                            # a volume for the newest 7; or claim, or url_secret
+#   storage: 50GiB                            # a volume for the newest 7; or bucket: s3://BUCKET/PREFIX/
 #   encrypt_to: []                            # public keys of age
 
 # options: {service_monitor: true}            # for the Prometheus operator

@@ -193,6 +193,12 @@ func renderable(f *spec.Fleet) (c render.Components, err error) {
 	if _, err := location.ParseRecipients(f.Backup.EncryptTo); err != nil {
 		return c, &ops.UsageError{Err: f.Errorf("backup.encrypt_to", "%v", err)}
 	}
+	if err := location.CheckBucket(f.Backup.Bucket); f.Backup.Bucket != "" && err != nil {
+		return c, &ops.UsageError{Err: f.Errorf("backup.bucket", "%v", err)}
+	}
+	if _, err := location.ParseEndpoint(f.Backup.Endpoint); f.Backup.Endpoint != "" && err != nil {
+		return c, &ops.UsageError{Err: f.Errorf("backup.endpoint", "%v", err)}
+	}
 	o := flux.Options{Registry: f.Flux.Registry, Pull: f.Flux.Pull}
 	if c.Usual, err = flux.Components(o); err == nil && f.Flux.Images {
 		o.Images = true

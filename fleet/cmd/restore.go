@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/fleet/restore"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -16,7 +17,7 @@ import (
 )
 
 type restoreFlags struct {
-	From     []string `yaml:"from" value:"FILE,..." help:"backups on this machine"`
+	From     []string `yaml:"from" value:"FILE,..." help:"backups on this machine, or s3://BUCKET/PREFIX/ or backups there"`
 	Backup   []string `yaml:"backup" value:"NAME,..." help:"backups on the volume of the scheduled ones; without any source: the newest there"`
 	Survivor string   `yaml:"survivor" value:"NODE" help:"a voter that still has its data"`
 	Identity string   `yaml:"identity" value:"FILE" help:"private key of age, for encrypted backups"`
@@ -72,6 +73,17 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 		}
 		return call.Print(files, files.Print)
 	}
+	if slices.ContainsFunc(o.From, location.IsBucket) {
+		scratch, err := os.MkdirTemp("", "barrage-scratch-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(scratch) }()
+		call.Progressf("downloading backups")
+		if r.Sources.Local, err = downloadBackups(ctx, o.From, scratch); err != nil {
+			return err
+		}
+	}
 	if err := r.Run(ctx); err != nil {
 		return err
 	}
@@ -84,12 +96,26 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 	return call.Printf(map[string]bool{"restored": true}, "The service is restored. Take a new backup now.")
 }
 
+// downloadBackups returns the local paths of all sources. Those in buckets are downloaded into scratch.
+func downloadBackups(ctx context.Context, sources []string, scratch string) (paths []string, _ error) {
+	for _, name := range sources {
+		files, err := location.Find(ctx, name, nil, scratch)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range files {
+			paths = append(paths, f.Path())
+		}
+	}
+	return paths, nil
+}
+
 func (o *restoreFlags) sources() (s restore.Sources, err error) {
 	s = restore.Sources{Files: o.From, Backups: o.Backup, Survivor: o.Survivor}
 	for _, name := range o.From {
-		if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
+		if info, err := os.Stat(name); !location.IsBucket(name) && (err != nil || !info.Mode().IsRegular()) {
 			name, _, _ = strings.Cut(name, "?") // a URL's signature is secret
-			return s, fmt.Errorf("--from %s is not a file on this machine; download it first, or name a scheduled backup with --backup", name)
+			return s, fmt.Errorf("--from %s is not a file on this machine, nor in a bucket (s3://); download it first, or name a scheduled backup with --backup", name)
 		}
 	}
 	if strings.HasPrefix(o.Identity, "AGE-SECRET-KEY-") {

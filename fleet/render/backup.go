@@ -38,7 +38,18 @@ func (c *cluster) backup() part {
 	p.objects = slices.Concat(c.certificate("backup-tls", "backup", "backup"), c.reachOthers("backup"))
 	p.objects = append(p.objects, c.backupJob("backup", b.Every, wholeMinute))
 	if b.HasSettings() {
-		p.objects = append(p.objects, c.backupJob("backup-settings", b.SettingsEvery, settingsMinute, "--only=settings"))
+		args := []string{"--only=settings"}
+		if b.URLSecret != "" { // only the job can see whether the URL names a single object
+			args = append(args, "--shared-target")
+		}
+		p.objects = append(p.objects, c.backupJob("backup-settings", b.SettingsEvery, settingsMinute, args...))
+	}
+	if len(b.ServiceAccountAnnotations) > 0 {
+		meta := object{"name": "backup", "annotations": b.ServiceAccountAnnotations}
+		p.patches = append(p.patches, patch{"ServiceAccount", "backup", object{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": meta}})
+	}
+	if b.Bucket != "" {
+		p.objects = append(p.objects, c.reachBucket())
 	}
 	if b.URLSecret != "" { // to all ports, because the URL is not known here
 		p.objects = append(p.objects, allow("backup", "target", networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, 0)}))
@@ -83,10 +94,13 @@ func (c *cluster) backupPod(more []string) object {
 	mount(&pod, "tls", "backup-tls", "/etc/barrage/tls")
 	args := []string{"core", "backup", "--server=" + strings.Join(c.addresses(), ","), "--tls=/etc/barrage/tls"}
 	at, volume := corev1.VolumeMount{Name: "tmp", MountPath: "/tmp"}, object{"name": "tmp", "emptyDir": object{}}
-	if b.URLSecret != "" {
+	switch {
+	case b.Bucket != "":
+		args = append(args, "--out="+b.Bucket, fmt.Sprint("--keep=", b.Keep))
+	case b.URLSecret != "":
 		mount(&pod, "target", b.URLSecret, "/etc/barrage/target")
 		args = append(args, "--out-from=/etc/barrage/target/url")
-	} else {
+	default:
 		at = corev1.VolumeMount{Name: "backups", MountPath: "/backups"}
 		volume = object{"name": "backups", "persistentVolumeClaim": object{"claimName": cmp.Or(b.Claim, backupClaim)}}
 		args = append(args, "--out=/backups/", fmt.Sprint("--keep=", b.Keep))
@@ -96,7 +110,7 @@ func (c *cluster) backupPod(more []string) object {
 	}
 	container := &pod.Containers[0]
 	container.Args, container.VolumeMounts = slices.Concat(args, more), append(container.VolumeMounts, at)
-	fields := c.process("backup", object{}, nil).pod(pod).(object)
+	fields := c.process("backup", object{}, bucketEnv(b)).pod(pod).(object)
 	return spec.Merge(fields, object{
 		"serviceAccountName": "backup", "automountServiceAccountToken": false, "enableServiceLinks": false, "restartPolicy": "Never",
 		"volumes": append(fields["volumes"].(list), volume),

@@ -66,7 +66,7 @@ func (r *Restore) backupHelper(ctx context.Context) (*helper, error) {
 			}
 		}
 	}
-	return nil, errors.New("no backups are scheduled to a volume; name backup files with --from, or a node that still has its data with --survivor")
+	return nil, errors.New("no backups are scheduled to a volume; name backup files or s3://BUCKET/PREFIX/ with --from, or a node that still has its data with --survivor")
 }
 
 // newHelper creates a pod like those that use the claim. machine is where the volume is attached, if it is.

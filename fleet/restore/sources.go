@@ -17,7 +17,8 @@ import (
 
 // Sources say what is restored. Without Files, Backups and Survivor, it is the newest scheduled backup.
 type Sources struct {
-	Files    []string // on this machine
+	Files    []string // as the user named them
+	Local    []string // their paths on this machine, if some were downloaded
 	Backups  []string // names on the volume of the scheduled backups
 	Survivor string   // a voter that still has its data
 
@@ -126,7 +127,11 @@ func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 			return fmt.Errorf("read %s: %w", f.Name, err)
 		}
 	}
-	for _, name := range r.Sources.Files {
+	paths := r.Sources.Files
+	if r.Sources.Local != nil {
+		paths = r.Sources.Local
+	}
+	for _, name := range paths {
 		if err := packFile(w, name); err != nil {
 			return err
 		}

@@ -13,11 +13,18 @@ type Backup struct {
 	Cluster       string        `yaml:"cluster" help:"cluster that takes the backups; empty: none are taken"`
 	Every         time.Duration `yaml:"every" help:"time between whole backups: minutes that divide an hour, hours that divide a day, or 168h"`
 	SettingsEvery time.Duration `yaml:"settings_every" help:"time between backups of the settings alone, if that is less than every; 0s: none"`
-	Keep          int           `yaml:"keep" help:"backups of each kind that stay on the volume"`
-	Storage       config.Bytes  `yaml:"storage" help:"size of a volume for the backups, which is never deleted; or set claim or url_secret"`
+	Keep          int           `yaml:"keep" help:"backups of each kind that stay on the volume or in the bucket"`
+	Storage       config.Bytes  `yaml:"storage" help:"size of a volume for the backups, which is never deleted; or set bucket, claim or url_secret"`
 	Claim         string        `yaml:"claim" help:"name of your own PersistentVolumeClaim for the backups"`
-	URLSecret     string        `yaml:"url_secret" help:"name of the Secret whose entry \"url\" is the address for an HTTP PUT; if its path ends in /, the file's name is added"`
+	URLSecret     string        `yaml:"url_secret" help:"name of the Secret whose entry \"url\" is the address for an HTTP PUT; if its path ends in /, the file's name is added; otherwise set settings_every to 0s"`
 	EncryptTo     []string      `yaml:"encrypt_to" help:"public keys of age (age1…) whose owners can read the backups; empty: no encryption"`
+
+	Bucket     string `yaml:"bucket" help:"S3 bucket and prefix for the backups, as s3://BUCKET/PREFIX/"`
+	Endpoint   string `yaml:"endpoint" help:"URL of the bucket's server; empty: Amazon S3"`
+	Region     string `yaml:"region" help:"region of the bucket; empty: that of the workload identity, or the server is asked"`
+	KeysSecret string `yaml:"keys_secret" help:"name of the Secret with the entries AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; empty: workload identity"`
+
+	ServiceAccountAnnotations map[string]string `yaml:"service_account_annotations" help:"annotations of the ServiceAccount backup, for workload identity"`
 
 	Env          map[string]string `yaml:"env" help:"environment variables"`
 	SecretEnv    map[string]string `yaml:"secret_env" help:"environment variables from Secrets, as VARIABLE: SECRET/ENTRY"`
@@ -73,10 +80,20 @@ func (c *checker) backup() {
 }
 
 func (c *checker) backupTarget(b Backup) {
+	targets := 0
+	for _, set := range []bool{b.Bucket != "", b.Storage != 0, b.Claim != "", b.URLSecret != ""} {
+		if set {
+			targets++
+		}
+	}
 	switch name := b.Claim + b.URLSecret; {
-	case (b.Storage == 0) == (name == "") || b.Claim != "" && b.URLSecret != "":
-		c.bad("backup", "say where the backups go: set exactly one of storage, claim and url_secret")
-	case name == "" && b.Storage < 1<<30:
+	case targets != 1:
+		c.bad("backup", "say where the backups go: set exactly one of bucket, storage, claim and url_secret")
+	case b.Bucket == "" && b.Endpoint+b.Region+b.KeysSecret != "":
+		c.bad("backup", "endpoint, region and keys_secret are for a bucket: set bucket, or remove them")
+	case b.KeysSecret != "" && !domain.MatchString(b.KeysSecret):
+		c.bad("backup.keys_secret", "want the name of a Secret, not the keys themselves")
+	case b.Storage != 0 && b.Storage < 1<<30:
 		c.bad("backup.storage", "use 1GiB or more")
 	case b.Claim != "" && !domain.MatchString(name):
 		c.bad("backup.claim", "%q: want the name of a PersistentVolumeClaim", name)

@@ -1,6 +1,6 @@
 {{/* Not empty if backups are taken. */}}
 {{- define "barrage.backup.on" }}
-{{- with .Values.backup }}{{ if or .storage .claim .urlSecret }}true{{ end }}{{ end }}
+{{- with .Values.backup }}{{ if or .bucket .storage .claim .urlSecret }}true{{ end }}{{ end }}
 {{- end }}
 
 {{/* The minutes between backups, as JSON: whole and, if they are saved in between, settings. */}}
@@ -27,10 +27,22 @@ affinity:
           labelSelector: {matchLabels: {{ include "barrage.selector" (dict "root" . "part" "backup") }}}
 container:
   terminationMessagePolicy: FallbackToLogsOnError
+  env:
+    {{- range $variable := ternary (list) (list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY") (empty $b.keysSecret) }}
+    - {name: {{ $variable }}, valueFrom: {secretKeyRef: {name: {{ quote $b.keysSecret }}, key: {{ $variable }}}}}
+    {{- end }}
+    {{- with $b.endpoint }}
+    - {name: AWS_ENDPOINT_URL_S3, value: {{ quote . }}}
+    {{- end }}
+    {{- with $b.region }}
+    - {name: AWS_REGION, value: {{ quote . }}}
+    {{- end }}
   volumeMounts:
     - {name: tls, mountPath: /etc/barrage/tls, readOnly: true}
     {{- if $b.urlSecret }}
     - {name: target, mountPath: /etc/barrage/target, readOnly: true}
+    {{- end }}
+    {{- if or $b.bucket $b.urlSecret }}
     - {name: tmp, mountPath: /tmp}
     {{- else }}
     - {name: backups, mountPath: /backups}
@@ -39,6 +51,8 @@ volumes:
   - {name: tls, secret: {secretName: {{ $name }}-backup-tls, defaultMode: 0440}}
   {{- if $b.urlSecret }}
   - {name: target, secret: {secretName: {{ quote $b.urlSecret }}, defaultMode: 0440}}
+  {{- end }}
+  {{- if or $b.bucket $b.urlSecret }}
   - {name: tmp, emptyDir: {}}
   {{- else }}
   - {name: backups, persistentVolumeClaim: {claimName: {{ $b.claim | default (print $name "-backups") | quote }}}}
@@ -48,13 +62,16 @@ volumes:
 {{- if include "barrage.backup.on" . }}
 {{- $b := .Values.backup }}
 {{- $args := list "core" "backup" (include "barrage.nodes" . | fromYamlArray | join "," | print "--server=") "--tls=/etc/barrage/tls" }}
+{{- $settings := list "--only=settings" }}
 {{- if $b.urlSecret }}
+  {{- /* Only the job can see whether the URL names a single object. */}}
+  {{- $settings = append $settings "--shared-target" }}
   {{- $args = append $args "--out-from=/etc/barrage/target/url" }}
 {{- else }}
-  {{- $args = concat $args (list "--out=/backups/" (print "--keep=" ($b.keep | default 7 | int))) }}
+  {{- $args = concat $args (list (print "--out=" ($b.bucket | default "/backups/")) (print "--keep=" ($b.keep | default 7 | int))) }}
 {{- end }}
 {{- with $b.encryptTo }}{{ $args = append $args (join "," . | print "--encrypt-to=") }}{{ end }}
-{{ include "barrage.serviceAccount" (dict "root" $ "part" "backup") }}
+{{ include "barrage.serviceAccount" (dict "root" $ "part" "backup" "annotations" $b.serviceAccountAnnotations) }}
 
 {{- range $kind, $minutes := include "barrage.backup.minutes" . | fromJson }}
 {{- $every := int $minutes }}
@@ -80,7 +97,7 @@ spec:
       backoffLimit: 3
       activeDeadlineSeconds: {{ max $every 60 | mul 60 }} # a run that hangs must not block later ones
       template:
-        {{- include "barrage.pod" (dict "root" $ "part" "backup" "args" (ternary $args (append $args "--only=settings") $whole)) | nindent 8 }}
+        {{- include "barrage.pod" (dict "root" $ "part" "backup" "args" (ternary $args (concat $args $settings) $whole)) | nindent 8 }}
 {{- end }}
 
 {{- if $b.storage }}

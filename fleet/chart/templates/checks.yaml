@@ -43,9 +43,13 @@
 {{- end }}
 
 {{- with $v.backup }}
-  {{- $targets := list .storage .claim .urlSecret | compact | len }}
+  {{- $targets := list .bucket .storage .claim .urlSecret | compact | len }}
   {{- if or (gt $targets 1) (and (not $targets) (omit . "resources" | values | compact)) }}
-    {{- fail "say where the backups go: set exactly one of backup.storage, backup.claim and backup.urlSecret" }}
+    {{- fail "say where the backups go: set exactly one of backup.bucket, backup.storage, backup.claim and backup.urlSecret" }}
+  {{- else if and (not .bucket) (or .endpoint .region .keysSecret) }}
+    {{- fail "backup.endpoint, backup.region and backup.keysSecret are for a bucket; set backup.bucket, or remove them" }}
+  {{- else if and .bucket (or (not (regexMatch `^s3://[\w.-]{3,63}(/[^/?,]+)*/?$` .bucket)) (regexMatch `\.backup$|/\.\.?(/|$)` .bucket)) }}
+    {{- fail "backup.bucket is not a bucket and a prefix; write it as s3://BUCKET/PREFIX/" }}
   {{- else if and .urlSecret .keep }}
     {{- fail "nothing is deleted at a URL; remove backup.keep, and let the storage expire old backups" }}
   {{- else if and .storageClass (not .storage) }}

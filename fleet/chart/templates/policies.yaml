@@ -98,6 +98,13 @@ spec:
     - ports: [{protocol: TCP}] # the process itself limits where webhooks lead
     {{- else if $values.urlSecret }}
     - ports: [{protocol: TCP}] # the URL is not known here
+    {{- else if $values.bucket }}
+    {{- include "barrage.reach" (dict "addresses" (list ($values.endpoint | default "https://s3.amazonaws.com")) "namespace" $.Release.Namespace) | trim | nindent 4 }}
+    {{- if not $values.keysSecret }}
+    - ports: [{protocol: TCP, port: 443}] # STS
+    - to: [{ipBlock: {cidr: 169.254.170.23/32}}, {ipBlock: {cidr: "fd00:ec2::23/128"}}] # the agent of EKS Pod Identity
+      ports: [{protocol: TCP, port: 80}]
+    {{- end }}
     {{- end }}
 
     {{- if $server }}

@@ -47,11 +47,14 @@ func TestTheChartEqualsAFleetOfOneCluster(t *testing.T) {
 		{"none", "forecast-only", "", "false", "", "wss", "storage: 50GiB"},
 		{"adapter", "publish", "", "false", "edge-public-tls", "quic", "claim: mine, every: 6h, settings_every: 15m, keep: 3, secrets: [ca], tolerations: [{key: a}]"},
 		{"keda", "forecast-only", "", "false", "", "wss", "url_secret: bucket, every: 30m, encrypt_to: [" + ageKey + "]"},
+		{"none", "forecast-only", "", "false", "", "wss", "url_secret: bucket"},
+		{"none", "forecast-only", "", "false", "", "wss", "bucket: 's3://chat/a b/', endpoint: 'http://s3.storage:8333', keys_secret: keys, keep: 3"},
+		{"none", "forecast-only", "", "false", "", "wss", "bucket: 's3://chat', region: eu-west-1, service_account_annotations: {example.com/role: 'arn:a', b: 'true'}"},
 		{"keda", "publish", "http://prometheus.monitoring:9090", "true", "edge-public-tls", "quic", "claim: mine, every: 168h, settings_every: 0s"},
 	} {
 		fill := strings.NewReplacer(
 			"$AUTOSCALER", c.autoscaler, "$MODE", c.mode, "$PROMETHEUS", c.prometheus, "$MONITORS", c.monitors, "$SECRET", c.tlsSecret, "$SCHEME", c.scheme,
-			"$BACKUP", c.backup, "$CHART_BACKUP", strings.NewReplacer("GiB", "Gi", "_e", "E", "_s", "S", "_t", "T").Replace(c.backup),
+			"$BACKUP", c.backup, "$CHART_BACKUP", strings.NewReplacer("GiB", "Gi", "_a", "A", "_e", "E", "_s", "S", "_t", "T").Replace(c.backup),
 			"$TLS", strconv.FormatBool(c.tlsSecret != ""), "$KEY", strconv.Quote(string(key)), "$DIGEST", "sha256:"+strings.Repeat("1", 64),
 		)
 		description, values, _ := strings.Cut(fill.Replace(read(t, "testdata/equal.yaml")), "\n---\n")

@@ -1,0 +1,39 @@
+package cmd
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/core/backup"
+	"github.com/barrage-im/barrage/core/backup/location"
+	"github.com/barrage-im/barrage/core/backup/location/s3test"
+	"github.com/barrage-im/barrage/protocol/ops/need"
+)
+
+func TestRestoreDownloadsFromBucket(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for _, variable := range s3test.Start(t).Env {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	target := location.Target{Name: "s3://" + s3test.Bucket + "/chat/", Progress: func() {}}
+	if _, err := target.Store(t.Context(), backup.Header{Cluster: "A", Content: backup.All}, func(w io.Writer) error {
+		_, err := io.WriteString(w, "content")
+		return err
+	}); err != nil {
+		t.Fatal(err)
+	}
+	sources, err := (&restoreFlags{From: []string{target.Name, "restore.go"}}).sources()
+	if err != nil {
+		t.Fatal(err)
+	}
+	paths, err := downloadBackups(t.Context(), sources.Files, t.TempDir())
+	if err != nil || len(paths) != 2 || paths[1] != "restore.go" {
+		t.Fatalf("got %q, %v; want a download and the local file", paths, err)
+	}
+	if got, err := os.ReadFile(paths[0]); string(got) != "content" {
+		t.Errorf("the download has %q: %v", got, err)
+	}
+}
