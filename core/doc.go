@@ -43,6 +43,7 @@
 //	api       the gRPC services and who may call them; api.New connects all parts, so start reading there
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
+//	impact    what a change of the policies does to rooms, and whether it needs a confirmation
 //	growth    splitting shards and moving replicas; layout decides what the placements need
 //	directory the leaders and replicas of the shards that this node does not have
 //	duty      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas

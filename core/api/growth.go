@@ -37,7 +37,7 @@ func (s *Server) newestState(ctx context.Context) (state *rpc.ControlState) {
 func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacement) (*rpc.ControlResult, error) {
 	state := o.s.newestState(ctx)
 	p, refused := control.ChangedPlacement(state, req)
-	if refused != nil {
+	if refused := cmp.Or(refused, rpc.PlacementRoomsAllowed(state.GetLevel(), req)); refused != nil {
 		return call.Refusal(refused.Code, refused.Message), nil
 	}
 	if p != nil && !proto.Equal(p, rpc.FindPlacement(state, p.GetName())) {
@@ -45,10 +45,21 @@ func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacem
 			return call.Refusal(protocol.BadArgument, err.Error()), nil
 		}
 	}
-	if req.GetDryRun() {
-		return &rpc.ControlResult{}, nil
+	var plan *rpc.PolicyPlan
+	change := proto.CloneOf(req)
+	change.AcceptLoss, change.Basis = false, 0
+	if p != nil && req.GetRooms() != nil {
+		plan = planner{o.s}.placement(ctx, state, p)
+		if res := rejection(plan, req.GetAcceptLoss() || req.GetDryRun()); res != nil {
+			return res, nil
+		}
+		change.AcceptLoss, change.Basis = plan.GetImpact().GetNeedsConfirmation(), control.Basis(state)
 	}
-	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: proto.CloneOf(req)}})
+	if req.GetDryRun() {
+		return &rpc.ControlResult{Plan: plan}, nil
+	}
+	res, err := o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: change}})
+	return withPlan(res, plan), err
 }
 
 // RequestSplit notes that a shard is to be split in two, or takes that back.
@@ -76,36 +87,6 @@ func (s *Server) changeWish(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.
 		_ = s.catchUpWithControl(ctx) // the change is made in any case
 	}
 	return res, err
-}
-
-// checkPatterns refuses policies that do not fit the placements.
-func (s *Server) checkPatterns(policies []*rpc.Policy) error {
-	state := rpc.ShallowState(s.shards.State())
-	if state.GetLayout() == nil || len(policies) > rpc.MaxPolicies {
-		return nil
-	}
-	if err := rpc.CheckPolicies(policies, state.GetPlacements()); err != nil {
-		return nil //nolint:nilerr // control refuses them, by its newer state
-	}
-	state.Policies = &rpc.Policies{Policies: policies}
-	return layout.CheckPolicies(state)
-}
-
-// PlanPolicies says whether policies would be accepted, and which rooms would move.
-func (o operatorService) PlanPolicies(ctx context.Context, req *rpc.PutPolicies) (*rpc.PolicyPlan, error) {
-	state := rpc.ShallowState(o.s.newestState(ctx))
-	if err := cmp.Or(rpc.PoliciesAllowed(state.GetLevel(), req.GetPolicies()), control.CheckPolicies(state, req)); err != nil {
-		return &rpc.PolicyPlan{Result: call.Refusal(err.Code, err.Message)}, nil
-	}
-	if state.GetLayout() == nil { // there is only one placement
-		return &rpc.PolicyPlan{}, nil
-	}
-	state.Policies = &rpc.Policies{Policies: req.GetPolicies()}
-	plan, err := layout.Plan(state)
-	if err != nil {
-		return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, err.Error())}, nil //nolint:nilerr // a refusal is a result
-	}
-	return plan, nil
 }
 
 // checkDrill refuses a drill that would stop control or a shard. Without a layout, control checks that itself.

@@ -159,6 +159,8 @@ func (s *Server) answer(ctx context.Context, shard *replica.Shard, q *rpc.ShardQ
 	switch query := q.GetQuery().(type) {
 	case *rpc.ShardQuery_List, *rpc.ShardQuery_Names:
 		return s.listIn(shard, q)
+	case *rpc.ShardQuery_Plan:
+		return planner{s}.countHere(ctx, shard, query.Plan)
 	case *rpc.ShardQuery_Wrote:
 		return s.searchAuthor(ctx, shard, query.Wrote)
 	case *rpc.ShardQuery_Look:

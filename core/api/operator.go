@@ -149,22 +149,6 @@ func (o operatorService) RoomMembers(_ context.Context, req *rpc.MembersRequest)
 	return o.s.listMembers(req), nil
 }
 
-// GetPolicies returns the policy table as this node knows it.
-func (o operatorService) GetPolicies(context.Context, *rpc.StatusRequest) (*rpc.Policies, error) {
-	return cmp.Or(o.s.shards.State().GetPolicies(), &rpc.Policies{}), nil
-}
-
-// SetPolicies replaces the policy table.
-func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) (*rpc.ControlResult, error) {
-	if err := rpc.PoliciesAllowed(o.s.shards.Control().Level(), req.GetPolicies()); err != nil {
-		return call.Refusal(err.Code, err.Message), nil
-	}
-	if err := o.s.checkPatterns(req.GetPolicies()); err != nil {
-		return call.Refusal(protocol.BadArgument, err.Error()), nil
-	}
-	return o.s.changeWish(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: proto.CloneOf(req)}})
-}
-
 // SetWebhook adds or replaces a webhook.
 func (o operatorService) SetWebhook(ctx context.Context, req *rpc.PutWebhook) (*rpc.ControlResult, error) {
 	return o.s.changeWebhooks(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutWebhook{PutWebhook: proto.CloneOf(req)}})

@@ -7,6 +7,7 @@
 package control
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -80,6 +81,8 @@ type Control struct {
 	backups       Backups
 	erasures      uint64 // number of the newest one
 	deletions     deletionLog
+
+	policyVersions policyVersions
 
 	// Derived.
 	state       *rpc.ControlState
@@ -282,17 +285,21 @@ func (c *Control) initialise(actor string, in *rpc.Init) *protocol.Error {
 }
 
 func (c *Control) putPolicies(actor string, in *rpc.PutPolicies) *protocol.Error {
-	if err := CheckPolicies(&rpc.ControlState{Policies: c.table, Level: c.Level(), Placements: c.init.Placements}, in); err != nil {
+	before := &rpc.ControlState{Policies: c.table, Level: c.Level(), Placements: c.init.Placements}
+	if err := cmp.Or(CheckPolicies(before, in), checkBasis(before, in.GetBasis())); err != nil {
 		return err
 	}
-	c.policiesChange(c.table.Policies, in.Policies)
 	c.table = &rpc.Policies{Version: c.table.Version + 1, Policies: in.Policies}
+	c.patternsChanged(before)
+	if c.Level() >= rpc.LevelPolicyVersions {
+		c.policyVersions.replace(c.batch, before.Policies, c.table, actor, c.day.Of(c.time))
+	}
 	c.putMessage([]byte{keyPolicies}, c.table)
 	patterns := make([]string, 0, len(in.Policies))
 	for _, p := range in.Policies {
 		patterns = append(patterns, p.Pattern)
 	}
-	c.record(actor, "put_policies", fmt.Sprintf("version %d: %s", c.table.Version, strings.Join(patterns, " ")))
+	c.record(actor, "put_policies", fmt.Sprintf("version %d%s: %s", c.table.Version, acceptedNote(c.Level(), in.AcceptLoss), strings.Join(patterns, " ")))
 	return nil
 }
 

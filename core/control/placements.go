@@ -59,6 +59,12 @@ func ChangedPlacement(state *rpc.ControlState, in *rpc.ChangePlacement) (*rpc.Pl
 	if in.Regions != nil {
 		p.Regions = slices.Compact(slices.Sorted(slices.Values(in.Regions.Names)))
 	}
+	if in.Rooms != nil && state.GetLevel() >= rpc.LevelPlacementRooms { // older replicas ignore the field
+		var err *protocol.Error
+		if p.Rooms, err = roomPatterns(in.Rooms.Patterns); err != nil {
+			return nil, err
+		}
+	}
 	moved := !slices.Equal(p.Regions, old.GetRegions())
 	if moved {
 		p.ConfinedMs = 0
@@ -125,6 +131,9 @@ func checkUnused(state *rpc.ControlState, p *rpc.Placement) *protocol.Error {
 			return protocol.Errorf(protocol.Forbidden, "the policy of pattern %q names the placement %s: change the policy first", policy.Pattern, p.Name)
 		}
 	}
+	if len(p.Rooms) > 0 {
+		return protocol.Errorf(protocol.Forbidden, "the placement %s still has room patterns: first run barrage placement set %[1]s --rooms ''", p.Name)
+	}
 	if len(p.Shards) > 0 || state.GetLayout().GetPlanned().GetPlacement() == p.Name {
 		return protocol.Errorf(protocol.Unavailable, "the placement %s still has shards: wait until barrage placement show %[1]s lists none", p.Name)
 	}
@@ -136,7 +145,7 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 	c.build() // earlier commands of this entry count
 	old := rpc.FindPlacement(c.state, in.GetName())
 	p, err := ChangedPlacement(c.state, in)
-	if err != nil || in.GetDryRun() || proto.Equal(old, p) {
+	if err := cmp.Or(err, checkBasis(c.state, in.GetBasis())); err != nil || in.GetDryRun() || proto.Equal(old, p) {
 		return err
 	}
 	rehomed := proto.CloneOf(old)
@@ -166,6 +175,10 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 		detail += fmt.Sprintf(", survive %s, regions %s, voters %d, learners %d, shards %d",
 			p.Survive, cmp.Or(strings.Join(p.Regions, " "), "all"), p.Voters, p.Learners, p.MinShards)
 	}
+	if !slices.Equal(old.GetRooms(), p.Rooms) {
+		c.patternsChanged(c.state)
+		detail += fmt.Sprintf(", rooms%s %v, before %v", acceptedNote(c.Level(), in.AcceptLoss), p.Rooms, old.GetRooms())
+	}
 	c.record(actor, "change_placement", detail)
 	return nil
 }
@@ -178,8 +191,9 @@ func (c *Control) editPlacements(change func(*rpc.Init)) {
 	c.changed = true
 }
 
-// policiesChange notes which placements a new table of policies may give other rooms.
-func (c *Control) policiesChange(old, next []*rpc.Policy) {
+// patternsChanged notes which placements may have other rooms than in an earlier state.
+func (c *Control) patternsChanged(before *rpc.ControlState) {
+	old, next := rpc.PlacementPolicies(before), rpc.PlacementPolicies(&rpc.ControlState{Policies: c.table, Placements: c.init.Placements})
 	var changed []string
 	for _, p := range c.init.Placements {
 		if !slices.EqualFunc(rpc.PlacementRules(old, p.Name), rpc.PlacementRules(next, p.Name), func(a, b *rpc.CutRule) bool { return proto.Equal(a, b) }) {

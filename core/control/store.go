@@ -16,6 +16,7 @@ import (
 //	m              clock and version
 //	i              rpc.Init, with the placements as they are now
 //	p              rpc.Policies
+//	h version      rpc.PolicyVersion; big endian
 //	o              rpc.Routes
 //	y              rpc.Layout
 //	n id           rpc.Node
@@ -51,6 +52,8 @@ const (
 	keyBundle   = 'b'
 	keyChunk    = 'c'
 	keySanction = 's'
+
+	keyPolicyVersion = 'h'
 
 	keyAnnouncement = 'v'
 	keyBackups      = 'k'
@@ -204,6 +207,8 @@ func (c *Control) load(key, content []byte) bool {
 		return proto.Unmarshal(content, c.init) == nil
 	case keyPolicies:
 		return proto.Unmarshal(content, c.table) == nil
+	case keyPolicyVersion:
+		return c.policyVersions.load(key, content)
 	case keyRoutes:
 		c.routes = &rpc.Routes{}
 		return proto.Unmarshal(content, c.routes) == nil

@@ -53,9 +53,9 @@ func splitOff(state *rpc.ControlState, shard uint32, share float64) Change {
 
 // namesByShard returns samples of all names that each shard can have.
 func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
-	patterns := map[string]bool{}
+	policies, patterns := rpc.PlacementPolicies(state), map[string]bool{}
 	for _, p := range state.GetPlacements() {
-		for _, rule := range rpc.PlacementRules(state.GetPolicies().GetPolicies(), p.GetName()) {
+		for _, rule := range rpc.PlacementRules(policies, p.GetName()) {
 			patterns[rule.GetPattern()] = true
 		}
 	}
@@ -88,7 +88,7 @@ func weightsOf(state *rpc.ControlState) map[uint32]float64 {
 
 // strayNames returns the changes for the names of a shard that belong to other placements.
 func strayNames(state *rpc.ControlState, shard uint32, names []string, weights map[uint32]float64) (changes []Change) {
-	policies, wanted := state.GetPolicies().GetPolicies(), map[string]bool{}
+	policies, wanted := rpc.PlacementPolicies(state), map[string]bool{}
 	for _, name := range names {
 		wanted[rpc.WantedPlacement(policies, name)] = true
 	}

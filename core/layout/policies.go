@@ -16,7 +16,10 @@ func CheckPolicies(state *rpc.ControlState) error {
 	if _, err := Changes(state); err != nil {
 		return err
 	}
-	policies := slices.DeleteFunc(slices.Clone(state.GetPolicies().GetPolicies()), func(p *rpc.Policy) bool { return protocol.IsFeed(p.GetPattern()) })
+	if err := checkOverlaps(state); err != nil {
+		return err
+	}
+	policies := slices.DeleteFunc(rpc.PlacementPolicies(state), func(p *rpc.Policy) bool { return protocol.IsFeed(p.GetPattern()) })
 	regions := func(p *rpc.Policy) []string { return rpc.FindPlacement(state, p.GetPlacement()).GetRegions() }
 	for len(policies) > 0 && len(regions(policies[len(policies)-1])) == 0 {
 		policies = policies[:len(policies)-1]
@@ -46,12 +49,12 @@ func Plan(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 	if err := cmp.Or(err, CheckPolicies(state)); err != nil {
 		return nil, err
 	}
-	plan, shards := &rpc.PolicyPlan{}, rpc.RoomShards(state)
+	plan, shards, policies := &rpc.PolicyPlan{}, rpc.RoomShards(state), rpc.PlacementPolicies(state)
 	parts := map[string]uint32{} // by placement: the shards that have names for it. Each part may become a shard
 	for _, shard := range shards {
 		own, wanted := rpc.PlacementOf(state, shard).GetName(), map[string]bool{}
 		for _, name := range names[shard] {
-			wanted[rpc.WantedPlacement(state.GetPolicies().GetPolicies(), name)] = true
+			wanted[rpc.WantedPlacement(policies, name)] = true
 		}
 		if len(wanted) == 0 {
 			wanted[own] = true

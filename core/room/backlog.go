@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A backlog names the oldest messages of a room that retention has removed, and that trim has not read yet. Readers skip
@@ -17,13 +18,15 @@ type backlog struct {
 
 // extendBacklog adds what the room's policy no longer retains.
 func (r *room) extendBacklog(now int64) {
-	if !r.expires() {
-		return
+	if r.expires() {
+		r.backlog.extend(r.policy.Policy, r.head, r.bytes, now)
 	}
-	p, b := r.policy, &r.backlog
-	b.first = max(b.first, r.head+1-min(r.head, uint64(p.RetainMessages)))
+}
+
+func (b *backlog) extend(p *rpc.Policy, head, bytes uint64, now int64) {
+	b.first = max(b.first, head+1-min(head, uint64(p.RetainMessages)))
 	b.time = max(b.time, now-int64(p.RetainAgeMs))
-	b.bytes = max(b.bytes, r.bytes-min(r.bytes, p.RetainBytes))
+	b.bytes = max(b.bytes, bytes-min(bytes, p.RetainBytes))
 }
 
 // mustTrim reports whether the oldest message is in the backlog.

@@ -142,7 +142,7 @@ func (s *Service) checkConfinable(verb, room string) *protocol.Error {
 		return nil
 	}
 	state := s.core.State()
-	if len(rpc.FindPlacement(state, rpc.WantedPlacement(state.GetPolicies().GetPolicies(), room)).GetRegions()) == 0 {
+	if len(rpc.FindPlacement(state, rpc.WantedPlacement(rpc.PlacementPolicies(state), room)).GetRegions()) == 0 {
 		return nil
 	}
 	return protocol.Errorf(protocol.BadRoom, "this room must be stored in certain regions, so its name may have at most %d bytes; use a shorter name", maxConfinedName)

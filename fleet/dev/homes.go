@@ -30,7 +30,7 @@ func (f *federation) addHomes(ctx context.Context, core rpc.OperatorClient) (pol
 // serveHome answers with the home region of a room; empty: it has none.
 func (p *page) serveHome(w http.ResponseWriter, r *http.Request) {
 	state, _ := p.state()
-	placement := rpc.FindPlacement(state, rpc.WantedPlacement(state.GetPolicies().GetPolicies(), r.URL.Query().Get("room")))
+	placement := rpc.FindPlacement(state, rpc.WantedPlacement(rpc.PlacementPolicies(state), r.URL.Query().Get("room")))
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(map[string]string{"home": placement.GetHome()}) // the browser may have disconnected
 }

@@ -72,7 +72,7 @@ func KeepEverything() *rpc.Policy {
 	}
 }
 
-// SetPolicies replaces the room policies. Edges and shards get them a moment later.
+// SetPolicies replaces the room policies, and accepts any loss. Edges and shards get them a moment later.
 func (c *Cluster) SetPolicies(t T, policies ...*rpc.Policy) {
 	t.Helper()
 	c.MustCall(t, "set the policies", func(ctx context.Context, op rpc.OperatorClient) error {
@@ -80,7 +80,7 @@ func (c *Cluster) SetPolicies(t T, policies ...*rpc.Policy) {
 		if err != nil {
 			return err
 		}
-		res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies})
+		res, err := op.SetPolicies(ctx, &rpc.PutPolicies{Expect: now.GetVersion(), Policies: policies, AcceptLoss: true})
 		return cmp.Or(err, res.Err())
 	})
 }

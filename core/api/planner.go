@@ -1,0 +1,177 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/impact"
+	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/effect"
+)
+
+const (
+	// countTimeout bounds the wait for the shards' numbers. The change itself must still fit into call.Timeout.
+	countTimeout = 3 * time.Second
+	// planAttempts bounds how often a plan starts again because a shard was split meanwhile.
+	planAttempts = 4
+	// countPage is how many rooms are copied at once. The shard applies no entry meanwhile.
+	countPage = 2000
+)
+
+// planner makes the plans for changes of policies and of placements' patterns.
+type planner struct{ s *Server }
+
+func (p planner) policies(ctx context.Context, state *rpc.ControlState, req *rpc.PutPolicies) *rpc.PolicyPlan {
+	if err := cmp.Or(rpc.PoliciesAllowed(state.GetLevel(), req.GetPolicies()), control.CheckPolicies(state, req)); err != nil {
+		return &rpc.PolicyPlan{Result: call.Refusal(err.Code, err.Message)}
+	}
+	after := rpc.ShallowState(state)
+	after.Policies = &rpc.Policies{Policies: req.GetPolicies()}
+	return p.plan(ctx, state, after)
+}
+
+func (p planner) placement(ctx context.Context, state *rpc.ControlState, changed *rpc.Placement) *rpc.PolicyPlan {
+	for _, pattern := range changed.GetRooms() { // control cannot check this, because it depends on the version of Unicode
+		if !rpc.CanMatchRoom(pattern) {
+			return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, fmt.Sprintf("rooms %q: no valid room name matches this pattern; the only wildcard is *", pattern))}
+		}
+	}
+	after := rpc.ShallowState(state)
+	after.Placements = slices.DeleteFunc(slices.Clone(state.GetPlacements()), func(q *rpc.Placement) bool { return q.GetName() == changed.GetName() })
+	after.Placements = append(after.Placements, changed)
+	return p.plan(ctx, state, after)
+}
+
+func (p planner) plan(ctx context.Context, before, after *rpc.ControlState) *rpc.PolicyPlan {
+	plan := &rpc.PolicyPlan{}
+	if after.GetLayout() != nil || len(after.GetPlacements()) > 1 {
+		var err error
+		if plan, err = layout.Plan(after); err != nil {
+			return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, err.Error())}
+		}
+	}
+	timeout := countTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/2)
+	}
+	for range planAttempts {
+		change := impact.New(before, after)
+		plan.Impact = change.Assess(func(ids []uint32) map[uint32][]*rpc.PolicyEffect {
+			began := time.Now()
+			defer func() { timeout -= time.Since(began) }()
+			return p.count(ctx, timeout, before, change.Query(), ids)
+		})
+		now := p.s.shards.State()
+		split := rpc.NewestCut(now) > rpc.NewestCut(before) && control.Basis(now) == control.Basis(before)
+		if len(plan.Impact.UncountedShards) == 0 || !split || timeout <= 0 {
+			break
+		}
+		before = now
+	}
+	return plan
+}
+
+// count returns the effects in the shards that respond in time. It gives up if the routes of state become outdated.
+func (p planner) count(ctx context.Context, timeout time.Duration, state *rpc.ControlState, query *rpc.PlanQuery, ids []uint32) map[uint32][]*rpc.PolicyEffect {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	counted := map[uint32][]*rpc.PolicyEffect{}
+	err := p.s.reroute(ctx, func(now *rpc.ControlState) error {
+		var asks []*shardAsk
+		for _, id := range ids {
+			if _, ok := counted[id]; !ok {
+				asks = append(asks, &shardAsk{query: &rpc.ShardQuery{Shard: id, Fresh: true, Query: &rpc.ShardQuery_Plan{Plan: query}}})
+			}
+		}
+		err := p.s.askShards(ctx, state, asks)
+		for _, a := range asks {
+			if a.answer != nil {
+				counted[a.query.GetShard()] = a.answer.GetEffects()
+			}
+		}
+		if rpc.NewestCut(now) > rpc.NewestCut(state) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		p.s.log.Warn("could not count all rooms for a plan", "error", err)
+	}
+	return counted
+}
+
+// countHere counts the effects on the rooms of this node's replica.
+func (p planner) countHere(ctx context.Context, shard *replica.Shard, q *rpc.PlanQuery) (*rpc.ShardAnswer, error) {
+	change, tally := impact.New(q.GetBefore(), q.GetAfter()), impact.Tally{}
+	now, _ := shard.Time()
+	for cursor := ""; ; {
+		var page []room.Retained
+		shards.ViewRooms(shard, func(rooms *room.Shard) { page = room.ListRetained(rooms, cursor, countPage) })
+		if len(page) == 0 {
+			return &rpc.ShardAnswer{Effects: tally.Effects()}, nil
+		}
+		var failed error
+		err := shards.Read(ctx, p.s.historyReads, shard, func(snapshot machine.Reader) {
+			store := cancelableReader{snapshot, ctx.Err}
+			for _, r := range page {
+				retained := func(policy *rpc.Policy) (uint64, error) { return r.Under(store, policy, now) }
+				if failed = cmp.Or(change.Count(tally, r.Room, r.Kept, retained), ctx.Err()); failed != nil {
+					return
+				}
+			}
+		})
+		if err := cmp.Or(err, failed); err != nil {
+			return nil, err
+		}
+		cursor = page[len(page)-1].Room
+	}
+}
+
+// cancelableReader ends a scan when err returns an error. One room can have gigabytes.
+type cancelableReader struct {
+	machine.Reader
+	err func() error
+}
+
+func (r cancelableReader) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
+	err := r.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool { return r.err() == nil && visit(key, value) })
+	return cmp.Or(err, r.err())
+}
+
+// rejection returns the response to a change that must not be made, or nil. Its message is all that older clients show.
+func rejection(plan *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
+	found := plan.GetImpact()
+	if accepted || !found.GetNeedsConfirmation() {
+		return plan.GetResult()
+	}
+	reason := "the patterns are too complex to rule out a loss"
+	if effects := found.GetEffects(); len(effects) > 0 && effects[0].GetNeedsConfirmation() {
+		reason = effect.Describe(effects[0])
+	}
+	if ids := found.GetUncountedShards(); len(ids) > 0 {
+		reason += fmt.Sprintf(". The rooms of the shards %v could not be counted", ids)
+	}
+	res := call.Refusal(protocol.Forbidden, "nothing was changed, because rooms would lose messages or confinement: "+reason+
+		". If you mean that, add --accept-loss (admin API: accept_loss). Clients up to 0.3.0 must be upgraded for that")
+	res.Plan = plan
+	return res
+}
+
+// withPlan adds the plan to the result of a change that was made.
+func withPlan(res *rpc.ControlResult, plan *rpc.PolicyPlan) *rpc.ControlResult {
+	if res == nil || res.GetCode() != 0 {
+		return res
+	}
+	return &rpc.ControlResult{Version: res.GetVersion(), Plan: plan}
+}

@@ -1,0 +1,111 @@
+package impact
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// maxEffects bounds the effects in a plan, so that it fits into a response.
+const maxEffects = 200
+
+// A Counter returns the effects on the rooms of some shards. It leaves out the shards that it could not count.
+type Counter func(shards []uint32) map[uint32][]*rpc.PolicyEffect
+
+// A possibility is an effect that the patterns allow, whether or not such rooms exist.
+type possibility struct {
+	effect *rpc.PolicyEffect
+	shards []uint32
+	risky  bool // a room's history may make it need confirmation
+	listed bool // it matters for future rooms too
+}
+
+// Assess returns the impact of the change. A shard that is not counted is assumed to have every room that it could have.
+func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
+	out := &rpc.PolicyImpact{Warnings: unreachable(c.after.policies)}
+	possible, complete := c.possibilities()
+	asked := slices.DeleteFunc(slices.Clone(rpc.RoomShards(c.before.state)), func(shard uint32) bool {
+		return complete && !slices.ContainsFunc(possible, func(p possibility) bool { return slices.Contains(p.shards, shard) })
+	})
+	tally, counted := Tally{}, count(asked)
+	for _, shard := range asked {
+		effects, ok := counted[shard]
+		if !ok {
+			out.UncountedShards = append(out.UncountedShards, shard)
+		}
+		for _, e := range effects {
+			tally.add(e)
+		}
+	}
+	for _, p := range possible {
+		e := p.effect
+		e.Incomplete = slices.ContainsFunc(p.shards, func(shard uint32) bool { return slices.Contains(out.UncountedShards, shard) })
+		e.NeedsConfirmation = e.NeedsConfirmation || e.Incomplete && p.risky
+		if e.Incomplete || p.listed {
+			tally.add(e)
+		}
+	}
+	all := tally.Effects()
+	out.Effects = all[:min(len(all), maxEffects)]
+	out.OmittedEffects = uint32(len(all) - len(out.Effects))
+	out.NeedsConfirmation = slices.ContainsFunc(all, (*rpc.PolicyEffect).GetNeedsConfirmation)
+	if !complete {
+		out.Warnings = append(out.Warnings, "the patterns can be combined in too many ways, so the plan may miss rooms that were not counted or do not exist yet; use fewer that begin with *")
+		out.NeedsConfirmation = out.NeedsConfirmation || len(out.UncountedShards) > 0 || c.changesConfinedPatterns()
+	}
+	return out
+}
+
+// possibilities returns the possible effects. complete is false if the patterns are too complex to find them all.
+func (c *Change) possibilities() (all []possibility, complete bool) {
+	var patterns []string
+	for _, p := range slices.Concat(c.before.placing, c.after.placing) {
+		patterns = append(patterns, p.GetPattern())
+	}
+	samples, err := layout.Samples(c.before.state, patterns)
+	if err != nil {
+		// If the patterns stay the same, so does each room's policy, and one name for each pattern finds all effects.
+		complete = slices.EqualFunc(c.before.placing, c.after.placing, func(a, b *rpc.Policy) bool {
+			return a.GetPattern() == b.GetPattern() && a.GetPlacement() == b.GetPlacement()
+		})
+		samples = map[string][]uint32{}
+		for _, pattern := range patterns {
+			samples[pattern] = rpc.RoomShards(c.before.state)
+			samples[protocol.FeedRoom("")+pattern] = samples[pattern]
+		}
+	}
+	for name, shards := range samples {
+		for _, kept := range []bool{false, true} {
+			if e, t := c.effectOn(name, kept); e != nil && (!kept || e.EndsForever && !protocol.IsFeed(name)) {
+				listed := !kept && (e.ToPlacement != "" || e.LostChecks != nil)
+				all = append(all, possibility{effect: e, shards: shards, risky: t.mayNeedConfirmation(e), listed: listed})
+			}
+		}
+	}
+	return all, complete || err == nil
+}
+
+func (c *Change) changesConfinedPatterns() bool {
+	return slices.ContainsFunc(c.before.state.GetPlacements(), func(p *rpc.Placement) bool {
+		old, next := rpc.PlacementRules(c.before.placing, p.GetName()), rpc.PlacementRules(c.after.placing, p.GetName())
+		return len(p.GetRegions()) > 0 && !proto.Equal(&rpc.Cut{Rules: old}, &rpc.Cut{Rules: next})
+	})
+}
+
+// unreachable returns a warning for each policy that no room can get.
+func unreachable(policies []*rpc.Policy) (warnings []string) {
+	for i, p := range policies {
+		// Only a star matches a star, so a pattern covers another one exactly if it matches its text.
+		if earlier := rpc.MatchPolicy(policies[:i], p.GetPattern()); earlier != nil {
+			warnings = append(warnings, fmt.Sprintf("the policy %q is unreachable, because %q comes first and matches all its rooms; move it up", p.GetPattern(), earlier.GetPattern()))
+		} else if !rpc.CanMatchRoom(p.GetPattern()) {
+			warnings = append(warnings, fmt.Sprintf("the policy %q is unreachable, because no valid room name matches it; the only wildcard is *", p.GetPattern()))
+		}
+	}
+	return warnings
+}

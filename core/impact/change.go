@@ -1,0 +1,115 @@
+// Package impact computes what a change of the policies, or of a placement's patterns, does to rooms, and whether an
+// operator must confirm it. The patterns say which effects are possible, and on which shards. Those shards then count
+// their rooms. The package changes nothing and makes no requests.
+package impact
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Change leads from one control state to another. It is not safe for concurrent use.
+type Change struct {
+	before, after side
+	removed       []*rpc.Policy // the old policies whose pattern is gone
+	transitions   map[[2]*rpc.Policy]*transition
+}
+
+// side is the configuration before or after a change.
+type side struct {
+	state    *rpc.ControlState
+	policies []*rpc.Policy
+	placing  []*rpc.Policy  // see rpc.PlacementPolicies
+	index    map[string]int // in policies, by pattern
+}
+
+// New returns the change between two valid states.
+func New(before, after *rpc.ControlState) *Change {
+	c := &Change{before: newSide(before), after: newSide(after), transitions: map[[2]*rpc.Policy]*transition{}}
+	for _, p := range c.before.policies {
+		if _, ok := c.after.index[p.GetPattern()]; !ok {
+			c.removed = append(c.removed, p)
+		}
+	}
+	return c
+}
+
+func newSide(state *rpc.ControlState) side {
+	s := side{state: state, policies: state.GetPolicies().GetPolicies(), placing: rpc.PlacementPolicies(state), index: map[string]int{}}
+	for i, p := range s.policies {
+		s.index[p.GetPattern()] = i
+	}
+	return s
+}
+
+// Query returns what a shard needs to know about the change.
+func (c *Change) Query() *rpc.PlanQuery {
+	strip := func(s *rpc.ControlState) *rpc.ControlState {
+		return &rpc.ControlState{Policies: s.GetPolicies(), Placements: s.GetPlacements()}
+	}
+	return &rpc.PlanQuery{Before: strip(c.before.state), After: strip(c.after.state)}
+}
+
+// spellsOut reports whether the operator has written a value of the policy to for the rooms that had the policy from.
+// That is so in the rooms' own policy, and in a new policy for some of its rooms. Other rooms reach a policy by accident:
+// their pattern is gone or hidden, or the pattern of that policy was edited.
+func spellsOut[T comparable](c *Change, from, to *rpc.Policy, value func(*rpc.Policy) T) bool {
+	var unset T
+	if value(to) == unset {
+		return false
+	}
+	if from.GetPattern() == to.GetPattern() {
+		return true
+	}
+	if _, existed := c.before.index[to.GetPattern()]; existed || from != nil && !protocol.MatchPattern(from.GetPattern(), to.GetPattern()) {
+		return false
+	}
+	return !rpc.IsPattern(to.GetPattern()) || !slices.ContainsFunc(c.removed, func(p *rpc.Policy) bool { return value(p) == value(to) })
+}
+
+// effectOn returns the effect on a room, without numbers, or nil if there is none. kept is the room's stored flag. The
+// effect needs confirmation here only for reasons that do not depend on the room's history.
+func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transition) {
+	t := c.transition(rpc.MatchPolicy(c.before.policies, name), rpc.MatchPolicy(c.after.policies, name))
+	e := &rpc.PolicyEffect{FromPattern: t.from.GetPattern(), ToPattern: t.to.GetPattern()}
+	switch {
+	case rpc.KeepsForever(t.to, name, kept):
+	case rpc.KeepsForever(t.from, name, kept):
+		e.EndsForever = true
+	default:
+		e.LowerLimits = t.lowered
+	}
+	if !protocol.IsFeed(name) { // users cannot write to a moderation feed, and it follows its room
+		e.LostChecks = t.lostChecks
+		c.addMove(e, t, name)
+	}
+	if !shortens(e) && e.LostChecks == nil && e.ToPlacement == "" {
+		return nil, t
+	}
+	return e, t
+}
+
+func (c *Change) addMove(e *rpc.PolicyEffect, t *transition, name string) {
+	from, to := rpc.WantedPlacement(c.before.placing, name), rpc.WantedPlacement(c.after.placing, name)
+	if from == to {
+		return
+	}
+	e.FromPlacement, e.ToPlacement = from, to
+	allowed, next := rpc.FindPlacement(c.before.state, from).GetRegions(), rpc.FindPlacement(c.after.state, to).GetRegions()
+	if len(allowed) == 0 || len(next) > 0 && !hasOthers(next, allowed) {
+		return
+	}
+	e.LeavesRegions = allowed
+	explicit := t.to.GetPlacement() == to && t.from.GetPlacement() != to && spellsOut(c, t.from, t.to, (*rpc.Policy).GetPlacement)
+	e.NeedsConfirmation = !explicit
+}
+
+// shortens reports whether an effect can delete messages.
+func shortens(e *rpc.PolicyEffect) bool { return e.GetEndsForever() || len(e.GetLowerLimits()) > 0 }
+
+// hasOthers reports whether list has an element that known lacks.
+func hasOthers(list, known []string) bool {
+	return slices.ContainsFunc(list, func(s string) bool { return !slices.Contains(known, s) })
+}

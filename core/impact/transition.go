@@ -1,0 +1,97 @@
+package impact
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A transition is what the rooms have in common that go from one policy to another.
+type transition struct {
+	from, to   *rpc.Policy // as written; nil: the built-in one
+	old, next  *rpc.Policy // with defaults
+	requested  *rpc.Policy // the retention if only the limits that were spelled out went down
+	lowered    []string    // the limits that go down
+	implied    int         // how many of them were not spelled out
+	lostChecks []string
+}
+
+func (c *Change) transition(from, to *rpc.Policy) *transition {
+	key := [2]*rpc.Policy{from, to}
+	if t := c.transitions[key]; t != nil {
+		return t
+	}
+	t := &transition{from: from, to: to, old: rpc.EffectivePolicy(from), next: rpc.EffectivePolicy(to)}
+	t.requested = &rpc.Policy{
+		RetainMessages: compareLimit(c, t, "retain_messages", (*rpc.Policy).GetRetainMessages),
+		RetainBytes:    compareLimit(c, t, "retain_bytes", (*rpc.Policy).GetRetainBytes),
+		RetainAgeMs:    compareLimit(c, t, "retain_age_ms", (*rpc.Policy).GetRetainAgeMs),
+	}
+	t.lostChecks = lostChecks(t.old, t.next)
+	c.transitions[key] = t
+	return t
+}
+
+// compareLimit notes a limit that goes down, and returns its value for transition.requested.
+func compareLimit[T uint32 | uint64](c *Change, t *transition, key string, limit func(*rpc.Policy) T) T {
+	if limit(t.next) < limit(t.old) {
+		t.lowered = append(t.lowered, key)
+		if spellsOut(c, t.from, t.to, limit) {
+			return limit(t.next)
+		}
+		t.implied++
+	}
+	return limit(t.old)
+}
+
+// mayNeedConfirmation reports whether an effect can delete messages although nobody has asked for that.
+func (t *transition) mayNeedConfirmation(e *rpc.PolicyEffect) bool {
+	if e.GetEndsForever() {
+		return t.to.GetKeep() != rpc.KeepRetention || rpc.IsPattern(t.to.GetPattern())
+	}
+	return len(e.GetLowerLimits()) > 0 && t.implied > 0
+}
+
+// fallsThrough reports whether the retention gets shorter only because the rooms match another pattern.
+func (t *transition) fallsThrough() bool {
+	return t.from.GetPattern() != t.to.GetPattern() && t.implied == len(t.lowered)
+}
+
+// lostChecks returns the keys by which the next policy protects a room less than the old one.
+func lostChecks(old, next *rpc.Policy) (keys []string) {
+	strength := map[string]int{"open": 1, "closed": 2}
+	laxity := map[string]int{"report": 1, "off": 2}
+	for _, check := range []struct {
+		key  string
+		lost bool
+	}{
+		{"admission", strength[next.Admission] < strength[old.Admission]},
+		{"hook", strength[next.Hook] < strength[old.Hook]},
+		{"filter", laxity[next.Filter] > laxity[old.Filter]},
+		{"filter_severity", next.FilterSeverity > max(old.FilterSeverity, 1)},
+		{"spam", hasOthers(activeRules(old.Spam), activeRules(next.Spam))},
+		{"raid", hasOthers(activeRules(old.Raid), activeRules(next.Raid))},
+		{"slow_mode_ms", old.SlowModeMs > 0 && next.SlowModeMs == 0},
+		{"role", old.Role == "muted" && next.Role != "muted"},
+		{"reserved_kinds", hasOthers(old.ReservedKinds, next.ReservedKinds)},
+		{"verbs", hasOthers(next.Verbs, old.Verbs)},
+		{"track", next.Track == rpc.TrackPublic && old.Track != rpc.TrackPublic},
+		{"owners", hasOthers(old.Owners, next.Owners)},
+		{"moderators", hasOthers(old.Moderators, slices.Concat(next.Moderators, next.Owners))},
+	} {
+		if check.lost {
+			keys = append(keys, check.key)
+		}
+	}
+	return keys
+}
+
+func activeRules(rules []*wire.SpamRule) (names []string) {
+	for _, r := range rules {
+		if r.GetAction() != "pass" {
+			names = append(names, r.GetRule())
+		}
+	}
+	return names
+}
