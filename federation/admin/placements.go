@@ -14,6 +14,7 @@ import (
 
 type placementList struct {
 	Placements []view.Placement `json:"placements"`
+	Plan       *view.PolicyPlan `json:"plan,omitempty" doc:"after a request with rooms: what the change does to them"`
 }
 
 func (a *API) listPlacements(ctx context.Context, _ *nothing) (*placementList, error) {
@@ -21,7 +22,7 @@ func (a *API) listPlacements(ctx context.Context, _ *nothing) (*placementList, e
 	if err != nil {
 		return nil, err
 	}
-	return &placementList{view.Placements(st)}, nil
+	return &placementList{Placements: view.Placements(st)}, nil
 }
 
 type placementIn struct {
@@ -48,11 +49,17 @@ type changePlacementIn struct {
 	Learners  *uint32   `json:"learners,omitempty" doc:"copies of each shard outside the home region, without a vote"`
 	MinShards *uint32   `json:"min_shards,omitempty" doc:"split its shards until there are this many; they are never merged"`
 	DryRun    bool      `json:"dry_run,omitempty" doc:"only check the change"`
+
+	Rooms      *[]string `json:"rooms,omitempty" doc:"all patterns of its rooms, which keep their policies; empty: none"`
+	AcceptLoss bool      `json:"accept_loss,omitempty" doc:"confirms that the new patterns end the confinement of rooms"`
 }
 
 func (in *changePlacementIn) wire() *rpc.ChangePlacement {
 	c := &rpc.ChangePlacement{
 		Name: in.Placement, Home: in.Home, Survive: in.Survive, Voters: in.Voters, Learners: in.Learners, MinShards: in.MinShards, DryRun: in.DryRun,
+	}
+	if in.Rooms != nil {
+		c.Rooms, c.AcceptLoss = &rpc.PatternList{Patterns: *in.Rooms}, in.AcceptLoss
 	}
 	if in.Regions != nil {
 		c.Regions = &rpc.RegionList{Names: *in.Regions}
@@ -74,13 +81,13 @@ func (a *API) addPlacement(ctx context.Context, in *changePlacementIn) (*placeme
 }
 
 func (a *API) changePlacement(ctx context.Context, in *changePlacementIn) (*placementList, error) {
-	if *in == (changePlacementIn{Placement: in.Placement, DryRun: in.DryRun}) {
-		return nil, rest.Invalid("set at least one of home, survive, regions, voters, learners and min_shards")
+	if *in == (changePlacementIn{Placement: in.Placement, DryRun: in.DryRun, AcceptLoss: in.AcceptLoss}) {
+		return nil, rest.Invalid("set at least one of home, survive, regions, voters, learners, min_shards and rooms")
 	}
 	c := in.wire()
 	// Where data may be stored is for admins, like the policies. Operators move leaders and add capacity.
-	if caller, _ := ctx.Value(callerKey{}).(*access.Caller); c.Regions != nil && caller.Role < access.Admin {
-		return nil, &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: "changing regions requires the role admin", Hint: "ask a user with that role, or get a token with it"}
+	if caller, _ := ctx.Value(callerKey{}).(*access.Caller); (c.Regions != nil || c.Rooms != nil) && caller.Role < access.Admin {
+		return nil, &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: "changing rooms or regions requires the role admin", Hint: "ask a user with that role, or get a token with it"}
 	}
 	return a.setPlacement(ctx, c)
 }
@@ -90,10 +97,16 @@ func (a *API) removePlacement(ctx context.Context, in *placementIn) (*placementL
 }
 
 func (a *API) setPlacement(ctx context.Context, c *rpc.ChangePlacement) (*placementList, error) {
-	if err := failure(a.core.SetPlacement(ctx, c)); err != nil {
+	res, err := view.SetPlacement(ctx, a.core, c)
+	if err := plannedFailure(res, err); err != nil {
 		return nil, err
 	}
-	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return c.GetDryRun() || view.HasChange(s, c) })
+	list, err := a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return c.GetDryRun() || view.HasChange(s, c) })
+	if err != nil {
+		return nil, err
+	}
+	list.Plan = view.OfPlan(res.GetPlan())
+	return list, nil
 }
 
 type splitIn struct {

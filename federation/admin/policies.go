@@ -2,12 +2,14 @@ package admin
 
 import (
 	"context"
+	"strconv"
 
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// policyTable is what GET returns and PUT accepts.
+// policyTable is a version of the policies.
 type policyTable struct {
 	Version  uint64        `json:"version" doc:"grows with every change"`
 	Policies []view.Policy `json:"policies" doc:"the first policy whose pattern matches a room's name applies; 0 means the built-in default"`
@@ -18,21 +20,89 @@ func (a *API) policies(ctx context.Context, _ *nothing) (*policyTable, error) {
 	if err != nil {
 		return nil, err
 	}
+	return tableOf(res), nil
+}
+
+func tableOf(res *rpc.Policies) *policyTable {
 	out := &policyTable{Version: res.GetVersion(), Policies: []view.Policy{}}
 	for _, p := range res.GetPolicies() {
 		out.Policies = append(out.Policies, *view.OfPolicy(p))
 	}
-	return out, nil
+	return out
 }
 
-func (a *API) setPolicies(ctx context.Context, in *policyTable) (*policyTable, error) {
-	put := &rpc.PutPolicies{Expect: in.Version}
+// policyChange is the request and the response of a change, so that a client can edit a response and send it back.
+type policyChange struct {
+	Version    uint64           `json:"version" doc:"the current one; it grows with every change"`
+	Policies   []view.Policy    `json:"policies" doc:"the first policy whose pattern matches a room's name applies; 0 means the built-in default"`
+	AcceptLoss bool             `json:"accept_loss,omitempty" doc:"confirms that rooms lose messages or confinement, as the plan says"`
+	Plan       *view.PolicyPlan `json:"plan,omitempty" doc:"in a response: what the change does to rooms. It has no meaning in a request"`
+}
+
+func (in *policyChange) wire() *rpc.PutPolicies {
+	put := &rpc.PutPolicies{Expect: in.Version, AcceptLoss: in.AcceptLoss}
 	for i := range in.Policies {
 		put.Policies = append(put.Policies, in.Policies[i].Wire())
 	}
-	res, err := view.SetPolicies(ctx, a.core, put)
-	if err := failure(res, err); err != nil {
+	return put
+}
+
+func (a *API) setPolicies(ctx context.Context, in *policyChange) (*policyChange, error) {
+	res, err := view.SetPolicies(ctx, a.core, in.wire())
+	if err := plannedFailure(res, err); err != nil {
 		return nil, err
 	}
-	return &policyTable{Version: res.GetVersion(), Policies: in.Policies}, nil
+	return &policyChange{Version: res.GetVersion(), Policies: in.Policies, Plan: view.OfPlan(res.GetPlan())}, nil
+}
+
+// plannedFailure is failure for a change that may need a confirmation.
+func plannedFailure(res *rpc.ControlResult, err error) error {
+	if res.GetCode() != 0 && res.GetPlan() != nil {
+		return conflict("confirmation_required", "POST /v1/policies/plan, or dry_run for a placement, returns the whole plan", "%s", res.GetMessage())
+	}
+	return failure(res, err)
+}
+
+func (a *API) planPolicies(ctx context.Context, in *policyChange) (*view.PolicyPlan, error) {
+	plan, err := a.core.PlanPolicies(ctx, in.wire())
+	if err := failure(plan.GetResult(), err); err != nil {
+		return nil, err
+	}
+	if plan.GetImpact() == nil {
+		return nil, coreTooOld()
+	}
+	return view.OfPlan(plan), nil
+}
+
+func (a *API) policyHistory(ctx context.Context, _ *nothing) (*view.PolicyHistory, error) {
+	return view.ReadPolicyHistory(ctx, a.core)
+}
+
+type policyVersionIn struct {
+	Version uint64 `path:"version"`
+}
+
+func (a *API) policyVersion(ctx context.Context, in *policyVersionIn) (*policyTable, error) {
+	res, err := view.ReadPolicyVersion(ctx, a.core, in.Version)
+	if err != nil {
+		return nil, err
+	}
+	return tableOf(res), nil
+}
+
+type policyDiffIn struct {
+	From string `query:"from" doc:"absent: the version before to"`
+	To   string `query:"to" doc:"absent: the current version"`
+}
+
+func (a *API) diffPolicies(ctx context.Context, in *policyDiffIn) (*view.PolicyDiff, error) {
+	var versions [2]*uint64 // 0 is a version too
+	for i, text := range []string{in.From, in.To} {
+		if n, err := strconv.ParseUint(text, 10, 64); err == nil {
+			versions[i] = &n
+		} else if text != "" {
+			return nil, rest.Invalid("%.40q is not a version; GET /v1/policies/versions lists them", text)
+		}
+	}
+	return view.DiffPolicyVersions(ctx, a.core, versions[0], versions[1])
 }

@@ -20,7 +20,8 @@ type Placement struct {
 	Voters    uint32   `json:"voters" doc:"of each shard; 0: every node has every shard"`
 	Learners  uint32   `json:"learners" doc:"copies of each shard outside the home region, without a vote"`
 	MinShards uint32   `json:"min_shards" doc:"its shards are split until there are this many"`
-	Patterns  []string `json:"patterns" doc:"of the policies that choose it; default also has the rooms without a policy"`
+	Patterns  []string `json:"patterns" doc:"its own, and those of the policies that choose it; default also has the rooms without a policy"`
+	Rooms     []string `json:"rooms,omitempty" doc:"its own patterns, which take precedence over the policies"`
 
 	Regions  []string   `json:"regions,omitempty" doc:"the only regions that may store its rooms; absent: all"`
 	Confined *time.Time `json:"confined_since,omitempty" doc:"since when its rooms are stored only in these regions; absent: not yet"`
@@ -61,7 +62,7 @@ func Placements(st *rpc.ClusterStatusResponse) []Placement {
 		v := Placement{
 			Name: p.GetName(), Shards: append([]uint32{}, p.GetShards()...), Home: p.GetHome(), Goal: p.GetSurvive(),
 			Voters: p.GetVoters(), Learners: p.GetLearners(), MinShards: p.GetMinShards(), Regions: p.GetRegions(),
-			Patterns: patterns(state.GetPolicies().GetPolicies(), p.GetName()), Details: []PlacedShard{},
+			Patterns: patterns(rpc.PlacementPolicies(state), p.GetName()), Rooms: p.GetRooms(), Details: []PlacedShard{},
 			Steps: work.GetSteps(), Blocked: work.GetBlocked(), Paused: state.GetLayout().GetPaused(),
 		}
 		if len(v.Regions) > 0 && p.GetConfinedMs() != 0 {
@@ -136,8 +137,9 @@ func (v *Placement) add(state *rpc.ControlState, s PlacedShard) {
 // patterns returns the patterns that choose a placement. A moderation feed follows its room, so those of feeds do not.
 func patterns(policies []*rpc.Policy, placement string) []string {
 	all := []string{}
-	for _, p := range policies {
-		if !protocol.IsFeed(p.GetPattern()) && cmp.Or(p.GetPlacement(), rpc.DefaultPlacement) == placement {
+	for i, p := range policies {
+		repeated := func(q *rpc.Policy) bool { return q.GetPattern() == p.GetPattern() }
+		if !protocol.IsFeed(p.GetPattern()) && cmp.Or(p.GetPlacement(), rpc.DefaultPlacement) == placement && !slices.ContainsFunc(policies[:i], repeated) {
 			all = append(all, p.GetPattern())
 		}
 	}

@@ -15,8 +15,9 @@ func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
 		return p == nil && c.GetRemove() && state.GetCluster() != ""
 	}
 	regions := slices.Compact(slices.Sorted(slices.Values(c.GetRegions().GetNames())))
+	rooms := slices.Compact(slices.Sorted(slices.Values(c.GetRooms().GetPatterns())))
 	return has(c.Home, p.GetHome()) && has(c.Survive, p.GetSurvive()) && has(c.Voters, p.GetVoters()) && has(c.Learners, p.GetLearners()) &&
-		has(c.MinShards, p.GetMinShards()) && (c.Regions == nil || slices.Equal(regions, p.GetRegions()))
+		has(c.MinShards, p.GetMinShards()) && (c.Regions == nil || slices.Equal(regions, p.GetRegions())) && (c.Rooms == nil || slices.Equal(rooms, p.GetRooms()))
 }
 
 func has[T comparable](wanted *T, is T) bool { return wanted == nil || *wanted == is }

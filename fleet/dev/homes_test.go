@@ -43,7 +43,7 @@ func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
 		{"policy set " + policies + " --dry-run", "nothing was changed rooms of"},
 		{"policy show", "pattern: 'bench-*'"}, // the old ones
 		{"show ap-lobby", "placement ap home ap"},
-		{"policy set " + policies, "never merged follow the move with barrage placement show ap --wait"},
+		{"policy set " + policies, "follow the move with barrage placement show ap --wait"},
 	} {
 		out.Reset()
 		err := rooms.Command().Run(t.Context(), append(strings.Fields(c[0]), dev.shell(t).flags...), &out, io.Discard)

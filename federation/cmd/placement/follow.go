@@ -88,6 +88,9 @@ func remains(p *view.Placement) string { return cmp.Or(strings.Join(p.Steps, "; 
 
 // undo returns the command that restores what a change replaces. Shards that were split stay.
 func undo(old *rpc.Placement, w *rpc.ChangePlacement) string {
+	if old == nil && len(w.GetRooms().GetPatterns()) > 0 {
+		return "barrage placement set " + w.GetName() + " --rooms ''"
+	}
 	if old == nil {
 		return "barrage placement remove " + w.GetName()
 	}
@@ -97,6 +100,7 @@ func undo(old *rpc.Placement, w *rpc.ChangePlacement) string {
 			text += fmt.Sprintf(" --%s %s", name, cmp.Or(fmt.Sprint(value), "''"))
 		}
 	}
+	flag(w.Rooms != nil, "rooms", "'"+strings.Join(old.GetRooms(), ",")+"'")
 	flag(w.Home != nil, "home", old.GetHome())
 	flag(w.Survive != nil, "survive", old.GetSurvive())
 	flag(w.Regions != nil, "regions", strings.Join(old.GetRegions(), ","))

@@ -10,8 +10,10 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/cmd/plantext"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -39,9 +41,9 @@ func Command() *cli.Command {
 				Examples: "barrage placement show default\nbarrage placement show eu --wait", Action: operator.Do(showOptions{Options: patient.Options}, show),
 			},
 			{
-				Name: "add", Args: "PLACEMENT", Summary: "Add a placement, which policies can then choose for their rooms",
+				Name: "add", Args: "PLACEMENT", Summary: "Add a placement, and move rooms to it",
 				About:    "Without flags, each of its shards has three voters and survives the loss of a region.",
-				Examples: "barrage placement add tokyo --home ap --survive zone\nbarrage placement add eu --home eu --survive zone --regions eu",
+				Examples: "barrage placement add tokyo --home ap --survive zone --rooms 'jp-*'\nbarrage placement add eu --home eu --survive zone --regions eu",
 				Action:   operator.Do(wishOptions{waitOptions: patient}, add),
 			},
 			{
@@ -51,7 +53,7 @@ func Command() *cli.Command {
 				Action:   operator.Do(setOptions{wishOptions: wishOptions{waitOptions: patient}}, set),
 			},
 			{
-				Name: "remove", Args: "PLACEMENT", Summary: "Remove a placement that no policy chooses",
+				Name: "remove", Args: "PLACEMENT", Summary: "Remove a placement that has no rooms",
 				Examples: "barrage placement remove tokyo", Action: operator.Do(quick, remove),
 			},
 			{
@@ -121,6 +123,7 @@ type waitOptions struct {
 type wishOptions struct {
 	waitOptions `yaml:",inline"`
 
+	Rooms    []string `yaml:"rooms" value:"PATTERN,..." help:"all patterns of its rooms, which keep their policies; empty: none"`
 	Home     string   `yaml:"home" value:"REGION" help:"region where the leaders should be; empty: any region"`
 	Survive  string   `yaml:"survive" value:"LOSS" help:"region: the voters are in three regions or more; zone: they are in the home region"`
 	Regions  []string `yaml:"regions" value:"REGION,..." help:"the only regions that may store its rooms; empty: all"`
@@ -128,6 +131,8 @@ type wishOptions struct {
 	Learners uint32   `yaml:"learners" help:"copies of each shard outside the home region, without a vote"`
 	Shards   uint32   `yaml:"shards" help:"split its shards until there are this many; they are never merged"`
 	DryRun   bool     `yaml:"dry_run" help:"only check that the cluster can do it"`
+
+	AcceptLoss bool `yaml:"accept_loss" help:"confirm that --rooms ends the confinement of rooms, as the plan says"`
 }
 
 // wish returns the change that the given flags ask for.
@@ -135,6 +140,9 @@ func (o *wishOptions) wish(c operator.Call) (*rpc.ChangePlacement, error) {
 	w := &rpc.ChangePlacement{
 		Name: c.Args[0], DryRun: o.DryRun, Home: given(c, "home", o.Home), Survive: given(c, "survive", o.Survive),
 		Learners: given(c, "learners", o.Learners), MinShards: given(c, "shards", o.Shards),
+	}
+	if c.Given("rooms") {
+		w.Rooms, w.AcceptLoss = &rpc.PatternList{Patterns: o.Rooms}, o.AcceptLoss
 	}
 	if c.Given("regions") {
 		w.Regions = &rpc.RegionList{Names: o.Regions}
@@ -169,8 +177,8 @@ type setOptions struct {
 }
 
 func set(ctx context.Context, c operator.Call, o *setOptions) error {
-	if !o.Create && !slices.ContainsFunc([]string{"home", "survive", "regions", "voters", "learners", "shards"}, c.Given) {
-		return ops.Usagef("say what to change, with --home, --survive, --regions, --voters, --learners or --shards")
+	if !o.Create && !slices.ContainsFunc([]string{"rooms", "home", "survive", "regions", "voters", "learners", "shards"}, c.Given) {
+		return ops.Usagef("say what to change, with --home, --survive, --regions, --voters, --learners, --shards or --rooms")
 	}
 	return o.apply(ctx, c, o.Create, true)
 }
@@ -189,15 +197,24 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 		return fmt.Errorf("there is already a placement %s; change it with barrage placement set", old.GetName())
 	}
 	w.Create = create
-	res, err := c.Core.SetPlacement(ctx, w)
-	if err := cmp.Or(err, res.Err()); err != nil {
+	res, err := view.SetPlacement(ctx, c.Core, w)
+	plan := res.GetPlan()
+	plantext.Warn(c, plan)
+	if err := cmp.Or(err, plantext.Unconfirmed(c, res), res.Err()); err != nil {
 		return err
 	}
 	if has := len(old.GetShards()); o.Shards > 0 && int(o.Shards) < has {
 		c.Warnf("%s keeps its %d shards, because shards are never merged; --shards is only the least number", old.GetName(), has)
 	}
 	if o.DryRun {
-		return c.Printf(map[string]bool{"possible": true}, "the cluster can do this; nothing was changed")
+		result, lines := map[string]any{"possible": true}, ""
+		if plan != nil {
+			result["plan"], lines = view.OfPlan(plan), plantext.Lines(plan, false)
+		}
+		return c.Printf(result, "the cluster can do this; nothing was changed%s", lines)
+	}
+	if lines := plantext.Lines(plan, true); lines != "" && !c.JSON {
+		fmt.Fprintln(c.Out, strings.TrimSpace(lines))
 	}
 	return follow(ctx, c, change{
 		placement: w.GetName(), undo: undo(old, w), arrived: func(s *rpc.ControlState) bool { return view.HasChange(s, w) },

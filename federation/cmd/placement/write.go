@@ -77,7 +77,7 @@ func rooms(p *view.Placement) string {
 	if p.Name == rpc.DefaultPlacement {
 		all = append(all, "all without a policy")
 	}
-	return cmp.Or(strings.Join(all, ", "), fmt.Sprintf("none yet; give a policy \"placement: %s\" with barrage room policy set", p.Name))
+	return cmp.Or(strings.Join(all, ", "), fmt.Sprintf("none yet; add some with barrage placement set %s --rooms PATTERN", p.Name))
 }
 
 func stored(p *view.Placement) string {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/federation/cmd/plantext"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -34,9 +35,19 @@ type policyFile struct {
 const noVersion = math.MaxUint64
 
 func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) error {
+	versions, err := versionArgs(c.Args)
+	if err != nil {
+		return err
+	}
 	table, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
+	}
+	current := table.GetVersion()
+	if versions[0] != nil {
+		if table, err = view.ReadPolicyVersion(ctx, c.Core, *versions[0]); err != nil {
+			return err
+		}
 	}
 	if c.JSON {
 		views := []*view.Policy{}
@@ -45,13 +56,18 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 		}
 		return ops.WriteJSON(c.Out, map[string]any{"version": table.GetVersion(), "policies": views})
 	}
+	if table.GetVersion() < current {
+		fmt.Fprintf(c.Out, "# These are the policies of version %d. Setting this file replaces version %d.\n", table.GetVersion(), current)
+		table.Version = current
+	}
 	return writePolicies(c.Out, table)
 }
 
 type policyOptions struct {
 	operator.Options `yaml:",inline"`
 
-	DryRun bool `yaml:"dry_run" help:"only check the policies, and say whether rooms would move"`
+	DryRun     bool `yaml:"dry_run" help:"only check the policies, and say what they would do to rooms"`
+	AcceptLoss bool `yaml:"accept_loss" help:"confirm that rooms lose messages or confinement, as the plan says"`
 }
 
 // setPolicies replaces the whole table. If the file has a version, it does so only if
@@ -64,7 +80,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	if file.Policies == nil { // the file is empty or incomplete
 		return ops.Usagef("%s has no policies, so nothing was changed. To remove all of them, write: policies: []", path)
 	}
-	put := &rpc.PutPolicies{Expect: file.Version}
+	put := &rpc.PutPolicies{Expect: file.Version, AcceptLoss: o.AcceptLoss}
 	for i := range file.Policies {
 		put.Policies = append(put.Policies, file.Policies[i].Wire())
 	}
@@ -89,6 +105,11 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	if err != nil {
 		return err
 	}
+	plan = cmp.Or(res.GetPlan(), plan)
+	plantext.Warn(c, plan)
+	if err := plantext.Unconfirmed(c, res); err != nil {
+		return err
+	}
 	switch protocol.Code(res.GetCode()) {
 	case protocol.OK:
 	case protocol.EpochChanged:
@@ -99,31 +120,23 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 		return res.Err()
 	}
 	result := map[string]any{"count": len(put.GetPolicies())}
+	if shown := view.OfPlan(plan); shown != nil {
+		result["plan"] = shown
+	} else {
+		c.Warnf("this core node runs an older version, which does not check whether rooms lose messages")
+	}
 	if len(plan.GetPlacements()) > 0 {
 		result["moves_rooms"], result["placements"], result["new_shards"] = true, plan.GetPlacements(), plan.GetNewShards()
 	}
 	if o.DryRun {
-		return c.Printf(result, "the policies are valid; nothing was changed%s", cmp.Or(moves(plan, "would"), "\nno room would move"))
+		return c.Printf(result, "the policies are valid; nothing was changed%s", plantext.Lines(plan, false))
 	}
 	result["version"] = res.GetVersion()
-	note := moves(plan, "will")
+	note := plantext.Lines(plan, true)
 	for _, name := range plan.GetPlacements() {
 		note += fmt.Sprintf("\nfollow the move with barrage placement show %s --wait", operator.Printable(name))
 	}
 	return c.Printf(result, "%s in force, version %d%s", human.Count(len(put.GetPolicies()), "policy is", "policies are"), res.GetVersion(), note)
-}
-
-// moves describes a plan in lines that each begin with a line break.
-func moves(plan *rpc.PolicyPlan, will string) string {
-	if len(plan.GetPlacements()) == 0 {
-		return ""
-	}
-	text := fmt.Sprintf("\nrooms of %s %s move to %s", human.Count(len(plan.GetShards()), "shard", "shards"), will,
-		operator.Printable(strings.Join(plan.GetPlacements(), ", ")))
-	if n := plan.GetNewShards(); n > 0 {
-		text += fmt.Sprintf("\nthat %s add up to %s, and shards are never merged", will, human.Count(int(n), "shard", "shards"))
-	}
-	return text
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

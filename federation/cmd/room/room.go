@@ -57,12 +57,21 @@ func Command() *cli.Command {
 			},
 			{Name: "policy", Summary: "Show or set the policies of all rooms", Commands: []*cli.Command{
 				{
-					Name: "show", Summary: "Print the policies, as a file that set accepts",
-					Examples: "barrage room policy show", Action: operator.Do(plain, showPolicies),
+					Name: "show", Args: "[VERSION]", Summary: "Print the current or earlier policies, as a file that set accepts",
+					Examples: "barrage room policy show\nbarrage room policy show 3", Action: operator.Do(plain, showPolicies),
+				},
+				{
+					Name: "history", Summary: "List the stored versions of the policies",
+					Examples: "barrage room policy history", Action: operator.Do(plain, policyHistory),
+				},
+				{
+					Name: "diff", Args: "[FROM] [TO]", Summary: "Compare two versions of the policies",
+					About:    "TO is the current version by default, and FROM the one before it.",
+					Examples: "barrage room policy diff\nbarrage room policy diff 3 5", Action: operator.Do(plain, diffPolicies),
 				},
 				{
 					Name: "set", Args: "FILE", Summary: "Replace all policies with those in a YAML file",
-					About:    "If the file has a version, the command fails when the policies have changed since then.\nRooms move if they get another placement. That can add shards, which are never merged.",
+					About:    "If the file has a version, the command fails when the policies have changed since then.\nRooms move if they get another placement. That can add shards, which are never merged.\nA change needs --accept-loss if rooms would lose messages or confinement as a side effect.",
 					Examples: "barrage room policy set policies.yaml --dry-run\nbarrage room policy set policies.yaml",
 					Action:   operator.Do(policyOptions{Options: plain}, setPolicies),
 				},

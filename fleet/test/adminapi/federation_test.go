@@ -318,6 +318,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			}
 		}
 	})
+	t.Run("policies have plans and versions", func(t *testing.T) { policyPlans(t, o) })
 	t.Run("the leaders follow a new home", func(t *testing.T) {
 		for _, c := range []struct {
 			role, placement, body string

@@ -1,0 +1,73 @@
+// Package plantext prints the plan of a change, for the commands that change policies and placements.
+package plantext
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+)
+
+// Warn prints a plan's warnings.
+func Warn(c operator.Call, plan *rpc.PolicyPlan) {
+	if v := view.OfPlan(plan); v != nil {
+		for _, warning := range v.Warnings {
+			c.Warnf("%s", operator.Printable(warning))
+		}
+	}
+}
+
+// Lines describes a plan in lines that each begin with a line break. applied says whether the change was made.
+func Lines(plan *rpc.PolicyPlan, applied bool) string {
+	var b strings.Builder
+	will := "would"
+	if applied {
+		will = "will"
+	}
+	if len(plan.GetPlacements()) > 0 {
+		fmt.Fprintf(&b, "\nrooms of %s %s move to %s", human.Count(len(plan.GetShards()), "shard", "shards"), will,
+			operator.Printable(strings.Join(plan.GetPlacements(), ", ")))
+		if n := plan.GetNewShards(); n > 0 {
+			fmt.Fprintf(&b, "\nthat %s add up to %s, and shards are never merged", will, human.Count(n, "shard", "shards"))
+		}
+	} else if !applied {
+		b.WriteString("\nno room would move")
+	}
+	v := view.OfPlan(plan)
+	if v == nil {
+		return b.String()
+	}
+	for _, e := range v.Effects {
+		mark := "-"
+		if e.NeedsConfirmation {
+			mark = "!"
+		}
+		fmt.Fprintf(&b, "\n%s %s", mark, operator.Printable(e.Summary))
+	}
+	if v.OmittedEffects > 0 {
+		fmt.Fprintf(&b, "\n- and %d more", v.OmittedEffects)
+	}
+	switch {
+	case applied:
+	case v.NeedsConfirmation:
+		b.WriteString("\nthis change needs --accept-loss")
+	case len(v.Effects) == 0 && len(v.UncountedShards) == 0:
+		b.WriteString("\nno room would lose messages, confinement or a check")
+	}
+	return b.String()
+}
+
+// Unconfirmed returns an error, after printing the plan, if core has rejected a change that lacks a confirmation.
+func Unconfirmed(c operator.Call, res *rpc.ControlResult) error {
+	if res.GetCode() == 0 || res.GetPlan() == nil {
+		return nil
+	}
+	if err := c.Printf(map[string]any{"plan": view.OfPlan(res.GetPlan())}, "%s", strings.TrimSpace(Lines(res.GetPlan(), false))); err != nil {
+		return err
+	}
+	return errors.New("nothing was changed, because rooms could lose messages or confinement. Check the plan; if you mean it, add --accept-loss")
+}
