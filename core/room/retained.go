@@ -18,6 +18,9 @@ type Retained struct {
 func ListRetained(s *Shard, after string, limit int) (out []Retained) {
 	s.order.after(after, func(r *room) bool {
 		info := Info{Room: r.name, Epoch: r.epoch, First: r.first, Head: r.head, Bytes: r.bytes, backlog: r.backlog}
+		if r.emptied() { // the notice of a deletion is no loss
+			info.First = r.head + 1
+		}
 		out = append(out, Retained{Room: r.name, Kept: r.kept, info: info, frontTime: r.frontTime})
 		return len(out) < limit
 	})
