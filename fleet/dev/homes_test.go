@@ -41,9 +41,14 @@ func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
 	}
 	for _, c := range [][2]string{
 		{"policy set " + policies + " --dry-run", "nothing was changed rooms of"},
+		{"policy set " + policies + " --dry-run", "never merged"},
 		{"policy show", "pattern: 'bench-*'"}, // the old ones
 		{"show ap-lobby", "placement ap home ap"},
 		{"policy set " + policies, "follow the move with barrage placement show ap --wait"},
+		{"policy history", "VERSION TIME POLICIES ACTOR 0 - 0 - 1 "},
+		{"policy diff", `added "jp-*" (position 1) placement: unset -> "ap"`},
+		{"policy diff 2 2", "no difference"},
+		{"policy show 1", "version: 2 policies: - pattern: 'bench-*'"},
 	} {
 		out.Reset()
 		err := rooms.Command().Run(t.Context(), append(strings.Fields(c[0]), dev.shell(t).flags...), &out, io.Discard)
