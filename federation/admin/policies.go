@@ -48,11 +48,13 @@ func (in *policyChange) wire() *rpc.PutPolicies {
 }
 
 func (a *API) setPolicies(ctx context.Context, in *policyChange) (*policyChange, error) {
-	res, err := view.SetPolicies(ctx, a.core, in.wire())
+	put := in.wire()
+	res, err := view.SetPolicies(ctx, a.core, put)
 	if err := plannedFailure(res, err); err != nil {
 		return nil, err
 	}
-	return &policyChange{Version: res.GetVersion(), Policies: in.Policies, Plan: view.OfPlan(res.GetPlan())}, nil
+	stored := tableOf(&rpc.Policies{Policies: put.GetPolicies()})
+	return &policyChange{Version: res.GetVersion(), Policies: stored.Policies, Plan: view.OfPlan(res.GetPlan())}, nil
 }
 
 // plannedFailure is failure for a change that may need a confirmation.
