@@ -260,7 +260,7 @@ func (r reader) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) 
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, it.Close()) }()
+	defer func() { err = storeError(cmp.Or(err, it.Close())) }()
 	first, next := it.First, it.Next
 	if reverse {
 		first, next = it.Last, it.Prev
