@@ -167,9 +167,10 @@ func (l *lane) add(o *op) {
 }
 
 // restart starts the next generation: first the lease, then all unanswered commands, in
-// order. Commands that were sent before and have expired are not sent again.
+// order. Commands that were sent before and have expired are not sent again, nor are held ones.
 func (l *lane) restart(lease []byte, now time.Time) {
 	l.late = append(l.late, l.giveUp(now, 0)...)
+	l.late = append(l.late, l.giveUpHeld()...)
 	kept := make([]*op, 1, len(l.queue)+1)
 	kept[0] = &op{kind: opLease, data: lease}
 	bytes := len(lease) + opOverhead

@@ -163,6 +163,27 @@ func TestReleaseFollowsTheLastRefusal(t *testing.T) {
 	want(t, sends(l, t0), "1/6: release c")
 }
 
+func TestHeldPublishesDoNotOvertakeAfterRestart(t *testing.T) {
+	l := opened(t)
+	mustPush(t, l, "r", "a")
+	mustPush(t, l, "r", "sent")
+	mustPush(t, l, "other", "x")
+	sends(l, t0)
+	mustPush(t, l, "r", "unsent")
+	want(t, answers(l, 1, protocol.OK, protocol.DiskFull), "a=disk_full")
+	l.answersDelivered()
+	l.restart([]byte("lease"), t0)
+	want(t, sends(l, t0), "2/1: lease x")
+	var got []string
+	for _, a := range l.expire(t0, time.Second) {
+		got = append(got, key(a)+"="+protocol.Code(a.result.GetCode()).Name())
+	}
+	want(t, strings.Join(got, " "), "sent=timeout unsent=out_of_order")
+	l.answersDelivered()
+	mustPush(t, l, "r", "a")
+	want(t, sends(l, t0), "2/3: release a")
+}
+
 func TestUnsentPublishesExpireAndSentOnesDoNot(t *testing.T) {
 	l := opened(t)
 	mustPush(t, l, "r", "sent")

@@ -56,3 +56,20 @@ func (l *lane) giveUp(now time.Time, grace time.Duration) (answers []answer) {
 	}
 	return answers
 }
+
+// giveUpHeld answers the publishes that wait behind a temporarily rejected one. Core forgets
+// its holds in a new generation, so they would overtake the retry of that one.
+func (l *lane) giveUpHeld() (answers []answer) {
+	for _, o := range l.queue {
+		if !o.owned() || len(l.heldBy(o)) == 0 {
+			continue
+		}
+		code := protocol.OutOfOrder
+		if o.tried { // an earlier generation may have stored it
+			code = protocol.Timeout
+		}
+		o.ownerAnswered, l.dropping = true, true
+		answers = append(answers, o.answer(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
+	}
+	return answers
+}
