@@ -26,7 +26,7 @@ const (
 	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already cut off
 	onCore                          // the victim's process or disk
 	onEdge
-	onCluster // one of searchStories, always alone
+	onCluster // a story, always alone
 )
 
 type fault struct {
@@ -42,6 +42,9 @@ type fault struct {
 	sign string // with shows: a word that status must have; empty: any problem counts
 
 	flags []string // that the core nodes have during the whole run
+
+	fills  bool // the core nodes need small disks
+	remote bool // the victim must be in remoteRegion
 }
 
 // searchFaults are the faults that are drawn alone and in pairs. A change of this table changes the schedules of all seeds.
@@ -85,6 +88,7 @@ type faultRound struct {
 	lasts  time.Duration // 0 for a story, which takes the time that it needs
 	leader bool          // the victim is the node that leads most shards, or else one of the others
 	change string        // one of searchChanges, or none
+	remote bool          // with six nodes: the victim is in remoteRegion, or else in homeRegion
 }
 
 func (r faultRound) String() string {
@@ -99,6 +103,11 @@ func (r faultRound) String() string {
 		names = append(names, r.change)
 	}
 	return fmt.Sprintf("%s for %v (leader: %t)", strings.Join(names, " + "), r.lasts, r.leader)
+}
+
+// anyFault reports whether a fault of the rounds satisfies f.
+func anyFault(rounds []faultRound, f func(fault) bool) bool {
+	return slices.ContainsFunc(rounds, func(r faultRound) bool { return slices.ContainsFunc(r.faults, f) })
 }
 
 // longRound is long enough for a fault to break the rules that allow 10 s.
@@ -146,9 +155,10 @@ func drawRounds(source *rand.Rand) []faultRound {
 // namedSchedule returns a long round against the leader for each word, such as "bridge+edge-paused".
 func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 	t.Helper()
+	all := slices.Concat(searchFaults, searchStories, sixNodeFaults)
 	for word := range strings.FieldsSeq(text) {
-		if i := slices.IndexFunc(searchStories, func(f fault) bool { return f.name == word }); i >= 0 {
-			rounds = append(rounds, faultRound{faults: searchStories[i : i+1], leader: true})
+		if i := slices.IndexFunc(all, func(f fault) bool { return f.name == word && f.class == onCluster }); i >= 0 {
+			rounds = append(rounds, faultRound{faults: all[i : i+1], leader: true, remote: all[i].remote})
 			continue
 		}
 		r := faultRound{lasts: longRound, leader: true}
@@ -157,11 +167,11 @@ func namedSchedule(t *testing.T, text string) (rounds []faultRound) {
 				r.change = name
 				continue
 			}
-			i := slices.IndexFunc(searchFaults, func(f fault) bool { return f.name == name })
-			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == searchFaults[i].class }) {
+			i := slices.IndexFunc(all, func(f fault) bool { return f.name == name && f.class != onCluster })
+			if i < 0 || slices.ContainsFunc(r.faults, func(f fault) bool { return f.class == all[i].class }) {
 				t.Fatalf("%s: want a story, one fault, or faults of different classes; docs/internals/fault-search.md lists them", word)
 			}
-			r.faults = append(r.faults, searchFaults[i])
+			r.faults = append(r.faults, all[i])
 		}
 		slices.SortFunc(r.faults, func(a, b fault) int { return int(a.class - b.class) })
 		rounds = append(rounds, r)

@@ -32,7 +32,11 @@ func (s *search) change(t *testing.T, name string) {
 	}
 	if name == "placement" || s.placement == "" {
 		s.placement += "p"
-		setPlacement(t, s.Cluster, &rpc.ChangePlacement{Name: s.placement, Create: true, Survive: new("zone")})
+		add := &rpc.ChangePlacement{Name: s.placement, Create: true, Survive: new("zone")}
+		if s.sixNodes {
+			add.Home = new(remoteRegion)
+		}
+		setPlacement(t, s.Cluster, add)
 	}
 	if name == "move" { // all rooms, and back with the next change
 		room = "room-*"

@@ -39,11 +39,7 @@ func TestSearchForFaults(t *testing.T) {
 	if results == "" {
 		t.Skip("runs in make test-faults")
 	}
-	need.Root(t, "to create network namespaces")
-	for _, program := range []string{"ip", "nft", "iptables", "strace", "setpriv", "prlimit"} {
-		need.Program(t, program)
-	}
-	needClocks(t)
+	needSearch(t)
 	seeds, err := parseSeeds(os.Getenv("BARRAGE_SEEDS"))
 	succeed(t, err)
 	program := cmp.Or(os.Getenv("BARRAGE_PROGRAM"), filepath.Join(results, "barrage"))
@@ -74,24 +70,39 @@ func TestSearchForFaults(t *testing.T) {
 	succeed(t, running.Wait())
 }
 
-// runApart runs a seed in a new process and network namespace. The names of its results begin with base.
-func runApart(t *testing.T, program string, seed uint64, base string) {
+func needSearch(t *testing.T) {
+	t.Helper()
+	need.Root(t, "to create network namespaces and mount small disks")
+	for _, program := range []string{"ip", "nft", "iptables", "strace", "setpriv", "prlimit"} {
+		need.Program(t, program)
+	}
+	needClocks(t)
+}
+
+// execSeed runs a seed in a new process, with its own network and mounts. Its files are in the directory base.
+func execSeed(t *testing.T, program string, seed uint64, base string) ([]byte, *os.ProcessState, error) {
 	self, err := os.Executable()
 	succeed(t, errors.Join(err, os.RemoveAll(base), os.RemoveAll(base+".failed"), os.MkdirAll(base, 0o700)))
 	cmd := exec.CommandContext(t.Context(), self, "-test.run=^TestSearchForFaults$", "-test.v", "-test.timeout=10m")
 	cmd.Env = append(os.Environ(), "BARRAGE_SEARCH_PROGRAM="+program, fmt.Sprint("BARRAGE_SEED=", seed), "TMPDIR="+base, need.TiersVariable+"=all")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	out, err := cmd.CombinedOutput()
 	if err == nil && !strings.Contains(string(out), "--- PASS: TestSearchForFaults") {
 		err = errors.New("the seed was skipped")
 	}
+	return out, cmd.ProcessState, err
+}
+
+// runApart runs a seed that must pass. The names of its results begin with base.
+func runApart(t *testing.T, program string, seed uint64, base string) {
+	out, used, err := execSeed(t, program, seed, base)
 	var summary strings.Builder // in one piece, because other seeds write too
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, "schedule:") || strings.Contains(line, "without service:") || strings.Contains(line, "BROKEN") {
 			summary.WriteString(strings.TrimLeft(line, " "))
 		}
 	}
-	if used := cmd.ProcessState; used != nil {
+	if used != nil {
 		fmt.Fprintf(&summary, "CPU time: %.1f s\n", (used.UserTime() + used.SystemTime()).Seconds())
 	}
 	fmt.Fprint(t.Output(), summary.String())
@@ -137,6 +148,8 @@ type search struct {
 
 	changes   *rand.Rand // chooses the rooms of searchChanges
 	placement string     // the newest one that was added
+
+	sixNodes bool // three in homeRegion, then three in remoteRegion
 }
 
 const searchShards = 4
@@ -145,44 +158,24 @@ func runSeed(t *testing.T) {
 	n := seed(t)
 	s := &search{source: rand.New(rand.NewPCG(n, 2)), net: newNetwork(t), stalls: watchStalls(t), changes: rand.New(rand.NewPCG(n, 4))}
 	rounds := namedSchedule(t, os.Getenv("BARRAGE_FAULTS"))
-	if len(rounds) == 0 {
+	switch {
+	case len(rounds) > 0:
+		s.sixNodes = anyFault(rounds, needsSixNodes)
+	case n%3 == 1:
+		s.sixNodes, rounds = true, sixNodeSchedule(s.source, n/3)
+	default:
 		rounds = scheduleOf(s.source)
 		addChanges(rounds, n)
 	}
-	t.Logf("schedule: %v", rounds)
+	t.Logf("schedule: %v (six nodes: %t)", rounds, s.sixNodes)
 
-	// A short lease ends during a long round, and the default one does not.
-	lease := []string{"5s", "15s"}[s.source.IntN(2)]
-	t.Logf("the edges' lease is %s", lease)
-	// judgeMembers reads the members of all rooms again and again, faster than a user may.
-	edge := []string{"--lease", lease, "--limits-read-rate", "1000", "--limits-read-burst", "1000"}
-	s.Cluster = rig.StartCluster(t, rig.ClusterOptions{Shards: searchShards, AnyDay: true, EdgeFlags: edge})
-	s.net.cluster = s.Cluster
-	var err error
-	s.Operator, err = pki.Load(s.OperatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
-	succeed(t, err)
-	// Start everything again, each process in its group. Meanwhile, make the backups that old-directory restores.
-	for _, p := range s.All() {
-		p.Kill()
+	s.startCluster(t, rounds)
+	load := rig.LoadOptions{Rooms: 8, PerRoom: 2, Interval: 250 * time.Millisecond, Seed: n}
+	if s.sixNodes {
+		load.Rooms, load.Interval = 12, 400*time.Millisecond // three rooms match remoteRooms
+		s.slowCopies(t)
 	}
-	for _, p := range s.Cores {
-		runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
-		p.Args = append(p.Args, "--storage-snapshot-entries", "64")
-		for _, r := range rounds {
-			for _, f := range r.faults {
-				p.Args = append(p.Args, f.flags...)
-			}
-		}
-	}
-	for _, p := range s.All() {
-		s.start(t, p)
-	}
-	s.repair(t, nil)
-	st, err := s.statusAt(t.Context(), s.Addresses[0])
-	succeed(t, err)
-	s.state = st.GetState()
-
-	s.load = rig.StartLoad(t, s.Cluster, rig.LoadOptions{Rooms: 8, PerRoom: 2, Interval: 250 * time.Millisecond, Seed: n})
+	s.load = rig.StartLoad(t, s.Cluster, load)
 	stopSteady := s.addSteadyClients(t)
 	defer stopSteady()
 	for _, m := range s.load.Members {
@@ -206,14 +199,60 @@ func runSeed(t *testing.T) {
 	}
 	s.judgeService(t, events, from, to)
 	s.repair(t, nil) // reading the logs may have revealed damage
+	s.until(t, "BROKEN recovery", func() error { return s.allVote(t.Context()) })
 	s.judgeMembers(t, visitors)
 	if err := commandError(s.CLI(t, 0).Try(t, "core", "compare")); err != nil {
 		t.Errorf("BROKEN replicas: barrage core compare: %v", err)
 	}
 }
 
+// startCluster starts the cluster that the rounds need.
+func (s *search) startCluster(t *testing.T, rounds []faultRound) {
+	// A short lease ends during a long round, and the default one does not.
+	lease := []string{"5s", "15s"}[s.source.IntN(2)]
+	t.Logf("the edges' lease is %s", lease)
+	// judgeMembers reads the members of all rooms again and again, faster than a user may.
+	edge := []string{"--lease", lease, "--limits-read-rate", "1000", "--limits-read-burst", "1000"}
+	o := rig.ClusterOptions{Shards: searchShards, AnyDay: true, EdgeFlags: edge}
+	if anyFault(rounds, func(f fault) bool { return f.fills }) {
+		o.DataDirs = mountSmallDisks(t, 2*rig.CoreCount)
+	}
+	if s.sixNodes {
+		s.Cluster = startSixNodes(t, o)
+	} else {
+		s.Cluster = rig.StartCluster(t, o)
+	}
+	s.net.cluster = s.Cluster
+	var err error
+	s.Operator, err = pki.Load(s.OperatorDir, slog.New(slog.DiscardHandler)) // only the files are valid on any day
+	succeed(t, err)
+	// Start everything again, each process in its group. Meanwhile, make the backups that old-directory restores.
+	for _, p := range s.All() {
+		p.Kill()
+	}
+	for _, p := range s.Cores {
+		runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
+		p.Args = append(p.Args, "--storage-snapshot-entries", "64")
+		for _, r := range rounds {
+			for _, f := range r.faults {
+				p.Args = append(p.Args, f.flags...)
+			}
+		}
+	}
+	for _, p := range s.All() {
+		s.start(t, p)
+	}
+	s.repair(t, nil)
+	if s.sixNodes {
+		s.placeRemoteRooms(t)
+	}
+	st, err := s.statusAt(t.Context(), s.Addresses[0])
+	succeed(t, err)
+	s.state = st.GetState()
+}
+
 func (s *search) play(t *testing.T, r faultRound) {
-	victim := s.Cores[s.Leader(t)]
+	victim := s.leaderFor(t, r)
 	if other := s.otherCore(victim); !r.leader {
 		victim = other
 	}
@@ -251,6 +290,9 @@ func (s *search) play(t *testing.T, r faultRound) {
 		heal()
 	}
 	s.repair(t, mayEnd)
+	if s.sixNodes {
+		s.awaitAllRooms(t)
+	}
 	s.progress(t, 50)
 }
 
@@ -276,8 +318,8 @@ func (s *search) progress(t *testing.T, n int64) {
 // exitDamaged is the exit code of a node that has found damage.
 const exitDamaged = 3
 
-// repair does what a supervisor and the runbooks do, until all processes are ready and all core nodes vote. Each
-// process of mayEnd may have ended once.
+// repair does what a supervisor and the runbooks do, until all processes are ready. With three core nodes, it also
+// waits until they vote. Each process of mayEnd may have ended once.
 func (s *search) repair(t *testing.T, mayEnd []*rig.Process) {
 	t.Helper()
 	s.until(t, "BROKEN recovery", func() error {
@@ -308,7 +350,7 @@ func (s *search) repair(t *testing.T, mayEnd []*rig.Process) {
 				t.Fatalf("BROKEN exit: %v", ended)
 			}
 		}
-		if len(problems) > 0 {
+		if len(problems) > 0 || s.sixNodes {
 			return errors.Join(problems...)
 		}
 		return s.allVote(t.Context())
@@ -320,12 +362,16 @@ func (s *search) allVote(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(st.GetNodes()) != rig.CoreCount || len(st.GetUnreachable()) > 0 {
+	if len(st.GetNodes()) != len(s.Cores) || len(st.GetUnreachable()) > 0 {
 		return fmt.Errorf("%d nodes answer, and %v do not", len(st.GetNodes()), st.GetUnreachable())
 	}
 	for _, n := range st.GetNodes() {
 		for _, shard := range n.GetShards() {
-			if len(shard.GetVoters()) != rig.CoreCount || !slices.Contains(shard.GetVoters(), n.GetNode().GetId()) || shard.GetLeader() == "" || shard.GetProblem() != "" {
+			votes := len(shard.GetVoters()) == rig.CoreCount && slices.Contains(shard.GetVoters(), n.GetNode().GetId())
+			if s.sixNodes && shard.GetShard() == 0 { // only some nodes vote in control
+				votes = len(shard.GetVoters()) >= rig.CoreCount
+			}
+			if !votes || shard.GetLeader() == "" || shard.GetProblem() != "" {
 				return fmt.Errorf("%s: %v", n.GetNode().GetId(), shard)
 			}
 		}
@@ -363,10 +409,18 @@ func (s *search) replace(t *testing.T, p *rig.Process) {
 	s.start(t, p)
 }
 
-func (s *search) data(p *rig.Process) string { return filepath.Join(s.Dir, p.Name) }
+func (s *search) data(p *rig.Process) string { return p.Args[slices.Index(p.Args, "--data")+1] }
 
+// regionOf returns the three core nodes of a node's region.
+func (s *search) regionOf(p *rig.Process) []*rig.Process {
+	first := slices.Index(s.Cores, p) / rig.CoreCount * rig.CoreCount
+	return s.Cores[first : first+rig.CoreCount]
+}
+
+// otherCore draws another node of the same region.
 func (s *search) otherCore(p *rig.Process) *rig.Process {
-	return s.Cores[(slices.Index(s.Cores, p)+1+s.source.IntN(rig.CoreCount-1))%rig.CoreCount]
+	region := s.regionOf(p)
+	return region[(slices.Index(region, p)+1+s.source.IntN(rig.CoreCount-1))%rig.CoreCount]
 }
 
 func (s *search) idOf(t *testing.T, p *rig.Process) (id string) {

@@ -30,9 +30,12 @@ const (
 	packetsDropped = "drop"
 	packetsLossy   = "numgen random mod 100 < 5 drop"
 	packetsDelayed = "meta mark set 1"
+	// Only copies of shards and long backlogs fill such packets, so heartbeats and new messages stay fast.
+	largePacketsDelayed = "meta length > 8000 meta mark set 2"
 
-	packetDelay = 100 * time.Millisecond // in each direction
-	firstGroup  = 61000
+	packetDelay      = 100 * time.Millisecond // in each direction
+	largePacketDelay = 200 * time.Millisecond
+	firstGroup       = 61000
 )
 
 func newNetwork(t *testing.T) *network {
@@ -41,8 +44,8 @@ func newNetwork(t *testing.T) *network {
 		t.Fatalf("a seed must run in a new network namespace; this one has %v (%v)", all, err)
 	}
 	runTool(t, "", "ip", "link", "set", "lo", "up")
-	delayPackets(t)
-	runTool(t, "", "iptables", "-A", "INPUT", "-m", "mark", "--mark", "1", "-j", "NFQUEUE", "--queue-num", "0")
+	delayPackets(t, 1, packetDelay)
+	delayPackets(t, 2, largePacketDelay)
 	n := &network{}
 	n.apply(t)
 	return n
@@ -90,7 +93,7 @@ func (n *network) impose(t *testing.T, rules []string) (heal func()) {
 func (n *network) apply(t *testing.T) {
 	t.Helper()
 	var marks []string
-	for i := range rig.CoreCount + rig.EdgeCount {
+	for i := range 2*rig.CoreCount + rig.EdgeCount {
 		marks = append(marks, fmt.Sprintf("ct state new meta skgid %d ct mark set %[1]d", firstGroup+i))
 	}
 	runTool(t, fmt.Sprintf(`table ip faults
@@ -117,9 +120,9 @@ func runTool(t *testing.T, input, name string, args ...string) {
 	}
 }
 
-// delayPackets lets each packet of netfilter's queue 0 pass after packetDelay. Unlike netem, which many kernels of
+// delayPackets lets each packet with a mark wait in a queue of netfilter. Unlike netem, which many kernels of
 // virtual machines lack, that needs no queueing discipline. The numbers are from linux/netfilter/nfnetlink_queue.h.
-func delayPackets(t *testing.T) {
+func delayPackets(t *testing.T, mark uint16, delay time.Duration) {
 	t.Helper()
 	const (
 		packet, verdict, config = unix.NFNL_SUBSYS_QUEUE << 8, unix.NFNL_SUBSYS_QUEUE<<8 | 1, unix.NFNL_SUBSYS_QUEUE<<8 | 2
@@ -138,6 +141,7 @@ func delayPackets(t *testing.T) {
 		binary.NativeEndian.PutUint32(b, uint32(len(b)+len(value)))
 		binary.NativeEndian.PutUint16(b[4:], kind)
 		binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST)
+		binary.BigEndian.PutUint16(b[attribute-2:], mark) // the number of the queue
 		binary.NativeEndian.PutUint16(b[attribute:], uint16(4+len(value)))
 		binary.NativeEndian.PutUint16(b[attribute+2:], name)
 		_, err := queue.Write(append(b, value...))
@@ -163,7 +167,7 @@ func delayPackets(t *testing.T) {
 				return
 			}
 			if n >= attribute+8 && binary.NativeEndian.Uint16(b[4:]) == packet {
-				waiting <- held{slices.Clone(b[attribute+4 : attribute+8]), time.Now().Add(packetDelay)}
+				waiting <- held{slices.Clone(b[attribute+4 : attribute+8]), time.Now().Add(delay)}
 			}
 		}
 	})
@@ -174,4 +178,5 @@ func delayPackets(t *testing.T) {
 		}
 	})
 	t.Cleanup(func() { _ = queue.Close(); running.Wait() })
+	runTool(t, "", "iptables", "-A", "INPUT", "-m", "mark", "--mark", fmt.Sprint(mark), "-j", "NFQUEUE", "--queue-num", fmt.Sprint(mark))
 }

@@ -87,6 +87,12 @@ func (s *search) addSteadyClients(t *testing.T) (stop func()) {
 	})
 }
 
+// beginOutage begins a time in which a shard has no sound majority, so that no service is owed.
+func (s *search) beginOutage() (end func()) {
+	began := time.Now()
+	return func() { s.outages = append(s.outages, [2]time.Time{began, time.Now()}) }
+}
+
 // owed is the time between two moments in which the test ran, and a majority was sound.
 func (s *search) owed(from, to time.Time) time.Duration {
 	d := s.stalls.awake(from, to)
@@ -106,7 +112,11 @@ func (s *search) judgeMembers(t *testing.T, v *visitors) {
 	s.until(t, "BROKEN members", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		defer cancel()
-		return p.recordAgreement(ctx)
+		err := p.recordAgreement(ctx)
+		if err != nil && s.sixNodes {
+			time.Sleep(time.Second) // an attempt is expensive, and a split prolongs a dead edge's lease
+		}
+		return err
 	})
 	t.Logf("all agree on the members after %.1f s", time.Since(began).Seconds())
 }

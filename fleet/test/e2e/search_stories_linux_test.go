@@ -32,18 +32,19 @@ var (
 func forget(spoil func(*testing.T, *search, *rig.Process) func()) func(*testing.T, *search, *rig.Process) func() {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		lagging := s.otherCore(p)
-		complete := s.Cores[slices.IndexFunc(s.Cores, func(q *rig.Process) bool { return q != p && q != lagging })]
+		region := s.regionOf(p)
+		complete := region[slices.IndexFunc(region, func(q *rig.Process) bool { return q != p && q != lagging })]
 		lagging.Kill()
 		s.progress(t, 400) // several seconds, so that every shard has a leader again
 		t.Logf("%s: %s lags, and %s goes away", time.Now().Format(time.StampMilli), lagging.Name, complete.Name)
-		lost := time.Now()
+		endOutage := s.beginOutage()
 		complete.Kill()
 		spoil(t, s, p)
 		s.start(t, lagging)
 		s.pass(6 * time.Second) // enough for several elections
 		return func() {
 			s.start(t, complete)
-			s.outages = append(s.outages, [2]time.Time{lost, time.Now()})
+			endOutage()
 		}
 	}
 }
@@ -59,8 +60,12 @@ func loseNewest(t *testing.T, s *search, p *rig.Process) func() {
 
 // damageNewest kills a node, changes a byte in the last entries of each room shard's log, and starts it again.
 func damageNewest(t *testing.T, s *search, p *rig.Process) func() {
+	id := s.idOf(t, p)
 	p.Kill()
-	for shard := 1; shard <= searchShards; shard++ {
+	for _, shard := range rpc.RoomShards(s.state) {
+		if s.sixNodes && !rpc.ReplicasOf(s.state, shard).Holds(id) {
+			continue
+		}
 		files, err := filepath.Glob(filepath.Join(s.data(p), fmt.Sprint("shard-", shard), "log", "*.wal"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("shard %d of %s has no log: %v", shard, p.Name, err)
@@ -86,7 +91,7 @@ func fallBehind(copies bool) func(*testing.T, *search, *rig.Process) func() {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		const room = "bulk"
 		p.Kill()
-		end := s.fill(t, room, trailingEntries+100)
+		end := s.fill(t, room, trailingEntries+100, "more")
 		// Raft looks every 30 to 60 s whether a snapshot is due, and the first look may have come too early.
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute+rig.Timeout)
 		defer cancel()
@@ -122,7 +127,7 @@ func fallBehind(copies bool) func(*testing.T, *search, *rig.Process) func() {
 }
 
 // fill publishes n messages, each in an entry of its own, and returns the index that the room's shard has reached.
-func (s *search) fill(t *testing.T, room string, n int) (index uint64) {
+func (s *search) fill(t *testing.T, room string, n int, text string) (index uint64) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*rig.Timeout)
 	defer cancel()
@@ -131,9 +136,10 @@ func (s *search) fill(t *testing.T, room string, n int) (index uint64) {
 	defer conn.Close()
 	in, err := conn.Join(ctx, room, client.JoinOptions{}, client.Events{})
 	succeed(t, err)
+	batch := time.Now().UnixNano()
 	for i := range n {
 		rig.Eventually(t, ctx, "BROKEN service: fill "+room, func() error {
-			_, err := in.Publish(ctx, client.Message{Key: fmt.Sprint(s.load.Sent.Load(), "/", i), Kind: "chat", Text: "more"})
+			_, err := in.Publish(ctx, client.Message{Key: fmt.Sprint(batch, "/", i), Kind: "chat", Text: text})
 			return err
 		})
 	}

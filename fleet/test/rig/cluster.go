@@ -49,6 +49,7 @@ type ClusterOptions struct {
 	Env       []string // of all processes
 	Regions   []string // of the core nodes and the edges, by index; empty: all are in one region
 	DataDirs  []string // of the core nodes; empty: in Cluster.Dir
+	Spares    []string // regions of more core nodes, which the caller starts
 
 	NoEdges bool // the caller adds its own
 	AnyDay  bool // certificates and tokens are valid for a month before and after today
@@ -59,6 +60,9 @@ type ClusterOptions struct {
 }
 
 func (o ClusterOptions) region(i int) []string {
+	if i >= CoreCount {
+		return []string{"--region", o.Spares[i-CoreCount]}
+	}
 	if o.Regions == nil {
 		return nil
 	}
@@ -75,7 +79,7 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 	}
 	c := NewCluster(t, program)
 	c.Env = o.Env
-	for i := range CoreCount {
+	for i := range CoreCount + len(o.Spares) {
 		name := fmt.Sprint("c", i+1)
 		data := filepath.Join(c.Dir, name)
 		if o.DataDirs != nil {
@@ -84,7 +88,8 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 		c.addCore(t, name, data, o.region(i))
 	}
 	for i, p := range c.Cores {
-		p.Args = append(p.Args, "--join", strings.Join(slices.Concat(c.Addresses[:i], c.Addresses[i+1:]), ","))
+		seeds := slices.DeleteFunc(slices.Clone(c.Addresses[:CoreCount]), func(a string) bool { return a == c.Addresses[i] })
+		p.Args = append(p.Args, "--join", strings.Join(seeds, ","))
 		if i == 0 {
 			p.Args = append(p.Args, "--bootstrap")
 		}
@@ -100,9 +105,9 @@ func StartCluster(t T, o ClusterOptions) *Cluster {
 		c.TokenTTL = Month
 		backdate(t, c.CA, c.Dir)
 	}
-	stages := [][]*Process{c.Cores, c.Edges}
+	stages := [][]*Process{c.Cores[:CoreCount], c.Edges}
 	if o.FirstAlone {
-		stages = [][]*Process{c.Cores[:1], c.Cores[1:], c.Edges}
+		stages = [][]*Process{c.Cores[:1], c.Cores[1:CoreCount], c.Edges}
 	}
 	for _, stage := range stages {
 		Launch(t, stage...)

@@ -98,7 +98,7 @@ func (c *Cluster) LeaderOf(t T, room string) (leader int) {
 		}
 		shard, ok := rpc.ShardOf(s.GetState(), room)
 		for _, n := range s.GetNodes() {
-			leader = slices.IndexFunc(c.Cores, func(p *Process) bool { return p.Name == n.GetNode().GetId() })
+			leader = slices.IndexFunc(c.Cores, func(p *Process) bool { return IsNode(n.GetNode().GetId(), p) })
 			if ok && leader >= 0 && slices.ContainsFunc(n.GetShards(), func(sh *rpc.ShardStatus) bool {
 				return sh.GetShard() == shard && sh.GetState() == "leader"
 			}) {
