@@ -84,7 +84,7 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	})
 	await.Success(t, "the room has a member from each edge", func() error {
 		if members := c.members(); members != uint64(n) {
-return fmt.Errorf("it has %d, want %d", members, n)
+			return fmt.Errorf("it has %d, want %d", members, n)
 		}
 		return nil
 	})
