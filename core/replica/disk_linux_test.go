@@ -1,9 +1,13 @@
 package replica
 
 import (
+	"crypto/rand"
+	"errors"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -54,5 +58,35 @@ func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 	c.leader(1)
 	if n := count(m, 1); n < uint64(acked) {
 		t.Fatalf("%d sections after restart, %d were acknowledged", n, acked)
+	}
+}
+
+// Freeing space needs space, and the store does not survive a failed write.
+func TestReclaimWritesOnlyWhatFits(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(100 << 20)
+	_, m := one(t, func(cfg *Config) { cfg.Disk.Measure = func() (uint64, uint64) { return free.Load(), 100 << 20 } })
+	db, value := m.store.db, make([]byte, 1<<20)
+	for i := range 8 {
+		_, _ = rand.Read(value)
+		if err := db.Set(append(prefix(9, 0), byte(i)), value, pebble.NoSync); err != nil {
+			t.Fatal(err)
+		}
+	}
+	free.Store(7 << 20)
+	for _, where := range []string{"memory", "a table"} {
+		if err := m.reclaim(t.Context()); !errors.Is(err, ErrDiskFull) {
+			t.Errorf("with 8 MiB in %s: %v", where, err)
+		}
+		if err := db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(m.store.deleteRange(keyRange{prefix(9, 0), append(prefix(9, 0), 7)}), m.reclaim(t.Context())); err != nil {
+		t.Fatalf("after most has expired: %v", err)
+	}
+	if size := db.Metrics().Total().TablesSize; size > 2<<20 {
+		t.Errorf("the tables still have %d bytes", size)
 	}
 }

@@ -24,6 +24,8 @@ func (n *Node) scrubDaily(ctx context.Context) {
 	}
 }
 
+var wholeStore = keyRange{[]byte{0}, metaKey(maxShard, 0)}
+
 // scrub merges all of the store into its lowest level.
 func (n *Node) scrub(ctx context.Context) error {
 	for _, s := range n.Shards() {
@@ -31,12 +33,18 @@ func (n *Node) scrub(ctx context.Context) error {
 			return err
 		}
 	}
-	return n.compact(ctx, keyRange{[]byte{0}, metaKey(maxShard, 0)})
+	return n.compact(ctx, wholeStore)
 }
 
 // compact merges a range into the lowest level. It takes the range of one file of that level at a time, so that it needs
-// little free space and can stop soon.
-func (n *Node) compact(ctx context.Context, r keyRange) error {
+// little free space and can stop soon. It skips the parts that do not fit, and then returns ErrDiskFull.
+func (n *Node) compact(ctx context.Context, r keyRange) (skipped error) {
+	if !n.disk.fitsFlush() {
+		return ErrDiskFull
+	}
+	if err := n.watched(n.store.db.Flush); err != nil {
+		return err
+	}
 	levels, err := n.store.db.SSTables()
 	if err != nil {
 		return err
@@ -49,13 +57,12 @@ func (n *Node) compact(ctx context.Context, r keyRange) error {
 	}
 	from := r.lo
 	for _, to := range append(ends, r.hi) {
-		if n.disk.stopped.Load() {
-			return ErrDiskFull
-		}
-		if err := n.store.db.Compact(ctx, from, to, false); err != nil {
+		if !n.disk.fitsCompaction(keyRange{from, to}) {
+			skipped = ErrDiskFull
+		} else if err := n.store.db.Compact(ctx, from, to, false); err != nil {
 			return err
 		}
 		from = to
 	}
-	return nil
+	return skipped
 }
