@@ -18,10 +18,11 @@ var (
 	volatile = regexp.MustCompile(strings.Join([]string{
 		`^filter status \.edges`,
 		`^placement list \S+\.bytes = `,
-		`^webhook list \S+\.public_key = `,    // derived from federation's secret
-		`^event list \.\d+\.next`,             // depends on today's date
-		`^room list \S+\.(created|active) = `, // shifted by the downtime, which a shard has not counted yet
-		`^room audit [^=]*\.summary = `,       // worded by the command
+		`^webhook list \S+\.public_key = `,     // derived from federation's secret
+		`^event list \.\d+\.next`,              // depends on today's date
+		`^room list \S+\.(created|active) = `,  // shifted by the downtime, which a shard has not counted yet
+		`^room list \S+\.recovery_point_ms = `, // the age of the last backup
+		`^room audit [^=]*\.summary = `,        // worded by the command
 	}, "|"))
 	// renewed matches what a restore changes on purpose.
 	renewed = regexp.MustCompile(`\.epoch = `)
