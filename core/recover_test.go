@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/need"
@@ -31,6 +32,15 @@ func (c *cluster) recoverShard(shard uint32, flags ...string) uint32 {
 	return next
 }
 
+func (c *cluster) awaitRecoverySource(n *node, want string) {
+	c.t.Helper()
+	op := c.operator(n)
+	await.True(c.t, "the recovery source is "+want, func() bool {
+		d, _ := op.ShowRoom(c.t.Context(), &rpc.HeadRequest{Room: "jp-a"})
+		return d.GetRecoverySource() == want
+	})
+}
+
 func TestRecoverFromALearner(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
@@ -46,6 +56,14 @@ func TestRecoverFromALearner(t *testing.T) {
 			return n.Shard(old) != nil && n.Shard(old).AppliedIndex() >= c.leads(old).Shard(old).AppliedIndex()
 		})
 	})
+	learner := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.Shard(old) != nil })]
+	learner.kill(t)
+	for _, n := range jp {
+		c.awaitRecoverySource(n, "none")
+	}
+	c.start(learner)
+	c.ready(learner)
+	c.awaitRecoverySource(jp[0], "replica")
 	refuses(t, "needs no recovery", c.recoverArgs(old, "--empty", "--yes")...)
 	refuses(t, "control shard", c.recoverArgs(0, "--empty", "--yes")...)
 
@@ -67,11 +85,21 @@ func TestRecoverFromALearner(t *testing.T) {
 	}
 	refuses(t, "already been recovered", c.recoverArgs(old, "--yes")...)
 
+	stored := func(n *node) bool {
+		ids, _ := replica.StoredShards(n.cfg.Data)
+		return slices.Contains(ids, old)
+	}
+	c.must(c.asOperator().SetLayoutPaused(t.Context(), &rpc.PauseLayout{Paused: true}))
 	for _, n := range jp { // the region was not lost after all
 		c.start(n)
 	}
+	await.True(t, "the old replicas are stopped", func() bool { return len(c.holders(old)) == 0 })
+	if !stored(jp[0]) {
+		t.Error("an old replica is deleted while the new shard has one copy")
+	}
+	c.must(c.asOperator().SetLayoutPaused(t.Context(), &rpc.PauseLayout{}))
 	c.settle()
-	await.True(t, "the old replicas are deleted", func() bool { return len(c.holders(old)) == 0 })
+	await.True(t, "the old replicas are deleted", func() bool { return !slices.ContainsFunc(c.nodes, stored) })
 	c.shows(jp[0], "jp-a", "ann one", "ann two")
 }
 
@@ -81,18 +109,12 @@ func TestRecoverAConfinedShard(t *testing.T) {
 	c, jp, old := startTokyo(t, inJapan(0))
 	eu, dir, marked := c.nodes[0], t.TempDir(), crand.Text()
 	erased := roomOf(t, c.newest(), old, "jp-erased")
-	recoveryPoint := func(want string) {
-		await.True(t, "the recovery source is "+want, func() bool {
-			d, _ := c.operator(jp).ShowRoom(t.Context(), &rpc.HeadRequest{Room: "jp-a"})
-			return d.GetRecoverySource() == want
-		})
-	}
 	c.say(jp, "jp-a", marked)
 	c.say(jp, erased, "private")
-	recoveryPoint("none")
+	c.awaitRecoverySource(jp, "none")
 	full, settings := filepath.Join(dir, "full"), filepath.Join(dir, "settings")
 	offline(t, c.backupOf(eu, "--out", full)...)
-	recoveryPoint("backup")
+	c.awaitRecoverySource(jp, "backup")
 	c.operate(jp, &rpc.Moderate{Room: "jp-a", Action: protocol.Ban, User: "eve"})
 	offline(t, c.backupOf(eu, "--out", settings, "--only", "settings")...)
 	if res, err := c.operator(jp).EraseUser(t.Context(), &rpc.EraseUserRequest{User: "ann", Rooms: erased}); err != nil || res.GetCode() != 0 {
@@ -117,6 +139,9 @@ func TestRecoverAConfinedShard(t *testing.T) {
 	c.command(eu, "remove", id, "--lost")
 	c.replaceDisk(jp)
 	await.Success(t, "the new node has joined", func() error { _, err := run(t, c.recoverArgs(old, "--empty", "--dry-run")...); return err })
+	if plan := offline(t, c.recoverArgs(old, "--empty", "--dry-run")...); !strings.Contains(plan, "only the backup of") {
+		t.Errorf("the plan does not mention the backup:\n%s", plan)
+	}
 	others := slices.DeleteFunc(slices.Clone(rpc.FindPlacement(c.newest(), "tokyo").GetShards()), func(s uint32) bool { return s == old })
 	c.recoverShard(old, "--from", full+","+settings)
 	for _, shard := range others {

@@ -114,7 +114,7 @@ func (s *Server) askAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachab
 
 func (s *Server) detail(shard *replica.Shard, info *room.Info) *rpc.RoomDetail {
 	survive := s.shards.Survives(shard)
-	objectives := s.shards.Objectives(shard, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Day())
+	objectives := s.shards.Objectives(shard, s.directory.Current, time.UnixMilli(info.CreatedMS), s.cfg.Clock.Day())
 	leader, _, _ := shard.Leader()
 	placement, voters := rpc.PlacementOf(s.shards.State(), shard.ID()), uint32(0)
 	for _, p := range shard.Peers() {

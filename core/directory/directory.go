@@ -66,6 +66,18 @@ func (d *Directory) leading(shard uint32) (leader *node, report *rpc.ReplicaRepo
 	return leader, report
 }
 
+// Current reports whether a member of one of this node's shards keeps up with it. Without a layout, only the leader can
+// know that one does not.
+func (d *Directory) Current(shard *replica.Shard, member string) bool {
+	if d.shards.State().GetLayout() == nil || member == d.shards.Self().GetId() {
+		return !shard.IsLeader() || shard.Answers(member)
+	}
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	n := d.nodes[member]
+	return n != nil && n.reports[shard.ID()].GetServes() && !n.reports[shard.ID()].GetTroubled()
+}
+
 // Leads reports whether the node at an address leads a shard.
 func (d *Directory) Leads(address string) bool {
 	return slices.ContainsFunc(rpc.RoomShards(d.shards.State()), func(shard uint32) bool {

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
@@ -24,6 +25,8 @@ type Keeper struct {
 	catchUp func(context.Context) error
 	log     *slog.Logger
 	scrubs  chan struct{} // capacity 1: the coordinator has asked for a scrub
+
+	closed []uint32 // replaced shards whose data is still kept; owned by Run
 
 	mu       sync.Mutex // guards the fields below
 	clean    uint64     // the revision of the layout up to which all replicas that it does not want are deleted
@@ -112,6 +115,14 @@ func (k *Keeper) deleteUnwanted(ctx context.Context, state *rpc.ControlState) (e
 			k.clean = state.GetLayout().GetRevision()
 		}
 	}()
+	for i, id := range slices.Backward(k.closed) {
+		if !awaitsSuccessor(state, id) {
+			if _, err := k.node.OpenShard(id); err != nil { // a deletion needs its term
+				return fmt.Errorf("open shard %d: %w", id, err)
+			}
+			k.closed = slices.Delete(k.closed, i, i+1)
+		}
+	}
 	if len(k.unwanted(state)) == 0 {
 		return nil
 	}
@@ -120,6 +131,14 @@ func (k *Keeper) deleteUnwanted(ctx context.Context, state *rpc.ControlState) (e
 	}
 	k.shards.ViewControl(func(c *control.Control) { state = c.State() })
 	for _, id := range k.unwanted(state) {
+		if awaitsSuccessor(state, id) {
+			if err := k.node.CloseShard(id); err != nil {
+				return fmt.Errorf("close shard %d: %w", id, err)
+			}
+			k.closed = append(k.closed, id)
+			k.log.Info("stopped a replica of a recovered shard; its data is kept until the new shard has all its voters", "shard", id)
+			continue
+		}
 		if err := k.node.DeleteShard(id); err != nil {
 			return fmt.Errorf("delete shard %d: %w", id, err)
 		}
@@ -129,6 +148,14 @@ func (k *Keeper) deleteUnwanted(ctx context.Context, state *rpc.ControlState) (e
 		k.log.Info("deleted a replica that has moved to other nodes or was replaced", "shard", id)
 	}
 	return nil
+}
+
+// awaitsSuccessor reports whether a recovery has replaced a shard by one that lacks voters. That may still be lost.
+func awaitsSuccessor(state *rpc.ControlState, shard uint32) bool {
+	next := rpc.Successor(state, shard)
+	r := rpc.ReplicasOf(state, next)
+	return next != shard &&
+		(!r.GetSettled() || len(r.GetVoters()) < int(rpc.PlacementOf(state, next).GetVoters()) || layout.NewChooser(state, nil).Needed(r) != nil)
 }
 
 // CleanUp says whether this node has deleted what a layout does not give it.

@@ -18,8 +18,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// plan checks a request, chooses the node and says what will be lost. nodes are those that have responded.
-func plan(state *rpc.ControlState, nodes []*rpc.NodeStatus, req *rpc.RecoveryRequest) (*rpc.RecoveryPlan, error) {
+// plan checks a request, chooses the node and says what will be lost. nodes are those that have responded, and
+// backupMS is the time of the last full backup, or 0.
+func plan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, req *rpc.RecoveryRequest) (*rpc.RecoveryPlan, error) {
 	id := req.GetShard()
 	if err := control.CheckRecovery(state, id); err != nil {
 		return nil, err
@@ -56,7 +57,10 @@ func plan(state *rpc.ControlState, nodes []*rpc.NodeStatus, req *rpc.RecoveryReq
 		p.Lost = append(p.Lost, fmt.Sprintf("the replica on %s, which has %s up to %s and could be the source instead",
 			holder, human.Count(survivor.GetRooms(), "room", "rooms"), day(survivor.GetAppliedMs())))
 	}
-	p.Lost = append(p.Lost, "the old replicas: nodes that come back delete them")
+	if p.Source == rpc.FromEmpty && backupMS > 0 || p.Source == rpc.FromReplica && backupMS > survivor.GetAppliedMs() {
+		p.Lost = append(p.Lost, fmt.Sprintf("what only the backup of %s has; it is newer, and could be the source instead", day(backupMS)))
+	}
+	p.Lost = append(p.Lost, "the old replicas: they are deleted when the new shard has all its voters")
 	return p, nil
 }
 

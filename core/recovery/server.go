@@ -51,10 +51,11 @@ func (s *Server) plan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc.Rec
 	if err := s.CatchUp(ctx); err != nil {
 		return nil, nil, fmt.Errorf("a recovery needs the control shard; if that is lost, follow the runbook lost-majority: %w", err)
 	}
-	s.Shards.ViewControl(func(c *control.Control) { state = c.State() })
+	var backups control.Backups
+	s.Shards.ViewControl(func(c *control.Control) { state, backups = c.State(), c.Backups() })
 	nodes, _ := s.Statuses(ctx)
 	nodes = slices.DeleteFunc(nodes, func(n *rpc.NodeStatus) bool { return shards.NodeOf(state, n.GetNode().GetId()) == nil })
-	p, err = plan(state, nodes, req)
+	p, err = plan(state, nodes, backups.All, req)
 	return p, state, err
 }
 

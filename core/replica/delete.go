@@ -41,6 +41,14 @@ func (n *Node) DeleteShard(id uint32) error {
 	return err
 }
 
+// CloseShard stops a replica, and keeps its data. OpenShard and the next start open it again.
+func (n *Node) CloseShard(id uint32) error {
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	_, err := n.stopShard(id)
+	return err
+}
+
 // stopShard takes a replica out of the list and stops it. Node.changing is held.
 func (n *Node) stopShard(id uint32) (*Shard, error) {
 	all := n.Shards()

@@ -42,11 +42,11 @@ type Objectives struct {
 	Point, Time time.Duration
 }
 
-// Objectives follows from the regions of a shard's members and from the last backup. created is that of the room.
-func (s *Set) Objectives(shard *replica.Shard, created, now time.Time) Objectives {
+// Objectives follows from the regions of a shard's current members and from the last backup. created is that of the room.
+func (s *Set) Objectives(shard *replica.Shard, current func(*replica.Shard, string) bool, created, now time.Time) Objectives {
 	regions := map[string]bool{}
 	for _, p := range shard.Peers() {
-		if n := NodeOf(s.State(), p.ID); n != nil && (!shard.IsLeader() || shard.Answers(p.ID)) {
+		if n := NodeOf(s.State(), p.ID); n != nil && current(shard, p.ID) {
 			regions[n.GetRegion()] = true
 		}
 	}
