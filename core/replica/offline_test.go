@@ -32,7 +32,7 @@ func TestReplayStopsBeforeAnEntryThatCannotBeApplied(t *testing.T) {
 	filled(c)
 	before := m.Shard(1).AppliedIndex()
 	_ = m.Shard(1).raft.Apply(append(machine.BeginEntry(nil), "not an entry"...), 0).Error()
-	<-m.fatal
+	t.Log(<-m.fatal)
 	c.stop(m.cfg.Node)
 	if r, err := openCopyOf(t, m).Replay(1); err != nil || r.Index < before || r.Stopped == "" {
 		t.Errorf("got %+v, %v; want the state up to %d, with a reason", r, err, before)

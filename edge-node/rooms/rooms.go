@@ -114,8 +114,6 @@ func (s *Service) start(f func()) bool {
 }
 
 // reached reports whether the cluster may use what a level brings.
-//
-//nolint:unparam // callers name the level of their feature
 func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() >= level }
 
 // Idle reports whether no publish is being checked and core has answered everything.
