@@ -3,6 +3,7 @@ package core_test
 import (
 	crand "crypto/rand"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -163,7 +164,7 @@ func TestRecoverAConfinedShard(t *testing.T) {
 	restored.shows(n, "jp-a", "ann "+marked)
 }
 
-func TestRecoverEmpty(t *testing.T) {
+func TestRecoverEmptyThenFromOldDirectory(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, jp, old := startTokyo(t, inJapan(0))
@@ -173,7 +174,23 @@ func TestRecoverEmpty(t *testing.T) {
 	spare.cfg.Region, c.nodes = "jp", append(c.nodes, spare)
 	c.start(spare)
 	await.Success(t, "the new node has joined", func() error { _, err := run(t, c.recoverArgs(old, "--empty", "--dry-run")...); return err })
-	c.recoverShard(old, "--empty")
+	next := c.recoverShard(old, "--empty")
 	c.say(c.nodes[0], "jp-a", "new")
 	c.shows(spare, "jp-a", "ann new")
+
+	// The new shard is lost before it has a second copy, and the first node comes back.
+	spare.kill(t)
+	c.start(jp)
+	await.True(t, "the old replica is stopped", func() bool { return jp.Shard(old) == nil })
+	refuses(t, "may still have its rooms", c.recoverArgs(next, "--yes")...)
+	jp.kill(t)
+	copied := t.TempDir()
+	if err := os.CopyFS(copied, os.DirFS(jp.cfg.Data)); err != nil {
+		t.Fatal(err)
+	}
+	c.start(jp)
+	await.Success(t, "the node responds", func() error { _, err := run(t, c.recoverArgs(next, "--empty", "--dry-run")...); return err })
+	c.recoverShard(next, "--from", copied)
+	c.say(jp, "jp-a", "again")
+	c.shows(jp, "jp-a", "ann lost", "ann again")
 }

@@ -36,15 +36,19 @@ func newSpaceCheck(pool *peers.Pool) *spaceCheck {
 
 // objection returns why a shard cannot be copied to a node now, or nil.
 func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to replica.Peer) *rpc.StepResult {
+	var unreachable *rpc.StepResult // a learner that is down must not hold up the move; it checks its disk while it receives
+	if to.Voter {
+		unreachable = silent(to)
+	}
 	conn, err := c.pool.Conn(to.Address)
 	if err != nil {
-		return silent(to)
+		return unreachable
 	}
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()
 	st, err := rpc.NewPeerClient(conn).Status(ctx, &rpc.StatusRequest{})
 	if err != nil || st.GetNode().GetId() != to.ID {
-		return silent(to)
+		return unreachable
 	}
 	size, err := c.size(shard)
 	if err != nil {

@@ -35,7 +35,7 @@ func plan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, req 
 	holder, survivor := bestReplica(state, nodes, id)
 	switch backup := req.GetBackup(); {
 	case p.Source == rpc.FromReplica && survivor == nil:
-		return nil, protocol.Errorf(protocol.NotFound, "no node that responds has a replica of shard %d: start one, or recover it from a backup or empty", id)
+		return nil, protocol.Errorf(protocol.NotFound, "no node that responds has a replica of shard %d: start one, or recover it from a backup or empty%s", id, earlierCopies(state, id))
 	case p.Source == rpc.FromReplica:
 		p.Node, p.Rooms, p.Lost = holder, survivor.GetRooms(), lostAfter(survivor.GetAppliedMs(), survivor.GetAppliedMs())
 	case p.Source == rpc.FromBackup && (backup == nil || backup.GetCut() != rpc.NewestCut(state)):
@@ -60,8 +60,18 @@ func plan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, req 
 	if p.Source == rpc.FromEmpty && backupMS > 0 || p.Source == rpc.FromReplica && backupMS > survivor.GetAppliedMs() {
 		p.Lost = append(p.Lost, fmt.Sprintf("what only the backup of %s has; it is newer, and could be the source instead", day(backupMS)))
 	}
-	p.Lost = append(p.Lost, "the old replicas: they are deleted when the new shard has all its voters")
+	p.Lost = append(p.Lost, "the old replicas: they are deleted when the new shard has all its voters"+earlierCopies(state, id))
 	return p, nil
+}
+
+// earlierCopies returns a hint if the shard itself comes from a recovery, or "".
+func earlierCopies(state *rpc.ControlState, shard uint32) string {
+	for _, cut := range state.GetRoutes().GetCuts() {
+		if cut.GetRecovery() && cut.GetTo() == shard {
+			return fmt.Sprintf(". The nodes of the earlier shard %d may still have its rooms: stop one, and name its directory with --from", cut.GetFrom())
+		}
+	}
+	return ""
 }
 
 func day(ms int64) string { return human.Time(time.UnixMilli(ms).UTC()) }

@@ -67,7 +67,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 	}
 	switch r.RecoverySource {
 	case "none":
-		row("recovery point", "none: no other region and no backup has this room")
+		row("recovery point", "none: no replica in another region, and no backup since the room was created or recovered")
 	case rpc.FromBackup:
 		row("recovery point", "%s: the last backup", milliseconds(r.RecoveryPointMS))
 	default:
