@@ -54,7 +54,9 @@ func (s *Server) plan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc.Rec
 	var backups control.Backups
 	s.Shards.ViewControl(func(c *control.Control) { state, backups = c.State(), c.Backups() })
 	nodes, _ := s.Statuses(ctx)
-	nodes = slices.DeleteFunc(nodes, func(n *rpc.NodeStatus) bool { return shards.NodeOf(state, n.GetNode().GetId()) == nil })
+	nodes = slices.DeleteFunc(nodes, func(n *rpc.NodeStatus) bool {
+		return n.GetCluster() == "" || shards.NodeOf(state, n.GetNode().GetId()) == nil // it is joining, or was removed
+	})
 	p, err = plan(state, nodes, backups.All, req)
 	return p, state, err
 }
@@ -75,8 +77,10 @@ func (s *Server) Recover(stream rpc.Recovery_RecoverServer) error {
 		return err
 	}
 	ctx, req := stream.Context(), first.GetRequest()
-	switch node := shards.NodeOf(s.Shards.State(), req.GetNode()); {
-	case node.GetId() == s.Shards.Self().GetId():
+	var node *rpc.Node
+	s.Shards.ViewControl(func(c *control.Control) { node = shards.NodeOf(c.State(), req.GetNode()) })
+	switch {
+	case req.GetNode() == s.Shards.Self().GetId(): // a node that has just joined may not have its own record yet
 		return stream.SendAndClose(response(s.recover(s.Life, call.Actor(ctx), req, stream.Recv)))
 	case node == nil || call.Forwarded(ctx):
 		return stream.SendAndClose(response(nil, protocol.Errorf(protocol.BadArgument, "node %.80q: name the node of the plan", req.GetNode())))
