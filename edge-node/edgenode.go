@@ -24,6 +24,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/edge-node/rules"
@@ -60,6 +61,7 @@ type Options struct {
 type Edge struct {
 	cfg        Config
 	log        *slog.Logger
+	overload   *overload.Manager
 	core       *upstream.Client
 	hub        *hub.Hub
 	trace      *trace.Tracer
@@ -213,6 +215,9 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err := opts.Registry.Register(e.verifier.Collector()); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+	if e.overload, err = overload.New(opts.Registry); err != nil {
+		return nil, err
+	}
 	if e.listeners, err = openListeners(ctx, cfg, e.log); err != nil {
 		return nil, err
 	}
@@ -294,7 +299,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	if e.sessions, err = session.New(limits, session.Options{
 		Region: cfg.Region, Edge: cfg.Name, RegionDrain: cfg.Drain, Rebalance: cfg.Rebalance,
 		Core: e.core, Hub: e.hub, Rooms: e.rooms, Heartbeats: e.heartbeats, Router: e.router,
-		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage,
+		Verifier: verifier, Revoked: &e.revoked, Admission: e.admission, Outage: e.outage, Overload: e.overload,
 		Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
@@ -430,5 +435,6 @@ func (e *Edge) Close() {
 		if e.verifier != nil {
 			e.verifier.Close()
 		}
+		e.overload.Close()
 	})
 }

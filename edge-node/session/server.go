@@ -23,6 +23,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/edge-node/routing"
 	"github.com/barrage-im/barrage/edge-node/upstream"
@@ -61,6 +62,7 @@ type Options struct {
 	Rooms      *rooms.Service
 	Heartbeats *monitor.Monitor
 	Router     *routing.Router
+	Overload   *overload.Manager
 	Verifier   Verifier
 	Revoked    *auth.Revocations
 	Admission  *admission.Check // nil: tokens and policies alone decide who may connect and join

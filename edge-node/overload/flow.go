@@ -1,0 +1,57 @@
+package overload
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+)
+
+const (
+	// maxTurn bounds the work that a flow does in one turn. About a hundred publishes fit, whose
+	// replies then share a write.
+	maxTurn = time.Millisecond
+	// turnLife is how long a flow may use the rest of a turn. Otherwise thousands of idle
+	// connections could spend theirs at the same moment.
+	turnLife = 10 * time.Millisecond
+	// A flow is light while it uses less than 1/lightShare of a CPU, in bursts of up to lightBurst.
+	lightShare = 1000
+	lightBurst = 500 * time.Microsecond
+)
+
+// A Flow is a source of many small pieces of work, such as a connection. The more it has used lately,
+// the longer its turns are, and the longer it waits for them. One goroutine at a time may use it.
+// Every connection has one, so it is small.
+type Flow struct {
+	turnAt int64 // steady.Nano: when its last turn began
+	left   int32 // of that turn, in nanoseconds
+	used   int32 // lately, in nanoseconds; <= 2*maxTurn
+}
+
+// AdmitFlow is Admit for a flow's next piece of work. now is from steady.Nano. It returns how long it has waited.
+func (m *Manager) AdmitFlow(f *Flow, class Class, cost time.Duration, now int64) (waited time.Duration) {
+	if m == nil {
+		return 0
+	}
+	turn, queue := f.charge(class, min(cost, maxTurn), now)
+	if turn == 0 || m.cpu.take(turn) {
+		return 0
+	}
+	m.cpu.wait(nil, queue, turn)
+	f.turnAt = steady.Nano(time.Now())
+	return time.Duration(f.turnAt - now)
+}
+
+// charge returns the turn that the flow needs for work of this cost; 0 if the last one covers it.
+func (f *Flow) charge(class Class, cost time.Duration, now int64) (turn time.Duration, queue queueID) {
+	used, left := time.Duration(f.used), time.Duration(f.left)
+	if since := time.Duration(now - f.turnAt); left < cost || since > turnLife {
+		used = max(used-since/lightShare, 0)
+		turn, queue = min(max(used, cost), maxTurn), lightQueue(class)
+		if used > lightBurst {
+			queue = heavyQueue(class)
+		}
+		f.turnAt, left = now, turn
+	}
+	f.left, f.used = int32(left-cost), int32(min(used+cost, 2*maxTurn))
+	return turn, queue
+}

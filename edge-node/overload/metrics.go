@@ -1,0 +1,24 @@
+package overload
+
+import (
+	"errors"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+func (m *Manager) register(reg prometheus.Registerer) error {
+	shed := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "barrage_edge_shed_total", Help: "Work that was rejected or skipped because of overload, by class and reason.",
+	}, []string{"class", "reason"})
+	errs := []error{reg.Register(shed)}
+	for class := range numClasses {
+		for reason := range numReasons {
+			m.shed[class][reason] = shed.WithLabelValues(class.String(), reason.String())
+		}
+		errs = append(errs, reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "barrage_edge_queue_delay_seconds", Help: "How long the oldest work that waits for the CPU has waited, by class.",
+			ConstLabels: prometheus.Labels{"class": class.String()},
+		}, func() float64 { return m.Delay(class).Seconds() })))
+	}
+	return errors.Join(errs...)
+}

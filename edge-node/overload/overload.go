@@ -1,0 +1,102 @@
+// Package overload decides which work an edge does first, and which it sheds, when it is short of
+// CPU time or memory. It knows classes of work and their costs, but not rooms or connections.
+// See docs/adr/0066-work-is-admitted-in-rounds.md.
+package overload
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// A Class is the priority of a piece of work. The link to core has none, because it never waits.
+type Class uint8
+
+// The classes, from the most important one down.
+const (
+	Moderation Class = iota // commands and messages of moderators
+	Site                    // the application's own messages, paid ones included
+	Chat                    // whatever else connected clients send and receive
+	Arrival                 // handshakes, connects and joins
+	Bulk                    // imports, exports, pages of history, and rejections
+	numClasses
+)
+
+func (c Class) String() string {
+	return [numClasses]string{"moderation", "site", "chat", "arrival", "bulk"}[c]
+}
+
+// A Reason says why work was shed.
+type Reason uint8
+
+// The reasons.
+const (
+	CPU    Reason = iota // it has waited too long for its turn
+	Memory               // the process is near its memory budget
+	Queue                // a queue is full, or its room has used its share of one
+	Stale                // something newer has replaced it
+	numReasons
+)
+
+func (r Reason) String() string { return [numReasons]string{"cpu", "memory", "queue", "stale"}[r] }
+
+// A Manager admits the work of one edge. Any goroutine may use it. A nil Manager admits everything.
+type Manager struct {
+	cpu  *scheduler
+	shed [numClasses][numReasons]prometheus.Counter
+}
+
+// New starts a Manager. Close stops it.
+func New(reg prometheus.Registerer) (*Manager, error) {
+	cpu, err := startScheduler()
+	if err != nil {
+		return nil, fmt.Errorf("start scheduler: %w", err)
+	}
+	m := &Manager{cpu: cpu}
+	if err := m.register(reg); err != nil {
+		m.Close()
+		return nil, fmt.Errorf("register overload metrics: %w", err)
+	}
+	return m, nil
+}
+
+// Close admits all work that waits, and all later work.
+func (m *Manager) Close() {
+	if m != nil {
+		m.cpu.close()
+	}
+}
+
+// Admit waits until it is the turn of work that needs about cost of CPU time, or until ctx ends.
+// There is nothing to release, so the work may block afterwards. The caller must hold no lock.
+func (m *Manager) Admit(ctx context.Context, class Class, cost time.Duration) error {
+	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), heavyQueue(class), cost) {
+		return nil
+	}
+	return ctx.Err()
+}
+
+// Yield waits for the next round. A worker that takes no turns calls it every few milliseconds,
+// because Go hardly polls the network while any goroutine is runnable.
+func (m *Manager) Yield() {
+	if m != nil {
+		m.cpu.wait(nil, lightQueue(Moderation), 0)
+	}
+}
+
+// Delay returns how long the oldest waiting work of a class has waited.
+func (m *Manager) Delay(class Class) time.Duration {
+	if m == nil {
+		return 0
+	}
+	return max(m.cpu.delay(lightQueue(class)), m.cpu.delay(heavyQueue(class)))
+}
+
+// Shed counts n pieces of work that were rejected or skipped.
+func (m *Manager) Shed(class Class, reason Reason, n int) {
+	if m != nil {
+		m.shed[class][reason].Add(float64(n))
+	}
+}
