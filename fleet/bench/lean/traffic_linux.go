@@ -27,12 +27,17 @@ func (d *descriptor) received() uint64 {
 	return receivedBy(d.fd)
 }
 
-func (s stream) received() (bytes uint64) {
+func (s stream) received() uint64 {
 	secure, ok := s.ReadWriteCloser.(*tls.Conn)
 	if !ok {
 		return 0
 	}
-	tcp, ok := secure.NetConn().(*net.TCPConn)
+	return Received(secure.NetConn())
+}
+
+// Received is like Loop.Received, for one TCP connection.
+func Received(nc net.Conn) (bytes uint64) {
+	tcp, ok := nc.(*net.TCPConn)
 	if !ok {
 		return 0
 	}

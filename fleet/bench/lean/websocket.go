@@ -137,6 +137,15 @@ func parseFrame(data []byte) (op byte, payload []byte, size int, err error) {
 // front of data, and answers pings through write. It returns the number of bytes used. It
 // does not join fragments: the caller must join frames that span several.
 func Messages(data []byte, write func([]byte) error, each func(payload []byte) error) (int, error) {
+	return messages(data, inflate, write, each)
+}
+
+// Skim is like Messages, but passes nil for a compressed message instead of decompressing it.
+func Skim(data []byte, write func([]byte) error, each func(payload []byte) error) (int, error) {
+	return messages(data, func([]byte) ([]byte, error) { return nil, nil }, write, each)
+}
+
+func messages(data []byte, decompress func([]byte) ([]byte, error), write, each func([]byte) error) (int, error) {
 	used := 0
 	for {
 		op, payload, size, err := parseFrame(data[used:])
@@ -144,7 +153,7 @@ func Messages(data []byte, write func([]byte) error, each func(payload []byte) e
 			return used, err
 		}
 		if data[used]&compressedBit != 0 {
-			if payload, err = inflate(payload); err != nil {
+			if payload, err = decompress(payload); err != nil {
 				return used, err
 			}
 		}

@@ -46,7 +46,7 @@ type publisher struct {
 
 // New makes an empty Ledger.
 func New() *Ledger {
-	return &Ledger{refusals: map[string]uint64{}, ack: newLatency(), delivery: newLatency()}
+	return &Ledger{refusals: map[string]uint64{}, ack: NewLatency(), delivery: NewLatency()}
 }
 
 // Publisher adds a publisher of a room and returns its number.

@@ -1,0 +1,166 @@
+package crowd
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/lean"
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+)
+
+const (
+	// TextSize is the length of a message, in bytes.
+	TextSize = 128
+	// MaxUnanswered is the protocol's default limit of unanswered publishes on a connection.
+	MaxUnanswered = 1024
+	// connectionRate is the most publishes per second of a connection, below the default frame rate.
+	connectionRate = 900
+	// tick is the time between two writes of a publisher.
+	tick = 20 * time.Millisecond
+	// maxLate is how long a publisher may be blocked before it drops the messages that were due.
+	maxLate = 200 * time.Millisecond
+)
+
+// ConnectionsFor returns how many connections a rate of publishes needs.
+func ConnectionsFor(rate float64) int { return int(math.Ceil(rate / connectionRate)) }
+
+// Publishers are connections that publish without joining. They never retry a message.
+type Publishers struct {
+	load
+	Sent, Acked, Rejected atomic.Int64
+	Dropped               atomic.Int64 // connections
+
+	all []*publisher
+}
+
+type publisher struct {
+	*conn
+	room       string
+	lastID     uint64
+	unanswered atomic.Int64
+	broken     atomic.Bool
+	writing    sync.Mutex // a write may outlast the Offer that began it
+}
+
+// Connect connects n publishers, which are spread over the rooms. The caller must close them.
+func Connect(ctx context.Context, s Server, n int, rooms ...string) (*Publishers, error) {
+	p := &Publishers{all: make([]*publisher, n)}
+	ctx, p.cancel = context.WithCancel(ctx)
+	var connecting sync.WaitGroup
+	slots := make(chan struct{}, orderlyJoins)
+	for i := range n {
+		slots <- struct{}{}
+		connecting.Go(func() {
+			defer func() { <-slots }()
+			c, err := s.connect(ctx)
+			if err != nil {
+				p.note(err)
+				return
+			}
+			p.all[i] = &publisher{conn: c, room: rooms[i%len(rooms)], lastID: setupID}
+			p.running.Go(func() { p.receive(ctx, p.all[i]) })
+		})
+	}
+	connecting.Wait()
+	if err := p.Err(); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+func (p *Publishers) receive(ctx context.Context, c *publisher) {
+	defer c.close()
+	err := c.serve(func(k kind, line []byte) {
+		switch k {
+		case accepted:
+			p.Acked.Add(1)
+		case rejected:
+			if p.Rejected.Add(1) == 1 {
+				p.note(fmt.Errorf("rejected: %s", line))
+			}
+		default:
+			return
+		}
+		c.unanswered.Add(-1)
+	})
+	c.broken.Store(true)
+	if ctx.Err() == nil {
+		p.Dropped.Add(1)
+		p.note(err)
+	}
+}
+
+// Offer publishes at a total rate per second, whatever the server answers, until stop or Close is
+// called. A connection drops the messages that are due while its socket is full, or while it has
+// window unanswered ones.
+func (p *Publishers) Offer(rate float64, window int) (stop func()) {
+	var stopped atomic.Bool
+	began, each := time.Now(), rate/float64(len(p.all))
+	for i, c := range p.all {
+		phase := float64(i) / float64(len(p.all)) // so that the connections take turns
+		p.running.Go(func() {
+			time.Sleep(time.Duration(phase * float64(tick)))
+			for done := 0; !stopped.Load() && !c.broken.Load(); time.Sleep(tick) {
+				due := int(time.Since(began).Seconds()*each + phase)
+				p.publish(c, min(due-done, int(maxLate.Seconds()*each)+1), window)
+				done = due
+			}
+		})
+	}
+	return func() { stopped.Store(true) }
+}
+
+// Burst publishes n messages on each connection.
+func (p *Publishers) Burst(n int) {
+	for _, c := range p.all {
+		p.publish(c, n, MaxUnanswered)
+	}
+}
+
+// publish sends up to n messages in one write, each as a WebSocket message of its own.
+func (p *Publishers) publish(c *publisher, n, window int) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	n = min(n, window-int(c.unanswered.Load()))
+	if n <= 0 {
+		return
+	}
+	var text, request []byte
+	frames := make([]byte, 0, 2*TextSize*n)
+	first := p.Sent.Add(int64(n)) - int64(n)
+	for i := range int64(n) {
+		c.lastID++
+		text = appendText(text[:0], uint32(first+i))
+		request = c.dialect.publish(request[:0], c.lastID, c.room, text)
+		frames = lean.AppendFrame(frames, c.dialect.op, request)
+	}
+	c.unanswered.Add(int64(n))
+	_ = c.write(frames) // the reader reports a broken connection
+}
+
+// Unanswered counts the publishes of open connections that have no response yet.
+func (p *Publishers) Unanswered() (n int64) {
+	for _, c := range p.all {
+		if !c.broken.Load() {
+			n += c.unanswered.Load()
+		}
+	}
+	return n
+}
+
+// appendText appends the n-th line of chat, with a marker. It needs no escaping in JSON.
+func appendText(dst []byte, n uint32) []byte {
+	start := len(dst)
+	dst = ledger.AppendMessage(dst, 0, n, ledger.Now(), TextSize)
+	for i, b := range dst[start:] {
+		if b < ' ' || b == '"' || b == '\\' {
+			dst[start+i] = ' '
+		}
+	}
+	return dst
+}
