@@ -81,13 +81,16 @@ test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under loa
 	PKG= .ci/test upgrade -count=1 -parallel 3 -timeout 20m
 
 ##@ Longer proofs
-.PHONY: test-faults test-model test-full test-soak test-history test-series test-texts fuzz bench
+.PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts fuzz bench
 
 SEEDS    ?= 1-200
 PARALLEL ?= 1
 RESULTS  ?= bin/faults
-MINUTES  ?= 30
 TIME     ?= 30s
+
+# With cgroup v2, a program can limit its children only if it has a cgroup to itself.
+SCOPE ?= $(if $(and $(wildcard /sys/fs/cgroup/cgroup.controllers),$(wildcard /run/systemd/system)),\
+	systemd-run $(if $(filter 0,$(shell id -u)),,--user) --quiet --scope -p Delegate=yes)
 
 test-faults test-full test-soak test-texts: export VERBOSE := 1
 
@@ -104,8 +107,14 @@ test-full: .all-tools ## the full-size variants of tests, which are too long for
 	.ci/test full -count=1 -p 1 -timeout 60m
 	go test -run '^$$' -bench . -benchtime 1x -timeout 60m ./fleet/test/e2e
 
+test-soak: MINUTES ?= 30
 test-soak: .test-build ## look for leaks while users, rooms and edges come and go for MINUTES
 	.ci/test soak -count=1 -timeout 0 -soak-minutes "$(or $(MINUTES),0)"
+
+test-final: MINUTES ?= 10
+test-final: bin/barrage bin/barrage-suite ## overload an edge under a memory limit for MINUTES, with the random loads of SEED (Linux, cgroups)
+	@mkdir -p bin/bench
+	$(SCOPE) bin/barrage-suite --dir bin/bench --barrage bin/barrage --peers none --only final --minutes "$(MINUTES)" --seed "$(or $(SEED),0)" $(ARGS)
 
 test-history: $(GOTESTSUM) ## ten million old messages cost no more memory or start time than ten thousand
 	VERBOSE=1 .ci/test history -count=1 -timeout 20m
@@ -121,8 +130,9 @@ test-texts: $(GOTESTSUM) ## the filter's false hits on public lists and chat in 
 fuzz: ## each fuzz test for TIME
 	.ci/fuzz $(TIME)
 
-bench: ## the whole service against its peers; with OLD=ref, compare the benchmarks of PKG with that commit
-	.ci/bench $(OLD)
+bench: bin/barrage-suite ## the whole service against its peers, with the flags ARGS; with OLD=ref, compare the benchmarks of PKG with that commit
+	@mkdir -p bin/bench
+	$(if $(OLD),.ci/bench $(OLD),$(SCOPE) bin/barrage-suite --dir bin/bench $(ARGS))
 
 ##@ The lab: three Kubernetes clusters on this machine (Linux, root)
 .PHONY: lab-up lab-down test-lab test-mesh
@@ -201,7 +211,7 @@ endif
 # What the targets need. The programs are phony, because go build knows when they are up to date.
 SYSTEM       := .test-system .all-system .faults-system .lint-system .race-system .helm-system .lab-system
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
-.PHONY: $(SYSTEM) .npm .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab
+.PHONY: $(SYSTEM) .npm .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab bin/barrage-suite
 
 .test-build: bin/barrage $(GOTESTSUM)
 .all-tools: .all-system .npm .test-build
@@ -221,6 +231,9 @@ bin/barrage:
 # Without the commands that need Kubernetes, Flux or xDS, the first build is twice as fast.
 bin/barrage-dev:
 	.ci/build $@ -tags=grpcnotrace,devonly
+
+bin/barrage-suite:
+	go build -o $@ ./fleet/bench/suite
 
 bin/barrage-lab:
 	GOGC=400 go build -C $(LAB) -o ../../../$@ .

@@ -21,7 +21,7 @@ import (
 const centrifugePath = "/connection/websocket"
 
 func serveCentrifuge(ctx context.Context, c serverConfig, ready func()) error {
-	node, err := centrifuge.New(centrifuge.Config{ClientQueueMaxSize: 512 << 20}) // never disconnect a slow member
+	node, err := centrifuge.New(centrifuge.Config{ClientQueueMaxSize: c.MaxQueue})
 	if err != nil {
 		return err
 	}
@@ -87,7 +87,7 @@ func (c serverConfig) userOf(token string) (string, error) {
 // measureCentrifuge measures fan-out over WebSocket.
 func measureCentrifuge(ctx context.Context, o options) (Result, error) {
 	result := Result{Peer: "centrifuge protobuf WebSocket", Version: moduleVersion("github.com/centrifugal/centrifuge"), Note: "memory broker, no history"}
-	config, token := serverConfig{TLS: o.tls, History: o.storm, Delay: o.delay}, ""
+	config, token := serverConfig{TLS: o.tls, History: o.storm, Delay: o.delay, MaxQueue: unlimitedQueue}, ""
 	if o.token {
 		public, private, err := ed25519.GenerateKey(nil)
 		if err != nil {

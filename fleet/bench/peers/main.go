@@ -113,6 +113,9 @@ var peers = map[string]func(context.Context, options) (Result, error){
 }
 
 func run(ctx context.Context, args []string) error {
+	if len(args) > 0 && args[0] == "serve" {
+		return serveOnly(ctx, args[1:], os.Stdout)
+	}
 	if len(args) == 0 || peers[args[0]] == nil {
 		return errors.New("name what to measure: jetstream, raft, nats, centrifuge, uwebsockets or quic")
 	}

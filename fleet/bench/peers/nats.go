@@ -40,7 +40,7 @@ func serveNATS(ctx context.Context, c serverConfig, ready func()) error {
 	} else {
 		opts.Port = -1
 		opts.Websocket = server.WebsocketOpts{Host: "127.0.0.1", Port: c.Port, NoTLS: true}
-		opts.MaxPending = 512 << 20 // never disconnect a slow member
+		opts.MaxPending = int64(c.MaxQueue)
 	}
 	if c.TLS != "" {
 		config, err := c.tlsConfig()
@@ -80,7 +80,7 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 	}
 	var servers []*process
 	for i := range o.servers {
-		config := serverConfig{Name: fmt.Sprintf("n%d", i+1), Port: ports[i], TLS: o.tls}
+		config := serverConfig{Name: fmt.Sprintf("n%d", i+1), Port: ports[i], TLS: o.tls, MaxQueue: unlimitedQueue}
 		if routes := ports[o.servers:]; o.servers > 1 {
 			config.Route, config.Routes = routes[i], routes[:i]
 		}

@@ -24,6 +24,9 @@ const (
 	configVariable = "BARRAGE_PEER_CONFIG"
 )
 
+// unlimitedQueue is a MaxQueue with which no slow member is disconnected.
+const unlimitedQueue = 512 << 20
+
 // serverConfig is the configuration of one server.
 type serverConfig struct {
 	Name      string
@@ -34,6 +37,7 @@ type serverConfig struct {
 	Monitor   int   // NATS: the port for monitoring; 0: none
 	Sync      bool
 	JetStream bool
+	MaxQueue  int           // NATS and centrifuge: bytes that may wait for a member; 0: the default
 	History   bool          // centrifuge: keep messages, so that members can resume
 	Delay     time.Duration // centrifuge: WriteDelay
 	TokenKey  []byte        // centrifuge: the Ed25519 key that verifies tokens; empty: no tokens

@@ -29,7 +29,7 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 		o.peers = filepath.Join(work, "peers")
 		steps = append(steps, []string{"go", "-C", "fleet/bench/peers", "build", "-o", o.peers, "."}, []string{"npm", "--prefix", bunFolder, "ci"})
 	}
-	if o.released == "" {
+	if o.released == "" && (o.selected("busy") || o.selected("release")) {
 		o.released = filepath.Join(work, "released")
 		archive := filepath.Join(work, "source.tar")
 		steps = append(steps,

@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// crowd returns the flags for that many connections in rooms of this size.
-func crowd(connections, size int) string {
+// crowdFlags returns the flags for that many connections in rooms of this size.
+func crowdFlags(connections, size int) string {
 	return fmt.Sprintf("--rooms %d --members %d", connections/size, size)
 }
 
@@ -35,10 +35,10 @@ func (s *suite) join(ctx context.Context) {
 			s.secure("centrifuge"+detail, "centrifuge --json --token --rate 0 "+load+brief),
 		}
 	}
-	trials := slices.Concat(pair(", rooms of 1,000", crowd(clients, 1000)), pair(", rooms of 1,000, resumed sessions", crowd(clients, 1000)+" --resume-tls"),
-		pair(", rooms of 10", crowd(clients, 10)), []*trial{
-			s.secure("uWebSockets, rooms of 1,000, no token", "uwebsockets --rate 0 "+crowd(clients, 1000)+brief),
-			s.own("Barrage, rooms of 1,000, without TLS", fresh, idle+crowd(clients, 1000)+brief, plain),
+	trials := slices.Concat(pair(", rooms of 1,000", crowdFlags(clients, 1000)), pair(", rooms of 1,000, resumed sessions", crowdFlags(clients, 1000)+" --resume-tls"),
+		pair(", rooms of 10", crowdFlags(clients, 10)), []*trial{
+			s.secure("uWebSockets, rooms of 1,000, no token", "uwebsockets --rate 0 "+crowdFlags(clients, 1000)+brief),
+			s.own("Barrage, rooms of 1,000, without TLS", fresh, idle+crowdFlags(clients, 1000)+brief, plain),
 		})
 	s.inTurns(ctx, trials...)
 	s.table("Connect and join: "+count(clients, "client")+" over wss with an Ed25519 token, 32 at a time, into new rooms.", trials, edge, cores)
@@ -46,7 +46,7 @@ func (s *suite) join(ctx context.Context) {
 
 func (s *suite) idleMemory(ctx context.Context) {
 	resident := column{"resident KB a connection", 1, func(r result) float64 { return r.RSSPerConnection / 1e3 }}
-	load := crowd(s.idle, 1000) + " --duration 13s"
+	load := crowdFlags(s.idle, 1000) + " --duration 13s"
 	plain := append([]*trial{s.own("Barrage edge", fresh, "idle --settle 0s "+load, toEdge)}, s.webPeers(load+" --rate 0")...)
 	secure := append([]*trial{s.own("Barrage edge, TLS", fresh, "idle --settle 0s "+load, overTLS)}, s.securePeers(", TLS", load+" --rate 0")...)
 	for range s.rounds {
@@ -100,6 +100,6 @@ func (s *suite) storm(ctx context.Context) {
 	s.inTurns(ctx, own, peer)
 	// With a gap, a loss or a duplicate, the trial has failed and the row says so.
 	s.table("All members are cut off at once while 20 messages/s are sent; each resumes from its position. "+
-		"centrifuge has its history in memory and checks no token.", []*trial{own, peer},
+		"Neither server uses TLS. centrifuge has its history in memory and checks no token.", []*trial{own, peer},
 		column{"all up to date after ms", 0, func(r result) float64 { return r.Storm.LiveMS }})
 }

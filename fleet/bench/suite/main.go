@@ -8,6 +8,9 @@
 // Tables go to standard output, progress to standard error. A row in which messages were
 // lost, duplicated, reordered or not acknowledged shows no figure. The other rows still
 // run, and the exit code is 1.
+//
+// The tables overload, sizing and final run the server in a cgroup, under the loads of package
+// crowd. There, rejected messages are a result and no failure.
 package main
 
 import (
@@ -40,6 +43,12 @@ type options struct {
 	idle     int
 	rounds   int
 	rooms    int
+
+	factor    float64 // --scale
+	cpus      float64
+	minutes   float64
+	seed      uint64
+	memoryMiB int64
 }
 
 // A suite is one run.
@@ -75,6 +84,14 @@ var tables = []struct {
 	{"quic", (*suite).quic},
 	{"storm", (*suite).storm},
 	{"rooms", (*suite).manyRooms},
+	{"overload/publishers", (*suite).overloadPublishers},
+	{"overload/sampled", (*suite).overloadSampled},
+	{"overload/slow", (*suite).overloadSlow},
+	{"overload/resume", (*suite).overloadResume},
+	{"overload/arrivals", (*suite).overloadArrivals},
+	{"sizing", (*suite).sizing},
+	{"release", (*suite).release},
+	{"final", (*suite).final},
 }
 
 func tableNames() []string {
@@ -83,6 +100,15 @@ func tableNames() []string {
 		names = append(names, table.name)
 	}
 	return names
+}
+
+// selects reports whether an element of --only selects a table. "overload" selects "overload/slow".
+func selects(name, table string) bool {
+	return name == table || strings.HasPrefix(table, name+"/") || name == "all" && table != "final"
+}
+
+func (o *options) selected(table string) bool {
+	return slices.ContainsFunc(strings.Split(o.only, ","), func(name string) bool { return selects(name, table) })
 }
 
 func main() {
@@ -102,12 +128,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.barrage, "barrage", "", "barrage binary (default: built from this tree)")
 	flags.StringVar(&o.released, "released", "", "barrage binary of the last release (default: built from the history; none leaves it out)")
 	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
-	flags.StringVar(&o.only, "only", strings.Join(tableNames(), ","), "tables to measure")
+	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except final), overload, "+strings.Join(tableNames(), ", "))
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
 	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm; rooms of small")
 	flags.IntVar(&o.idle, "idle", 5000, "connections of idle, and up to 2000 of them for join")
 	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each row; the rows of a table take turns")
 	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
+	flags.Float64Var(&o.factor, "scale", 1, "share of the clients in overload, sizing and final")
+	flags.Float64Var(&o.cpus, "cpus", 0.5, "CPU limit of the server in overload and final; overload/publishers uses a fifth of it")
+	flags.Float64Var(&o.minutes, "minutes", 10, "length of final")
+	flags.Uint64Var(&o.seed, "seed", 0, "seed of the loads in final (default: random)")
+	flags.Int64Var(&o.memoryMiB, "memory", 512, "memory limit of the edge in final, in MiB")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -136,12 +167,18 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 
 func (o *options) check() error {
 	for name := range strings.SplitSeq(o.only, ",") {
-		if !slices.Contains(tableNames(), name) {
+		if !slices.ContainsFunc(tableNames(), func(table string) bool { return selects(name, table) }) {
 			return fmt.Errorf("--only %q: choose from %s", name, strings.Join(tableNames(), ", "))
 		}
 	}
 	if min(o.seconds, o.rounds, o.members, o.rooms) < 1 {
 		return errors.New("--seconds, --rounds, --members and --rooms must be at least 1")
+	}
+	if o.factor <= 0 || o.factor > 1 {
+		return fmt.Errorf("--scale %v: give a number above 0 and at most 1", o.factor)
+	}
+	if o.cpus < 0.05 || o.minutes < 1 || o.memoryMiB < 64 {
+		return errors.New("--cpus must be at least 0.05, --minutes at least 1, and --memory at least 64")
 	}
 	if o.idle < 1000 || o.idle%1000 != 0 {
 		return fmt.Errorf("--idle %d: give a multiple of 1000, the size of a room", o.idle)
@@ -151,7 +188,7 @@ func (o *options) check() error {
 
 func (s *suite) printTables(ctx context.Context) error {
 	for _, table := range tables {
-		if !slices.Contains(strings.Split(s.only, ","), table.name) {
+		if !s.selected(table.name) {
 			continue
 		}
 		began, before := time.Now(), proc.Processors()
@@ -189,5 +226,5 @@ func (s *suite) writeWebTLS() error {
 func (s *suite) heading(args []string) {
 	fmt.Fprintf(s.stdout, "Measured %s on %s.\n", time.Now().UTC().Format("2006-01-02 15:04 UTC"), proc.Machine())
 	fmt.Fprintf(s.stdout, "Command: `go run ./fleet/bench/suite %s`\n", strings.Join(args, " "))
-	fmt.Fprintf(s.stdout, "Each figure is the median of %s. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
+	fmt.Fprintf(s.stdout, "Each figure is the median of %s, except in overload, sizing and final, which run once. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
 }

@@ -44,14 +44,19 @@ type trial struct {
 
 // median returns the median of the rounds. It is NaN if any round failed.
 func (t *trial) median(of func(result) float64) float64 {
-	n := len(t.results)
-	if t.failed || n == 0 {
+	if t.failed || len(t.results) == 0 {
 		return math.NaN()
 	}
 	var values []float64
 	for _, r := range t.results {
 		values = append(values, of(r))
 	}
+	return median(values)
+}
+
+// median sorts values, and returns their median.
+func median(values []float64) float64 {
+	n := len(values)
 	slices.Sort(values)
 	return (values[(n-1)/2] + values[n/2]) / 2
 }

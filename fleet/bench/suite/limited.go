@@ -1,0 +1,302 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"encoding/hex"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/crowd"
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/fleet/test/rig/cgroup"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+// The defaults of the chart for an edge.
+const (
+	chartMemory      = 2 << 30
+	chartGoMemory    = "GOMEMLIMIT=1843MiB"
+	chartConnections = "40000"
+)
+
+// The rooms of the overload tables.
+const (
+	liveRoom    = "live"
+	quietRoom   = "quiet"
+	sampledRoom = "sampled"
+	goalRoom    = "goal" // its viewers write more than goalRate
+	goalRate    = 100
+)
+
+// overloadPolicies raise only rate limits, because a few publishers stand for many users.
+func overloadPolicies() []*rpc.Policy {
+	policy := func(pattern string, rate uint32) *rpc.Policy {
+		return &rpc.Policy{Pattern: pattern, PublishRate: rate, PublishBurst: rate, UserRate: 100_000, UserBurst: 100_000}
+	}
+	goal, sampled, checked := policy(goalRoom, goalRate), policy(sampledRoom, 100_000), rig.KeepEverything()
+	goal.ReservedKinds, sampled.DeliverRate, checked.Pattern = []string{"paid"}, 20, checkedPrefix+"*"
+	return []*rpc.Policy{goal, sampled, checked, policy("*", 100_000)}
+}
+
+// A system is a server that the overload tables compare.
+type system struct {
+	name    string
+	dialect *crowd.Dialect
+	flags   string // of "peers serve"
+}
+
+var (
+	barrage            = system{name: "Barrage", dialect: crowd.Barrage}
+	centrifuge         = system{"centrifuge", crowd.Centrifuge, "--server centrifuge"}
+	batchingCentrifuge = system{"centrifuge", crowd.Centrifuge, "--server centrifuge --delay 200ms"}
+	nats               = system{"nats-server", crowd.NATS, "--server nats"}
+)
+
+// A limited is a server in a cgroup, with the loads that it is under. All end with t.
+type limited struct {
+	t       rig.T
+	system  system
+	version string // of a peer
+	process *rig.Process
+	group   *cgroup.Group
+	cluster *rig.Cluster // for a peer, it has only keys
+
+	server crowd.Server
+	feeder crowd.Server // where the messages for viewers are published; for Barrage, a second edge
+	api    string
+}
+
+// withLimited starts a server with a memory limit, calls f, and stops the server.
+func (s *suite) withLimited(ctx context.Context, sys system, memory int64, f func(*limited)) (ok bool) {
+	if ctx.Err() != nil {
+		return false
+	}
+	scope := &rig.Scope{Dir: s.work, Log: s.stderr}
+	defer scope.Close()
+	err := scope.Do(ctx, func(t rig.T) { f(s.startLimited(t, sys, memory)) }) //nolint:contextcheck // t carries ctx
+	if err != nil {
+		s.failures.Add(1)
+		fmt.Fprintf(s.stderr, "FAILED: %s: %v\n", sys.name, err)
+	}
+	return err == nil
+}
+
+func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
+	group, err := cgroup.New(memory)
+	l := &limited{t: t, system: sys, group: group, cluster: rig.NewCluster(t, s.barrage)}
+	l.must(err)
+	t.Cleanup(func() {
+		if err := group.Close(); err != nil {
+			s.failures.Add(1)
+			t.Logf("FAILED: remove the cgroup: %v", err)
+		}
+	})
+	l.cluster.TokenTTL = 24 * time.Hour
+	// The server is our own child on loopback. Verifying its chain would slow the generator.
+	l.server = crowd.Server{Address: rig.FreeAddress(t), Dialect: sys.dialect, Token: l.cluster.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
+	l.feeder = l.server
+	env := []string{"GOMAXPROCS=2", "GOGC=", "GOMEMLIMIT="} // Go chooses 2 under any lower CPU limit
+	if memory == chartMemory {
+		env = append(env, chartGoMemory)
+	}
+	if sys == barrage {
+		l.startBarrage(s.webTLS(), env)
+	} else {
+		l.startPeer(s.peers, s.webTLS(), env)
+	}
+	return l
+}
+
+func (l *limited) startBarrage(webTLS string, env []string) {
+	t, c := l.t, &cluster{Cluster: l.cluster, setup: usual}
+	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+	defer cancel()
+	c.startCores(t)
+	c.SetPolicies(t, overloadPolicies()...)
+	rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
+	edge := func(name, address string, flags ...string) *rig.Process {
+		p := c.NewEdge(t, name, c.Addresses[:1], slices.Concat(flags, []string{
+			"--region", "r1", "--listen-http=", "--listen-https", address, "--limits-max-connections", chartConnections,
+			"--listen-cert", filepath.Join(webTLS, "tls.crt"), "--listen-key", filepath.Join(webTLS, "tls.key"),
+		})...)
+		c.Edges, c.Endpoints = append(c.Edges, p), append(c.Endpoints, "wss://"+address+"/v1/ws")
+		return p
+	}
+	api := rig.FreeAddress(t)
+	l.api, l.feeder.Address = "http://"+api, rig.FreeAddress(t)
+	l.start(edge("e1", l.server.Address, "--listen-api", api, "--listen-api-plain"), env)
+	edge("e2", l.feeder.Address).Start(t)
+	rig.WaitReady(t, c.Edges...)
+}
+
+func (l *limited) startPeer(program, webTLS string, env []string) {
+	key := l.cluster.Key.(ed25519.PrivateKey).Public().(ed25519.PublicKey)
+	args := []string{"serve", "--port", rig.Port(l.server.Address), "--tls", webTLS, "--token-key", hex.EncodeToString(key)}
+	l.start(rig.NewProcess(l.t, l.system.name, program, "", append(args, strings.Fields(l.system.flags)...)...), env)
+	l.t.Cleanup(l.process.Kill)
+	l.require("the server is ready", func() bool {
+		version, ok := strings.CutPrefix(l.process.Tail(1), "ready ")
+		l.version = strings.TrimPrefix(version, "v")
+		return ok
+	})
+}
+
+func (l *limited) start(p *rig.Process, env []string) {
+	p.Program, p.Args = l.group.Command(p.Program, p.Args)
+	l.process, p.Env = p, env
+	p.Start(l.t)
+}
+
+func (l *limited) must(err error) {
+	if err != nil {
+		l.t.Fatalf("%v", err)
+	}
+}
+
+func (l *limited) wait(d time.Duration) { l.must(ledger.Wait(l.t.Context(), d)) }
+
+// until reports whether done has returned true within the timeout.
+func (l *limited) until(timeout time.Duration, done func() bool) bool {
+	for deadline := time.Now().Add(timeout); !done(); l.wait(20 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+func (l *limited) require(what string, done func() bool) {
+	if !l.until(startTimeout, done) {
+		l.t.Fatalf("timed out waiting until %s", what)
+	}
+}
+
+// watch starts an audience.
+func (l *limited) watch(view crowd.View) *crowd.Audience {
+	a := crowd.Watch(l.t.Context(), l.server, view)
+	l.t.Cleanup(func() { a.Close(); l.logError("viewers of "+view.Room, a.Err()) })
+	return a
+}
+
+// fill starts an audience, and waits until all have joined.
+func (l *limited) fill(view crowd.View) *crowd.Audience {
+	a := l.watch(view)
+	l.require("all viewers have joined", a.Complete)
+	return a
+}
+
+func (l *limited) publishers(at crowd.Server, n int, rooms ...string) *crowd.Publishers {
+	ctx, cancel := context.WithCancel(l.t.Context())
+	defer time.AfterFunc(startTimeout, cancel).Stop()
+	p, err := crowd.Connect(ctx, at, n, rooms...)
+	l.must(err)
+	l.t.Cleanup(func() { p.Close(); l.logError("publishers in "+rooms[0], p.Err()) })
+	return p
+}
+
+// feed publishes in a room, from so many senders that a batch repeats few of them.
+func (l *limited) feed(room string, rate float64) *crowd.Publishers {
+	p := l.publishers(l.feeder, max(20, crowd.ConnectionsFor(rate)), room)
+	p.Offer(rate, crowd.MaxUnanswered)
+	return p
+}
+
+// A namedProbe is a probe with the name of its requests.
+type namedProbe struct {
+	*crowd.Probe
+	name string
+}
+
+func (l *limited) quietProbe() namedProbe {
+	p, err := crowd.Chat(l.t.Context(), l.server, quietRoom)
+	l.must(err)
+	l.t.Cleanup(p.Close)
+	return namedProbe{p, "publishes in a quiet room"}
+}
+
+// probes starts the probes that the system supports. Mutes and paid messages go to a room whose
+// viewers write four times as much as it accepts.
+func (l *limited) probes() []namedProbe {
+	if l.system != barrage {
+		return []namedProbe{l.quietProbe()}
+	}
+	l.feed(goalRoom, 4*goalRate)
+	grant := func(verbs ...string) token.Claims {
+		return token.Claims{Rooms: []token.Grant{{Pattern: "*", Role: "moderator", Verbs: verbs}}}
+	}
+	moderator, signed := l.server, l.cluster.Sign(l.t, "moderator", grant())
+	moderator.Token = func(string) (string, error) { return signed, nil }
+	mutes, err := crowd.Mutes(l.t.Context(), moderator, goalRoom)
+	l.must(err)
+	l.t.Cleanup(mutes.Close)
+	paid := crowd.Paid(l.t.Context(), l.api, l.cluster.Sign(l.t, "shop", grant(token.Speak)), goalRoom)
+	l.t.Cleanup(paid.Close)
+	return []namedProbe{l.quietProbe(), {mutes, "mutes"}, {paid, "paid messages"}}
+}
+
+func (l *limited) logError(who string, err error) {
+	if err != nil {
+		l.t.Logf("%s, %s: first error: %s", l.system.name, who, strings.TrimSpace(err.Error()))
+	}
+}
+
+func (l *limited) memory() cgroup.Memory {
+	m, err := l.group.Memory()
+	l.must(err)
+	return m
+}
+
+// metrics returns the lines of the edge's metrics that begin with prefix.
+func (l *limited) metrics(prefix string) []string {
+	var page strings.Builder
+	l.must(l.process.Get(l.t.Context(), "/metrics", &page))
+	return slices.DeleteFunc(strings.Split(page.String(), "\n"), func(line string) bool { return !strings.HasPrefix(line, prefix) })
+}
+
+// metric returns the sum of a metric over its labels. A missing metric is a failure, not 0.
+func (l *limited) metric(name string) (sum float64) {
+	lines := l.metrics(name)
+	if len(lines) == 0 {
+		l.t.Fatalf("the edge has no metric %s", name)
+	}
+	for _, line := range lines {
+		value, err := strconv.ParseFloat(line[strings.LastIndexByte(line, ' ')+1:], 64)
+		l.must(err)
+		sum += value
+	}
+	return sum
+}
+
+// A period is a time of measurement, with the CPUs that were used on average.
+type period struct {
+	from, to          time.Time
+	server, generator float64
+}
+
+func (p period) seconds() float64 { return p.to.Sub(p.from).Seconds() }
+
+// during measures the call of f.
+func (l *limited) during(f func()) period {
+	serverCPU := func() time.Duration {
+		usage, err := proc.Read([]int{l.process.PID()})
+		if err != nil && l.process.Wait(time.Second) {
+			return l.process.State().UserTime() + l.process.State().SystemTime()
+		}
+		l.must(err)
+		return usage.CPU
+	}
+	p, server, generator := period{from: time.Now()}, serverCPU(), proc.CPUTime()
+	f()
+	p.to = time.Now()
+	p.server, p.generator = (serverCPU()-server).Seconds()/p.seconds(), (proc.CPUTime()-generator).Seconds()/p.seconds()
+	return p
+}
