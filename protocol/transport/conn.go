@@ -31,6 +31,10 @@ type conn struct {
 
 	closing atomic.Bool // set under mu; the reading goroutine reads it without mu
 
+	// For Held, in bytes.
+	writing    atomic.Int32 // what was left to the background goroutine
+	incomplete atomic.Int32 // the reads that the incomplete frame came with
+
 	mu      sync.Mutex // guards the fields below
 	handler Handler    // nil until accepted; the reading goroutine reads it without mu
 	missed  bool       // OnWritable was due before there was a handler
@@ -91,6 +95,7 @@ func (c *conn) writeNow(b []byte) (int, error) {
 // writeLater starts the goroutine that writes in the background. c.mu is held.
 func (c *conn) writeLater(encoded []byte) {
 	c.busy = true
+	c.writing.Store(int32(len(encoded)))
 	c.writers.Add(1)
 	go c.drain(encoded)
 }
@@ -120,6 +125,7 @@ func (c *conn) drain(encoded []byte) {
 			encoded, c.last = c.last, nil
 		default:
 			more, c.busy, ending = false, false, c.closing.Load()
+			c.writing.Store(0)
 			_ = c.nc.SetWriteDeadline(time.Time{}) // otherwise an expired deadline would fail the next Send
 		}
 		c.mu.Unlock()
@@ -173,6 +179,11 @@ func (c *conn) push(encoded []byte) error {
 			progress = n > 0
 		case c.secure.backedUp():
 			progress, err = c.secure.flush()
+		case c.secure != nil:
+			n, err = c.encrypt(encoded)
+			if n == 0 && err == nil {
+				progress, err = c.secure.waitForRoom()
+			}
 		default:
 			n, err = c.nc.Write(encoded[:min(len(encoded), writeChunk)])
 		}
@@ -208,7 +219,7 @@ func (c *conn) CloseWith(encoded []byte, code protocol.Code) {
 // closeWith is CloseWith with a separate WebSocket status. cause is nil if the client
 // closed the connection.
 func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
-	if c.info.Format != Stream {
+	if c.info.Format == WSBinary || c.info.Format == WSText {
 		reason := ""
 		if cause != nil {
 			reason = cause.Code.Name()
@@ -222,6 +233,9 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 	}
 	c.closing.Store(true)
 	c.cause = cause
+	if tcp := tcpOf(c.nc); tcp != nil && c.busy && status == uint16(protocol.CloseOverloaded) {
+		_ = tcp.SetLinger(0) // otherwise the kernel would keep the queue after CloseWait
+	}
 	_ = c.nc.SetReadDeadline(time.Now().Add(c.opts.CloseWait))
 	defer c.wake() // a parked connection would not notice the deadline
 	if c.busy {

@@ -33,16 +33,24 @@ type connSet struct {
 }
 
 func newConnSet(o Options) *connSet {
-	return &connSet{opts: o.withDefaults(), conns: make(map[uint64]*conn)}
+	s := &connSet{opts: o.withDefaults(), conns: make(map[uint64]*conn)}
+	if o.Meter != nil {
+		o.Meter.add(s)
+	}
+	return s
 }
 
 // start runs a connection on a goroutine of its own. ready, if set, prepares the
 // connection before frames are exchanged, for example with a TLS handshake.
 func (s *connSet) start(nc net.Conn, info Info, accept Accept, ready func(*conn) error) {
 	c := &conn{owner: s, opts: s.opts, nc: nc, raw: rawConn(nc), info: info}
-	if info.Format == Stream {
+	limitQueues(c.socket())
+	switch info.Format {
+	case Stream:
 		c.in.parser = new(streamParser)
-	} else {
+	case Events:
+		c.in.parser = new(discardParser)
+	default:
 		c.in.parser = new(wsParser)
 	}
 	s.mu.Lock()

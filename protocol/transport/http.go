@@ -75,6 +75,7 @@ func CountRefused(s *http.Server, refused func(reason string)) {
 		open.Store(c, seen)
 		if tcp := tcpOf(c); tcp != nil {
 			limitUnacked(tcp) // the answer to a request may go on for hours
+			limitQueues(rawConn(tcp))
 		}
 		return context.WithValue(ctx, requestSeenKey{}, seen)
 	}

@@ -55,6 +55,8 @@ type Options struct {
 	Listen func(ctx context.Context, address string) (net.Listener, error)
 	// Client returns the client of a request that may have passed a proxy. Default: the peer.
 	Client func(*http.Request) netip.AddrPort
+	// Meter, if set, measures the sockets of the listener.
+	Meter *Meter
 }
 
 // SameHost in Options.Origins allows pages from the host name that the request was sent

@@ -157,6 +157,14 @@ func (c *conn) consume(b []byte) error {
 	}
 	partial, due := c.in.parser.partial(), c.in.frames+1
 	switch {
+	case !partial:
+		c.incomplete.Store(0)
+	case c.in.armed == due:
+		c.incomplete.Add(int32(len(b)))
+	default:
+		c.incomplete.Store(int32(len(b)))
+	}
+	switch {
 	case c.in.frames == 0: // the deadline is HandshakeTimeout
 	case partial && c.in.armed != due:
 		c.arm(c.opts.FrameTimeout)

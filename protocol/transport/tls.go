@@ -13,6 +13,9 @@ import (
 // without reading them.
 const maxUnsent = 2 * writeChunk
 
+// recordOverhead is what TLS 1.3 adds to a record, in bytes.
+const recordOverhead = 22
+
 var errUnsent = errors.New("transport: the client asks for TLS key updates and does not read the answers")
 
 // A tlsSocket is the connection below TLS.
@@ -29,6 +32,8 @@ type tlsSocket struct {
 	raw       syscall.RawConn
 	noWait    bool // Read returns errNoBytes instead of waiting; owned by the reading goroutine
 	unblocked bool // Write never blocks; set once, before the first Send
+	// room is how many bytes are known to fit into sendQueue. It is owned by the caller of encrypt.
+	room int32
 
 	mu     sync.Mutex // guards the fields below; never held while waiting
 	try    rawWrite
@@ -62,11 +67,40 @@ func (c *conn) unblockTLS() {
 // of b may be shared by many connections, so it is not copied.
 func (c *conn) encrypt(b []byte) (done int, err error) {
 	for err == nil && done < len(b) && !c.secure.backedUp() {
-		var n int
-		n, err = c.nc.Write(b[done:min(len(b), done+writeChunk)])
+		n := c.secure.reserve(min(len(b)-done, writeChunk))
+		if n == 0 {
+			break
+		}
+		n, err = c.nc.Write(b[done : done+n])
 		done += n
 	}
 	return done, err
+}
+
+// reserve returns how many of want bytes to encrypt now, which may be 0. Encrypting more than fits
+// into sendQueue would leave every slow reader with a private record. Besides, the kernel applies
+// its limit only between segments of up to 64 KB.
+func (s *tlsSocket) reserve(want int) int {
+	least := min(want, sendQueue/2)
+	if int(s.room) < want {
+		s.room = max(s.room, int32(sendQueue-notSent(s.raw)))
+	}
+	if int(s.room) < least {
+		return 0
+	}
+	n := min(want, int(s.room))
+	s.room -= int32(n + recordOverhead)
+	return n
+}
+
+// waitForRoom waits until reserve returns more than 0, or until the write deadline.
+func (s *tlsSocket) waitForRoom() (progress bool, err error) {
+	before := notSent(s.raw)
+	if err := waitWritable(s.raw); err != nil {
+		return notSent(s.raw) < before, err
+	}
+	s.room = sendQueue / 2
+	return true, nil
 }
 
 func (s *tlsSocket) NetConn() net.Conn { return s.Conn }

@@ -40,6 +40,7 @@ func everyTLSVersion(t *testing.T, o Options, body func(t *testing.T, client *tl
 func fill(t *testing.T, c Conn, size int) (sent []byte) {
 	t.Helper()
 	_ = tcpOf(c.(*conn).nc).SetWriteBuffer(32 << 10)
+	c.(*conn).secure.room = 1 << 30 // as if the kernel did not report its queue, so that a record is cut
 	random := rand.NewChaCha8([32]byte{})
 	for {
 		b := make([]byte, size)

@@ -1,0 +1,54 @@
+package transport
+
+import (
+	"bytes"
+	"io"
+	"testing"
+	"time"
+)
+
+func TestSlowReaderHoldsLittleMemory(t *testing.T) {
+	// Without TLS, the kernel fills its last segment beyond the limit.
+	for name, limit := range map[string]int{"tcp": sendQueue + 64<<10, "tls": sendQueue + 1<<10} {
+		t.Run(name, func(t *testing.T) {
+			var meter Meter
+			client, session := newRig(t, name, Options{Meter: &meter}, nil).connect(t)
+			c, sent := session.conn.(*conn), bytes.Repeat([]byte("0123456"), 1<<20)
+			if err := c.Send(sent); err != nil {
+				t.Fatal(err)
+			}
+			if n := notSent(c.socket()); n > limit {
+				t.Errorf("%d bytes wait in the socket, want at most %d", n, limit)
+			}
+			if sockets, queued := meter.Measure(1); sockets != 1 || queued == 0 || queued > 512<<10 {
+				t.Errorf("measured %d sockets with %d bytes", sockets, queued)
+			}
+			if held := c.Held(); held < len(sent)/2 {
+				t.Errorf("Held() = %d during a write of %d bytes", held, len(sent))
+			}
+			got := make([]byte, len(sent))
+			if _, err := io.ReadFull(client.nc, got); err != nil || !bytes.Equal(got, sent) {
+				t.Fatalf("the bytes did not arrive unchanged: %v", err)
+			}
+		})
+	}
+}
+
+func TestReceiveQueueDoesNotGrow(t *testing.T) {
+	release, conns := make(chan struct{}), make(chan *conn, 1)
+	defer close(release)
+	r := newRig(t, "tcp", Options{}, func(c Conn) Handler {
+		_, _ = io.CopyN(io.Discard, c.(*conn).nc, 32<<20) // fast reading makes the kernel grow the queue
+		conns <- c.(*conn)
+		<-release
+		return nil
+	})
+	nc, flood := dialTCP(t, r.address()), make([]byte, 32<<20)
+	write(t, nc, flood)
+	c := wait(t, "the connection", conns)
+	_ = nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
+	_, _ = nc.Write(flood)
+	if held := c.Held(); held > 3*receiveQueue {
+		t.Errorf("the socket holds %d bytes", held)
+	}
+}
