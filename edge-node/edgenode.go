@@ -240,7 +240,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		return nil, err
 	}
 	tails := cfg.Tails
-	tails.Trace = e.trace
+	tails.Trace, tails.Overload = e.trace, e.overload
 	if e.hub, err = hub.New(tails, e.core, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // A room's tail begins with the oldest message that its first joins have asked for. If a later
-// join asks for older ones, up to protocol.MaxRecent, they are read once and put in front of the
+// join asks for more recent ones, up to protocol.MaxRecent, they are read once and put in front of the
 // tail. All joins that come meanwhile wait for the same read.
 
 // earlier is the state of that. Room.mu guards it.
@@ -41,10 +41,10 @@ func (r *Room) wantedBase(m *Member) uint64 {
 	req := &m.Join
 	after := r.flushed - min(r.flushed, uint64(req.Recent))
 	if req.Resume && (req.Epoch == 0 || req.Epoch == r.epoch) {
-		after = req.Since
+		return r.tail.base // the backlog serves it
 	}
-	if r.tail.base != r.earlier.base || r.flushed-min(r.flushed, after) > protocol.MaxRecent {
-		return r.tail.base // a member that is further behind reads history by itself
+	if r.tail.base != r.earlier.base {
+		return r.tail.base
 	}
 	return min(max(after, max(r.first, 1)-1), r.tail.base)
 }
@@ -132,19 +132,7 @@ func (h *Hub) readTail(ctx context.Context, room string, epoch, after, to uint64
 // prepend puts a tail in front that ends at t's base. It may have been read before retractions
 // that t has, so they are applied to it.
 func (t *tail) prepend(older *tail) {
-	retract := func(seq uint64, mark protocol.RecordMark, _ []byte) bool {
-		older.retract(mark.Retracts)
-		if mark.Purge != "" {
-			older.purge(purge{mark.Purge, seq})
-		}
-		return true
-	}
-	for i := range t.chunks { // errors cannot occur: the records were checked when they arrived
-		_ = protocol.ForEachMarkedRecord(t.chunks[i].records, retract)
-		for _, s := range t.chunks[i].shadows {
-			_ = protocol.ForEachMarkedRecord(s.record, retract)
-		}
-	}
+	older.apply(t.removals())
 	t.base, t.chunks = older.base, append(older.chunks, t.chunks...)
 	t.bytes, t.count = t.bytes+older.bytes, t.count+older.count
 }

@@ -36,7 +36,7 @@ type variant struct {
 	user    string
 }
 
-// encodedFor returns the encoded batch for a member, or nil if sendBacklog must serve it. Variants
+// encodedFor returns the encoded batch for a member, or nil if catchUp must serve it. Variants
 // are made when the first member needs them. Only batches are compressed, and replies never.
 func (f *flush) encodedFor(m *Member) []byte {
 	v := m.view()

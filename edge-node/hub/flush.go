@@ -2,13 +2,14 @@ package hub
 
 import (
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/transport"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // maxBatch bounds the records of one batch, in bytes. In JSON one byte can become six,
@@ -48,10 +49,9 @@ type flush struct {
 	epoch    uint64
 	from, to uint64
 	byFormat [transport.AllFormats][]byte
-	push     bool            // the frames are not messages, and go to every member whatever its cursor
-	what     stale           // if push: the state that busy and joining members are sent later
-	state    *wire.RoomState // what a push of the state carries
-	cut      bool            // more messages wait than fit into one batch: flush again immediately
+	head     uint64 // where members should be afterwards; if that is after to, they catch up
+	arrived  int64  // steady.Nano: when the batch's messages reached this edge
+	cut      bool   // more messages wait than fit into one batch: flush again immediately
 	groups   []*memberGroup
 	done     atomic.Int32 // groups that are finished
 
@@ -78,23 +78,32 @@ func (r *Room) flush() {
 	r.mu.Lock()
 	f := &flush{room: r, epoch: r.epoch, from: r.flushed, groups: r.groups}
 	var records []byte
-	records, f.to = r.tail.read(f.from, r.tail.head, maxBatch)
-	idle := f.to == f.from && !r.sweep
-	if idle || len(f.groups) == 0 {
+	if len(f.groups) == 0 {
 		r.flushed, r.flushing, r.sweep = r.tail.head, false, false
 		r.mu.Unlock()
 		return
 	}
-	f.records, f.shadows = records, r.tail.shadows(f.from, f.to)
-	r.flushed, r.lastFlush, r.sweep = f.to, now, false
-	if len(r.traced) > 0 {
-		f.delivery = r.deliver(f, now)
+	head := r.flushable()
+	records, f.to = r.tail.read(f.from, head, maxBatch)
+	if f.to == f.from && !r.sweep {
+		r.flushing = false
+		r.mu.Unlock()
+		return
 	}
+	f.records, f.shadows, f.arrived = records, r.tail.shadows(f.from, f.to), r.tail.arrival(f.from+1, now)
 	for format, n := range r.formats {
 		f.deflate[format] = n >= deflateMembers
 	}
-	r.sample(f, now)
-	f.cut = f.to < r.tail.head
+	r.sample(f, head, now)
+	f.head = f.to
+	if f.samples != nil { // members that get every message must not hold the samples back
+		f.head = head
+	}
+	r.flushed, r.lastFlush, r.sweep = f.head, now, false
+	if len(r.traced) > 0 {
+		f.delivery = r.deliver(f, now)
+	}
+	f.cut = f.head < head
 	formats := r.formats
 	r.mu.Unlock()
 
@@ -104,7 +113,7 @@ func (r *Room) flush() {
 				continue
 			}
 			encoded, err := encodeBatch(transport.Format(format), r.name, f.epoch, records, omitted{})
-			if err != nil { // sendBacklog serves each member of this format instead
+			if err != nil { // catchUp serves each member of this format instead
 				r.hub.log.Error("could not encode records", "error", err)
 				continue
 			}
@@ -122,10 +131,6 @@ func (f *flush) work(i int) {
 	if i+1 < len(f.groups) {
 		f.room.hub.work.put(task{flush: f, group: i + 1})
 	}
-	if f.push {
-		f.pushTo(f.groups[i])
-		return
-	}
 	f.send(f.groups[i])
 	if int(f.done.Add(1)) == len(f.groups) {
 		f.delivery.end(f.room)
@@ -140,6 +145,7 @@ func (f *flush) send(s *memberGroup) {
 	clock := h.clock.Load()
 	writes, size, busy := 0, 0, 0
 	var covered, leftOut uint64
+	arrived := int64(math.MaxInt64)
 	s.mu.Lock()
 	for _, m := range s.members {
 		if m.state != live {
@@ -150,21 +156,19 @@ func (f *flush) send(s *memberGroup) {
 			b = f.samples.batches[m.wish.under(f.samples.policy)]
 		}
 		if b == nil { // the first member of its tier has just joined
-			m.sendBacklog()
+			m.resume()
 			continue
 		}
-		if m.cursor != b.from || m.epoch != f.epoch {
-			if m.epoch != f.epoch || m.cursor < b.to {
-				m.sendBacklog()
+		if m.cursor != b.from || m.epoch != f.epoch || b.from == b.to {
+			if m.epoch != f.epoch || m.cursor < b.head {
+				m.delayed = b == f
+				m.resume()
 			}
-			continue
-		}
-		if b.from == b.to {
 			continue
 		}
 		encoded := b.encodedFor(m)
 		if encoded == nil { // the first member with this format joined while the batch was encoded
-			m.sendBacklog()
+			m.resume()
 			continue
 		}
 		switch err := m.conn.Send(encoded); {
@@ -175,6 +179,11 @@ func (f *flush) send(s *memberGroup) {
 			m.sent.Store(clock)
 			writes++
 			size += len(encoded)
+			arrived = min(arrived, b.arrived)
+			if b.to < b.head {
+				m.delayed = true
+				m.resume()
+			}
 		case errors.Is(err, transport.ErrBusy):
 			m.state = lagging
 			busy++
@@ -184,6 +193,9 @@ func (f *flush) send(s *memberGroup) {
 		}
 	}
 	s.mu.Unlock()
+	if writes > 0 {
+		h.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrived)))
+	}
 	f.delivery.add(writes, busy)
 	h.met.writes.Add(float64(writes))
 	h.met.bytes.Add(float64(size))

@@ -1,7 +1,7 @@
 // Package hub keeps the tails of the rooms that have members on this edge, and sends
 // their messages to the members. A member has only a cursor, not a queue. A message is
 // encoded once for each wire format, and one write sends all messages of a flush window.
-// A member that falls behind the tail gets the missed messages from history; one that is
+// Members that fall behind catch up from a backlog that they share; one that is
 // too far behind gets a gap. The hub uses connections and core. It does not know
 // commands, tokens or limits of users.
 package hub
@@ -20,6 +20,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter/spam"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
@@ -44,6 +45,8 @@ type Core interface {
 type Config struct {
 	// Trace records the spans of deliveries; nil: no tracing.
 	Trace *trace.Tracer
+	// Overload reports memory pressure and counts skipped work. It may be nil.
+	Overload *overload.Manager
 
 	TailBytes      int           `yaml:"tail_bytes" help:"maximum bytes in a room's tail, its recent messages in memory"`
 	TailMessages   int           `yaml:"tail_messages" help:"maximum messages in a room's tail"`
@@ -82,7 +85,8 @@ type Hub struct {
 	met   *metrics
 
 	clock  atomic.Int64 // steady.Nano, up to a tick old, which is precise enough for heartbeats but not for latencies
-	tails  atomic.Int64 // bytes of all tails
+	tails  atomic.Int64 // bytes of all tails and backlogs
+	age    peak         // of deliveries
 	work   *queue[task]
 	reads  *queue[job]
 	window readWindow
@@ -112,9 +116,10 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &Hub{
 		cfg: cfg, core: core, log: log, cancel: cancel,
-		work: newQueue[task](), reads: newQueue[job](), window: readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
-		rooms: make(map[string]*Room), late: make(map[*Room]struct{}), guard: sync.OnceValue(spam.NewGuard),
+		window: readWindow{near: cfg.Readers, freed: make(chan struct{}, 1)},
+		rooms:  make(map[string]*Room), late: make(map[*Room]struct{}), guard: sync.OnceValue(spam.NewGuard),
 	}
+	h.work, h.reads = newQueue[task](&h.clock), newQueue[job](&h.clock)
 	met, err := newMetrics(reg, h)
 	if err != nil {
 		cancel()
@@ -159,13 +164,15 @@ func (h *Hub) allRooms() []*Room {
 
 func (h *Hub) now() time.Time { return time.Now() }
 
-// A task is one of: a room to flush, a flush to help with, joins to answer.
+// A task is one of: a room to flush, a flush to help with, joins to answer, a member that
+// catches up, or a function for rarer work.
 type task struct {
-	room  *Room
-	flush *flush
-	group int // of flush
-	joins []*Member
-	stale []*Member // whose rights may have changed
+	room   *Room
+	flush  *flush
+	group  int // of flush
+	joins  []*Member
+	member *Member
+	do     func()
 }
 
 // joinsPerTask is how many joins a worker answers before other rooms have their turn. A reply with
@@ -185,12 +192,10 @@ func (t task) run() {
 		for _, m := range t.joins[:n] {
 			h.answer(m)
 		}
-	case t.stale != nil:
-		n := min(len(t.stale), rightsPerTask)
-		t.room.refreshLater(t.stale[n:])
-		for _, m := range t.stale[:n] {
-			m.owner.RefreshRights(m)
-		}
+	case t.member != nil:
+		t.member.catchUp()
+	case t.do != nil:
+		t.do()
 	default:
 		t.room.flush()
 	}
@@ -218,6 +223,7 @@ func (h *Hub) runTimers(ctx context.Context) {
 			if now.Sub(retried) >= retryEvery {
 				retried = now
 				h.readAgain()
+				h.age.rotate()
 			}
 			if now.Sub(swept) >= sweepEvery {
 				swept = now
@@ -257,15 +263,14 @@ func (h *Hub) sweep(now time.Time) {
 	}
 	h.mu.Lock()
 	for name, r := range h.rooms {
-		if r.refs == 0 {
-			if now.Sub(r.empty) >= h.cfg.Linger {
-				shrink.Delete(&h.rooms, &h.peak, name)
-				r.close()
-				h.core.Unsubscribe(name)
-			}
+		if r.refs == 0 && now.Sub(r.empty) >= h.cfg.Linger {
+			shrink.Delete(&h.rooms, &h.peak, name)
+			r.close()
+			h.core.Unsubscribe(name)
 			continue
 		}
 		r.mu.Lock()
+		r.reclaim(now)
 		if len(r.waiters) > 0 && now.Sub(r.since) >= h.cfg.JoinTimeout {
 			overdue = append(overdue, r.waiters...)
 			r.waiters = nil
@@ -285,6 +290,7 @@ func (r *Room) close() {
 	r.closed = true
 	r.hub.tails.Add(-int64(r.tail.bytes))
 	r.tail.reset(0)
+	r.dropBacklog()
 	if r.reactions.timer != nil {
 		r.reactions.timer.Stop()
 	}

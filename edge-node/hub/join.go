@@ -62,14 +62,14 @@ func (h *Hub) answer(m *Member) {
 	}
 }
 
-// answerFromTail answers a join from the room's tail. Joins that need history, or that are
-// ahead of this edge, go to the readers.
+// answerFromTail answers a join from the room's tail or backlog. Joins that need more history,
+// or that are ahead of this edge, wait for a read from core.
 func (h *Hub) answerFromTail(m *Member) {
 	r, req := m.room, &m.Join
 	r.mu.Lock()
 	reply := r.reply()
 	var records []byte
-	how := "head"
+	how, source := "head", &r.tail
 	var after, start uint64
 	switch {
 	case !req.Resume, req.Epoch != 0 && req.Epoch != r.epoch:
@@ -85,25 +85,50 @@ func (h *Hub) answerFromTail(m *Member) {
 		}
 	case req.Since > r.tail.head:
 		r.mu.Unlock()
-		h.readFor(job{member: m, ahead: true})
-		return
-	case !r.tail.covers(req.Since):
-		r.mu.Unlock()
 		h.readFor(job{member: m})
 		return
-	case m.tier() != everything: // this reply cannot report omitted messages, so a batch follows
-		how, reply.Recovered = "tail", true
-		after, start = req.Since, req.Since
 	default:
-		how = "tail"
-		reply.Recovered = true
-		after = req.Since
-		records, start = r.tail.read(after, r.flushed, maxJoined)
-		start = max(start, req.Since)
+		src, gap, read := r.locate(req.Since)
+		if read != nil {
+			read.joins = append(read.joins, m)
+			r.mu.Unlock()
+			h.await(m)
+			return
+		}
+		if gap != nil {
+			epoch := r.epoch
+			r.mu.Unlock()
+			h.admitAfterGap(m, epoch, reply, gap)
+			return
+		}
+		how, reply.Recovered = "tail", true
+		if src != source {
+			how, source = "history", src
+		}
+		after, start = req.Since, req.Since
+		// A reply is neither shared nor compressed, and cannot report omitted messages. So all but
+		// a short, complete backlog follows in batches.
+		if m.tier() == everything && r.flushed <= after+segmentSpan {
+			records, start = src.read(after, r.flushed, segmentBytes)
+		}
 	}
-	epoch, shadows := r.epoch, r.tail.shadows(after, start)
+	epoch, shadows := r.epoch, source.shadows(after, start)
 	r.mu.Unlock()
 	h.admit(m, epoch, start, how, reply, m.view().open(records, shadows))
+}
+
+// admitAfterGap admits a member that cannot get the messages after its position.
+func (h *Hub) admitAfterGap(m *Member, epoch uint64, reply *wire.Joined, gap *wire.Gap) {
+	if list := m.retractionsIn(epoch, m.Join.Since, gap.GetLast()); len(list) > 0 { // catchUp sends the rest
+		gap.Last = list[0].seq - 1
+	}
+	if gap.GetLast() == m.Join.Since {
+		reply.Recovered = true
+	} else {
+		reply.Gap = gap
+		h.met.gaps.WithLabelValues(gap.GetReason()).Inc()
+	}
+	h.admit(m, epoch, gap.GetLast(), "history", reply, nil)
 }
 
 // newest returns the newest records after seq after that fit into a reply. They are the

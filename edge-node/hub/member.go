@@ -41,10 +41,10 @@ const (
 type memberState uint8
 
 const (
-	joining memberState = iota // the reply to the join has not been sent yet
-	live                       // receives the room's flushes
-	lagging                    // the connection was busy: Writable continues
-	reading                    // waits for a page of history, because the tail no longer has the messages
+	joining    memberState = iota // the reply to the join has not been sent yet
+	live                          // receives the room's flushes
+	lagging                       // the connection was busy: Writable continues
+	catchingUp                    // waits for a worker, or for a page of history
 	left
 )
 
@@ -69,6 +69,7 @@ type Member struct {
 	state   memberState
 	stale   stale  // missed pushes; their newest state is sent later
 	watches bool   // it has asked for the totals of reactions
+	delayed bool   // it catches up because of the edge, not because of its connection
 	cursor  uint64 // newest seq sent
 	epoch   uint64 // epoch of cursor
 	rights  Rights
@@ -114,6 +115,7 @@ type memberGroup struct {
 
 	mu      sync.Mutex // guards members, and the fields of Member that are marked as such
 	members []*Member
+	pushed  [numPushKinds]uint32 // versions of the last pushes to this group
 }
 
 // groupSize bounds how long a group's lock is held: 128 writes of 7 µs each take 0.9 ms.
@@ -170,7 +172,7 @@ func (m *Member) Activate() {
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
 	if m.state == joining {
-		m.sendBacklog()
+		m.resume()
 	}
 }
 
@@ -182,70 +184,11 @@ func (m *Member) Writable() {
 	defer s.mu.Unlock()
 	switch m.state {
 	case lagging:
-		m.sendBacklog()
-	case live:
+		m.resume()
+	case live, catchingUp:
 		m.sendMissedPushes()
-	case joining, reading, left:
+	case joining, left:
 	}
-}
-
-// sendBacklog sends the messages that the member has missed. It reads them from the tail
-// or, if the tail no longer has them, queues a read of history. Caller holds group.mu.
-func (m *Member) sendBacklog() {
-	r := m.room
-	for {
-		r.mu.Lock()
-		epoch, flushed, covered := r.epoch, r.flushedTo(m.tier()), r.tail.covers(m.cursor)
-		var records []byte
-		var shadows []shadow
-		var last uint64
-		behind := m.epoch == epoch && m.cursor < flushed
-		if behind && covered {
-			records, last = r.tail.read(m.cursor, flushed, maxBatch)
-			shadows = r.tail.shadows(m.cursor, last)
-		}
-		r.mu.Unlock()
-		switch {
-		case m.epoch != epoch:
-			gap := &wire.Gap{Room: r.name, First: m.cursor + 1, Reason: "epoch", Epoch: protocol.FormatEpoch(epoch)}
-			if !m.sendGap(gap) {
-				return
-			}
-			m.epoch, m.cursor = epoch, 0
-		case !behind:
-			m.state = live
-			m.sendMissedPushes()
-			return
-		case !covered:
-			m.state = reading
-			r.hub.reads.put(job{member: m})
-			return
-		default:
-			if !m.sendBatch(epoch, m.view().open(records, shadows), last) {
-				return
-			}
-		}
-	}
-}
-
-// sendBatch sends records, or a sample of them, and moves the cursor to last. It returns false if the
-// connection did not accept them. Caller holds group.mu.
-func (m *Member) sendBatch(epoch uint64, records []byte, last uint64) bool {
-	records, o := m.thin(records, last)
-	encoded, err := encodeBatch(m.format, m.room.name, epoch, records, o)
-	if err != nil {
-		m.room.hub.met.dropped.WithLabelValues("corrupt").Inc()
-		m.state = reading
-		m.room.hub.retry(m)
-		return false
-	}
-	if !m.send(encoded) {
-		return false
-	}
-	m.room.hub.met.deliveries.Add(float64(last - m.cursor - o.count()))
-	m.room.hub.met.omitted.Add(float64(o.count()))
-	m.cursor = last
-	return true
 }
 
 func (m *Member) sendGap(gap *wire.Gap) bool {
@@ -295,10 +238,7 @@ func (m *Member) send(encoded []byte) bool {
 		m.sent.Store(h.clock.Load())
 		return true
 	case errors.Is(err, transport.ErrBusy):
-		if m.state == live {
-			h.met.lagged.Inc()
-		}
-		m.state = lagging
+		m.state, m.delayed = lagging, false
 	default:
 		m.state = lagging // the connection is closed, and the owner will leave the room
 	}

@@ -13,6 +13,7 @@ type metrics struct {
 	bytes      prometheus.Counter
 	flushes    prometheus.Counter
 	window     prometheus.Histogram
+	age        prometheus.Histogram
 	lagged     prometheus.Counter
 	feedGaps   prometheus.Counter
 	reads      prometheus.Counter
@@ -41,6 +42,10 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		window: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "barrage_edge_flush_window_seconds", Help: "How long flushes were delayed to batch messages.", Buckets: []float64{.005, .01, .02, .03, .04, .05, .1, .15, .2},
 		}),
+		age: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "barrage_edge_delivery_age_seconds", Help: "How long messages were on this edge before they were written to members that keep up.",
+			Buckets: []float64{.005, .025, .1, .25, .5, 1, 2, 5, 10, 30},
+		}),
 		lagged:    counter("members_lagged_total", "Members whose connection was busy during a flush; they get the missed messages later."),
 		feedGaps:  counter("feed_gaps_total", "Gaps in the feeds from core."),
 		reads:     counter("history_reads_total", "Pages of history read for members behind the tail, and for joins that want older messages than it has."),
@@ -66,8 +71,8 @@ func newMetrics(reg prometheus.Registerer, h *Hub) (*metrics, error) {
 		return m, nil
 	}
 	all := []prometheus.Collector{
-		m.deliveries, m.omitted, m.writes, m.bytes, m.flushes, m.window, m.lagged, m.feedGaps, m.reads, m.gaps, m.dropped, m.joins, m.sanctions,
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_tail_bytes", Help: "Bytes of all room tails."}, func() float64 { return float64(h.tails.Load()) }),
+		m.deliveries, m.omitted, m.writes, m.bytes, m.flushes, m.window, m.age, m.lagged, m.feedGaps, m.reads, m.gaps, m.dropped, m.joins, m.sanctions,
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_tail_bytes", Help: "Bytes of all room tails, and of the caches for catching up."}, func() float64 { return float64(h.tails.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "barrage_edge_rooms", Help: "Rooms with a tail on this edge."}, func() float64 {
 			h.mu.Lock()
 			defer h.mu.Unlock()

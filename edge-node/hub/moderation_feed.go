@@ -2,6 +2,8 @@ package hub
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -87,15 +89,12 @@ func (r *Room) notify(byUser changes) {
 	if len(byUser) == 0 {
 		return
 	}
-	for _, m := range r.matching(func(m *Member) bool { return byUser[m.user] != nil }) {
-		for _, c := range byUser[m.user] {
-			if appliesTo(c.sanction, m.Rank()) && c.sanction.GetAction() != rpc.ActionOut {
-				r.hub.met.sanctions.WithLabelValues(c.action).Inc()
-			}
+	r.requestRefresh(func(f *refresh) {
+		for user, list := range byUser {
+			f.users[user] = append(f.users[user], list...)
 		}
-		m.owner.RefreshRights(m)
-	}
+	})
 	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil { // a ban applies there too
-		feed.refreshRights(func(m *Member) bool { return byUser[m.user] != nil })
+		feed.refreshUsers(slices.Collect(maps.Keys(byUser)))
 	}
 }

@@ -63,7 +63,7 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 		r.announcePolicy(was)
 		r.reportCrowded()
 		if protocol.IsFeed(r.name) {
-			r.refreshRights(everybody)
+			r.refreshEverybody()
 		}
 	}
 }
@@ -100,7 +100,9 @@ func (r *Room) announcePolicy(before *rpc.Policy) {
 	if is := r.policy.Load(); is != before {
 		r.refreshAfterPolicy(before, is)
 	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if state := r.State(); r.announced.Swap(state) != state {
-		r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}}, staleState)
+		r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: state}}, statePush)
 	}
 }

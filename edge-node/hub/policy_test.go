@@ -15,7 +15,9 @@ func TestAMemberEndsWithTheNewestState(t *testing.T) {
 		old := room.State()
 		a.feed.Update(&rpc.RoomUpdate{Epoch: 1, Survive: "region"})
 		synctest.Wait()
-		room.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: old}}, staleState) // as by a worker that was overtaken
+		room.mu.Lock()
+		room.push(&wire.ServerFrame{Body: &wire.ServerFrame_Room{Room: old}}, statePush) // as by a worker that was overtaken
+		room.mu.Unlock()
 		synctest.Wait()
 		if ann.state.GetSurvive() != "region" {
 			t.Errorf("ann has %v", ann.state)

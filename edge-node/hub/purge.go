@@ -1,6 +1,8 @@
 package hub
 
-import "github.com/barrage-im/barrage/protocol"
+import (
+	"github.com/barrage-im/barrage/protocol"
+)
 
 // A purge retracts a user's messages that are older than the purge itself.
 type purge struct {
@@ -63,4 +65,46 @@ func (c *chunk) purge(p purge) {
 func purged(dst, record []byte) []byte {
 	dst, _ = protocol.AppendPurged(dst, record)
 	return dst
+}
+
+// A removal is the effect of a retraction or a purge on earlier messages.
+type removal struct {
+	seq   uint64 // of the retracted message; 0: none
+	purge purge  // without a user: none
+}
+
+// appendRemovals appends the removals among checked records.
+func appendRemovals(list []removal, records []byte) []removal {
+	_ = protocol.ForEachMarkedRecord(records, func(seq uint64, mark protocol.RecordMark, _ []byte) bool {
+		x := removal{purge: purge{mark.Purge, seq}}
+		if mark.Retracts != seq {
+			x.seq = mark.Retracts
+		}
+		if x.seq != 0 || mark.Purge != "" {
+			list = append(list, x)
+		}
+		return true
+	})
+	return list
+}
+
+// removals returns the removals among the tail's messages.
+func (t *tail) removals() (list []removal) {
+	for i := range t.chunks {
+		list = appendRemovals(list, t.chunks[i].records)
+		for _, s := range t.chunks[i].shadows {
+			list = appendRemovals(list, s.record)
+		}
+	}
+	return list
+}
+
+// apply replaces the removed messages by their tombstones.
+func (t *tail) apply(list []removal) {
+	for _, x := range list {
+		t.retract(x.seq)
+		if x.purge.user != "" {
+			t.purge(x.purge)
+		}
+	}
 }

@@ -2,59 +2,136 @@ package hub
 
 import (
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// push sends a frame that is not a message to every member. Members that are joining or
-// busy get the newest state later.
-func (r *Room) push(frame *wire.ServerFrame, what stale) {
-	r.mu.Lock()
-	f := &flush{room: r, push: true, what: what, state: frame.GetRoom(), groups: r.groups}
-	formats := r.formats
-	r.mu.Unlock()
-	if len(f.groups) == 0 {
-		return
-	}
-	for format, n := range formats {
-		if n > 0 {
-			f.byFormat[format] = encodeFrame(transport.Format(format), frame)
-		}
-	}
-	r.hub.work.put(task{flush: f})
+// A pushKind is a current state of a room, of which members need only the latest.
+type pushKind uint8
+
+const (
+	presencePush pushKind = iota
+	statePush
+	reactionsPush
+	numPushKinds
+)
+
+func (k pushKind) stale() stale { return [...]stale{stalePresence, staleState, staleReactions}[k] }
+
+// A pushState tracks the pushes of one kind. They have at most one round over the room's groups at
+// a time, and each group gets the push that is the latest at its turn. Room.mu guards it.
+type pushState struct {
+	latest  *push // nil: no round is under way
+	version uint32
 }
 
-func (f *flush) pushTo(s *memberGroup) {
-	h := f.room.hub
+// A push is a frame that is not a message.
+type push struct {
+	kind     pushKind
+	version  uint32
+	frame    *wire.ServerFrame
+	once     [transport.AllFormats]sync.Once
+	byFormat [transport.AllFormats][]byte
+}
+
+func (p *push) encoded(f transport.Format) []byte {
+	p.once[f].Do(func() { p.byFormat[f] = encodeFrame(f, p.frame) })
+	return p.byFormat[f]
+}
+
+// push sends a frame to every member, unless a newer one replaces it first. Members that are
+// joining or busy get the newest state later. Caller holds mu.
+func (r *Room) push(frame *wire.ServerFrame, kind pushKind) {
+	s := &r.pushes[kind]
+	running := s.latest != nil
+	s.version++
+	s.latest = &push{kind: kind, version: s.version, frame: frame}
+	if !running {
+		r.startPushRound(s)
+	}
+}
+
+// A pushRound visits each group of a room once.
+type pushRound struct {
+	room    *Room
+	state   *pushState
+	version uint32 // when the round began
+	groups  []*memberGroup
+	done    atomic.Int32 // groups that are finished
+}
+
+// startPushRound queues a round for the latest push. Caller holds mu.
+func (r *Room) startPushRound(s *pushState) {
+	if len(r.groups) == 0 {
+		s.latest = nil
+		return
+	}
+	round := &pushRound{room: r, state: s, version: s.version, groups: r.groups}
+	round.queue(0)
+}
+
+func (p *pushRound) queue(i int) { p.room.hub.work.put(task{do: func() { p.work(i) }}) }
+
+// work handles the group i, like flush.work.
+func (p *pushRound) work(i int) {
+	if i+1 < len(p.groups) {
+		p.queue(i + 1)
+	}
+	p.send(p.groups[i])
+	if int(p.done.Add(1)) < len(p.groups) {
+		return
+	}
+	r := p.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p.state.version == p.version {
+		p.state.latest = nil
+		return
+	}
+	r.hub.cfg.Overload.Shed(overload.Chat, overload.Stale, int(p.state.version-p.version-1))
+	r.startPushRound(p.state)
+}
+
+func (p *pushRound) send(s *memberGroup) {
+	r, h := p.room, p.room.hub
 	clock := h.clock.Load()
 	writes := 0
 	s.mu.Lock()
-	if f.state != nil && f.state != f.room.State() { // the newer state has its own push, which may have overtaken this one
-		s.mu.Unlock()
+	defer s.mu.Unlock()
+	r.mu.Lock()
+	latest := p.state.latest
+	r.mu.Unlock()
+	if s.pushed[latest.kind] == latest.version {
 		return
 	}
+	if state := latest.frame.GetRoom(); state != nil && state != r.State() { // the newer state is about to be pushed
+		return
+	}
+	s.pushed[latest.kind] = latest.version
+	what := latest.kind.stale()
 	for _, m := range s.members {
-		if f.what == staleReactions && !m.watches {
+		if what == staleReactions && !m.watches {
 			continue
 		}
-		encoded := f.byFormat[m.format]
-		if m.state == joining || encoded == nil {
-			m.stale |= f.what
+		if m.state == joining {
+			m.stale |= what
 			continue
 		}
-		switch err := m.conn.Send(encoded); {
+		switch err := m.conn.Send(latest.encoded(m.format)); {
 		case err == nil:
 			m.sent.Store(clock)
-			m.stale &^= f.what
+			m.stale &^= what
 			writes++
 		case errors.Is(err, transport.ErrBusy):
-			m.stale |= f.what
+			m.stale |= what
 			h.met.dropped.WithLabelValues("push_busy").Inc()
 		}
 	}
-	s.mu.Unlock()
 	h.met.writes.Add(float64(writes))
 }
 
@@ -71,7 +148,8 @@ const (
 func (r *Room) pushPresence(now time.Time) {
 	r.mu.Lock()
 	every := presenceEvery * time.Duration(max(1, r.count/presenceRoom))
-	if !r.presence || r.count == 0 || now.Sub(r.lastPresence) < every {
+	running := r.pushes[presencePush].latest != nil // replacing that push would lose its names
+	if !r.presence || r.count == 0 || running || now.Sub(r.lastPresence) < every {
 		if r.presence && r.count > 0 {
 			r.hub.later(r)
 		}
@@ -80,6 +158,6 @@ func (r *Room) pushPresence(now time.Time) {
 	}
 	push := &wire.Presence{Room: r.name, Members: r.members, Joined: r.joined, Left: r.gone}
 	r.presence, r.joined, r.gone, r.lastPresence = false, nil, nil, now
+	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, presencePush)
 	r.mu.Unlock()
-	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Presence{Presence: push}}, stalePresence)
 }

@@ -1,60 +1,83 @@
 package hub
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
 // A queue passes items to the goroutines that call run. It has no limit of its own,
 // because the number of items is bounded by the number of rooms and members.
 type queue[T any] struct {
-	mu     sync.Mutex // guards the fields below
-	more   *sync.Cond
-	items  []T
-	head   int
-	closed bool
+	clock *atomic.Int64 // Hub.clock
+
+	mu          sync.Mutex // guards the fields below
+	more        *sync.Cond
+	normal, low fifo[T]
+	closed      bool
 }
 
-// idleCapacity bounds the items that an empty queue keeps memory for.
-const idleCapacity = 1024
+// normalWeight is how many times as much of a goroutine's time normal items get as those of low
+// priority, while both kinds wait.
+const normalWeight = 3
 
-func newQueue[T any]() *queue[T] {
-	q := &queue[T]{}
+func newQueue[T any](clock *atomic.Int64) *queue[T] {
+	q := &queue[T]{clock: clock}
 	q.more = sync.NewCond(&q.mu)
 	return q
 }
 
-func (q *queue[T]) put(item T) {
+func (q *queue[T]) put(item T)    { q.putIn(&q.normal, item) }
+func (q *queue[T]) putLow(item T) { q.putIn(&q.low, item) }
+
+func (q *queue[T]) putIn(f *fifo[T], item T) {
 	q.mu.Lock()
-	if q.head > 64 && q.head*2 > len(q.items) {
-		n := copy(q.items, q.items[q.head:])
-		clear(q.items[n:])
-		q.items, q.head = q.items[:n], 0
-	}
-	q.items = append(q.items, item)
+	f.push(item, q.clock.Load())
 	q.mu.Unlock()
 	q.more.Signal()
 }
 
 // run calls f for each item until close is called.
 func (q *queue[T]) run(f func(T)) {
+	var credit time.Duration // of the items with low priority
 	for {
 		q.mu.Lock()
-		for q.head == len(q.items) && !q.closed {
-			q.items, q.head = q.items[:0], 0
-			if cap(q.items) > idleCapacity {
-				q.items = nil
-			}
+		for q.normal.empty() && q.low.empty() && !q.closed {
+			credit = 0
 			q.more.Wait()
 		}
 		if q.closed {
 			q.mu.Unlock()
 			return
 		}
-		item := q.items[q.head]
-		var zero T
-		q.items[q.head] = zero
-		q.head++
+		contended := !q.normal.empty() && !q.low.empty()
+		from := &q.normal
+		if from.empty() || contended && credit > 0 {
+			from = &q.low
+		}
+		item := from.pop()
 		q.mu.Unlock()
+		if !contended {
+			f(item)
+			continue
+		}
+		began := time.Now()
 		f(item)
+		// The limits allow for a coarse clock, and for a goroutine that was descheduled.
+		took := min(max(time.Since(began), time.Microsecond), 5*time.Millisecond)
+		if from == &q.low {
+			took *= -normalWeight
+		}
+		credit += took
 	}
+}
+
+// wait returns how long the oldest item has waited.
+func (q *queue[T]) wait() time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := q.clock.Load()
+	return max(q.normal.wait(now), q.low.wait(now))
 }
 
 func (q *queue[T]) close() {
@@ -62,4 +85,49 @@ func (q *queue[T]) close() {
 	q.closed = true
 	q.mu.Unlock()
 	q.more.Broadcast()
+}
+
+// A fifo has the items of one priority.
+type fifo[T any] struct {
+	entries []entry[T]
+	head    int
+}
+
+type entry[T any] struct {
+	item  T
+	since int64
+}
+
+// idleCapacity bounds the items that an empty fifo keeps memory for.
+const idleCapacity = 1024
+
+func (f *fifo[T]) empty() bool { return f.head == len(f.entries) }
+
+func (f *fifo[T]) push(item T, now int64) {
+	if f.head > 64 && f.head*2 > len(f.entries) {
+		n := copy(f.entries, f.entries[f.head:])
+		clear(f.entries[n:])
+		f.entries, f.head = f.entries[:n], 0
+	}
+	f.entries = append(f.entries, entry[T]{item, now})
+}
+
+func (f *fifo[T]) pop() T {
+	item := f.entries[f.head].item
+	f.entries[f.head] = entry[T]{}
+	f.head++
+	if f.empty() {
+		f.entries, f.head = f.entries[:0], 0
+		if cap(f.entries) > idleCapacity {
+			f.entries = nil
+		}
+	}
+	return item
+}
+
+func (f *fifo[T]) wait(now int64) time.Duration {
+	if f.empty() {
+		return 0
+	}
+	return time.Duration(now - f.entries[f.head].since)
 }

@@ -64,6 +64,6 @@ func (r *Room) pushReactions() {
 		return
 	}
 	x.pushed, x.lastPush = current, r.hub.now()
+	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Reactions{Reactions: current}}, reactionsPush)
 	r.mu.Unlock()
-	r.push(&wire.ServerFrame{Body: &wire.ServerFrame_Reactions{Reactions: current}}, staleReactions)
 }

@@ -8,19 +8,13 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// pageMessages is the largest number of messages on a page of history; maxBatch bounds
-// its bytes.
-const pageMessages = protocol.MaxHistory
-
-// A job is a read from core for a member: a page of history after its cursor or, if ahead
-// is set, the newest seq of the room. A job with a room reads the messages before its tail.
+// A job is a read from core. One of its fields is set.
 type job struct {
-	room   *Room
-	member *Member
-	ahead  bool
+	room   *Room // recent messages before its tail
+	page   *pageRead
+	member *Member // the room's newest seq, for a join that is ahead of this edge
 }
 
 // A waitingJoin is a join that waits for a read from core.
@@ -63,7 +57,7 @@ func (h *Hub) overdue(now time.Time) (list []*Member) {
 	return list
 }
 
-// retry queues another read after a pause, because core could not answer.
+// retry lets a member catch up after a pause, because core could not answer.
 func (h *Hub) retry(m *Member) {
 	h.lateMu.Lock()
 	h.again = append(h.again, m)
@@ -76,7 +70,7 @@ func (h *Hub) readAgain() {
 	h.again = nil
 	h.lateMu.Unlock()
 	for _, m := range again {
-		h.reads.put(job{member: m})
+		h.work.putLow(task{member: m})
 	}
 }
 
@@ -84,13 +78,10 @@ func (h *Hub) serve(ctx context.Context, j job) {
 	switch m := j.member; {
 	case j.room != nil:
 		h.readEarlier(ctx, j.room)
-	case m.answered.Load() && m.group == nil: // the join was refused, because it had waited for too long
-	case j.ahead:
+	case j.page != nil:
+		j.page.run(ctx)
+	case !m.isAnswered(): // otherwise it has waited for too long
 		h.joinAhead(ctx, m)
-	case m.group == nil:
-		h.joinBehind(ctx, m)
-	default:
-		h.catchUp(ctx, m)
 	}
 }
 
@@ -98,7 +89,7 @@ func (h *Hub) serve(ctx context.Context, j job) {
 func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit uint32) (*rpc.HistoryPage, error) {
 	began := time.Now()
 	h.met.reads.Inc()
-	page, err := h.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: seq + 1, Limit: limit, MaxBytes: maxBatch})
+	page, err := h.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: room, Epoch: epoch, From: seq + 1, Limit: limit, MaxBytes: pageBytes})
 	h.failing.Store(err != nil)
 	if err != nil {
 		return nil, err
@@ -106,7 +97,7 @@ func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit ui
 	h.window.succeeded(began)
 	switch code := protocol.Code(page.GetCode()); code {
 	case protocol.OK:
-		records, _, count, err := protocol.SplitAtSize(page.GetRecords(), maxBatch)
+		records, _, count, err := protocol.SplitAtSize(page.GetRecords(), pageBytes)
 		if err != nil {
 			return nil, err
 		}
@@ -117,57 +108,6 @@ func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit ui
 	default:
 		return nil, &protocol.Error{Code: code, Message: "the history cannot be read at the moment", RetryAfter: 1000}
 	}
-}
-
-// joinBehind answers a join whose seq is older than the tail.
-func (h *Hub) joinBehind(ctx context.Context, m *Member) {
-	r, req := m.room, &m.Join
-	r.mu.Lock()
-	epoch := r.epoch
-	r.mu.Unlock()
-	page, err := h.page(ctx, r.name, epoch, req.Since, pageMessages)
-	if err != nil {
-		h.fail(m, refusal(err))
-		return
-	}
-	r.mu.Lock()
-	reply, tailBase, flushed := r.reply(), r.tail.base, r.flushed
-	r.mu.Unlock()
-	start := req.Since
-	var records []byte
-	switch code := protocol.Code(page.GetCode()); {
-	case code == protocol.Trimmed:
-		reply.First = page.GetFirst()
-		start = max(start, page.GetFirst()-1)
-		reply.Gap = &wire.Gap{Room: r.name, First: req.Since + 1, Last: start, Reason: "trimmed", Epoch: reply.Epoch}
-	case code == protocol.OK && h.tooFar(req.Since, flushed):
-		start = tailBase
-		reply.Gap = &wire.Gap{Room: r.name, First: req.Since + 1, Last: start, Reason: "slow", Epoch: reply.Epoch}
-	case code == protocol.OK && m.tier() != everything: // this reply cannot report omitted messages, so a batch follows
-		reply.Recovered = true
-	case code == protocol.OK && page.GetCount() > 0:
-		reply.Recovered, reply.First = true, page.GetFirst()
-		start = page.GetStart() + uint64(page.GetCount()) - 1
-		if records, err = VisibleTo(page.GetRecords(), m.user, m.view().moderates); err != nil {
-			h.fail(m, refusal(err))
-			return
-		}
-	case code == protocol.EpochChanged:
-		h.fail(m, &protocol.Error{Code: protocol.Unavailable, Message: "the room is being re-created; join again", RetryAfter: 500})
-		return
-	default: // the tail came from a replica that is ahead of this one: the member catches up later
-		reply.Recovered = true
-	}
-	if list := m.retractionsIn(epoch, req.Since, reply.GetGap().GetLast()); len(list) > 0 { // end the gap before the first retraction; catchUp sends the rest
-		start = list[0].seq - 1
-		if reply.Gap.Last = start; start == req.Since {
-			reply.Gap, reply.Recovered = nil, true
-		}
-	}
-	if reply.Gap != nil {
-		h.met.gaps.WithLabelValues(reply.Gap.Reason).Inc()
-	}
-	h.admit(m, epoch, start, "history", reply, records)
 }
 
 // joinAhead answers a join whose seq is newer than the messages that this edge has
@@ -188,7 +128,7 @@ func (h *Hub) joinAhead(ctx context.Context, m *Member) {
 	r.mu.Unlock()
 	switch {
 	case head.GetEpoch() != epoch:
-		h.fail(m, &protocol.Error{Code: protocol.Unavailable, Message: "the room is being re-created; join again", RetryAfter: 500})
+		h.fail(m, errRecreated)
 	case req.Since > head.GetHead():
 		h.fail(m, &protocol.Error{
 			Code: protocol.Future, Message: "since is beyond the room's newest message; join without since",
@@ -206,86 +146,4 @@ func refusal(err error) *protocol.Error {
 		return e
 	}
 	return errNoCore
-}
-
-// catchUp sends the next page of history, or a gap, to a member that fell behind the
-// tail.
-func (h *Hub) catchUp(ctx context.Context, m *Member) {
-	r := m.room
-	m.group.mu.Lock()
-	cursor, epoch, want := m.cursor, m.epoch, m.state == reading
-	if want && r.needsNoHistory(cursor, epoch) { // the room has changed in the meantime
-		m.sendBacklog()
-		want = false
-	}
-	m.group.mu.Unlock()
-	if !want {
-		return
-	}
-	page, err := h.page(ctx, r.name, epoch, cursor, pageMessages)
-	if err != nil {
-		h.met.dropped.WithLabelValues("history_retry").Inc()
-		h.retry(m)
-		return
-	}
-	r.mu.Lock()
-	base, flushed := r.tail.base, r.flushed
-	r.mu.Unlock()
-
-	m.group.mu.Lock()
-	defer m.group.mu.Unlock()
-	if m.state != reading {
-		return
-	}
-	gap := &wire.Gap{Room: r.name, First: cursor + 1, Epoch: protocol.FormatEpoch(epoch)}
-	switch code := protocol.Code(page.GetCode()); {
-	case code == protocol.Trimmed && page.GetFirst() > cursor+1:
-		gap.Last, gap.Reason = page.GetFirst()-1, "trimmed"
-	case code == protocol.OK && h.tooFar(cursor, flushed):
-		gap.Last, gap.Reason = base, "slow"
-	case code == protocol.OK && page.GetCount() > 0:
-		records, err := VisibleTo(page.GetRecords(), m.user, m.view().moderates)
-		if err != nil {
-			h.met.dropped.WithLabelValues("corrupt").Inc()
-			h.retry(m)
-			return
-		}
-		if m.sendBatch(epoch, records, page.GetStart()+uint64(page.GetCount())-1) {
-			m.sendBacklog()
-		}
-		return
-	default: // this replica is behind the one that the tail came from, or the room's epoch is changing
-		h.retry(m)
-		return
-	}
-	last := gap.Last
-	for _, x := range m.retractionsIn(epoch, cursor, last) {
-		if !m.skipTo(x.seq-1, gap) || !m.sendBatch(epoch, x.record, x.seq) {
-			return
-		}
-	}
-	if m.skipTo(last, gap) {
-		m.sendBacklog()
-	}
-}
-
-// skipTo moves the cursor forward to last, and sends gap with the range in between. It returns
-// false if the connection did not accept that. Caller holds group.mu.
-func (m *Member) skipTo(last uint64, gap *wire.Gap) bool {
-	if last <= m.cursor {
-		return true
-	}
-	if gap.First, gap.Last = m.cursor+1, last; !m.sendGap(gap) {
-		return false
-	}
-	m.cursor = last
-	return true
-}
-
-// needsNoHistory reports whether a cursor needs no history: the tail has all messages
-// after it, or its epoch has ended.
-func (r *Room) needsNoHistory(cursor, epoch uint64) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return epoch != r.epoch || r.tail.covers(cursor)
 }

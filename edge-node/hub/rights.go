@@ -134,16 +134,7 @@ func (r *Room) StateFor(rank rpc.Rank) *wire.RoomState {
 // RefreshRights has the rights of all members of all rooms checked again.
 func (h *Hub) RefreshRights() {
 	for _, r := range h.allRooms() {
-		r.refreshRights(everybody)
-	}
-}
-
-func everybody(*Member) bool { return true }
-
-// refreshRights asks the owners of some members to check their rights in the room again.
-func (r *Room) refreshRights(which func(*Member) bool) {
-	for _, m := range r.matching(which) {
-		m.owner.RefreshRights(m)
+		r.refreshEverybody()
 	}
 }
 
@@ -151,15 +142,11 @@ func (r *Room) refreshRights(which func(*Member) bool) {
 func (r *Room) refreshAfterPolicy(was, is *rpc.Policy) {
 	reacts := func(p *rpc.Policy) bool { return len(rpc.ReactionKinds(p)) > 0 }
 	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) || reacts(was) != reacts(is) || was.GetRetractOwn() != is.GetRetractOwn() {
-		r.refreshRights(everybody)
+		r.refreshEverybody()
 		return
 	}
 	if slices.Equal(was.GetOwners(), is.GetOwners()) && slices.Equal(was.GetModerators(), is.GetModerators()) {
 		return
 	}
-	named := make(map[string]bool)
-	for _, user := range slices.Concat(was.GetOwners(), was.GetModerators(), is.GetOwners(), is.GetModerators()) {
-		named[user] = true
-	}
-	r.refreshRights(func(m *Member) bool { return named[m.user] })
+	r.refreshUsers(slices.Concat(was.GetOwners(), was.GetModerators(), is.GetOwners(), is.GetModerators()))
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -49,6 +50,10 @@ type Room struct {
 	joinHead uint64    // the room's head when the tail started: joins wait until the tail has reached it
 
 	earlier earlier
+	backlog *backlog // nil while nobody catches up
+
+	refreshing, nextRefresh *refresh // nil: none
+	pushes                  [numPushKinds]pushState
 
 	rate      rateMeter
 	flushing  bool // a flush is under way, or queued
@@ -132,6 +137,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 func (r *Room) restartTail(start uint64) {
 	r.hub.tails.Add(-int64(r.tail.bytes))
 	r.tail.reset(start)
+	r.dropBacklog()
 	r.earlier.base = start
 	r.sampling.restart()
 	r.flushed, r.sweep = start, true
@@ -184,8 +190,13 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.sampling != nil {
 		r.sampling.remember(r.epoch, r.tail.head-uint64(added), b.GetRecords())
 	}
-	r.tail.trim(r.tailLimit(size), r.hub.cfg.TailMessages, r.flushedToAll())
-	r.hub.tails.Add(int64(r.tail.bytes - size))
+	if added > 0 {
+		r.tail.chunks[len(r.tail.chunks)-1].arrived = steady.Nano(now)
+	}
+	if r.backlog != nil {
+		r.backlog.apply(appendRemovals(nil, b.GetRecords()))
+	}
+	r.trimTail(size)
 	r.rate.add(added, now)
 	waiters := r.ready()
 	if r.flushed < r.tail.head && !r.flushing {
@@ -194,14 +205,6 @@ func (r *Room) Block(b *rpc.Block) {
 	r.countRepeats(b.GetRecords(), max(r.joinHead, r.tail.head-uint64(added)), now)
 	r.mu.Unlock()
 	r.hub.answerJoins(waiters)
-}
-
-// tailLimit returns the bytes that the tail may keep when it grows from size.
-func (r *Room) tailLimit(size int) int {
-	if r.hub.tails.Load() > r.hub.cfg.TotalTailBytes {
-		return min(r.hub.cfg.TailBytes, max(size/2, minTailBytes))
-	}
-	return r.hub.cfg.TailBytes
 }
 
 // reject subscribes again, because a block from the feed cannot be used.

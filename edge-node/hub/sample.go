@@ -60,7 +60,8 @@ type sampling struct {
 // A sampler is the cursor that the members of a tier share, with a token bucket that holds
 // the messages of one second.
 type sampler struct {
-	cursor   uint64 // tail.base <= cursor <= Room.flushed
+	cursor   uint64 // at most Room.flushed
+	held     []byte // if cursor < tail.base: the records in between that a sample must include
 	tokens   float64
 	filled   time.Time
 	nextTurn time.Time // no batch that leaves messages out is made before this
@@ -72,8 +73,8 @@ type samples struct {
 	batches [byPolicy]*flush // nil: no member had the tier when the flush began
 }
 
-// sample adds a batch for each tier that has members. Caller holds mu.
-func (r *Room) sample(f *flush, now time.Time) {
+// sample adds a batch up to head for each tier that has members. Caller holds mu.
+func (r *Room) sample(f *flush, head uint64, now time.Time) {
 	policy := r.policyTier()
 	wait := time.Duration(math.MaxInt64)
 	for t := everything + 1; t < byPolicy; t++ {
@@ -95,14 +96,16 @@ func (r *Room) sample(f *flush, now time.Time) {
 			r.sampling.samplers[t] = s
 		}
 		b := &flush{room: r, epoch: f.epoch, from: s.cursor, lazy: true, deflate: f.deflate}
-		sample := s.next(&r.tail, f.to, t.rate(), now)
+		sample := s.next(&r.tail, head, t.rate(), now)
 		b.records, b.to, b.omitted = sample.Records, s.cursor, omitted{sample.Merged, sample.Dropped}
 		b.shadows = r.tail.shadows(b.from, b.to)
+		b.head, b.arrived = b.to, r.tail.arrival(b.from+1, now)
 		if b.omitted.count() > 0 { // only the last record can be a placeholder
 			b.shadows = r.tail.shadows(b.to-1, b.to)
+			b.arrived = r.tail.arrival(b.to+1-uint64(max(sample.Ordinary, 1)), now)
 		}
 		f.samples.batches[t] = b
-		if s.cursor < f.to {
+		if s.cursor < head {
 			wait = min(wait, s.nextTurn.Sub(now))
 		}
 	}
@@ -122,20 +125,57 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 	switch {
 	case s.cursor == to:
 		return sample
-	case float64(to-s.cursor) <= s.tokens:
+	case t.covers(s.cursor) && float64(to-s.cursor) <= s.tokens:
 		sample.Records, sample.Last = t.read(s.cursor, to, maxBatch)
 		sample.Ordinary = int(sample.Last - s.cursor)
 	case now.Before(s.nextTurn):
 		return sample
 	default:
-		records, _ := t.read(s.cursor, to, math.MaxInt)
-		sample, _ = protocol.SampleRecords(records, int(s.tokens), maxBatch) // they were checked when they arrived
+		sample = s.take(t, to, int(s.tokens), maxBatch)
+		_, s.held, _ = protocol.SplitAtSeq(s.held, sample.Last+1)
+		if len(s.held) == 0 {
+			s.held = nil
+		}
 	}
 	s.cursor, s.tokens, s.nextTurn = sample.Last, max(0, s.tokens-float64(sample.Ordinary)), now
 	if s.cursor == to { // otherwise the batch is full, and the rest follows immediately
 		s.nextTurn = now.Add(sampleEvery)
 	}
 	return sample
+}
+
+// take samples the messages from the cursor up to seq to. Errors cannot occur, because the records
+// were checked when they arrived.
+func (s *sampler) take(t *tail, to uint64, keep, size int) protocol.Sample {
+	records, _ := t.read(max(s.cursor, t.base), to, math.MaxInt)
+	if len(s.held) > 0 {
+		records = slices.Concat(s.held, records)
+	}
+	sample, _ := protocol.SampleRecords(records, keep, size)
+	_, _, kept, _ := protocol.SplitAtSize(sample.Records, math.MaxInt)
+	sample.Dropped = sample.Last - s.cursor - uint64(kept) - sample.Merged // with those that condense has dropped
+	return sample
+}
+
+// maxHeld bounds sampler.held, in bytes.
+const maxHeld = 2 * maxBatch
+
+// condense lets the samplers save what they need before the tail drops its messages up to base. If
+// that is too much, their members catch up from history. s may be nil.
+func (s *sampling) condense(t *tail, base uint64) {
+	if s == nil {
+		return
+	}
+	for _, x := range s.samplers {
+		if x == nil || x.cursor >= base {
+			continue
+		}
+		sample := x.take(t, base, 0, maxHeld)
+		x.held = sample.Records
+		if sample.Last < base {
+			x.cursor, x.held = base, nil
+		}
+	}
 }
 
 // flushHeld flushes the room even if no further message has arrived.

@@ -2,34 +2,10 @@ package hub
 
 import (
 	"bytes"
-	"math"
 	"slices"
 
 	"github.com/barrage-im/barrage/protocol"
 )
-
-// thin returns the member's sample of the records in (cursor, last] that it has missed: about as
-// many as its rate allows in the time between the first and the last. Caller holds group.mu.
-func (m *Member) thin(records []byte, last uint64) ([]byte, omitted) {
-	t := m.tier()
-	if t == everything {
-		return records, omitted{}
-	}
-	_, newest, _ := protocol.SplitAtSeq(records, last) // SampleRecords finds damage too
-	seconds := math.Abs(float64(protocol.RecordTime(newest)-protocol.RecordTime(records))) / 1000
-	keep := 1 + t.rate()*seconds
-	m.room.mu.Lock()
-	behind := max(m.room.flushedTo(t), last) - m.cursor
-	m.room.mu.Unlock()
-	if float64(last-m.cursor) <= keep || float64(behind) <= keep+t.rate() { // a sampler allows the same burst
-		return records, omitted{}
-	}
-	sample, err := protocol.SampleRecords(records, int(keep), len(records))
-	if err != nil {
-		return records, omitted{} // as for a member without samples
-	}
-	return sample.Records, omitted{sample.Merged, sample.Dropped}
-}
 
 // maxRetractions bounds the retractions that a sampled room remembers beyond its tail. Each
 // has less than 1 KiB.

@@ -26,8 +26,11 @@ type arena struct {
 	hub  *Hub
 	feed upstream.Feed
 
-	mu  sync.Mutex // guards log
-	log [][]byte
+	mu      sync.Mutex // guards the fields below
+	log     [][]byte
+	reads   int
+	expired uint64 // history begins after this seq
+	down    bool   // reads fail
 }
 
 func inArena(t *testing.T, rate uint32, test func(*testing.T, *arena)) {
@@ -59,8 +62,18 @@ func (*arena) Crowded(string, bool)           {}
 func (a *arena) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	rest := a.log[req.GetFrom()-1:]
-	return &rpc.HistoryPage{Start: req.GetFrom(), Records: slices.Concat(rest[:min(len(rest), pageMessages)]...)}, nil
+	a.reads++
+	page := &rpc.HistoryPage{First: a.expired + 1, Head: uint64(len(a.log)), Start: req.GetFrom()}
+	switch {
+	case a.down:
+		return nil, errNoCore
+	case req.GetFrom() <= a.expired:
+		page.Code = uint32(protocol.Trimmed)
+	default:
+		rest := a.log[req.GetFrom()-1:]
+		page.Records = slices.Concat(rest[:min(len(rest), int(req.GetLimit()))]...)
+	}
+	return page, nil
 }
 
 // say appends a message of eve, and returns its seq.

@@ -118,21 +118,16 @@ func (r *Room) announceSettings(was *Settings) {
 		return
 	}
 	a, b := was.Values(), is.Values()
-	appointed := func(m *Member) bool { return was.Appoints(m.user) != is.Appoints(m.user) }
+	appointed := slices.DeleteFunc(slices.Concat(a.GetModerators(), b.GetModerators()), func(user string) bool {
+		return was.Appoints(user) == is.Appoints(user)
+	})
 	if a.GetWriters() != b.GetWriters() || !slices.Equal(a.GetTags(), b.GetTags()) || !slices.Equal(a.GetWords(), b.GetWords()) {
-		r.refreshLater(r.matching(everybody)) // words also mask names
-	} else if !slices.Equal(a.GetModerators(), b.GetModerators()) {
-		r.refreshRights(appointed)
+		r.refreshEverybody() // words also mask names
+	} else {
+		r.refreshUsers(appointed)
 	}
 	if feed := r.hub.Room(protocol.FeedRoom(r.name)); feed != nil {
-		feed.refreshRights(appointed)
-	}
-}
-
-// refreshLater has the workers refresh the rights of members. There may be a crowd, and the feed also serves other rooms.
-func (r *Room) refreshLater(members []*Member) {
-	if len(members) > 0 {
-		r.hub.work.put(task{room: r, stale: members})
+		feed.refreshUsers(appointed)
 	}
 }
 
@@ -144,11 +139,7 @@ func (r *Room) setReview(is *wire.ReviewState) {
 	if r.review.Swap(is).GetVersion() == is.GetVersion() {
 		return
 	}
-	for _, m := range r.matching(func(m *Member) bool { return m.Rank() >= rpc.Rank_MODERATOR }) {
-		m.group.mu.Lock()
-		m.pushRights()
-		m.group.mu.Unlock()
-	}
+	r.requestRefresh(func(f *refresh) { f.review = true })
 }
 
 // countRepeats shows the guard the messages after a seq. So repeats count over all edges, although each judges alone.

@@ -14,6 +14,7 @@ const chunkOverhead = 96
 // sent them, except for shadow messages and retracted messages.
 type chunk struct {
 	first   uint64
+	arrived int64    // steady.Nano; 0 if it was read from history
 	ends    []uint32 // where each record ends in records
 	records []byte
 	shadows []shadow // the shadow messages among these records, by ascending seq

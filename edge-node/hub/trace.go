@@ -45,10 +45,10 @@ func (r *Room) follow(list []*rpc.TracedMessage, now time.Time) {
 func (r *Room) deliver(f *flush, now time.Time) *delivery {
 	d := &delivery{began: now}
 	r.traced = slices.DeleteFunc(r.traced, func(t traced) bool {
-		if t.epoch == f.epoch && t.seq > f.from && t.seq <= f.to {
+		if t.epoch == f.epoch && t.seq > f.from && t.seq <= f.head {
 			d.messages = append(d.messages, t)
 		}
-		return t.epoch != f.epoch || t.seq <= f.to
+		return t.epoch != f.epoch || t.seq <= f.head
 	})
 	return d
 }

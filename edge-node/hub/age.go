@@ -1,0 +1,51 @@
+package hub
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+)
+
+// A peak is the largest duration of the current and the previous period.
+type peak struct{ current, previous atomic.Int64 }
+
+func (p *peak) observe(d time.Duration) {
+	for {
+		old := p.current.Load()
+		if int64(d) <= old || p.current.CompareAndSwap(old, int64(d)) {
+			return
+		}
+	}
+}
+
+// rotate starts a new period.
+func (p *peak) rotate() { p.previous.Store(p.current.Swap(0)) }
+
+func (p *peak) value() time.Duration { return time.Duration(max(p.current.Load(), p.previous.Load())) }
+
+// observeAge records how long messages have waited on this edge before they were written.
+func (h *Hub) observeAge(age time.Duration) {
+	h.met.age.Observe(age.Seconds())
+	h.age.observe(age)
+}
+
+// Delay returns how far delivery is behind: the highest delivery age of the last second, or the
+// wait of the oldest task for a worker. Waiting for a slow connection does not count. The flush
+// window does, so a healthy edge reports up to about 300 ms.
+func (h *Hub) Delay() time.Duration { return max(h.age.value(), h.work.wait()) }
+
+// arrival returns when a message reached this edge (steady.Nano). For a message before the tail
+// it returns the time of the oldest one, and now if the tail does not know.
+func (t *tail) arrival(seq uint64, now time.Time) int64 {
+	if i := t.find(seq); i < len(t.chunks) && t.chunks[i].arrived != 0 {
+		return t.chunks[i].arrived
+	}
+	return steady.Nano(now)
+}
+
+// timeOf returns core's timestamp of a message in the tail.
+func (t *tail) timeOf(seq uint64) time.Time {
+	return time.UnixMilli(protocol.RecordTime(t.chunks[t.find(seq)].part(seq-1, seq)))
+}

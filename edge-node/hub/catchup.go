@@ -1,0 +1,189 @@
+package hub
+
+import (
+	"bytes"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// segmentsPerTurn bounds the writes to one member before the next has its turn.
+const segmentsPerTurn = 16
+
+// resume returns the member to the room's flushes if it has missed nothing. Otherwise it queues
+// the member for catchUp. Caller holds group.mu.
+func (m *Member) resume() {
+	r := m.room
+	r.mu.Lock()
+	current := m.isCurrent()
+	r.mu.Unlock()
+	if current {
+		m.state, m.delayed = live, false
+		m.sendMissedPushes()
+		return
+	}
+	m.state = catchingUp
+	r.hub.work.putLow(task{member: m})
+}
+
+// isCurrent reports whether the member has all that was flushed. Caller holds group.mu and room.mu.
+func (m *Member) isCurrent() bool {
+	return m.epoch == m.room.epoch && m.cursor >= m.room.flushedTo(m.tier())
+}
+
+// catchUp is one turn of a member that has missed messages.
+func (m *Member) catchUp() {
+	m.group.mu.Lock()
+	defer m.group.mu.Unlock()
+	if m.state != catchingUp {
+		return
+	}
+	m.sendMissedPushes() // a slow member may never become current
+	for i := range segmentsPerTurn {
+		if !m.advance(m.delayed && i == 0) {
+			return
+		}
+	}
+	m.resume()
+}
+
+// advance sends the next segment or gap. It returns false if the member is live again, or waits
+// for its connection or for core. Caller holds group.mu.
+func (m *Member) advance(observeAge bool) bool {
+	r := m.room
+	r.mu.Lock()
+	if m.isCurrent() {
+		r.mu.Unlock()
+		m.state, m.delayed = live, false
+		return false
+	}
+	if epoch := r.epoch; m.epoch != epoch {
+		r.mu.Unlock()
+		if !m.sendGap(&wire.Gap{Room: r.name, First: m.cursor + 1, Reason: "epoch", Epoch: protocol.FormatEpoch(epoch)}) {
+			return false
+		}
+		m.epoch, m.cursor = epoch, 0
+		return true
+	}
+	src, gap, read := r.locate(m.cursor)
+	switch {
+	case read != nil:
+		read.members = append(read.members, m)
+		r.mu.Unlock()
+		return false
+	case gap != nil:
+		r.mu.Unlock()
+		return m.skip(gap)
+	}
+	if observeAge && r.tail.count > 0 { // pages have no arrival times, so compare two of core's timestamps
+		r.hub.observeAge(max(0, r.tail.timeOf(r.tail.head).Sub(src.timeOf(m.cursor+1))))
+	}
+	b, key := r.ensureBacklog(), m.nextSegment(src)
+	if s := b.segments[key]; s != nil && !m.view().seesAny(s.shadows) {
+		r.mu.Unlock()
+		return m.sendSegment(s)
+	}
+	limit := segmentBytes
+	if key.sampled {
+		limit = pageBytes
+	}
+	records, last := src.read(key.after, key.to, limit)
+	shadows, version := src.shadows(key.after, last), b.version
+	r.mu.Unlock()
+
+	s := m.encodeSegment(key, records, shadows, last)
+	r.mu.Lock()
+	if s != nil && r.count > 1 && r.backlog == b && b.version == version && !m.view().seesAny(s.shadows) {
+		b.addSegment(key, s)
+		b.evict(r.hub.backlogLimit())
+	}
+	r.mu.Unlock()
+	return m.sendSegment(s)
+}
+
+// nextSegment chooses the messages of src that the member gets next. Where the room was faster
+// than a sampled member's rate, the member skips to the newest messages. Caller holds group.mu
+// and room.mu.
+func (m *Member) nextSegment(src *tail) segmentKey {
+	t := m.tier()
+	flushed := max(m.room.flushedTo(t), m.cursor+1)
+	key := segmentKey{after: m.cursor, to: min(nextBoundary(m.cursor, segmentSpan), flushed, src.head), format: m.format, deflate: m.deflate}
+	if t == everything {
+		return key
+	}
+	to := min(nextBoundary(m.cursor, pageSpan), flushed, src.head)
+	allowed := 1 + t.rate()*src.timeOf(to).Sub(src.timeOf(m.cursor+1)).Abs().Seconds()
+	if float64(to-m.cursor) > allowed+t.rate() { // a sampler allows the same burst
+		key.to, key.sampled = to, true
+		key.keep = int(max(0, min(allowed, t.rate()-float64(flushed-to))))
+	}
+	return key
+}
+
+// encodeSegment encodes the records up to last as the member sees them. It returns nil if they
+// are damaged. Caller holds group.mu.
+func (m *Member) encodeSegment(key segmentKey, records []byte, shadows []shadow, last uint64) *segment {
+	s := &segment{last: last, shadows: shadows, made: m.room.hub.now()}
+	records = m.view().open(records, shadows)
+	if key.sampled {
+		sample, err := protocol.SampleRecords(records, key.keep, segmentBytes)
+		if err != nil {
+			return nil
+		}
+		records, s.last, s.omitted = sample.Records, sample.Last, omitted{sample.Merged, sample.Dropped}
+	}
+	encoded, err := encodeBatch(m.format, m.room.name, m.epoch, records, s.omitted)
+	if err != nil {
+		return nil
+	}
+	if key.deflate {
+		encoded = bytes.Clone(transport.Deflate(encoded)) // without the spare capacity
+	}
+	s.encoded = encoded
+	return s
+}
+
+// sendSegment sends a result of encodeSegment and moves the cursor. It reports whether the member
+// can continue. Caller holds group.mu.
+func (m *Member) sendSegment(s *segment) bool {
+	h := m.room.hub
+	if s == nil {
+		h.met.dropped.WithLabelValues("corrupt").Inc()
+		h.retry(m)
+		return false
+	}
+	if !m.send(s.encoded) {
+		return false
+	}
+	h.met.deliveries.Add(float64(s.last - m.cursor - s.omitted.count()))
+	h.met.omitted.Add(float64(s.omitted.count()))
+	m.cursor = s.last
+	return true
+}
+
+// skip sends a gap, interrupted by the retractions that a sampled member must get. It reports
+// whether the member can continue. Caller holds group.mu.
+func (m *Member) skip(gap *wire.Gap) bool {
+	last := gap.GetLast()
+	for _, x := range m.retractionsIn(m.epoch, m.cursor, last) {
+		if !m.skipTo(x.seq-1, gap) || !m.sendSegment(m.encodeSegment(segmentKey{}, x.record, nil, x.seq)) {
+			return false
+		}
+	}
+	return m.skipTo(last, gap)
+}
+
+// skipTo moves the cursor forward to last, and sends gap with the range in between. It returns
+// false if the connection did not accept that. Caller holds group.mu.
+func (m *Member) skipTo(last uint64, gap *wire.Gap) bool {
+	if last <= m.cursor {
+		return true
+	}
+	gap.First, gap.Last = m.cursor+1, last
+	if !m.sendGap(gap) {
+		return false
+	}
+	m.cursor = last
+	return true
+}

@@ -1,0 +1,75 @@
+package hub
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+)
+
+// burstFactor times Config.TailBytes bounds each of these for a room: the tail with its unflushed
+// messages, the cached pages, and the cached segments. With the defaults, that holds Config.Behind
+// chat messages.
+const burstFactor = 4
+
+// shortOfMemory reports whether tails and backlogs must shrink.
+func (h *Hub) shortOfMemory() bool {
+	return h.tails.Load() > h.cfg.TotalTailBytes || h.cfg.Overload.MemoryPressure() >= overload.High
+}
+
+// backlogLimit returns the bytes that a room may cache in pages, and again in segments. It is never
+// less than a page, or every member would read its own.
+func (h *Hub) backlogLimit() int {
+	if h.shortOfMemory() {
+		return 2 * pageBytes
+	}
+	return max(burstFactor*h.cfg.TailBytes, 2*pageBytes)
+}
+
+// tailLimit returns the bytes that the tail may keep when it grows from size.
+func (r *Room) tailLimit(size int) int {
+	if r.hub.shortOfMemory() {
+		return min(r.hub.cfg.TailBytes, max(size/2, minTailBytes))
+	}
+	return r.hub.cfg.TailBytes
+}
+
+// trimTail enforces the tail's limits, and accounts for its change from size bytes. If flushes
+// are too far behind, it also drops unflushed messages. Samplers keep what they need of those,
+// and other members catch up from history. Caller holds mu.
+func (r *Room) trimTail(size int) {
+	h, t := r.hub, &r.tail
+	t.trim(r.tailLimit(size), h.cfg.TailMessages, r.flushedToAll())
+	if t.bytes > h.cfg.TailBytes && t.bytes > h.backlogLimit() {
+		base := t.baseWithin(h.backlogLimit() / 2)
+		r.sampling.condense(t, base)
+		t.trim(0, 0, base)
+		if base > r.flushed {
+			h.cfg.Overload.Shed(overload.Chat, overload.Stale, int(base-r.flushed))
+			r.flushed = base
+		}
+		r.sweep = true
+		r.queueFlush()
+	}
+	h.tails.Add(int64(t.bytes - size))
+}
+
+// baseWithin returns the base at which the tail has at most limit bytes, or only one chunk.
+func (t *tail) baseWithin(limit int) uint64 {
+	base, size := t.base, t.bytes
+	for i := 0; i < len(t.chunks)-1 && size > limit; i++ {
+		base, size = t.chunks[i].last(), size-t.chunks[i].size()
+	}
+	return base
+}
+
+// reclaim frees memory, also in a room that gets no messages. Caller holds mu.
+func (r *Room) reclaim(now time.Time) {
+	ttl := backlogTTL
+	if r.hub.shortOfMemory() {
+		ttl = sweepEvery
+	}
+	r.trimTail(r.tail.bytes)
+	if r.backlog != nil && r.backlog.expire(now.Add(-ttl)) {
+		r.dropBacklog()
+	}
+}
