@@ -112,6 +112,9 @@ func AppendClose(dst []byte, enc Encoding, err *Error) []byte {
 
 // AppendError appends the error reply to the command with this id.
 func AppendError(dst []byte, enc Encoding, id uint64, err *Error) []byte {
+	if id != 0 && err.plain() {
+		return appendPlainError(dst, enc, id, err)
+	}
 	return AppendServer(dst, enc, &wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Error{Error: WireError(err)}})
 }
 
