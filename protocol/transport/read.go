@@ -17,6 +17,7 @@ type inbound struct {
 	parser parser
 	raw    rawRead
 	more   bool          // the last read filled its buffer
+	drains uint32        // see Drains
 	frames uint64        // number of frames passed to the handler
 	armed  uint64        // number of the frame that the read deadline is for, from 1; 0: no deadline
 	hold   time.Duration // how long to wait before the next frame, set by the handler
@@ -95,6 +96,9 @@ func (c *conn) read() error {
 // readRaw reads once from the socket.
 func (c *conn) readRaw(wait bool) error {
 	b, err := c.in.raw.read(c.raw, wait)
+	if err != nil || len(b) < cap(b) {
+		c.in.drains++
+	}
 	if err != nil {
 		return err
 	}
@@ -133,6 +137,9 @@ func (c *conn) readLayered(wait bool) error {
 	}
 	n, err := c.nc.Read(buf)
 	c.in.more = n == len(buf)
+	if !c.in.more {
+		c.in.drains++
+	}
 	if n > 0 {
 		if err := c.consume(buf[:n]); err != nil {
 			return err

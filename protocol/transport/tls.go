@@ -33,7 +33,8 @@ type tlsSocket struct {
 	noWait    bool // Read returns errNoBytes instead of waiting; owned by the reading goroutine
 	unblocked bool // Write never blocks; set once, before the first Send
 	// room is how many bytes are known to fit into sendQueue. It is owned by the caller of encrypt.
-	room int32
+	room   int32
+	drains uint32 // see Drains; owned by the reading goroutine
 
 	mu     sync.Mutex // guards the fields below; never held while waiting
 	try    rawWrite
@@ -105,11 +106,16 @@ func (s *tlsSocket) waitForRoom() (progress bool, err error) {
 
 func (s *tlsSocket) NetConn() net.Conn { return s.Conn }
 
-func (s *tlsSocket) Read(b []byte) (int, error) {
+func (s *tlsSocket) Read(b []byte) (n int, err error) {
 	if s.noWait {
-		return readNow(s.raw, b)
+		n, err = readNow(s.raw, b)
+	} else {
+		n, err = s.Conn.Read(b)
 	}
-	return s.Conn.Read(b)
+	if n < len(b) {
+		s.drains++
+	}
+	return n, err
 }
 
 func (s *tlsSocket) Write(b []byte) (n int, err error) {
