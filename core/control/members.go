@@ -122,6 +122,9 @@ func (c *Control) RenewalWait(e *rpc.Edge, now int64) time.Duration {
 	if !ok || e.Draining || !sameEdge(c.edges[i].Edge, e) || !sameReports(c.edges[i].Filters, e.Filters) {
 		return 0
 	}
+	if c.edges[i].GetLoad().GetBusy() != e.GetLoad().GetBusy() {
+		return 0
+	}
 	return machine.RenewalWait(int64(e.TtlMs), c.edges[i].until-now)
 }
 

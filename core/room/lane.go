@@ -164,12 +164,16 @@ func (s *Shard) lanesInOrder() []*lane {
 // ofLeader reports whether l only stands in for a lane, because the shard publishes a message itself.
 func (l *lane) ofLeader() bool { return l.edge == 0 }
 
-func (l *lane) holds(room []byte) bool {
+func holdKey(p *rpc.PublishView) string { return rpc.HoldKey(string(p.Room), p.Overtakes) }
+
+// holds reports whether a publish may follow one of its publisher that was rejected temporarily.
+func (l *lane) holds(p *rpc.PublishView) bool {
 	if len(l.held) == 0 {
 		return false
 	}
-	_, ok := l.held[string(room)]
-	return ok
+	_, own := l.held[holdKey(p)]
+	_, all := l.held[rpc.HoldKey(string(p.Room), true)]
+	return own || all
 }
 
 // hold makes the lane refuse later publishes to a room until the room is released. This keeps the order of the edge's

@@ -38,7 +38,7 @@ type room struct {
 	unretracted uint64           // no stored message before this seq has a tombstone; saves reads
 
 	// Publish rate: tokens is how many thousandths of a publish were left at the time tokensAt.
-	// 0 <= tokens <= 1000*publish_burst
+	// It is negative while the room uses its allowance, and at most 1000*publish_burst.
 	tokens, tokensAt int64
 
 	// Members.

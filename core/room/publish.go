@@ -35,7 +35,7 @@ func (s *Shard) validPublish(p *rpc.PublishView) bool {
 	if p.Verdict == rpc.VerdictRefused && s.Level() < rpc.LevelLookUp || p.Service && s.Level() < rpc.LevelSlowMode {
 		return false
 	}
-	if p.Verdict == rpc.VerdictNoSpace && s.Level() < rpc.LevelDiskFull {
+	if p.Verdict == rpc.VerdictNoSpace && s.Level() < rpc.LevelDiskFull || p.Overtakes && s.Level() < rpc.LevelOverload {
 		return false
 	}
 	if (len(p.Facts) > 0 || p.Settings != 0 || p.Reserved) && s.Level() < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
@@ -72,7 +72,7 @@ func (s *Shard) publishAs(name, key string, m *wire.Message, res *rpc.Result) pr
 // be refused now.
 func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 	place, placed := protocol.PlaceOf(p.Body)
-	if !s.validPublish(p) || placed && s.Level() < rpc.LevelTracks {
+	if !s.validPublish(p) || placed && s.Level() < rpc.LevelTracks || len(place.ID) > 0 && p.Overtakes {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -94,9 +94,8 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		}
 	}
 	if !s.judgedByCurrentSettings(l, r, p) {
-		name := string(p.Room)
-		res.Code, res.Settings = uint32(protocol.SettingsChanged), s.settingsOf(name)
-		s.hold(l, name)
+		res.Code, res.Settings = uint32(protocol.SettingsChanged), s.settingsOf(string(p.Room))
+		s.hold(l, holdKey(p))
 		return
 	}
 	if p.Verdict == rpc.VerdictRefused {
@@ -123,13 +122,13 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		res.Code = uint32(protocol.TooLarge)
 		return
 	}
-	if l.holds(p.Room) {
+	if l.holds(p) {
 		res.Code = uint32(protocol.OutOfOrder)
 		return
 	}
 	if p.Verdict == rpc.VerdictNoSpace {
 		res.Code, res.RetryAfterMs = uint32(protocol.DiskFull), roomsWait
-		s.hold(l, string(p.Room))
+		s.hold(l, holdKey(p))
 		return
 	}
 	pause := s.pauseFor(p, policy, mod)
@@ -138,10 +137,9 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		return
 	}
 	if r == nil {
-		name := string(p.Room)
-		if r = s.makeRoom(name); r == nil {
+		if r = s.makeRoom(string(p.Room)); r == nil {
 			res.Code, res.RetryAfterMs = uint32(protocol.Overloaded), roomsWait
-			s.hold(l, name)
+			s.hold(l, holdKey(p))
 			return
 		}
 		s.touch(r)
@@ -151,9 +149,10 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		res.Code = uint32(protocol.RoomFull)
 		return
 	}
-	if code, wait := s.refuse(r, len(place.ID) > 0); code != protocol.OK {
+	priority := (rpc.HasPriority(rpc.Rank(p.Rank), p.Reserved) || l.ofLeader()) && s.Level() >= rpc.LevelOverload
+	if code, wait := s.refuse(r, len(place.ID) > 0, priority); code != protocol.OK {
 		res.Code, res.RetryAfterMs = uint32(code), uint64(max(wait, 1))
-		s.hold(l, r.name)
+		s.hold(l, holdKey(p))
 		return
 	}
 	s.appendPublish(r, p, h, bodyHash, res)
@@ -224,7 +223,7 @@ func (s *Shard) keysWait(r *room) int64 {
 
 // refuse returns the reason why a room accepts no publish at the moment, and for how long, in ms. Otherwise it counts
 // the publish for the room's rate, unless it is imported.
-func (s *Shard) refuse(r *room, imported bool) (code protocol.Code, wait int64) {
+func (s *Shard) refuse(r *room, imported, priority bool) (code protocol.Code, wait int64) {
 	switch {
 	case r.head >= protocol.MaxSeq:
 		return protocol.Overloaded, 0
@@ -235,16 +234,8 @@ func (s *Shard) refuse(r *room, imported bool) (code protocol.Code, wait int64) 
 	case imported:
 		return protocol.OK, 0
 	}
-	rate, full := int64(r.policy.PublishRate), 1000*int64(r.policy.PublishBurst)
-	if gone := s.time - r.tokensAt; gone > full/rate {
-		r.tokens = full
-	} else {
-		r.tokens = min(full, r.tokens+gone*rate)
+	if wait := r.takeToken(s.time, priority); wait > 0 {
+		return protocol.RateLimited, wait
 	}
-	r.tokensAt = s.time
-	if r.tokens < 1000 {
-		return protocol.RateLimited, (1000 - r.tokens + rate - 1) / rate
-	}
-	r.tokens -= 1000
 	return protocol.OK, 0
 }

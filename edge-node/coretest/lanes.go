@@ -21,6 +21,15 @@ import (
 // that misses three, so the default is long enough for a machine that stalls.
 func (c *Core) Beat(every time.Duration) { c.change(func() { c.beat = every }) }
 
+// SendShare sends a share to all edges.
+func (c *Core) SendShare(share *rpc.Share) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, a := range c.attach {
+		a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Share{Share: share}})
+	}
+}
+
 type attachment struct {
 	edge   uint64
 	out    chan *rpc.AttachResponse
@@ -246,7 +255,8 @@ func (c *Core) publish(l *lane, p *rpc.Publish, res *rpc.Result) {
 		}
 		return
 	}
-	if l.held[p.GetRoom()] {
+	hold := rpc.HoldKey(p.GetRoom(), p.GetOvertakes())
+	if l.held[hold] || l.held[rpc.HoldKey(p.GetRoom(), true)] {
 		res.Code = uint32(protocol.OutOfOrder)
 		return
 	}
@@ -259,7 +269,7 @@ func (c *Core) publish(l *lane, p *rpc.Publish, res *rpc.Result) {
 			res.Code = uint32(code)
 			if code.Temporary() {
 				res.RetryAfterMs = 20
-				l.held[p.GetRoom()] = true
+				l.held[hold] = true
 			}
 			return
 		}

@@ -671,6 +671,7 @@ type Publish struct {
 	Facts         []byte                 `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`                             // fields 14 and 15 of barrage.v1.Message, encoded. A retry may have others. From level 3 on
 	Settings      uint64                 `protobuf:"varint,12,opt,name=settings,proto3" json:"settings,omitempty"`                      // RoomSettings.digest of the settings by which the edge has judged it; refused with settings_changed if the room has others. From level 3 on
 	Reserved      bool                   `protobuf:"varint,13,opt,name=reserved,proto3" json:"reserved,omitempty"`                      // as in barrage.v1.Message. From level 3 on
+	Overtakes     bool                   `protobuf:"varint,14,opt,name=overtakes,proto3" json:"overtakes,omitempty"`                    // it has priority, and so has every unanswered publish of its publisher: see rpc.HoldKey. From level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -792,6 +793,13 @@ func (x *Publish) GetSettings() uint64 {
 func (x *Publish) GetReserved() bool {
 	if x != nil {
 		return x.Reserved
+	}
+	return false
+}
+
+func (x *Publish) GetOvertakes() bool {
+	if x != nil {
+		return x.Overtakes
 	}
 	return false
 }
@@ -1792,7 +1800,7 @@ func (x *ReactionCount) GetCount() uint64 {
 // overtakes the refused one.
 type Release struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Rooms         []string               `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"` // after slow_mode, which holds up only one user: rpc.UserInRoom
+	Rooms         []string               `protobuf:"bytes,1,rep,name=rooms,proto3" json:"rooms,omitempty"` // rpc.HoldKey; after slow_mode, which holds up only one user: rpc.UserInRoom
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3082,7 +3090,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x04edge\x18\x01 \x01(\tR\x04edge\x12\x16\n" +
 	"\x06region\x18\x02 \x01(\tR\x06region\x12\x15\n" +
 	"\x06ttl_ms\x18\x03 \x01(\rR\x05ttlMs\x12\x10\n" +
-	"\x03cut\x18\x04 \x01(\x04R\x03cut\"\xbc\x02\n" +
+	"\x03cut\x18\x04 \x01(\x04R\x03cut\"\xda\x02\n" +
 	"\aPublish\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
@@ -3098,7 +3106,8 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	" \x01(\bR\aservice\x12\x14\n" +
 	"\x05facts\x18\v \x01(\fR\x05facts\x12\x1a\n" +
 	"\bsettings\x18\f \x01(\x04R\bsettings\x12\x1a\n" +
-	"\breserved\x18\r \x01(\bR\breserved\"\x8c\x04\n" +
+	"\breserved\x18\r \x01(\bR\breserved\x12\x1c\n" +
+	"\tovertakes\x18\x0e \x01(\bR\tovertakes\"\x8c\x04\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +

@@ -1960,6 +1960,7 @@ type EdgeLoad struct {
 	Capacity      uint32                 `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"` // its limit of connections; 0: none
 	Left          uint32                 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`         // clients that were asked and have left, in the last ten seconds
 	Arrived       uint32                 `protobuf:"varint,4,opt,name=arrived,proto3" json:"arrived,omitempty"`   // moved clients that have come in that time
+	Busy          bool                   `protobuf:"varint,5,opt,name=busy,proto3" json:"busy,omitempty"`         // it is overloaded, so no client is sent to it. From level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2020,6 +2021,13 @@ func (x *EdgeLoad) GetArrived() uint32 {
 		return x.Arrived
 	}
 	return 0
+}
+
+func (x *EdgeLoad) GetBusy() bool {
+	if x != nil {
+		return x.Busy
+	}
+	return false
 }
 
 // PauseRebalancing pauses or resumes rebalancing in a region.
@@ -4121,12 +4129,13 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\afilters\x18\b \x03(\v2\x1c.barrage.rpc.v1.FilterReportR\afilters\x12\x14\n" +
 	"\x05level\x18\t \x01(\rR\x05level\x12,\n" +
 	"\x04load\x18\n" +
-	" \x01(\v2\x18.barrage.rpc.v1.EdgeLoadR\x04load\"\xdb\x01\n" +
+	" \x01(\v2\x18.barrage.rpc.v1.EdgeLoadR\x04load\"\xef\x01\n" +
 	"\bEdgeLoad\x124\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1e.barrage.rpc.v1.EdgeLoad.StateR\x05state\x12\x1a\n" +
 	"\bcapacity\x18\x02 \x01(\rR\bcapacity\x12\x12\n" +
 	"\x04left\x18\x03 \x01(\rR\x04left\x12\x18\n" +
-	"\aarrived\x18\x04 \x01(\rR\aarrived\"O\n" +
+	"\aarrived\x18\x04 \x01(\rR\aarrived\x12\x12\n" +
+	"\x04busy\x18\x05 \x01(\bR\x04busy\"O\n" +
 	"\x05State\x12\a\n" +
 	"\x03OFF\x10\x00\x12\x0f\n" +
 	"\vUNAVAILABLE\x10\x01\x12\b\n" +

@@ -1759,6 +1759,7 @@ type Share struct {
 	Left          uint32                 `protobuf:"varint,6,opt,name=left,proto3" json:"left,omitempty"`               // sum of EdgeLoad.left
 	Arrived       uint32                 `protobuf:"varint,7,opt,name=arrived,proto3" json:"arrived,omitempty"`         // sum of EdgeLoad.arrived over the edges below their share
 	Targets       []uint64               `protobuf:"fixed64,8,rep,packed,name=targets,proto3" json:"targets,omitempty"` // a few such edges, drawn by how many sessions they lack
+	Spare         []uint64               `protobuf:"fixed64,9,rep,packed,name=spare,proto3" json:"spare,omitempty"`     // a few other edges that are neither busy nor full; a busy edge sends new clients there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1845,6 +1846,13 @@ func (x *Share) GetArrived() uint32 {
 func (x *Share) GetTargets() []uint64 {
 	if x != nil {
 		return x.Targets
+	}
+	return nil
+}
+
+func (x *Share) GetSpare() []uint64 {
+	if x != nil {
+		return x.Spare
 	}
 	return nil
 }
@@ -6624,7 +6632,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x06health\x18\x06 \x01(\v2\x16.barrage.rpc.v1.HealthH\x00R\x06health\x128\n" +
 	"\achanges\x18\a \x01(\v2\x1c.barrage.rpc.v1.StateChangesH\x00R\achanges\x12-\n" +
 	"\x05share\x18\b \x01(\v2\x15.barrage.rpc.v1.ShareH\x00R\x05shareB\a\n" +
-	"\x05frame\"\xbf\x01\n" +
+	"\x05frame\"\xd5\x01\n" +
 	"\x05Share\x12\x12\n" +
 	"\x04fair\x18\x01 \x01(\rR\x04fair\x12\x1a\n" +
 	"\bsessions\x18\x02 \x01(\rR\bsessions\x12\x12\n" +
@@ -6633,7 +6641,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x06moving\x18\x05 \x01(\bR\x06moving\x12\x12\n" +
 	"\x04left\x18\x06 \x01(\rR\x04left\x12\x18\n" +
 	"\aarrived\x18\a \x01(\rR\aarrived\x12\x18\n" +
-	"\atargets\x18\b \x03(\x06R\atargets\"(\n" +
+	"\atargets\x18\b \x03(\x06R\atargets\x12\x14\n" +
+	"\x05spare\x18\t \x03(\x06R\x05spare\"(\n" +
 	"\fStateChanges\x12\x18\n" +
 	"\achanges\x18\x01 \x03(\fR\achanges\"B\n" +
 	"\x06Health\x128\n" +

@@ -57,6 +57,7 @@ const (
 	LevelDeleteRoom     = 4 // rooms are deleted, and control records it
 	LevelDiskFull       = 4 // a leader marks the publishes for which it has no space
 	LevelRecovery       = 4 // a new shard replaces one that has lost its quorum
+	LevelOverload       = 4 // rooms have an allowance for messages with priority, and edges report that they are busy
 )
 
 // Level is the highest level that this version supports.

@@ -26,6 +26,7 @@ const (
 	publishFacts
 	publishSettings
 	publishReserved
+	publishOvertakes
 
 	commandPublish = 2 // the field of Command
 	tagSize        = 1
@@ -63,6 +64,8 @@ type PublishContent struct {
 	Facts    []byte // from protocol.AppendFacts
 	Settings uint64 // digest of the room's settings by which the message was judged
 	Reserved bool   // the room's policy reserves its kind
+
+	Overtakes bool // see HoldKey
 }
 
 // AppendBody appends the message's body.
@@ -76,8 +79,8 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
 		protowire.SizeBytes(body) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
-	service, reserved := numberOf(m.Service), numberOf(m.Reserved)
-	size += sizeNumber(service) + sizeNumber(m.Settings) + sizeNumber(reserved)
+	service, reserved, overtakes := numberOf(m.Service), numberOf(m.Reserved), numberOf(m.Overtakes)
+	size += sizeNumber(service) + sizeNumber(m.Settings) + sizeNumber(reserved) + sizeNumber(overtakes)
 	if len(m.Facts) > 0 {
 		size += tagSize + protowire.SizeBytes(len(m.Facts))
 	}
@@ -97,7 +100,9 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	if len(m.Facts) > 0 {
 		b = protowire.AppendBytes(append(b, publishFacts<<3|bytesType), m.Facts)
 	}
-	return appendNumber(appendNumber(b, publishSettings, m.Settings), publishReserved, reserved)
+	b = appendNumber(b, publishSettings, m.Settings)
+	b = appendNumber(b, publishReserved, reserved)
+	return appendNumber(b, publishOvertakes, overtakes)
 }
 
 func numberOf(flag bool) uint64 {
@@ -136,6 +141,7 @@ type PublishView struct {
 	Service, Reserved     bool
 	Facts                 []byte
 	Settings              uint64
+	Overtakes             bool
 }
 
 // Decode reads an encoded Publish, without the Command around it, and allocates nothing. It returns false if a field is
@@ -183,6 +189,8 @@ func (p *PublishView) Decode(b []byte) bool {
 			p.Settings = v
 		case publishReserved<<3 | varintType:
 			p.Reserved = v != 0
+		case publishOvertakes<<3 | varintType:
+			p.Overtakes = v != 0
 		default:
 			return false
 		}

@@ -28,6 +28,7 @@ type pool struct {
 
 	targets []uint64 // incarnations of the members below their share
 	lack    []uint64 // sessions that the targets up to this index lack together
+	spare   []uint64 // incarnations of the members that are neither busy nor full
 }
 
 type member struct {
@@ -94,6 +95,12 @@ func (p *pool) divide() {
 		p.id += m.GetIncarnation()
 		p.moving = p.moving || m.GetLoad().GetState() == rpc.EdgeLoad_MOVING
 		p.left += m.GetLoad().GetLeft()
+		if m.GetLoad().GetBusy() {
+			continue
+		}
+		if limit := m.GetLoad().GetCapacity(); limit == 0 || m.GetSessions() < limit {
+			p.spare = append(p.spare, m.GetIncarnation())
+		}
 		if wanted := min(m.fair, cmp.Or(m.GetLoad().GetCapacity(), m.fair)); m.GetSessions() < wanted {
 			lack += uint64(wanted - m.GetSessions())
 			p.targets, p.lack = append(p.targets, m.GetIncarnation()), append(p.lack, lack)
@@ -114,6 +121,11 @@ func (t *Table) Of(incarnation uint64, random *rand.Rand) *rpc.Share {
 		for range maxTargets {
 			i, _ := slices.BinarySearch(p.lack, 1+random.Uint64N(p.lack[len(p.lack)-1]))
 			s.Targets = append(s.Targets, p.targets[i])
+		}
+	}
+	if m.GetLoad().GetBusy() && !p.hold && len(p.spare) > 0 {
+		for range maxTargets {
+			s.Spare = append(s.Spare, p.spare[random.IntN(len(p.spare))])
 		}
 	}
 	return s

@@ -58,3 +58,15 @@ func TestAShareIsSmallInALargeRegion(t *testing.T) {
 		t.Errorf("%d bytes: %v", proto.Size(got), got)
 	}
 }
+
+func TestNoClientIsSentToABusyEdge(t *testing.T) {
+	state := &rpc.ControlState{Edges: []*rpc.Edge{edge(1, 900), edge(2, 0), edge(3, 1000), edge(4, 900)}}
+	state.Edges[0].Load.Busy, state.Edges[1].Load.Busy = true, true
+	if got := ofFirst(state); !slices.Equal(slices.Compact(got.GetSpare()), []uint64{4}) || len(got.GetTargets()) > 0 {
+		t.Errorf("got %v, want only the spare edge 4", got)
+	}
+	state.Edges[3].Load.Busy = true
+	if got := ofFirst(state); len(got.GetSpare()) > 0 {
+		t.Errorf("all edges are busy or full, but got %v", got)
+	}
+}
