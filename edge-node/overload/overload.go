@@ -6,6 +6,7 @@ package overload
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -33,19 +34,25 @@ type Reason uint8
 
 // The reasons.
 const (
-	CPU    Reason = iota // it has waited too long for its turn
-	Memory               // the process is near its memory budget
-	Queue                // a queue is full, or its room has used its share of one
-	Stale                // something newer has replaced it
+	CPU        Reason = iota // it has waited too long for its turn
+	Memory                   // the process is near its memory budget
+	Queue                    // a queue is full, or its room has used its share of one
+	Stale                    // something newer has replaced it
+	Redirected               // a new client was sent to another edge
 	numReasons
 )
 
-func (r Reason) String() string { return [numReasons]string{"cpu", "memory", "queue", "stale"}[r] }
+func (r Reason) String() string {
+	return [numReasons]string{"cpu", "memory", "queue", "stale", "redirected"}[r]
+}
 
 // A Manager admits the work of one edge. Any goroutine may use it. A nil Manager admits everything.
 type Manager struct {
 	cpu  *scheduler
 	shed [numClasses][numReasons]prometheus.Counter
+
+	busy         atomic.Bool
+	rejectedChat atomic.Bool // for lack of CPU time, since Watch last looked
 }
 
 // New starts a Manager. Close stops it.
@@ -72,10 +79,40 @@ func (m *Manager) Close() {
 // Admit waits until it is the turn of work that needs about cost of CPU time, or until ctx ends.
 // There is nothing to release, so the work may block afterwards. The caller must hold no lock.
 func (m *Manager) Admit(ctx context.Context, class Class, cost time.Duration) error {
-	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), heavyQueue(class), cost) {
+	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), requestQueue(class), cost) {
 		return nil
 	}
 	return ctx.Err()
+}
+
+// maxRequestWait bounds how long a request waits for its turn. Callers time out after five seconds or more.
+const maxRequestWait = 3 * time.Second
+
+// AdmitRequest is Admit for work that its caller can retry. If it returns false, it has counted the work as shed.
+func (m *Manager) AdmitRequest(ctx context.Context, class Class, cost time.Duration) bool {
+	if m == nil || m.cpu.take(cost) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxRequestWait)
+	defer cancel()
+	admitted := m.cpu.wait(ctx.Done(), requestQueue(class), cost)
+	if !admitted {
+		m.Shed(class, CPU, 1)
+	}
+	return admitted
+}
+
+// Reserve adds an item to a queue, if its source's share and the memory budget allow it. Otherwise it counts it as shed.
+func (m *Manager) Reserve(queue *Shares, from Source, size int) bool {
+	switch pressure := m.MemoryPressure(); {
+	case pressure == High && from.Class == Bulk, pressure == Critical && from.Class > Site:
+		m.Shed(from.Class, Memory, 1)
+	case queue.TryAdd(from, size):
+		return true
+	default:
+		m.Shed(from.Class, Queue, 1)
+	}
+	return false
 }
 
 // Yield waits for the next round. A worker that takes no turns calls it every few milliseconds,
@@ -91,12 +128,16 @@ func (m *Manager) Delay(class Class) time.Duration {
 	if m == nil {
 		return 0
 	}
-	return max(m.cpu.delay(lightQueue(class)), m.cpu.delay(heavyQueue(class)))
+	return max(m.cpu.delay(lightQueue(class)), m.cpu.delay(requestQueue(class)), m.cpu.delay(heavyQueue(class)))
 }
 
 // Shed counts n pieces of work that were rejected or skipped.
 func (m *Manager) Shed(class Class, reason Reason, n int) {
-	if m != nil {
-		m.shed[class][reason].Add(float64(n))
+	if m == nil {
+		return
+	}
+	m.shed[class][reason].Add(float64(n))
+	if reason == CPU && class <= Chat {
+		m.rejectedChat.Store(true)
 	}
 }

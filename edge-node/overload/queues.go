@@ -16,18 +16,22 @@ const (
 	maxWeight = 256 * lightFactor
 )
 
-// A queueID names a queue. Each class has two, so that a connection that sends little does not wait
-// behind those that flood.
+// A queueID names a queue. Each class has three, so that neither a connection that sends little nor a
+// single request waits behind the connections that flood.
 type queueID uint8
 
-func lightQueue(c Class) queueID { return queueID(2 * c) }
-func heavyQueue(c Class) queueID { return queueID(2*c + 1) }
+const queuesPerClass = 3
+
+func lightQueue(c Class) queueID   { return queueID(queuesPerClass * c) }
+func requestQueue(c Class) queueID { return lightQueue(c) + 1 }
+func heavyQueue(c Class) queueID   { return lightQueue(c) + 2 }
 
 func (id queueID) weight() int64 {
-	if id%2 == 0 {
-		return lightFactor * weights[id/2]
+	class := Class(id / queuesPerClass)
+	if id == lightQueue(class) {
+		return lightFactor * weights[class]
 	}
-	return weights[id/2]
+	return weights[class]
 }
 
 // A waiter is work that waits for its turn.
@@ -40,7 +44,7 @@ type waiter struct {
 }
 
 // queues choose the next waiter by start-time fair queueing (Goyal, Vin and Cheng, 1996).
-type queues [2 * numClasses]struct {
+type queues [queuesPerClass * numClasses]struct {
 	waiters list.List
 	debt    int64 // weighted cost by which the queue is ahead of its share; >= 0
 }

@@ -1,0 +1,65 @@
+package overload
+
+import (
+	"context"
+	"log/slog"
+	"time"
+)
+
+const (
+	sampleEvery = 250 * time.Millisecond
+	// An edge is behind if chat waits longer than maxQueueDelay for the CPU, or maxDeliveryDelay for its viewers.
+	maxQueueDelay    = 100 * time.Millisecond
+	maxDeliveryDelay = time.Second
+	// A sample that is behind adds behindScore, and any other takes 1 away. So an edge is busy after 2 s
+	// behind, and normal after 4 s without.
+	behindScore = 2
+	busyScore   = 16
+)
+
+// A detector tells lasting overload from a burst.
+type detector struct {
+	score int // 0 <= score <= busyScore
+	busy  bool
+}
+
+// sample reports whether busy has changed.
+func (d *detector) sample(behind bool) (changed bool) {
+	if behind {
+		d.score = min(d.score+behindScore, busyScore)
+	} else {
+		d.score = max(d.score-1, 0)
+	}
+	was := d.busy
+	d.busy = d.score == busyScore || was && d.score > 0
+	return d.busy != was
+}
+
+// Busy reports whether the edge has been overloaded for some seconds, so that new clients are better off elsewhere.
+func (m *Manager) Busy() bool { return m != nil && m.busy.Load() }
+
+// Watch updates Busy until ctx ends. deliveryDelay returns how far delivery to viewers is behind.
+func (m *Manager) Watch(ctx context.Context, deliveryDelay func() time.Duration, log *slog.Logger) {
+	tick := time.NewTicker(sampleEvery)
+	defer tick.Stop()
+	var d detector
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		queue, delivery, memory := max(m.Delay(Site), m.Delay(Chat)), deliveryDelay(), m.MemoryPressure() >= High
+		rejected := m.rejectedChat.Swap(false)
+		if !d.sample(queue > maxQueueDelay || delivery > maxDeliveryDelay || memory || rejected) {
+			continue
+		}
+		m.busy.Store(d.busy)
+		if d.busy {
+			log.Warn("this edge is overloaded; add edges, or give it more CPU or memory", "queue_delay", queue.Round(time.Millisecond),
+				"delivery_delay", delivery.Round(time.Millisecond), "short_of_memory", memory)
+		} else {
+			log.Info("this edge is no longer overloaded")
+		}
+	}
+}

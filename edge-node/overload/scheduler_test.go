@@ -1,0 +1,121 @@
+package overload
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestQueuesShareByWeight(t *testing.T) {
+	var q queues
+	for class := range numClasses {
+		for range 3000 {
+			q.push(&waiter{queue: heavyQueue(class), cost: time.Millisecond})
+		}
+	}
+	var got [numClasses]int
+	for range 3410 {
+		got[q.pop().queue/queuesPerClass]++
+	}
+	if want := [...]int{2560, 640, 160, 40, 10}; got != want {
+		t.Errorf("turns by class: %v, want %v", got, want)
+	}
+}
+
+func TestQuietFlowOvertakesFloods(t *testing.T) {
+	const cost = 8 * time.Microsecond
+	var flood, quiet Flow
+	var q queues
+	turns := 0
+	for i := range int64(10_000) {
+		if turn, queue := flood.charge(Chat, cost, i*int64(cost)); turn > 0 && i > 200 {
+			turns++
+			q.push(&waiter{queue: queue, cost: turn})
+		}
+	}
+	if turns > 80 {
+		t.Errorf("a flood needed %d turns for 80 ms of work", turns)
+	}
+	for i := range int64(50) {
+		q.pop()
+		turn, queue := quiet.charge(Chat, cost, i*int64(50*time.Millisecond))
+		w := &waiter{queue: queue, cost: turn}
+		q.push(w)
+		if q.pop() != w {
+			t.Fatalf("frame %d of a quiet connection waits behind a flood", i)
+		}
+	}
+}
+
+func runScheduler(t *testing.T) *scheduler {
+	t.Helper()
+	s, err := startScheduler()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.close)
+	return s
+}
+
+func TestSchedulerAdmitsOneRoundAtATime(t *testing.T) {
+	s := runScheduler(t)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	var wg sync.WaitGroup
+	var admitted atomic.Int32
+	for range 1000 {
+		wg.Go(func() { s.wait(cancelled.Done(), heavyQueue(Bulk), roundTime) })
+		wg.Go(func() {
+			if s.wait(nil, heavyQueue(Chat), roundTime) {
+				admitted.Add(1)
+			}
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if s.starting > runtime.GOMAXPROCS(0) {
+				t.Errorf("%d goroutines are runnable", s.starting)
+			}
+		})
+	}
+	wg.Wait()
+	s.close()
+	if admitted.Load() != 1000 || s.starting != 0 || s.queues.next() != nil {
+		t.Errorf("%d admitted, %d starting", admitted.Load(), s.starting)
+	}
+	if !s.wait(nil, heavyQueue(Chat), time.Hour) {
+		t.Error("a closed scheduler has rejected work")
+	}
+}
+
+func TestSharesLeaveRoomForOthers(t *testing.T) {
+	s := Shares{Limit: 1600}
+	for _, tt := range []struct {
+		from Source
+		want int
+	}{{Source{Bulk, "video"}, 400}, {Source{Chat, "final"}, 500}, {Source{Bulk, "other"}, 0}, {Source{Chat, "quiet"}, 250}, {Source{Moderation, "final"}, 225}} {
+		n := 0
+		for s.TryAdd(tt.from, 1) {
+			n++
+		}
+		if n != tt.want {
+			t.Errorf("%v got %d, want %d", tt.from, n, tt.want)
+		}
+	}
+}
+
+func TestDetectorIgnoresBursts(t *testing.T) {
+	var d detector
+	for i, step := range []struct {
+		samples      int
+		behind, busy bool
+	}{{7, true, false}, {20, false, false}, {8, true, true}, {15, false, true}, {1, false, false}} {
+		for range step.samples {
+			d.sample(step.behind)
+		}
+		if d.busy != step.busy {
+			t.Errorf("after step %d, busy is %t", i, d.busy)
+		}
+	}
+}

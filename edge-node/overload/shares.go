@@ -1,0 +1,63 @@
+package overload
+
+import "sync"
+
+// ceilings say up to how many sixteenths each class may fill a queue.
+var ceilings = [numClasses]int{Moderation: 16, Site: 15, Chat: 14, Arrival: 14, Bulk: 8}
+
+// A Source is where work comes from. Queues are shared fairly among sources.
+type Source struct {
+	Class Class
+	Room  string // empty for work that belongs to no room
+}
+
+// Shares divides a bounded queue among sources: none may hold more than is still free below the ceiling of its class
+// (Choudhury and Hahne's dynamic threshold, 1998). So one source gets half, two get a third each, and one that holds
+// nothing finds room. Any goroutine may use it.
+type Shares struct {
+	Limit int // in the caller's unit; never changed
+
+	mu    sync.Mutex // guards the fields below
+	held  map[Source]int
+	total int
+}
+
+// TryAdd counts an item, unless its source has used its share.
+func (s *Shares) TryAdd(from Source, size int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if 16*(s.total+s.held[from]) >= s.Limit*ceilings[from.Class] {
+		return false
+	}
+	s.add(from, size)
+	return true
+}
+
+// Add counts an item that cannot be rejected.
+func (s *Shares) Add(from Source, size int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.add(from, size)
+}
+
+// Remove undoes Add or TryAdd.
+func (s *Shares) Remove(from Source, size int) { s.Add(from, -size) }
+
+// Total returns the size of all items.
+func (s *Shares) Total() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.total
+}
+
+func (s *Shares) add(from Source, size int) {
+	if s.held == nil {
+		s.held = map[Source]int{}
+	}
+	s.total += size
+	if held := s.held[from] + size; held == 0 {
+		delete(s.held, from)
+	} else {
+		s.held[from] = held
+	}
+}
