@@ -12,6 +12,7 @@
 //	                   publishing, pages, moderation, settings, the review queue
 //	hub                one tail of recent messages for each room, and the fan-out to members
 //	upstream           the connection to core: ordered lanes up, feeds down, the cluster's state
+//	overload           admits work by priority when CPU time, a queue or memory is short
 //	auth               verifies tokens, and remembers which are revoked
 //	admission          asks the application who may connect and join
 //	rules              filter rules, and the client of the moderation hook
@@ -47,7 +48,7 @@
 // # Goroutines and locks
 //
 // An idle connection has no goroutine and no timer in this part of the program. A session runs on
-// the goroutine that calls it: a reader of the transport, a worker of the hub, the receiver of
+// the goroutine that calls it: a reader of the transport, a worker of the hub, the handler of
 // core's answers, or the timing wheel that serves all sessions. These calls must not block, except
 // the reader's, which delays only its own connection. Locks are taken in this order: a Sender's, a
 // session's, a member group's in the hub, a room's.

@@ -227,7 +227,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	}
 	var sessions atomic.Pointer[session.Server]
 	e.core, err = upstream.Start(upstream.Config{
-		Nodes: cfg.Core, Edge: cfg.Name, Region: cfg.Region, Endpoints: e.Endpoints(), TTL: cfg.Lease, Hold: cfg.Hold, Age: cfg.CoreAge,
+		Nodes: cfg.Core, Edge: cfg.Name, Region: cfg.Region, Endpoints: e.Endpoints(), TTL: cfg.Lease, Hold: cfg.Hold, Age: cfg.CoreAge, Overload: e.overload,
 		Credentials: secure, Dial: e.outage.Dial(opts.Dial), Lookup: lookup, Sessions: func() int { return sessions.Load().Count() },
 	}, opts.Log, opts.Registry)
 	if err != nil {
@@ -247,10 +247,10 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if e.rules, err = rules.Start(cfg.Filter, cfg.Region, e.core, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
-	if e.hook, err = rules.NewHook(cfg.Filter.Hook, opts.Log, opts.Registry); err != nil {
+	if e.hook, err = rules.NewHook(cfg.Filter.Hook, e.overload, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
-	if e.admission, err = admission.New(cfg.Admission, cfg.Region, opts.Log, opts.Registry); err != nil {
+	if e.admission, err = admission.New(cfg.Admission, cfg.Region, e.overload, opts.Log, opts.Registry); err != nil {
 		return nil, err
 	}
 	if err := e.startServices(opts); err != nil {
@@ -268,6 +268,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
 	e.following.Go(func() { e.sweep(life) })
+	e.following.Go(func() { e.overload.Watch(life, func() time.Duration { return 0 }, opts.Log) })
 	figures := e.rooms.Activity()
 	figures.Clients, figures.Delivered = e.sessions.Count, e.hub.Deliveries()
 	e.following.Go(func() { activity.Run(life, figures, e.core.ReportActivity) })
@@ -280,7 +281,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	cfg, limits := e.cfg, e.cfg.Limits.Config.WithDefaults()
 	if e.rooms, err = rooms.New(cfg.Limits.Limits, rooms.Options{
 		Core: e.core, Hub: e.hub, Rules: e.rules, Hook: e.hook, Admission: e.admission, Trace: e.trace, Region: cfg.Region, Leeway: e.verifier.Leeway(),
-		Log: opts.Log, Registry: opts.Registry,
+		Overload: e.overload, Log: opts.Log, Registry: opts.Registry,
 	}); err != nil {
 		return err
 	}
@@ -308,11 +309,11 @@ func (e *Edge) startServices(opts Options) (err error) {
 	if e.tracks, err = tracks.New(tracks.Options{
 		Rooms: e.rooms.Backend(), Verifier: verifier, Revoked: &e.revoked, AuthTimeout: limits.AuthTimeout, Transport: e.listeners.options,
 		CacheBytes: cmp.Or(cfg.Limits.TrackCache, tracks.DefaultCacheBytes), Registry: opts.Registry,
-		ReadRate: cmp.Or(cfg.Limits.ReadRate, reads.ReadRate), ReadBurst: cmp.Or(cfg.Limits.ReadBurst, reads.ReadBurst),
+		ReadRate: cmp.Or(cfg.Limits.ReadRate, reads.ReadRate), ReadBurst: cmp.Or(cfg.Limits.ReadBurst, reads.ReadBurst), Overload: e.overload,
 	}); err != nil {
 		return err
 	}
-	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.readyForRequests, opts.Registry)
+	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.readyForRequests, e.overload, opts.Registry)
 	return err
 }
 

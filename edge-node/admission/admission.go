@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/protocol"
 )
@@ -62,7 +63,7 @@ type Check struct {
 }
 
 // New creates the client; nil without an address.
-func New(cfg Config, region string, log *slog.Logger, reg prometheus.Registerer) (*Check, error) {
+func New(cfg Config, region string, m *overload.Manager, log *slog.Logger, reg prometheus.Registerer) (*Check, error) {
 	if cfg.Address == "" {
 		return nil, nil
 	}
@@ -79,7 +80,7 @@ func New(cfg Config, region string, log *slog.Logger, reg prometheus.Registerer)
 		users:     limit.NewTable(questionRate, questionBurst, maxDecisions),
 		complaint: rate.Sometimes{Interval: complainEvery},
 	}
-	c.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, c)
+	c.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, c, m)
 	if err := c.met.register(reg); err != nil {
 		return nil, errors.Join(fmt.Errorf("register metrics of the admission check: %w", err), client.Close())
 	}
@@ -150,8 +151,10 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 		Allow  *bool  `json:"allow"`
 		Reason string `json:"reason"`
 	}
-	answered := func(ok bool) {
-		switch {
+	answered := func(outcome backend.Outcome) {
+		switch ok := outcome == backend.Answered; {
+		case outcome == backend.Overloaded:
+			then(&protocol.Error{Code: protocol.Overloaded, Message: "too many clients are waiting for the admission service; try again", RetryAfter: 1000})
 		case ok && *a.Allow:
 			c.decisions.remember(about, "", time.Now().Add(admittedFor))
 			then(nil)
@@ -169,7 +172,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 			})
 		}
 	}
-	if !c.calls.Go(ctx, func(ctx context.Context) error {
+	if !c.calls.Go(ctx, overload.Source{Class: overload.Arrival, Room: about.Room}, func(ctx context.Context) error {
 		began := time.Now()
 		if err := c.client.Post(ctx, q, &a); err != nil {
 			return err
@@ -181,7 +184,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 		c.met.answers[*a.Allow].Inc()
 		return nil
 	}, answered) {
-		answered(false)
+		answered(backend.Overloaded)
 	}
 }
 

@@ -22,7 +22,7 @@ type Config struct {
 	Secret   string        `yaml:"secret" help:"file with the secret (whsec_…) that signs the requests"`
 	Connect  string        `yaml:"connect" help:"check clients when they connect: off, open (allow if the service does not respond) or closed (refuse if it does not respond)"`
 	Deadline time.Duration `yaml:"deadline" help:"timeout of a request to the admission service"`
-	InFlight int           `yaml:"in_flight" help:"concurrent requests to the admission service; further ones count as unanswered"`
+	InFlight int           `yaml:"in_flight" help:"concurrent requests to the admission service; further ones wait, or are rejected as overloaded"`
 }
 
 // Default has no admission check.

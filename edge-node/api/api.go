@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/export"
@@ -27,7 +28,6 @@ const (
 	maxBody     = 1 << 20   // bytes of a request
 	maxMessages = 1000      // per request; a message to several rooms counts once for each
 	maxRooms    = 500       // rooms whose heads are asked for at once
-	maxRequests = 1024      // at the same time; each may wait for core for seconds
 	maxHeader   = 256 << 10 // bytes, with a query of maxRooms names, each of them encoded
 )
 
@@ -44,16 +44,17 @@ type API struct {
 	verifier Verifier
 	mux      *http.ServeMux
 	document []byte
-	turns    chan struct{} // holds one element for each request being served
+	overload *overload.Manager
 	requests *prometheus.CounterVec
 
+	serving   overload.Shares // bytes of the requests being served
 	downloads export.Downloads
 }
 
 // New makes the API. ready returns why the edge should get no requests, or nil.
-func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, ready func() error, reg prometheus.Registerer) (*API, error) {
+func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, ready func() error, m *overload.Manager, reg prometheus.Registerer) (*API, error) {
 	a := &API{
-		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), turns: make(chan struct{}, maxRequests),
+		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), overload: m, serving: overload.Shares{Limit: maxRequestBytes},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_edge_api_requests_total", Help: "Server API requests, by operation and HTTP status.",
 		}, []string{"operation", "status"}),
@@ -94,11 +95,11 @@ func NewServer(a *API) *http.Server {
 
 // ServeHTTP implements http.Handler.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	rest.ServeAndDrain(w, r, a.admit)
+	rest.ServeAndDrain(w, r, a.dispatch)
 }
 
-// admit passes a request to its operation, unless there are too many.
-func (a *API) admit(w http.ResponseWriter, r *http.Request) {
+// dispatch passes a request to its operation.
+func (a *API) dispatch(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	// The mux would redirect the removal of the member ".." to the deletion of its room.
@@ -106,13 +107,7 @@ func (a *API) admit(w http.ResponseWriter, r *http.Request) {
 		refusalOf(protocol.Errorf(protocol.BadArgument, `the path has the segment ".."; percent-encode the names in it`)).write(w)
 		return
 	}
-	select {
-	case a.turns <- struct{}{}:
-		defer func() { <-a.turns }()
-		a.mux.ServeHTTP(w, r)
-	default:
-		refusalOf(&protocol.Error{Code: protocol.Overloaded, Message: "this edge is serving too many requests", RetryAfter: 1000}).write(w)
-	}
+	a.mux.ServeHTTP(w, r)
 }
 
 // serve carries out one operation.
@@ -145,6 +140,11 @@ func (a *API) call(w http.ResponseWriter, r *http.Request, to *route) (any, erro
 	if err := a.authorise(claims, r, to); err != nil {
 		return nil, err
 	}
+	done, rejection := a.awaitTurn(r, claims, to)
+	if rejection != nil {
+		return nil, rejection
+	}
+	defer done()
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	return to.Serve(context.WithValue(r.Context(), claimsKey{}, claims), r)
 }

@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
 const (
@@ -22,6 +24,12 @@ const (
 	MaxInFlight = 4096
 	// MaxAnswer limits the answers of services, in bytes on the wire.
 	MaxAnswer = 128 << 10
+	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a quarter, which is two
+	// requests of an import.
+	maxCalls = 2 * MaxInFlight
+	// A call waits for a place for the deadline and this much longer, so that it sees the breaker open if the service
+	// hangs. Bulk work waits for half of the default publish timeout.
+	extraWait, bulkWait = 500 * time.Millisecond, 5 * time.Second
 	// minWait is the shortest time after which a client should ask again.
 	minWait = 100 * time.Millisecond
 )
@@ -31,8 +39,8 @@ var ErrInvalid = errors.New("invalid answer")
 
 // An Observer is notified of the outcomes of calls. Any goroutine may call its methods.
 type Observer interface {
-	// Failed reports a request without a valid answer, by reason: timeout, error, garbage,
-	// in_flight or open. The last two were not sent, and have no error.
+	// Failed reports a request without a valid answer, by reason: timeout, error, garbage
+	// or open. The last one was not sent, and has no error.
 	Failed(reason string, err error)
 	// Paused reports that calls have stopped, because the service does not respond.
 	Paused(err error)
@@ -56,48 +64,70 @@ func (l Limits) Validate(name string) (errs []error) {
 	return errs
 }
 
+// An Outcome is how a call has ended.
+type Outcome uint8
+
+// The outcomes.
+const (
+	Answered   Outcome = iota
+	Failed             // the service gave no valid answer, so the caller's policy for that case decides
+	Overloaded         // this edge has too many calls, so the caller must reject the request temporarily
+)
+
 // Calls limits the calls to one service. Any goroutine may call its methods.
 type Calls struct {
 	// Set by NewCalls, never changed.
 	limits   Limits
 	observer Observer
+	overload *overload.Manager
 
-	places chan struct{} // holds one element for each running call
+	shares overload.Shares // of the calls that run or wait
+	places places
 	done   sync.WaitGroup
 
 	mu      sync.Mutex // guards the field below
 	breaker breaker
 }
 
-// NewCalls returns the calls to one service.
-func NewCalls(limits Limits, observer Observer) *Calls {
-	return &Calls{limits: limits, observer: observer, places: make(chan struct{}, limits.InFlight)}
+// NewCalls returns the calls to one service. m may be nil.
+func NewCalls(limits Limits, observer Observer, m *overload.Manager) *Calls {
+	return &Calls{
+		limits: limits, observer: observer, overload: m, shares: overload.Shares{Limit: maxCalls},
+		places: places{limit: limits.InFlight, waiting: map[overload.Source]*room{}},
+	}
 }
 
-// Go runs call in another goroutine, with the deadline. It returns false if the service
-// cannot be asked now; then is not called in that case. Otherwise then is called once,
-// with whether there was an answer. It is called even if ctx has ended.
-func (c *Calls) Go(ctx context.Context, call func(context.Context) error, then func(answered bool)) bool {
-	select {
-	case c.places <- struct{}{}:
-	default:
-		c.observer.Failed("in_flight", nil)
+// Go runs call in another goroutine, once it has a place, and with the deadline. It returns false
+// if too many calls wait, which counts as Overloaded. Otherwise then is called once, from that
+// goroutine, even if ctx has ended.
+func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.Context) error, then func(Outcome)) bool {
+	if !c.overload.Reserve(&c.shares, from, 1) {
 		return false
 	}
-	c.mu.Lock()
-	allowed, halfOpen := c.breaker.allow(time.Now())
-	c.mu.Unlock()
-	if !allowed {
-		<-c.places
-		c.observer.Failed("open", nil)
-		return false
-	}
+	place := c.places.request(from)
 	c.done.Go(func() {
-		answered := c.run(ctx, halfOpen, call)
-		<-c.places
-		then(answered)
+		outcome := Overloaded
+		if c.await(ctx, place) {
+			outcome = c.run(ctx, from.Class == overload.Bulk, call)
+		}
+		c.places.release(place)
+		c.shares.Remove(from, 1)
+		if outcome == Overloaded && ctx.Err() == nil {
+			c.overload.Shed(from.Class, overload.Queue, 1)
+		}
+		then(outcome)
 	})
 	return true
+}
+
+func (c *Calls) await(ctx context.Context, place *request) bool {
+	wait := c.limits.Deadline + extraWait
+	if place.from.Class == overload.Bulk {
+		wait = bulkWait
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	return place.wait(ctx)
 }
 
 // Wait waits for all calls. The caller has to end them first.
@@ -110,23 +140,46 @@ func (c *Calls) RetryAfter() time.Duration {
 	return max(c.breaker.wait(time.Now()), minWait)
 }
 
-func (c *Calls) run(ctx context.Context, halfOpen bool, call func(context.Context) error) (answered bool) {
-	limited, cancel := context.WithTimeout(ctx, c.limits.Deadline)
-	defer cancel()
+func (c *Calls) run(ctx context.Context, bulk bool, call func(context.Context) error) Outcome {
+	began := time.Now()
+	c.mu.Lock()
+	allowed, halfOpen := c.breaker.allow(began)
+	c.mu.Unlock()
+	if !allowed {
+		c.observer.Failed("open", nil)
+		return Failed
+	}
+	limited, stop := withDeadline(ctx, c.limits.Deadline, c.overload)
 	err := call(limited)
-	reason := "error"
-	switch {
-	case err == nil:
-	case errors.Is(err, ErrInvalid):
-		reason = "garbage"
-	case ctx.Err() != nil: // the client has disconnected
+	stop()
+	if err != nil && errors.Is(context.Cause(limited), errDeadline) {
+		err = errDeadline
+	}
+	if bulk {
+		c.places.adaptBulk(time.Since(began) < c.limits.Deadline/2)
+	}
+	// A call that its client has cancelled says nothing about the service. Nor does one that an import has made late.
+	if err != nil && (ctx.Err() != nil || bulk && reasonOf(err) == "timeout") {
 		c.mu.Lock()
 		c.breaker.gaveUp(halfOpen)
 		c.mu.Unlock()
-		return false
-	case status.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
-		reason = "timeout"
+		return Overloaded
 	}
+	return c.record(err, halfOpen)
+}
+
+func reasonOf(err error) string {
+	switch {
+	case errors.Is(err, ErrInvalid):
+		return "garbage"
+	case status.Code(err) == codes.DeadlineExceeded, errors.Is(err, context.DeadlineExceeded):
+		return "timeout"
+	}
+	return "error"
+}
+
+// record passes the result of a call to the breaker and the observer.
+func (c *Calls) record(err error, halfOpen bool) Outcome {
 	c.mu.Lock()
 	changed := c.breaker.done(err == nil, halfOpen, time.Now())
 	c.mu.Unlock()
@@ -137,11 +190,12 @@ func (c *Calls) run(ctx context.Context, halfOpen bool, call func(context.Contex
 		c.observer.Paused(err)
 	}
 	if err != nil {
-		c.observer.Failed(reason, err)
+		c.observer.Failed(reasonOf(err), err)
+		return Failed
 	}
-	return err == nil
+	return Answered
 }
 
 // Reasons lists the reasons that Observer.Failed is called with, so that their counters
-// can start at 0.
+// can start at 0. in_flight stays at 0; dashboards may still name it.
 func Reasons() []string { return []string{"error", "garbage", "in_flight", "open", "timeout"} }

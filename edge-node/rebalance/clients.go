@@ -30,6 +30,9 @@ type Mark struct {
 // AskedAt returns the mark of a connection that is asked to move.
 func AskedAt(now Time) Mark { return Mark{At: now, Moves: maxMoves, Asked: true} }
 
+// RedirectedAt returns the mark of a new connection that a busy edge asks to move. It is no part of a round.
+func RedirectedAt(now Time) Mark { return Mark{At: now, Moves: 1, Asked: true} }
+
 func (m Mark) holds(now Time) bool { return m.At != 0 && now <= m.At+Settled }
 
 // Following reports whether a connection that ends now does so because it was asked.

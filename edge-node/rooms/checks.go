@@ -3,6 +3,7 @@ package rooms
 import (
 	"context"
 
+	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -41,19 +42,23 @@ func (j *queuedPublish) askAdmission() (waits bool) {
 // askHook sends the message to the moderation hook, unless that cannot be asked now.
 func (j *queuedPublish) askHook() (waits bool) {
 	svc, m := j.from.svc, &j.message
+	if svc.hook == nil {
+		j.hookAnswered(rules.Answer{}, backend.Failed)
+		return false
+	}
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
-	if svc.hook != nil && svc.hook.Ask(ctx, &rpc.CheckRequest{
+	if svc.hook.Ask(ctx, j.source.Class, &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
 		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd,
-	}, func(a rules.Answer, ok bool) {
+	}, func(a rules.Answer, outcome backend.Outcome) {
 		defer cancel()
-		j.resume(func() { j.hookAnswered(a, ok) })
+		j.resume(func() { j.hookAnswered(a, outcome) })
 	}) {
 		return true
 	}
 	cancel()
-	j.hookAnswered(rules.Answer{}, false)
+	j.hookAnswered(rules.Answer{}, backend.Overloaded)
 	return false
 }
 
@@ -65,9 +70,13 @@ func (j *queuedPublish) tags() []string {
 	return nil
 }
 
-// hookAnswered applies the hook's answer; ok is false if the hook did not answer.
-func (j *queuedPublish) hookAnswered(a rules.Answer, ok bool) {
-	ok = ok && j.verdict.apply(a, int(j.policy.GetMessageBytes()))
+// hookAnswered applies the hook's answer. The policy decides only if the hook has failed, not if this edge is overloaded.
+func (j *queuedPublish) hookAnswered(a rules.Answer, outcome backend.Outcome) {
+	if outcome == backend.Overloaded && !j.verdict.Report {
+		j.err = overloaded("too many messages are waiting for the moderation hook; send the message again", 500)
+		return
+	}
+	ok := outcome == backend.Answered && j.verdict.apply(a, int(j.policy.GetMessageBytes()))
 	if !ok && j.policy.GetHook() == hookClosed && !j.verdict.Report {
 		j.err = j.from.svc.unchecked()
 	}

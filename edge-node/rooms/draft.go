@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
@@ -25,8 +26,10 @@ type draft struct {
 	newKey   bool // this edge has made the key, so the message is no retry
 	policy   *rpc.Policy
 	settings *hub.Settings
-	role     Role // of the author
-	backEnd  bool // the application's back end publishes it
+	class    overload.Class
+	waited   time.Duration // unread, because of backpressure
+	role     Role          // of the author
+	backEnd  bool          // the application's back end publishes it
 	profile  []byte
 	refusal  *protocol.Error // why the message is refused, unless it is stored already
 	trace    trace.Context   // the message's span, or else its sender's
@@ -79,6 +82,7 @@ func (s *Sender) admit(p *protocol.Publish, as author) (d draft, err *protocol.E
 	}
 	d.refusal = denied
 	m.Reserved = slices.ContainsFunc(d.policy.GetReservedKinds(), func(kind string) bool { return kind == string(p.Kind) })
+	d.class = classOf(&d, as)
 	size, limit := len(p.Text)+len(p.Data), int(d.policy.GetMessageBytes())
 	switch {
 	case denied != nil:

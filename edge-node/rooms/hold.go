@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
@@ -93,7 +94,7 @@ func (j *heldPublish) queued(r *rpc.Result) {
 
 func (j *heldPublish) tellFeed() *protocol.Error {
 	svc, room := j.from.svc, j.out.Room
-	return svc.core.Publish(upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j}, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item))
+	return svc.core.Publish(upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j, Class: overload.Chat}, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item))
 }
 
 // Answered implements upstream.Owner: the moderation feed has stored the message, or refused it.

@@ -10,7 +10,7 @@ import (
 type Limits struct {
 	ReadRate  int `yaml:"read_rate" help:"history and member pages per second, per user"`
 	ReadBurst int `yaml:"read_burst" help:"burst size for read_rate"`
-	Reads     int `yaml:"reads" help:"history and member pages that this edge reads concurrently"`
+	Reads     int `yaml:"reads" help:"history and member pages that this edge reads concurrently; one room gets less than half of them"`
 
 	ServiceRate  int `yaml:"service_rate" help:"messages and other server API calls per second, per back end (the sub of its token)"`
 	ServiceBurst int `yaml:"service_burst" help:"burst size for service_rate"`
@@ -31,7 +31,7 @@ func DefaultLimits() Limits { return Limits{}.withDefaults() }
 func (l Limits) withDefaults() Limits {
 	l.ReadRate = cmp.Or(l.ReadRate, 10)
 	l.ReadBurst = cmp.Or(l.ReadBurst, 40)
-	l.Reads = cmp.Or(l.Reads, 64)
+	l.Reads = cmp.Or(l.Reads, 160)
 	l.ServiceRate = cmp.Or(l.ServiceRate, 5000)
 	l.ServiceBurst = cmp.Or(l.ServiceBurst, 10_000)
 	l.PublishTimeout = cmp.Or(l.PublishTimeout, 10*time.Second)

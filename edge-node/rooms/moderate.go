@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -126,7 +127,7 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 		done(reply, nil)
 	}
 	if c.held != nil {
-		return s.core.Publish(upstream.Publish{Room: m.GetRoom(), Deadline: deadline, Owner: &approvedPublish{answered}}, c.held)
+		return s.core.Publish(upstream.Publish{Room: m.GetRoom(), Deadline: deadline, Owner: &approvedPublish{answered}, Class: overload.Moderation}, c.held)
 	}
 	m.DeadlineMs = deadline.UnixMilli()
 	return s.core.Moderate(m, answered)

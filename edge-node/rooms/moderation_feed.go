@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
@@ -132,7 +133,7 @@ func (f *moderationFeed) report(room string, item *upstream.Message) {
 		return
 	}
 	out := upstream.Publish{
-		Room: protocol.FeedRoom(room), Deadline: time.Now().Add(f.timeout), Owner: f,
+		Room: protocol.FeedRoom(room), Deadline: time.Now().Add(f.timeout), Owner: f, Class: overload.Chat,
 	}
 	if err := f.core.Publish(out, item); err != nil {
 		f.lost(err.Code)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
@@ -66,19 +67,24 @@ type Sender struct {
 	// The room of the last message, because publishers rarely change rooms. Owned by Publish.
 	room    string // a valid name, or empty
 	rateKey string
+	class   overload.Class
 
 	// mu is held from the check of a message's order until the message is in its lane, or in the
 	// room's check queue. Upstream continues with a room's later publishes only after Answered has
 	// returned for a refused one, so no publish can overtake that one.
-	mu      sync.Mutex
-	queued  []*checkQueue // of those rooms in which messages wait
-	waiting int           // bytes in queued
+	mu       sync.Mutex
+	queued   []*checkQueue // of those rooms in which messages wait
+	waiting  int           // bytes in queued
+	ordinary int           // publishes in lanes that do not overtake; no later one may pass them
 }
 
 // NewSender returns the Sender for a connection.
 func (s *Service) NewSender(p Publisher) *Sender {
-	return &Sender{svc: s, to: p, caller: p, maxWaiting: maxWaiting}
+	return &Sender{svc: s, to: p, caller: p, maxWaiting: maxWaiting, class: overload.Chat}
 }
+
+// Class returns that of the last message, as a guess for the next one.
+func (s *Sender) Class() overload.Class { return s.class }
 
 // Room checks the name of a room and returns it as a string. It does not allocate if the last
 // message went to the same room.
@@ -94,8 +100,8 @@ func (s *Sender) Room(name []byte) (string, *protocol.Error) {
 }
 
 // Publish checks a message and sends it on its way. If it returns nil, the publisher's Settled
-// gets the outcome. p is not used after the call.
-func (s *Sender) Publish(p *protocol.Publish) *protocol.Error {
+// gets the outcome. p is not used after the call. Its timeout includes the time that it has waited unread.
+func (s *Sender) Publish(p *protocol.Publish, waited time.Duration) *protocol.Error {
 	now := time.Now()
 	d, err := s.admit(p, author{})
 	if err == nil {
@@ -104,6 +110,7 @@ func (s *Sender) Publish(p *protocol.Publish) *protocol.Error {
 	if err != nil {
 		return err
 	}
+	s.class, d.waited = d.class, waited
 	return s.send(p, &d, now)
 }
 
@@ -125,7 +132,10 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 		v = svc.judge(d, tooSoon != nil, now)
 	}
 	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
-	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Doomed: tooSoon != nil}
+	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
+	if tooSoon != nil {
+		out.Class = overload.Bulk
+	}
 	if p.Order != 0 || s.request {
 		out.Line = s
 	}
@@ -157,7 +167,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 		m.Origin, m.Name, out.Sent = bodyHash(m), v.name, string(m.Text)
 	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {
-		return s.svc.core.Publish(*out, m)
+		return s.push(out, m)
 	}
 	item := s.svc.moderationFeed.item(out.Room, m, v, 0) // made before the text is masked
 	switch v.Action {
@@ -175,7 +185,17 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 	if item != nil {
 		out.Owner = &reportedPublish{Sender: s, room: out.Room, item: item}
 	}
-	return s.svc.core.Publish(*out, m)
+	return s.push(out, m)
+}
+
+// push queues a message for its shard. Caller holds mu.
+func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Error {
+	out.Overtakes = s.ordinary == 0 && out.Class != overload.Bulk && rpc.HasPriority(rpc.Rank(m.Rank), m.Reserved) && s.svc.reached(rpc.LevelOverload)
+	err := s.svc.core.Publish(*out, m)
+	if err == nil && !out.Overtakes {
+		s.ordinary++
+	}
+	return err
 }
 
 // Answered implements upstream.Owner: core has answered.
@@ -185,6 +205,9 @@ func (s *Sender) Answered(p *upstream.Publish, r *rpc.Result) {
 	s.svc.settings.learn(p.Room, r.GetSettings())
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !p.Overtakes {
+		s.ordinary--
+	}
 	switch code := protocol.Code(r.GetCode()); {
 	case r.GetSanction() != nil:
 		s.refuseLocked(p, hub.Refusal(p.Room, r.GetSanction()))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
@@ -21,9 +22,6 @@ const (
 	maxWaitingPosts = 4 << 20
 	// maxWaitingEdge bounds the waiting bytes of all publishers.
 	maxWaitingEdge = 64 << 20
-	// maxWaitingRefused is the part of it that refused messages may use, so that a wave of spam
-	// leaves room for the others.
-	maxWaitingRefused = maxWaitingEdge / 2
 	// queuedOverhead is the memory that a waiting message needs besides its bytes.
 	queuedOverhead = 512
 )
@@ -46,6 +44,7 @@ type queuedPublish struct {
 	role    string // of the author
 	backEnd bool
 	profile []byte
+	source  overload.Source
 	size    int
 	newKey  bool
 	trace   trace.Context // for the external checks
@@ -81,35 +80,45 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 		return s.sendToCore(out, &d.message, v)
 	}
 	j := s.newQueued(out, d, v)
-	limit := int64(maxWaitingEdge)
-	if !j.passes() || out.Doomed {
-		limit = maxWaitingRefused
-	}
-	if s.waiting+j.size > s.maxWaiting || s.svc.waitingBytes.Load()+int64(j.size) > limit {
-		return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are being checked; wait for their answers", RetryAfter: 200}
+	if err := j.reserve(); err != nil {
+		return err
 	}
 	if !needsAdmission {
 		j.next = stepHook
 	}
 	switch j.ready = j.proceed(); {
 	case j.ready && j.err != nil:
+		j.forget()
 		return j.err
 	case j.ready && l == nil:
+		defer j.forget()
 		return s.sendToCore(&j.out, &j.message, &j.verdict)
 	case l == nil:
 		l = &checkQueue{room: out.Room}
 		s.queued = append(s.queued, l)
 	}
 	j.queue, l.publishes = l, append(l.publishes, j)
+	return nil
+}
+
+// reserve counts a publish as waiting, if there is room for it. Caller holds the sender's mu.
+func (j *queuedPublish) reserve() *protocol.Error {
+	s := j.from
+	if s.waiting+j.size > s.maxWaiting || !s.svc.overload.Reserve(&s.svc.waitingBytes, j.source, j.size) {
+		return overloaded("too many messages are being checked; wait for their answers", 200)
+	}
 	s.waiting += j.size
 	s.svc.waitingPublishes.Add(1)
-	s.svc.waitingBytes.Add(int64(j.size))
 	return nil
 }
 
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
 	j := &queuedPublish{from: s, policy: d.policy, newKey: d.newKey, trace: d.trace, out: *out, message: d.message, verdict: *v, err: d.refusal}
 	j.role, j.backEnd, j.profile = d.role.Name, d.backEnd, d.profile
+	j.source = overload.Source{Class: out.Class, Room: out.Room}
+	if !j.passes() { // a wave of spam must leave room for the others
+		j.source.Class = overload.Bulk
+	}
 	m := &j.message
 	m.Key, m.Kind, m.Text, m.Data = slices.Clone(m.Key), slices.Clone(m.Kind), slices.Clone(m.Text), slices.Clone(m.Data)
 	j.size = queuedOverhead + len(m.Key) + len(m.Kind) + len(m.Text) + len(m.Data) + len(m.Facts) + len(m.Danmaku)
@@ -128,7 +137,7 @@ func (j *queuedPublish) proceed() (decided bool) {
 		case stepHook:
 			waits = j.passes() && hasHook(j.policy) && j.askHook()
 		case stepLookUp:
-			waits = !j.passes() && j.lookUp()
+			waits = !j.passes() && (j.err == nil || j.err.Code != protocol.Overloaded) && j.lookUp()
 		case stepFeed:
 			waits = j.err == nil && j.stop()
 		case stepNone:
@@ -224,5 +233,5 @@ func (j *queuedPublish) forget() {
 	}
 	j.from.waiting -= j.size
 	j.from.svc.waitingPublishes.Add(-1)
-	j.from.svc.waitingBytes.Add(int64(-j.size))
+	j.from.svc.waitingBytes.Remove(j.source, j.size)
 }

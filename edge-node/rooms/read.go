@@ -3,8 +3,10 @@ package rooms
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -56,7 +58,8 @@ func (s *Service) Members(c Caller, m *wire.Members) (Read[*wire.MembersPage], *
 }
 
 // limited counts a read against the caller's rate limit. The result waits for the admission check,
-// also that of a room unless room is empty, and then holds one of the edge's Limits.Reads slots.
+// also that of a room unless room is empty, and then holds one of the edge's Limits.Reads slots. Only
+// the calls of moderators and back ends have no room, and some slots are reserved for them.
 func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *protocol.Error) {
 	if err := s.rates.allowCall(c); err != nil {
 		return nil, err
@@ -65,12 +68,14 @@ func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *
 		if err := s.awaitAdmission(ctx, c, room); err != nil {
 			return none, err
 		}
-		select {
-		case s.reading <- struct{}{}:
-		default:
-			return none, &protocol.Error{Code: protocol.Overloaded, Message: "too many pages are being read; try again", RetryAfter: 500}
+		from := overload.Source{Class: overload.Chat, Room: room}
+		if room == "" {
+			from.Class = overload.Moderation
 		}
-		defer func() { <-s.reading }()
+		if !s.overload.Reserve(&s.reading, from, 1) {
+			return none, tooManyPages()
+		}
+		defer s.reading.Remove(from, 1)
 		if moderated := ModeratedRoom(c, room); moderated != "" {
 			if err := s.askBan(ctx, c.Claims(), moderated); err != nil {
 				return none, err
@@ -78,6 +83,13 @@ func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *
 		}
 		return read(ctx)
 	}, nil
+}
+
+// pageCost estimates the CPU time of a page.
+const pageCost = 300 * time.Microsecond
+
+func tooManyPages() *protocol.Error {
+	return overloaded("too many pages are being read; try again", 500)
 }
 
 // historyRequest checks a request for a page of history.
@@ -122,6 +134,9 @@ const pageBytes = 128 << 10
 // readHistory reads a page, without the messages that the user may not see. The rights are
 // checked again after the read, because they may have changed meanwhile.
 func (s *Service) readHistory(ctx context.Context, c Caller, req *rpc.HistoryRequest) (Page, *protocol.Error) {
+	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
+		return Page{}, tooManyPages()
+	}
 	page, err := s.core.ReadHistory(ctx, req)
 	if err != nil {
 		return Page{}, AsError(err)
@@ -151,6 +166,9 @@ func (s *Service) readHistory(ctx context.Context, c Caller, req *rpc.HistoryReq
 
 // readMembers reads a page. The rights are checked again, as in readHistory.
 func (s *Service) readMembers(ctx context.Context, c Caller, req *rpc.MembersRequest) (*wire.MembersPage, *protocol.Error) {
+	if !s.overload.AdmitRequest(ctx, overload.Bulk, pageCost) {
+		return nil, tooManyPages()
+	}
 	page, err := s.core.ListMembers(ctx, req)
 	if err != nil {
 		return nil, AsError(err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -20,7 +21,7 @@ func (j *queuedPublish) lookUp() (waits bool) {
 	if j.newKey && j.message.Settings == 0 || svc.core.State() != nil && !svc.reached(rpc.LevelLookUp) {
 		return false
 	}
-	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Doomed: true}
+	out := upstream.Publish{Room: j.out.Room, Deadline: j.out.Deadline, Taken: j.out.Taken, Owner: keyLookUp{j}, Class: overload.Bulk}
 	if err := svc.core.Publish(out, lookUpOf(&j.message)); err != nil {
 		j.err = err
 		return false

@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/hub"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
@@ -34,6 +35,7 @@ type Options struct {
 	Hook      *rules.Hook      // nil: there is no moderation hook
 	Admission *admission.Check // nil: there is no admission check
 	Trace     *trace.Tracer    // nil: no tracing
+	Overload  *overload.Manager
 	Region    string
 	// Leeway is how far the clocks of token issuers may differ from this cluster's.
 	Leeway   time.Duration
@@ -50,6 +52,7 @@ type Service struct {
 	rules     *rules.Enforcer
 	hook      *rules.Hook
 	admission *admission.Check
+	overload  *overload.Manager
 	region    string
 	leeway    time.Duration
 	log       *slog.Logger
@@ -60,11 +63,11 @@ type Service struct {
 	rates          *rates
 	tracer         *tracer
 	moderationFeed *moderationFeed
-	reading        chan struct{} // has one element for each page being read
-	searching      chan struct{} // has one element for each masked text being read
+	reading        overload.Shares // the calls that wait for core
+	searching      chan struct{}   // has one element for each masked text being read
 
 	waitingPublishes atomic.Int64 // publishes in all check queues, and one for each running release
-	waitingBytes     atomic.Int64
+	waitingBytes     overload.Shares
 
 	ctx    context.Context //nolint:containedctx // the service's lifetime, for calls that outlive their caller
 	cancel context.CancelFunc
@@ -78,7 +81,8 @@ func New(limits Limits, o Options) (*Service, error) {
 	limits = limits.withDefaults()
 	s := &Service{
 		limits: limits, core: o.Core, hub: o.Hub, rules: o.Rules, hook: o.Hook, admission: o.Admission, region: o.Region, leeway: o.Leeway, log: o.Log,
-		policies: &policies{core: o.Core, hub: o.Hub}, rates: newRates(limits), reading: make(chan struct{}, limits.Reads),
+		policies: &policies{core: o.Core, hub: o.Hub}, rates: newRates(limits),
+		overload: o.Overload, reading: overload.Shares{Limit: limits.Reads}, waitingBytes: overload.Shares{Limit: maxWaitingEdge},
 		searching: make(chan struct{}, maxSearches), settings: &roomSettings{hub: o.Hub},
 	}
 	var err error

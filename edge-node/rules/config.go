@@ -32,7 +32,7 @@ type HookConfig struct {
 	Secret   string        `yaml:"secret" help:"file with the secret (whsec_…) that signs requests to a URL"`
 	TLS      string        `yaml:"tls" help:"directory with ca.crt, tls.crt and tls.key for the connection to a barrage.hook.v1 service; the service needs a certificate of role hook; empty: plaintext, only allowed on loopback"`
 	Deadline time.Duration `yaml:"deadline" help:"timeout of a request to the moderation hook"`
-	InFlight int           `yaml:"in_flight" help:"concurrent requests to the moderation hook; further ones count as unanswered"`
+	InFlight int           `yaml:"in_flight" help:"concurrent requests to the moderation hook; further ones wait, or are rejected as overloaded"`
 }
 
 // Default has no keys and no moderation hook.

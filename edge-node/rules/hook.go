@@ -12,6 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -61,7 +62,7 @@ type hookMetrics struct {
 }
 
 // NewHook creates the client; nil without an address. It connects for the first message.
-func NewHook(cfg HookConfig, log *slog.Logger, reg prometheus.Registerer) (*Hook, error) {
+func NewHook(cfg HookConfig, m *overload.Manager, log *slog.Logger, reg prometheus.Registerer) (*Hook, error) {
 	if cfg.Address == "" {
 		return nil, nil
 	}
@@ -70,7 +71,7 @@ func NewHook(cfg HookConfig, log *slog.Logger, reg prometheus.Registerer) (*Hook
 		return nil, err
 	}
 	h := &Hook{cfg: cfg, service: service, log: log.With("address", name), complaint: rate.Sometimes{Interval: complainEvery}}
-	h.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, h)
+	h.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, h, m)
 	if err := h.measure(reg); err != nil {
 		return nil, errors.Join(fmt.Errorf("register metrics of the hook: %w", err), service.Close())
 	}
@@ -122,13 +123,11 @@ func (h *Hook) Close() error {
 	return err
 }
 
-// Ask sends a message to the hook. It returns false if the hook cannot be asked now; then
-// is not called in that case. Otherwise then is called once, from another goroutine, with
-// the answer, or with ok false if there was none. It is called even if ctx has ended.
-func (h *Hook) Ask(ctx context.Context, req *rpc.CheckRequest, then func(a Answer, ok bool)) bool {
+// Ask sends a message to the hook. It returns and calls then as [backend.Calls.Go] does.
+func (h *Hook) Ask(ctx context.Context, class overload.Class, req *rpc.CheckRequest, then func(Answer, backend.Outcome)) bool {
 	req.DeadlineMs = uint32(h.cfg.Deadline.Milliseconds())
 	var a Answer
-	return h.calls.Go(ctx, func(ctx context.Context) error {
+	return h.calls.Go(ctx, overload.Source{Class: class, Room: req.GetRoom()}, func(ctx context.Context) error {
 		began := time.Now()
 		res, err := h.service.check(ctx, req)
 		if err == nil {
@@ -139,7 +138,7 @@ func (h *Hook) Ask(ctx context.Context, req *rpc.CheckRequest, then func(a Answe
 			h.met.answers[a.Action].Inc()
 		}
 		return err
-	}, func(answered bool) { then(a, answered) })
+	}, func(o backend.Outcome) { then(a, o) })
 }
 
 // Wait returns how long a client should wait before it sends a message again that was

@@ -17,6 +17,7 @@ import (
 	official "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -86,7 +87,7 @@ func TestTheBodyOfACheck(t *testing.T) {
 		{&rpc.CheckRequest{}, `{"room":"","user":"","name":"","role":"","tags":[],"back_end":false,"key":"","kind":"","text":"","data":"","verdict":"","region":"","deadline_ms":5000}`},
 	} {
 		answered := make(chan bool, 1)
-		if !h.Ask(t.Context(), c.req, func(_ Answer, ok bool) { answered <- ok }) {
+		if !h.Ask(t.Context(), overload.Chat, c.req, func(_ Answer, o backend.Outcome) { answered <- o == backend.Answered }) {
 			t.Fatal("the check was not asked")
 		}
 		if got, want := <-bodies, "POST /check?shop=1 application/json "+c.want; got != want {

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/testutil"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -99,7 +101,7 @@ func newHook(t *testing.T, address string, change ...func(*HookConfig)) *Hook {
 	for _, f := range change {
 		f(&cfg)
 	}
-	h, err := NewHook(cfg, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
+	h, err := NewHook(cfg, nil, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +117,11 @@ type told struct {
 func ask(t *testing.T, h *Hook, text string) told {
 	t.Helper()
 	answers := make(chan told, 1)
-	if !h.Ask(t.Context(), &rpc.CheckRequest{Text: text}, func(a Answer, ok bool) { answers <- told{a, ok, true} }) {
+	paused := func() float64 { return testutil.ToFloat64(h.met.failures.WithLabelValues("open")) }
+	before := paused()
+	if !h.Ask(t.Context(), overload.Chat, &rpc.CheckRequest{Text: text}, func(a Answer, o backend.Outcome) {
+		answers <- told{a, o == backend.Answered, paused() == before}
+	}) {
 		return told{}
 	}
 	select {
@@ -190,38 +196,6 @@ func aSlowHookIsNotWaitedForBeyondItsDeadline(t *testing.T, k kind) {
 	}
 	if h.Wait() < minWait || h.Wait() > maxBreak {
 		t.Errorf("clients have to wait %v", h.Wait())
-	}
-}
-
-func TestCallsInFlightAreBounded(t *testing.T) { forEachKind(t, callsInFlightAreBounded) }
-
-func callsInFlightAreBounded(t *testing.T, k kind) {
-	let := make(chan struct{})
-	address := k.start(t, func(ctx context.Context, _ *rpc.CheckRequest) (*rpc.CheckResponse, error) {
-		select {
-		case <-let:
-		case <-ctx.Done():
-		}
-		return &rpc.CheckResponse{Verdict: "pass"}, nil
-	})
-	h := newHook(t, address, func(c *HookConfig) { c.InFlight = 3 })
-	answers := make(chan bool, 3)
-	for range 3 {
-		if !h.Ask(t.Context(), &rpc.CheckRequest{}, func(_ Answer, ok bool) { answers <- ok }) {
-			t.Fatal("a call below the limit was refused")
-		}
-	}
-	if h.Ask(t.Context(), &rpc.CheckRequest{}, func(Answer, bool) { t.Error("a refused call was answered") }) {
-		t.Fatal("a call above in_flight was made")
-	}
-	close(let)
-	for range 3 {
-		if !<-answers {
-			t.Error("no answer")
-		}
-	}
-	if a := ask(t, h, ""); !a.ok {
-		t.Error("no call is possible after the others have ended")
 	}
 }
 

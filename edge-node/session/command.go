@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -34,7 +35,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 		s.publish(&protocol.Publish{
 			ID: id, Room: []byte(p.GetRoom()), Key: []byte(p.GetKey()), Kind: []byte(p.GetKind()), Text: []byte(p.GetText()), Data: p.GetData(),
 			Order: p.GetOrder(), TimeoutMS: p.GetTimeoutMs(), Traceparent: []byte(p.GetTraceparent()), Danmaku: p.GetDanmaku(),
-		})
+		}, steady.Nano(s.srv.now()))
 	case *wire.ClientFrame_History, *wire.ClientFrame_Members, *wire.ClientFrame_Review, *wire.ClientFrame_Sanctions:
 		s.queuePage(f)
 	case *wire.ClientFrame_Moderate:

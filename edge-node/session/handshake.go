@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/rebalance"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -65,6 +66,12 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	if _, guests := s.srv.Verifier.(Host); guests {
 		next.user = claims.User
 	}
+	beat, spare := s.beginHeartbeat(c, claims.User, last.session), s.spareEdge(mark)
+	if spare != nil {
+		mark = rebalance.RedirectedAt(s.srv.seconds())
+		next.moves, next.moved = mark.Moves, s.srv.Core.ControlTime()/1000
+		defer s.redirect(spare)
+	}
 	cfg := &s.srv.cfg
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
 		Session: name, User: claims.User, Name: claims.Name, Region: s.srv.Region, Edge: s.srv.Edge,
@@ -73,7 +80,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 			Outstanding: uint32(cfg.Outstanding), History: protocol.MaxHistory, KeyWindowMs: uint32(protocol.KeyWindow.Milliseconds()),
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
-		Heartbeat: s.beginHeartbeat(c, claims.User, last.session),
+		Heartbeat: beat,
 		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.OtherEndpoints(s.udp), Resume: next.String(), TimeMs: time.Now().UnixMilli(),
 	}}})
 	s.mu.Lock()

@@ -2,6 +2,7 @@ package session
 
 import (
 	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -13,7 +14,9 @@ type publisher struct {
 	sender *rooms.Sender // its lock is taken before Session.mu
 	orders []order       // rooms in which the client uses order numbers; guarded by Session.mu
 
-	lastCall chan struct{} // closed when the newest of callInOrder has ended; owned by OnFrame
+	lastCall   chan struct{} // closed when the newest of callInOrder has ended; owned by OnFrame
+	backlog    backlog       // owned by OnFrame
+	rejections rejections
 }
 
 // An order is the state of a client's order numbers in one room. next is the expected
@@ -28,36 +31,46 @@ type order struct {
 // publishing returns the session's publisher. Only OnFrame may call it.
 func (s *Session) publishing() *publisher {
 	if s.publisher == nil {
-		s.publisher = &publisher{Session: s}
+		s.publisher = &publisher{Session: s, backlog: backlog{drains: s.drains()}}
 		s.publisher.sender = s.srv.Rooms.NewSender(s.publisher)
 	}
 	return s.publisher
 }
 
 // publish sends a message to core. The client gets its reply when core has answered.
-func (s *Session) publish(m *protocol.Publish) {
+func (s *Session) publish(m *protocol.Publish, now int64) {
 	s.published.Store(uint32(seconds(s.beat.HeardAt())))
-	if err := s.publishing().submit(m); err != nil {
-		s.refuse(m.ID, err)
+	p := s.publishing()
+	err := p.submit(m, now)
+	if err == nil {
+		return
+	}
+	p.reject(m.ID, err, now)
+	if err == upstream.ErrLaneFull {
+		s.conn.Hold(fullLanePause)
+		p.backlog.add(fullLanePause, now)
 	}
 }
 
-func (p *publisher) submit(m *protocol.Publish) *protocol.Error {
-	if m.Order == 0 {
-		return p.sender.Publish(m)
-	}
+func (p *publisher) submit(m *protocol.Publish, now int64) *protocol.Error {
+	rejection := p.awaitPublish(m, now)
 	room, err := p.sender.Room(m.Room)
 	if err != nil {
 		return err
 	}
 	// A message that is out of order must not count against a rate limit.
-	if err := p.checkOrder(room, m.Order); err != nil {
-		return err
+	if m.Order != 0 {
+		if err := p.checkOrder(room, m.Order); err != nil {
+			return err
+		}
 	}
-	if err := p.sender.Publish(m); err != nil {
-		return p.skip(room, m.Order, err)
+	if rejection == nil {
+		rejection = p.sender.Publish(m, p.backlog.age())
 	}
-	return nil
+	if rejection != nil && m.Order != 0 {
+		return p.skip(room, m.Order, rejection)
+	}
+	return rejection
 }
 
 // skipUnreadable skips a publish of which only the room and the order could be read, so that

@@ -59,6 +59,7 @@ func (s *Server) watchShare() {
 			load.State = rpc.EdgeLoad_OFF
 		}
 		load.Capacity = uint32(max(s.cfg.MaxConnections, 0))
+		load.Busy = s.Overload.Busy() && s.Core.State().GetLevel() >= rpc.LevelOverload
 		s.Core.ReportLoad(load)
 		s.met.share.Set(float64(share.GetFair()))
 		if load.State != was {
@@ -102,7 +103,7 @@ func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 		c.mu.Lock()
 		c.mark = rebalance.AskedAt(in.Now)
 		c.mu.Unlock()
-		ways := targets[c.transport]
+		ways := targets[c.conn.Info().Transport]
 		c.sendReconnect("rebalancing", 0, rebalance.StepEvery, ways[i%len(ways)])
 	}
 	return load
@@ -118,7 +119,7 @@ func (s *Server) choose(n int, now rebalance.Time, targets routing.Targets) []*S
 			j := i + rand.N(len(all)-i)
 			c := all[j]
 			all[j] = all[i]
-			if len(targets[c.transport]) == 0 {
+			if len(targets[c.conn.Info().Transport]) == 0 {
 				continue
 			}
 			c.mu.Lock()
@@ -150,7 +151,7 @@ func (s *Server) arrived(last resume) (mark rebalance.Mark, next resume) {
 }
 
 // followed notes that a client has left because it was asked. Call it before the session leaves its rooms.
-func (s *Server) followed(askedAt rebalance.Time, claims *auth.Claims, seats []joinedRoom) {
+func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []joinedRoom) {
 	var stays []lingerer
 	for _, seat := range seats {
 		if seat.joined && seat.member.Room().Policy().GetPresenceEvents() {
@@ -160,7 +161,9 @@ func (s *Server) followed(askedAt rebalance.Time, claims *auth.Claims, seats []j
 	}
 	s.balance.mu.Lock()
 	defer s.balance.mu.Unlock()
-	s.balance.planner.Left(askedAt)
+	if mark == rebalance.AskedAt(mark.At) {
+		s.balance.planner.Left(mark.At)
+	}
 	s.balance.lingering[0] = append(s.balance.lingering[0], stays...)
 }
 

@@ -159,7 +159,7 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 	}
 	s.count.Add(1)
 	s.met.sessions.WithLabelValues(info.Transport).Inc()
-	c := &Session{srv: s, conn: outageConn{conn, s.Outage}, format: info.Format, address: address, transport: info.Transport, udp: udp}
+	c := &Session{srv: s, conn: outageConn{conn, s.Outage}, format: info.Format, address: address, udp: udp}
 	now := steady.Nano(s.now())
 	c.beat.Init(s.Heartbeats, (*beatOwner)(c), udp, now)
 	c.budget, c.budgetAt = int32(s.cfg.FrameBurst), now

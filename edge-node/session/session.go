@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rebalance"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
@@ -29,16 +30,16 @@ const (
 // rooms.Caller.
 type Session struct {
 	// Set by Accept, never changed.
-	srv       *Server
-	conn      transport.Conn
-	transport string
-	address   string // key by which the connection is counted; empty: not counted
-	format    transport.Format
-	udp       bool
+	srv     *Server
+	conn    transport.Conn
+	address string // key by which the connection is counted; empty: not counted
+	format  transport.Format
+	udp     bool
 
 	// Owned by OnFrame and OnClose.
-	budget    int32      // frames that may still arrive at once; negative: frames over the limit
-	budgetAt  int64      // steady.Nano: when budget was last increased
+	budget    int32 // frames that may still arrive at once; negative: frames over the limit
+	budgetAt  int64 // steady.Nano: when budget was last increased
+	flow      overload.Flow
 	publisher *publisher // nil until the first publish: most clients only read
 
 	due int64 // owned by the wheel: the slot that the session is in
@@ -84,14 +85,18 @@ func (s *Session) OnFrame(frame []byte) {
 		s.withBeat(func() { s.beat.SilenceEnded(now) })
 	}
 	s.spend(now)
+	if s.publisher != nil {
+		s.publisher.backlog.next(s.drains(), now)
+	}
 	var p protocol.Publish
 	if enc := s.format.Encoding(); enc == protocol.Proto && p.Decode(frame) || enc == protocol.JSON && p.DecodeJSON(frame) {
 		if s.acceptsCommands() && s.readsReplies(p.ID) {
-			s.publish(&p)
+			s.publish(&p, now)
 		}
 		return
 	}
 	f, err := protocol.DecodeClient(s.format.Encoding(), frame)
+	s.awaitCommand(f, len(frame), now)
 	if err != nil {
 		s.malformed(f, err)
 		return
@@ -181,9 +186,9 @@ func (s *Session) OnClose(err error) {
 		reason = closed.Code.Name()
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
-	s.srv.met.sessions.WithLabelValues(s.transport).Dec()
+	s.srv.met.sessions.WithLabelValues(s.conn.Info().Transport).Dec()
 	if mark.Following(s.srv.seconds()) {
-		s.srv.followed(mark.At, claims, seats)
+		s.srv.followed(mark, claims, seats)
 	}
 	for _, seat := range seats {
 		if seat.joined {

@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol"
@@ -35,6 +36,7 @@ type Options struct {
 	Revoked     *auth.Revocations
 	AuthTimeout time.Duration
 	Transport   transport.Options // for the allowed origins and the address of a client
+	Overload    *overload.Manager
 	CacheBytes  int
 	// ReadRate and ReadBurst limit the reads from core that one address or user causes.
 	ReadRate, ReadBurst int
@@ -69,11 +71,19 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
+// requestCost estimates the CPU time of a request.
+const requestCost = 100 * time.Microsecond
+
+var errOverloaded = &protocol.Error{Code: protocol.Overloaded, Message: "this edge is overloaded", RetryAfter: 1000}
+
 // route adds a handler that returns its refusal. name is the route's label in metrics.
 func (s *Server) route(pattern, name string, refuse func(http.ResponseWriter, *protocol.Error), serve func(http.ResponseWriter, *http.Request) *protocol.Error) {
 	served := s.met.requests.WithLabelValues(name, "ok")
 	s.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-		err := serve(w, r)
+		err := errOverloaded
+		if s.o.Overload.AdmitRequest(r.Context(), overload.Arrival, requestCost) {
+			err = serve(w, r)
+		}
 		if err == nil {
 			served.Inc()
 			return

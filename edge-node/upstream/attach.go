@@ -25,9 +25,6 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 	for {
 		var next time.Time
 		proposals, next = c.takeProposals(proposals[:0])
-		if c.gaveUp.Swap(false) {
-			c.expire()
-		}
 		for _, p := range proposals {
 			if err := stream.Send(&rpc.AttachRequest{Frame: &rpc.AttachRequest_Proposal{Proposal: p}}); err != nil {
 				return fmt.Errorf("send to core: %w", err)
@@ -78,7 +75,7 @@ func (c *Client) takeProposals(to []*rpc.Proposal) ([]*rpc.Proposal, time.Time) 
 			}
 			ln.restart(c.lease(), now)
 			if len(ln.late) > 0 {
-				c.gaveUp.Store(true)
+				notify(c.expiry)
 			}
 		}
 		before := ln.sent
@@ -92,8 +89,9 @@ func (c *Client) takeProposals(to []*rpc.Proposal) ([]*rpc.Proposal, time.Time) 
 	return to, next
 }
 
-// receiveLanes handles everything that arrives on an attach stream.
-func (c *Client) receiveLanes(l *link) error {
+// receiveLanes reads an attach stream. It never waits for a client.
+func (c *Client) receiveLanes(ctx context.Context, l *link) error {
+	defer close(l.inbox.frames)
 	for {
 		m, err := l.attach.Recv()
 		if err != nil {
@@ -101,29 +99,37 @@ func (c *Client) receiveLanes(l *link) error {
 		}
 		l.hears()
 		switch f := m.GetFrame().(type) {
-		case *rpc.AttachResponse_Results:
-			c.results(f.Results)
-		case *rpc.AttachResponse_Reset_:
-			c.reset(f.Reset_)
-		case *rpc.AttachResponse_State:
-			err = c.receiveState(l, f.State)
-		case *rpc.AttachResponse_Changes:
-			err = c.receiveChanges(l, f.Changes)
 		case *rpc.AttachResponse_Health:
 			l.hearsHealth(f.Health, time.Now())
 		case *rpc.AttachResponse_Share:
 			c.load.setShare(f.Share)
-		case *rpc.AttachResponse_Disconnects:
-			c.disconnects.add(f.Disconnects)
-		case *rpc.AttachResponse_Welcome:
-			if err = c.receiveState(l, f.Welcome.GetState()); err == nil {
-				c.welcome.Store(f.Welcome)
+		default:
+			if !l.inbox.put(ctx, m) {
+				return ctx.Err()
 			}
 		}
-		if err != nil {
-			return err
+	}
+}
+
+// handle handles a frame from a link's inbox.
+func (c *Client) handle(l *link, m *rpc.AttachResponse) (err error) {
+	switch f := m.GetFrame().(type) {
+	case *rpc.AttachResponse_Results:
+		c.results(f.Results)
+	case *rpc.AttachResponse_Reset_:
+		c.reset(f.Reset_)
+	case *rpc.AttachResponse_State:
+		err = c.receiveState(l, f.State)
+	case *rpc.AttachResponse_Changes:
+		err = c.receiveChanges(l, f.Changes)
+	case *rpc.AttachResponse_Disconnects:
+		c.disconnects.add(f.Disconnects)
+	case *rpc.AttachResponse_Welcome:
+		if err = c.receiveState(l, f.Welcome.GetState()); err == nil {
+			c.welcome.Store(f.Welcome)
 		}
 	}
+	return err
 }
 
 func (c *Client) results(r *rpc.ProposalResults) {
@@ -194,8 +200,8 @@ func (c *Client) reset(r *rpc.LaneReset) {
 	c.signal()
 }
 
-// runTimers does the work that depends only on time: presence commands, deadlines of
-// publishes, sums of reactions, and renewals of leases.
+// runTimers does the work that depends only on time: presence commands, sums of reactions,
+// and renewals of leases. It never waits for a client.
 func (c *Client) runTimers(ctx context.Context) {
 	tick := time.NewTicker(timerEvery)
 	defer tick.Stop()
@@ -210,7 +216,7 @@ func (c *Client) runTimers(ctx context.Context) {
 			return
 		case <-tick.C:
 			c.running(time.Now())
-			c.expire()
+			notify(c.expiry)
 			c.queuePresence()
 		case <-react.C:
 			c.sendReactions()
@@ -224,6 +230,18 @@ func (c *Client) runTimers(ctx context.Context) {
 			c.roster.hurryUnsent()
 		case <-renew.C:
 			c.renewLeases()
+		}
+	}
+}
+
+// runExpiry calls expire on request. That takes the locks of clients, so it has a goroutine of its own.
+func (c *Client) runExpiry(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.expiry:
+			c.expire()
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 			r.mark(shard, rr)
 		}
 	}
-	c.gaveUp.Store(true)
+	notify(c.expiry)
 	c.signal()
 }
 
@@ -105,8 +105,9 @@ func (l *lane) child(shard uint32, now time.Time) *lane {
 // that the other shard continues l's count of reactions; otherwise it has counted none of these.
 func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 	queue := l.queue
-	l.queue, l.bytes, l.presence, l.reactions.queued = nil, 0, 0, 0
+	l.queue, l.presence, l.reactions.queued = nil, 0, 0
 	for _, o := range queue {
+		l.shares.Remove(o.share())
 		switch {
 		case o.kind == opPresence:
 			dealPresence(o, l, to, moves)
@@ -162,7 +163,7 @@ func moveKeys[V any](from map[string]V, to *map[string]V, moves func(room string
 	}
 }
 
-// roomOfKey returns the room of a key of lane.held: a room's name, or rpc.UserInRoom.
+// roomOfKey returns the room of a key of lane.held: rpc.HoldKey or rpc.UserInRoom.
 func roomOfKey(key string) string {
 	room, _, _ := strings.Cut(key, rpc.UserInRoom("", ""))
 	return room

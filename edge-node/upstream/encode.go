@@ -34,7 +34,9 @@ func encodePublish(p *Publish, m *Message) []byte {
 	if !p.Deadline.IsZero() {
 		deadline = p.Deadline.UnixMilli() // a placeholder: lane.take sets the deadline in the shard's time
 	}
-	return rpc.EncodePublish(p.Room, deadline, m)
+	content := *m
+	content.Overtakes = p.Overtakes
+	return rpc.EncodePublish(p.Room, deadline, &content)
 }
 
 func encodePresence(rooms []*rpc.RoomPresence) []byte {

@@ -86,7 +86,7 @@ func (c *Client) judge(l *link, now time.Time) verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for shard, ln := range c.lanes {
-		if !ln.unanswered(now, answerLimit) {
+		if !ln.unanswered(l.inbox.handledUntil(now), answerLimit) {
 			continue
 		}
 		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), answerLimit)

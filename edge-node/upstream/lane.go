@@ -1,8 +1,10 @@
 package upstream
 
 import (
+	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -10,13 +12,10 @@ import (
 // Limits of a lane.
 const (
 	// maxLaneBytes bounds the unanswered commands of one lane, in bytes: about a second
-	// of a very busy shard. Above it publishes are refused with overloaded.
+	// of a very busy shard. Classes and rooms share it: see overload.Shares.
 	maxLaneBytes = 8 << 20
 	// maxLaneCommands bounds the number of unanswered commands of one lane.
 	maxLaneCommands = 32 << 10
-	// doomedShare divides both limits for publishes that are Doomed, so that a wave of spam
-	// cannot fill a lane.
-	doomedShare = 4
 	// maxProposalBytes is the size of a full proposal: core writes log entries of 64 KiB.
 	maxProposalBytes = 64 << 10
 	// maxProposalCommands bounds how many results arrive together.
@@ -32,6 +31,9 @@ const (
 	commandHead = 5
 )
 
+// ErrLaneFull rejects a command whose room has used its share of the lane.
+var ErrLaneFull = &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are waiting for core; send more slowly", RetryAfter: 200}
+
 type opKind uint8
 
 const (
@@ -46,6 +48,7 @@ const (
 // An op is one command of a lane. It is kept until core has answered it.
 type op struct {
 	kind          opKind
+	class         overload.Class
 	tried         bool // sent at least once, so its outcome may be unknown
 	ownerAnswered bool // the owner has been given an answer; the op keeps its ordinal until core answers
 	room          string
@@ -54,6 +57,20 @@ type op struct {
 	data          []byte    // encoded rpc.Command
 	publish       Publish
 	done          func(*rpc.Result) // called with the result of a moderator's command
+}
+
+// share returns what the op counts for in its lane.
+func (o *op) share() (from overload.Source, size int) {
+	return overload.Source{Class: o.class, Room: o.room}, max(len(o.data)+opOverhead, maxLaneBytes/maxLaneCommands)
+}
+
+// holdKeys returns the keys of lane.held that hold up a publish.
+func (o *op) holdKeys() []string {
+	keys := []string{rpc.HoldKey(o.room, true), rpc.UserInRoom(o.room, o.user), rpc.HoldKey(o.room, false)}
+	if o.publish.Overtakes {
+		return keys[:2]
+	}
+	return keys
 }
 
 // owned reports whether an owner still waits for the outcome.
@@ -95,22 +112,22 @@ type lane struct {
 	base       uint64
 	queue      []*op
 	sent       int
-	bytes      int
-	inFlight   []uint64  // the last ordinal of each proposal in flight
-	lastSend   time.Time // when a proposal was last sent in this generation
-	progress   time.Time // the last answer, or the first proposal after an idle time
-	waiting    time.Time // like progress, but a new generation does not renew it; zero: no answer is awaited
-	open       bool      // a generation has started on the current stream
-	resumeAt   time.Time // if not open: when the next generation may start
-	stalled    time.Time // if not open: since when
+	shares     *overload.Shares // of queue
+	inFlight   []uint64         // the last ordinal of each proposal in flight
+	lastSend   time.Time        // when a proposal was last sent in this generation
+	progress   time.Time        // the last answer, or the first proposal after an idle time
+	waiting    time.Time        // like progress, but a new generation does not renew it; zero: no answer is awaited
+	open       bool             // a generation has started on the current stream
+	resumeAt   time.Time        // if not open: when the next generation may start
+	stalled    time.Time        // if not open: since when
 	time       shardTime
 	lease      laneLease
 	reactions  laneReactions
 	// held has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
-	// received them, and the Release command is queued. Slow mode holds up only one user:
-	// then the key is rpc.UserInRoom.
+	// received them, and the Release command is queued. The key is rpc.HoldKey, or rpc.UserInRoom
+	// for slow mode, which holds up only one user.
 	held map[string]int
 	// reconfigured has those of held whose settings have changed. They accept publishes again in a moment.
 	reconfigured map[string]bool
@@ -122,42 +139,40 @@ type lane struct {
 	// owners have received them.
 	undelivered int
 
-	presence     int  // bytes of the presence commands in queue, counted as in bytes
+	presence     int  // bytes of the presence commands in queue, with their overhead
 	morePresence bool // further changes of members wait until there is room for them
 }
 
 func newLane(shard uint32, now time.Time) *lane {
-	return &lane{shard: shard, stalled: now}
+	return &lane{shard: shard, stalled: now, shares: &overload.Shares{Limit: maxLaneBytes}}
 }
 
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
-	share := 1
-	if o.publish.Doomed {
-		share = doomedShare
+	switch held := l.heldBy(o); {
+	case !o.owned():
+		l.shares.Add(o.share())
+	case o.kind == opPublish && l.dropping:
+		return unavailable()
+	case slices.ContainsFunc(held, func(key string) bool { return l.reconfigured[key] }):
+		return &protocol.Error{Code: protocol.SettingsChanged, Message: "the room's settings have just changed; send the message again", RetryAfter: 10}
+	case len(held) > 0:
+		return &protocol.Error{Code: protocol.RateLimited, Message: "the room refuses messages temporarily; send the message again", RetryAfter: 100}
+	case !l.shares.TryAdd(o.share()):
+		return ErrLaneFull
 	}
-	if o.owned() && (l.bytes >= maxLaneBytes/share || len(l.queue) >= maxLaneCommands/share) {
-		return &protocol.Error{Code: protocol.Overloaded, Message: "too many messages are waiting for core; send more slowly", RetryAfter: 200}
-	}
-	if o.kind == opPublish {
-		if l.dropping {
-			return unavailable()
-		}
-		if l.reconfigured[o.room] {
-			return &protocol.Error{Code: protocol.SettingsChanged, Message: "the room's settings have just changed; send the message again", RetryAfter: 10}
-		}
-		if len(l.heldBy(o)) > 0 {
-			return &protocol.Error{Code: protocol.RateLimited, Message: "the room refuses messages temporarily; send the message again", RetryAfter: 100}
-		}
-	}
-	l.add(o)
+	l.enqueue(o)
 	return nil
 }
 
 // add appends a command, whatever the limits say.
 func (l *lane) add(o *op) {
+	l.shares.Add(o.share())
+	l.enqueue(o)
+}
+
+func (l *lane) enqueue(o *op) {
 	l.queue = append(l.queue, o)
-	l.bytes += len(o.data) + opOverhead
 	if o.kind == opPresence {
 		l.presence += len(o.data) + opOverhead
 	}
@@ -173,19 +188,15 @@ func (l *lane) restart(lease []byte, now time.Time) {
 	l.late = append(l.late, l.giveUpHeld()...)
 	kept := make([]*op, 1, len(l.queue)+1)
 	kept[0] = &op{kind: opLease, data: lease}
-	bytes := len(lease) + opOverhead
+	l.shares.Add(kept[0].share())
 	for _, o := range l.queue {
-		if o.kind == opLease {
-			continue // the new lease replaces it
-		}
-		if o.ownerAnswered {
-			l.unhold(o)
+		if o.kind == opLease || o.ownerAnswered { // the new lease replaces older ones
+			l.drop(o)
 			continue
 		}
 		kept = append(kept, o)
-		bytes += len(o.data) + opOverhead
 	}
-	l.queue, l.bytes = kept, bytes
+	l.queue = kept
 	l.generation++
 	l.base, l.sent = 1, 0
 	l.inFlight = l.inFlight[:0]
@@ -272,7 +283,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 	for i, res := range r.GetResults() {
 		o := done[i]
 		done[i] = nil
-		l.bytes -= len(o.data) + opOverhead
+		l.shares.Remove(o.share())
 		switch o.kind {
 		case opLease:
 			fresh = fresh || res.GetSeq() == 1
@@ -300,19 +311,20 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 // answered updates held after the result of a publish. rest has the ops whose results are
 // in the same message, after this one.
 func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
-	code, key, left := protocol.Code(res.GetCode()), o.room, 0
-	if code == protocol.SlowMode {
-		key = rpc.UserInRoom(o.room, o.user)
-	}
+	code := protocol.Code(res.GetCode())
 	if behind := l.unhold(o); !holds(code) || behind && code == protocol.OutOfOrder {
 		return
+	}
+	key, left := rpc.HoldKey(o.room, o.publish.Overtakes), 0
+	if code == protocol.SlowMode {
+		key = rpc.UserInRoom(o.room, o.user)
 	}
 	if _, held := l.held[key]; held {
 		return
 	}
 	for _, ops := range [][]*op{rest, l.queue} {
 		for _, later := range ops {
-			if later.kind == opPublish && later.room == o.room && (code != protocol.SlowMode || later.user == o.user) {
+			if later.kind == opPublish && later.room == o.room && slices.Contains(later.holdKeys(), key) {
 				left++
 			}
 		}
@@ -333,7 +345,7 @@ func (l *lane) heldBy(o *op) (keys []string) {
 	if len(l.held) == 0 || o.kind != opPublish {
 		return nil
 	}
-	for _, key := range []string{o.room, rpc.UserInRoom(o.room, o.user)} {
+	for _, key := range o.holdKeys() {
 		if _, held := l.held[key]; held {
 			keys = append(keys, key)
 		}
@@ -401,7 +413,7 @@ func (l *lane) expire(now time.Time, hold time.Duration) []answer {
 
 // drop updates the counters for a command that is removed from the queue unsent.
 func (l *lane) drop(o *op) {
-	l.bytes -= len(o.data) + opOverhead
+	l.shares.Remove(o.share())
 	l.unhold(o)
 }
 

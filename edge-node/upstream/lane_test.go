@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -23,7 +24,7 @@ func opened(t testing.TB) *lane {
 }
 
 func push(l *lane, room, key string) *protocol.Error {
-	return l.push(&op{kind: opPublish, room: room, data: []byte(key), publish: Publish{Room: room, Owner: named(key)}})
+	return l.push(&op{kind: opPublish, room: room, user: "ann", data: []byte(key), publish: Publish{Room: room, Owner: named(key)}})
 }
 
 // named is the owner of a publish, identified by the publish's key.
@@ -275,8 +276,8 @@ func TestEveryPublishIsAnsweredOnceInOrder(t *testing.T) {
 				if len(answered) > len(pushed) || strings.Join(answered, " ") != strings.Join(pushed[:len(answered)], " ") {
 					t.Fatalf("pushed %v, answered %v", pushed, answered)
 				}
-				if len(l.queue) == 0 && l.bytes != 0 || l.sent > len(l.queue) {
-					t.Fatalf("%d bytes and %d sent of %d", l.bytes, l.sent, len(l.queue))
+				if len(l.queue) == 0 && l.shares.Total() != 0 || l.sent > len(l.queue) {
+					t.Fatalf("%d bytes and %d sent of %d", l.shares.Total(), l.sent, len(l.queue))
 				}
 			},
 		})
@@ -323,18 +324,51 @@ func TestModerationGoesWithThePublishes(t *testing.T) {
 	}
 }
 
-func TestDoomedPublishesLeaveRoomInTheLane(t *testing.T) {
-	for _, size := range []int{100, 60_000} {
-		l, data := opened(t), make([]byte, size)
-		var err *protocol.Error
-		for err == nil {
-			err = l.push(&op{kind: opPublish, room: "r", data: data, publish: Publish{Room: "r", Doomed: true}})
+func TestFloodsLeaveRoomInTheLane(t *testing.T) {
+	for _, size := range []int{100, 32_000} {
+		l := opened(t)
+		fill := func(class overload.Class, room string, size int) (accepted int) {
+			for data := make([]byte, size); l.push(&op{kind: opPublish, class: class, room: room, data: data}) == nil; {
+				accepted++
+			}
+			return accepted
 		}
-		if err.Code != protocol.Overloaded {
-			t.Errorf("a doomed publish of %d bytes: %v", size, err)
+		fill(overload.Bulk, "spam", size)
+		fill(overload.Chat, "final", size)
+		if n := fill(overload.Chat, "quiet", 100); n < 1000 {
+			t.Errorf("beside a flood of %d bytes each, another room has space for %d publishes", size, n)
 		}
-		for range 1000 {
-			mustPush(t, l, "r", "a")
+		for i := range 100 {
+			fill(overload.Chat, fmt.Sprint(i), size)
+		}
+		for _, class := range []overload.Class{overload.Site, overload.Moderation} {
+			if n := fill(class, "final", 100); n < 500 {
+				t.Errorf("when chat has filled the lane, %s has space for %d commands", class, n)
+			}
 		}
 	}
+}
+
+func TestPriorityOvertakesOnlyOrdinaryHolds(t *testing.T) {
+	l := opened(t)
+	paid := func(key string) *protocol.Error {
+		return l.push(&op{kind: opPublish, room: "r", user: "shop", data: []byte(key), publish: Publish{Owner: named(key), Overtakes: true}})
+	}
+	mustPush(t, l, "r", "a")
+	mustPush(t, l, "r", "b")
+	sends(l, t0)
+	answers(l, 1, protocol.OK, protocol.RateLimited)
+	if push(l, "r", "c") == nil || paid("p") != nil || paid("q") != nil {
+		t.Fatal("a held room must reject chat, and accept paid messages")
+	}
+	sends(l, t0)
+	answers(l, 3, protocol.OutOfOrder, protocol.RateLimited)
+	l.answersDelivered()
+	if push(l, "r", "c") == nil || paid("s") == nil {
+		t.Fatal("a publish has overtaken a rejected paid message")
+	}
+	answers(l, 5, protocol.OutOfOrder)
+	l.answersDelivered()
+	mustPush(t, l, "r", "c")
+	want(t, sends(l, t0), "1/6: release release c")
 }

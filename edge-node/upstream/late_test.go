@@ -44,8 +44,8 @@ func TestWhatCoreDoesNotAnswerIsUnknownWhenItsTimeIsOver(t *testing.T) {
 	want(t, words(l.expire(end.Add(time.Minute), time.Hour)), "")
 	want(t, sends(l, t0), "1/3: b")
 	want(t, answers(l, 1, protocol.OK, protocol.OK, protocol.OK), "b=ok")
-	if l.bytes != 0 {
-		t.Errorf("an empty lane has %d bytes", l.bytes)
+	if l.shares.Total() != 0 {
+		t.Errorf("an empty lane has %d bytes", l.shares.Total())
 	}
 }
 

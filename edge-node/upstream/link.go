@@ -52,11 +52,12 @@ type link struct {
 	feed     grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse]
 	cancel   context.CancelFunc // ends the streams
 	welcome  *rpc.Welcome
-	state    *rpc.ControlState // the newest one of this link; owned by receiveLanes
-	hello    chan struct{}     // has a value when hello must be sent again
-	since    time.Time         // when it was opened
-	welcomed time.Time         // when welcome arrived
-	heard    atomic.Int64      // when the newest frame arrived, in nanoseconds after since
+	state    *rpc.ControlState // the newest one of this link; owned by handle
+	inbox    inbox
+	hello    chan struct{} // has a value when hello must be sent again
+	since    time.Time     // when it was opened
+	welcomed time.Time     // when welcome arrived
+	heard    atomic.Int64  // when the newest frame arrived, in nanoseconds after since
 
 	problems atomic.Pointer[[]problem] // what the node has reported
 	leave    chan struct{}             // has a value when a better node should be looked for
@@ -218,6 +219,7 @@ func (c *Client) attach(ctx context.Context, l *link, mostProblems int) (err err
 // serve uses l until it breaks or the next link replaces it. In the second case it
 // returns the next link, which the caller must pass to serve.
 func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err error) {
+	l.inbox.frames = make(chan received, inboxFrames)
 	c.begin(l)
 	c.feeds.restart()
 	g, linkCtx := errgroup.WithContext(clientCtx)
@@ -249,8 +251,9 @@ func (c *Client) serve(clientCtx context.Context, l *link) (next *link, err erro
 	})
 	g.Go(func() error {
 		defer func() { parted <- struct{}{} }()
-		return c.receiveLanes(l)
+		return c.receiveLanes(linkCtx, l)
 	})
+	g.Go(func() error { return l.inbox.run(func(m *rpc.AttachResponse) error { return c.handle(l, m) }) })
 	g.Go(func() error { return errors.Join(c.feeds.send(linkCtx, l.feed, &c.state), l.feed.CloseSend()) })
 	g.Go(func() error {
 		defer func() { parted <- struct{}{} }()
@@ -357,7 +360,7 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			if v.leave != nil {
 				notify(l.leave)
 			}
-			if c.stuck(now) {
+			if c.stuck(l.inbox.handledUntil(now)) {
 				return fmt.Errorf("core node %s has left commands unanswered for %v", l.node, silenceLimit)
 			}
 		}

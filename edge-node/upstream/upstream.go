@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
@@ -58,6 +59,8 @@ type Config struct {
 	Lookup dialer.Lookup
 	// Sessions returns the number of connected clients, for the cluster's state.
 	Sessions func() int
+	// Overload counts the commands for which a lane has no room; it may be nil.
+	Overload *overload.Manager
 }
 
 func (c Config) withDefaults() Config {
@@ -96,9 +99,11 @@ type Publish struct {
 	// if one of them fails; nil: no order.
 	Line any
 
-	// Doomed marks a publish that core will probably not store: a look-up, or a message that
-	// comes too soon for slow mode. Such publishes may use only a part of their lane.
-	Doomed bool
+	// Class decides how much of its lane the publish may use. One that core will probably not store
+	// is bulk work, so that a wave of spam cannot fill the lane.
+	Class overload.Class
+	// Overtakes lets it pass a room whose ordinary publishes are held up: see rpc.HoldKey.
+	Overtakes bool
 
 	// Owner is notified of the outcome. ID and Order are for the owner's use. Taken is
 	// when the edge read the message; zero: now.
@@ -149,7 +154,7 @@ type Client struct {
 	lanes map[uint32]*lane
 	wake  chan struct{} // has a value when a lane may have something to send
 
-	gaveUp atomic.Bool // a lane has answers that expire must deliver
+	expiry chan struct{} // has a value when a lane may have answers that expire must deliver
 
 	// delivering is held while answers are delivered to their owners: from taking them
 	// off a lane until the lane may continue. It is taken before roster.mu, and that before mu.
@@ -178,7 +183,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Client{
 		cfg: cfg, log: log, met: met, cancel: cancel,
-		lanes: make(map[uint32]*lane), wake: make(chan struct{}, 1),
+		lanes: make(map[uint32]*lane), wake: make(chan struct{}, 1), expiry: make(chan struct{}, 1),
 		conns: conns{kept: make(map[string]*conn)}, disconnects: disconnects{wake: make(chan struct{}, 1)},
 	}
 	c.roster.init()
@@ -187,6 +192,7 @@ func Start(cfg Config, log *slog.Logger, reg prometheus.Registerer) (*Client, er
 	c.running(time.Now())
 	c.done.Go(func() { c.run(ctx) })
 	c.done.Go(func() { c.runTimers(ctx) })
+	c.done.Go(func() { c.runExpiry(ctx) })
 	if cfg.Lookup != nil {
 		c.done.Go(func() { c.resolveNames(ctx) })
 	}
@@ -272,7 +278,7 @@ func (c *Client) Publish(p Publish, m *Message) *protocol.Error {
 	if p.Deadline, err = c.deadline(p.Taken, p.Deadline); err != nil {
 		return err
 	}
-	return c.push(&op{kind: opPublish, room: p.Room, user: m.User, data: encodePublish(&p, m), publish: p})
+	return c.push(&op{kind: opPublish, class: p.Class, room: p.Room, user: m.User, data: encodePublish(&p, m), publish: p})
 }
 
 // Moderate sends a moderator's command on the lane of its room, after earlier publishes
@@ -282,7 +288,10 @@ func (c *Client) Moderate(m *rpc.Moderate, done func(*rpc.Result)) *protocol.Err
 	if c.unreachable() {
 		return unavailable()
 	}
-	o := &op{kind: opModerate, room: m.GetRoom(), data: encodeModerate(m), done: done}
+	o := &op{kind: opModerate, room: m.GetRoom(), data: encodeModerate(m), done: done, class: overload.Moderation}
+	if rpc.Rank(m.GetRank()) == rpc.Rank_MEMBER { // a report, or a held message
+		o.class = overload.Chat
+	}
 	if at := m.GetDeadlineMs(); at != 0 { // the deadline is in this machine's time of day; now has a steady clock too
 		now := time.Now()
 		var err *protocol.Error
@@ -315,6 +324,9 @@ func (c *Client) push(o *op) *protocol.Error {
 	}
 	err := l.push(o)
 	c.mu.Unlock()
+	if err == ErrLaneFull {
+		c.cfg.Overload.Shed(o.class, overload.Queue, 1)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,52 @@
+package api
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/token"
+)
+
+const (
+	// maxRequestBytes bounds the memory of the requests that are being served; each may wait for core for seconds.
+	// One room's share is about a thousand small requests.
+	maxRequestBytes = 80 << 20
+	requestBytes    = 32 << 10 // of a request besides its body
+
+	// Estimates of CPU time.
+	requestCost = 50 * time.Microsecond
+	byteCost    = 50 * time.Nanosecond
+)
+
+// classOf returns the priority of a request.
+func (a *API) classOf(claims *auth.Claims, room string, to *route) overload.Class {
+	switch {
+	case to.verb == token.Speak: // imports
+		return overload.Bulk
+	case to.verb == token.Manage && claims.Service, to.verb == token.Moderate && a.backend.Allowed(claims, to.verb, room) == nil:
+		return overload.Moderation
+	case to.verb == token.Publish && claims.Service:
+		return overload.Site
+	}
+	return overload.Chat
+}
+
+// awaitTurn admits a request before its body is read. The caller must call done unless there is an error.
+func (a *API) awaitTurn(r *http.Request, claims *auth.Claims, to *route) (done func(), _ *protocol.Error) {
+	room, body := r.PathValue("room"), int(min(r.ContentLength, maxBody))
+	if body < 0 { // unknown
+		body = requestBytes
+	}
+	from, size := overload.Source{Class: a.classOf(claims, room, to), Room: room}, requestBytes+body
+	if a.overload.Reserve(&a.serving, from, size) {
+		done = func() { a.serving.Remove(from, size) }
+		if a.overload.AdmitRequest(r.Context(), from.Class, requestCost+byteCost*time.Duration(body)) {
+			return done, nil
+		}
+		done()
+	}
+	return nil, &protocol.Error{Code: protocol.Overloaded, Message: "this edge is serving too many requests", RetryAfter: 1000}
+}

@@ -1,0 +1,108 @@
+package backend
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+)
+
+var (
+	final    = overload.Source{Class: overload.Chat, Room: "final"}
+	quiet    = overload.Source{Class: overload.Chat, Room: "quiet"}
+	paid     = overload.Source{Class: overload.Site, Room: "final"}
+	imported = overload.Source{Class: overload.Bulk, Room: "video"}
+)
+
+// A service responds after a delay, and records the calls.
+type service struct {
+	calls *Calls
+	delay time.Duration
+
+	mu                      sync.Mutex
+	order                   []overload.Source
+	running, peak, failures int
+	outcomes                [Overloaded + 1]int
+}
+
+func newService(inFlight int, delay time.Duration) *service {
+	s := &service{delay: delay}
+	s.calls = NewCalls(Limits{Deadline: 300 * time.Millisecond, InFlight: inFlight}, s, nil)
+	return s
+}
+
+func (s *service) record(f func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f()
+}
+
+func (s *service) Failed(string, error) { s.record(func() { s.failures++ }) }
+func (s *service) Paused(error)         {}
+func (s *service) Resumed()             {}
+
+func (s *service) send(ctx context.Context, from overload.Source, n int) {
+	then := func(o Outcome) { s.record(func() { s.outcomes[o]++ }) }
+	for range n {
+		if !s.calls.Go(ctx, from, func(ctx context.Context) error {
+			s.record(func() { s.order, s.running, s.peak = append(s.order, from), s.running+1, max(s.peak, s.running+1) })
+			defer s.record(func() { s.running-- })
+			select {
+			case <-time.After(s.delay):
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		}, then) {
+			then(Overloaded)
+		}
+	}
+}
+
+func TestOutcomes(t *testing.T) {
+	for name, tt := range map[string]struct {
+		from            overload.Source
+		calls           int
+		delay           time.Duration
+		peak            int
+		answered, fails int
+	}{
+		"a burst waits for its places":           {final, 1000, 70 * time.Millisecond, 256, 1000, 0},
+		"the excess is no failure":               {final, 5000, 250 * time.Millisecond, 256, 1024, 0},
+		"a hanging service is not our overload":  {final, 1000, time.Hour, 256, 0, 1000},
+		"an import leaves most places free":      {imported, 1000, 70 * time.Millisecond, 64, 1000, 0},
+		"an import's timeouts are not a failure": {imported, 1000, time.Hour, minBulk, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newService(256, tt.delay)
+				s.send(t.Context(), tt.from, tt.calls)
+				s.calls.Wait()
+				want := [...]int{Answered: tt.answered, Failed: tt.fails, Overloaded: tt.calls - tt.answered - tt.fails}
+				if s.outcomes != want || s.peak != tt.peak || s.failures != tt.fails {
+					t.Errorf("outcomes %v, %d at once, %d failures; want %v, %d, %d", s.outcomes, s.peak, s.failures, want, tt.peak, tt.fails)
+				}
+				if p := &s.calls.places; p.used != 0 || len(p.waiting) != 0 || s.calls.shares.Total() != 0 {
+					t.Error("places have leaked")
+				}
+			})
+		})
+	}
+}
+
+func TestPlacesGoByClassThenByRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(1, time.Millisecond)
+		s.send(t.Context(), final, 4)
+		for _, from := range []overload.Source{imported, quiet, paid} {
+			s.send(t.Context(), from, 1)
+		}
+		s.calls.Wait()
+		if want := []overload.Source{final, paid, final, quiet, final, final, imported}; !slices.Equal(s.order, want) {
+			t.Errorf("order %v, want %v", s.order, want)
+		}
+	})
+}

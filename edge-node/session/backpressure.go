@@ -1,0 +1,129 @@
+package session
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Estimates of CPU time. They divide the CPU among the classes, and do not limit its use.
+const (
+	rejectionCost = time.Microsecond
+	publishCost   = 8 * time.Microsecond
+	commandCost   = 20 * time.Microsecond
+	arrivalCost   = 150 * time.Microsecond // verifying a token, or answering a join
+	byteCost      = 8 * time.Nanosecond    // of a frame that is handled; a rejected one costs a quarter
+)
+
+const (
+	// maxBacklog is how long a publish may have waited unread. Older ones are rejected, so that a
+	// backlog ends with the overload. A short timeout lowers it, down to minBacklog.
+	maxBacklog = time.Second
+	minBacklog = 100 * time.Millisecond
+	// fullLanePause is how long a connection is not read after core's lane had no room for its publish.
+	fullLanePause = 5 * time.Millisecond
+)
+
+var errBacklog = &protocol.Error{Code: protocol.Overloaded, Message: "this edge is overloaded; send more slowly", RetryAfter: 500}
+
+// workOf returns the class and the cost of a command. The class of a moderator's command is lowered
+// later if the user is none.
+func workOf(f *wire.ClientFrame) (class overload.Class, cost time.Duration, room string) {
+	switch c := f.GetCommand().(type) {
+	case *wire.ClientFrame_Connect, *wire.ClientFrame_Join:
+		return overload.Arrival, arrivalCost, ""
+	case *wire.ClientFrame_Refresh:
+		return overload.Chat, arrivalCost, ""
+	case *wire.ClientFrame_Moderate:
+		return overload.Moderation, commandCost, c.Moderate.GetRoom()
+	case *wire.ClientFrame_Configure:
+		return overload.Moderation, commandCost, c.Configure.GetRoom()
+	}
+	return overload.Chat, commandCost, ""
+}
+
+// awaitCommand waits for the turn of a frame that was decoded by reflection. f is nil if that has failed.
+func (s *Session) awaitCommand(f *wire.ClientFrame, size int, now int64) {
+	class, cost, room := workOf(f)
+	if class == overload.Moderation && (s.Claims() == nil || !s.srv.Rooms.Moderates(s, room)) {
+		class = overload.Chat
+	}
+	s.awaitTurn(class, cost+byteCost*time.Duration(size), now)
+}
+
+// awaitTurn blocks until the CPU is free for a frame. Nothing is read meanwhile, so TCP or QUIC slows the client down.
+func (s *Session) awaitTurn(class overload.Class, cost time.Duration, now int64) {
+	waited := s.srv.Overload.AdmitFlow(&s.flow, class, cost, now)
+	if p := s.publisher; p != nil {
+		p.backlog.add(waited, now)
+	}
+}
+
+// awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
+func (p *publisher) awaitPublish(m *protocol.Publish, now int64) *protocol.Error {
+	limit := maxBacklog
+	if m.TimeoutMS != 0 {
+		limit = min(max(time.Duration(m.TimeoutMS)*time.Millisecond/2, minBacklog), limit)
+	}
+	class, bytes := p.sender.Class(), byteCost*time.Duration(len(m.Text)+len(m.Data))
+	if p.backlog.age() > limit { // as bulk work, rejections cannot use up the CPU
+		p.awaitTurn(overload.Bulk, rejectionCost+bytes/4, now)
+	} else {
+		p.awaitTurn(class, publishCost+bytes, now)
+	}
+	if p.backlog.age() <= limit {
+		return nil
+	}
+	p.srv.Overload.Shed(class, overload.CPU, 1)
+	p.backlog.reject(p.srv.cfg.Outstanding)
+	return errBacklog
+}
+
+// drains is transport.Drains for the session's connection.
+func (s *Session) drains() uint32 {
+	conn := s.conn
+	if wrapped, ok := conn.(outageConn); ok {
+		conn = wrapped.Conn
+	}
+	return transport.Drains(conn)
+}
+
+// A backlog bounds how long backpressure has kept a connection's current frame waiting. The frame
+// has arrived after the last but one read that emptied the socket, so only the waits since then count.
+type backlog struct {
+	drains         uint32
+	earlier, later time.Duration // the waits before and after the last such read
+	resumed        int64         // steady.Nano: when the last frame had its turn
+	rejected       int
+}
+
+// next is called for each frame, before it waits.
+func (b *backlog) next(drains uint32, now int64) {
+	switch idle := time.Duration(now-b.resumed) > maxBacklog/4; {
+	case drains == b.drains:
+	case drains == b.drains+1 && !idle:
+		b.earlier, b.later = b.later, 0
+	default:
+		*b = backlog{}
+	}
+	b.drains = drains
+}
+
+func (b *backlog) add(waited time.Duration, now int64) {
+	b.later += waited
+	b.resumed = now + int64(waited)
+}
+
+func (b *backlog) age() time.Duration { return b.earlier + b.later }
+
+// reject counts a rejected publish. A client has at most outstanding unanswered ones, so after that
+// many the backlog has ended, even if the client never lets the socket run empty.
+func (b *backlog) reject(outstanding int) {
+	b.rejected++
+	if b.rejected >= outstanding {
+		b.earlier, b.later, b.rejected = 0, 0, 0
+	}
+}

@@ -1,0 +1,51 @@
+package session
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+const (
+	// rejectionWindow is how long a rejection may wait for others. A write costs more than ten of them.
+	rejectionWindow = time.Millisecond
+	// rejectionBytes is how many bytes of them are written together: one TLS record.
+	rejectionBytes = 16 << 10
+)
+
+// rejections lets a publisher's rejections in a row share a write.
+type rejections struct {
+	last     int64 // steady.Nano: the frame of the last one; owned by OnFrame
+	deferred bool  // a timer will flush them; guarded by Session.mu
+}
+
+// reject replies to a publish that arrived at now, and was not sent on. A single one is written at once.
+func (p *publisher) reject(id uint64, err *protocol.Error, now int64) {
+	p.srv.Rooms.CountRefusal(err)
+	r := &p.rejections
+	single := time.Duration(now-r.last) > rejectionWindow
+	r.last = now
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.phase >= closing {
+		return
+	}
+	p.out = protocol.AppendError(p.out, p.format.Encoding(), id, err)
+	switch {
+	case single || len(p.out) >= min(rejectionBytes, p.srv.cfg.Outbox):
+		p.flush()
+	case !r.deferred:
+		r.deferred = true
+		time.AfterFunc(rejectionWindow, p.flushRejections)
+	}
+}
+
+func (p *publisher) flushRejections() {
+	defer p.guard()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rejections.deferred = false
+	if p.phase == connected {
+		p.flush()
+	}
+}
