@@ -268,7 +268,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
 	e.following.Go(func() { e.sweep(life) })
-	e.following.Go(func() { e.overload.Watch(life, func() time.Duration { return 0 }, opts.Log) })
+	e.following.Go(func() { e.overload.Watch(life, e.hub.Delay, opts.Log) })
 	figures := e.rooms.Activity()
 	figures.Clients, figures.Delivered = e.sessions.Count, e.hub.Deliveries()
 	e.following.Go(func() { activity.Run(life, figures, e.core.ReportActivity) })
