@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -11,7 +12,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/crowd"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // checkedPrefix begins the names of the rooms and users whose history is checked.
@@ -27,7 +30,7 @@ func (s *suite) final(ctx context.Context) {
 	ok := s.withLimited(ctx, barrage, s.memoryMiB<<20, func(l *limited) {
 		checked := rig.StartLoad(l.t, l.cluster, rig.LoadOptions{
 			Rooms: 3, PerRoom: 6, Interval: 500 * time.Millisecond, Seed: seed, Prefix: checkedPrefix,
-			Configure: func(c *client.Config) { c.Endpoints, c.JSON, c.TLS = c.Endpoints[:1], true, l.server.TLS }, // half stay on each edge
+			Configure: func(c *client.Config) { c.JSON, c.Dialer = true, pinnedDialer{c.Endpoints[0], l.server.TLS} },
 		})
 		probes, links := l.probes(), l.links()
 		l.must(l.group.LimitCPU(s.cpus))
@@ -46,12 +49,31 @@ func (s *suite) final(ctx context.Context) {
 		l.checkHistory(&f, checked)
 		l.fill(crowd.View{Room: quietRoom, Viewers: 10}) // the edge accepts clients again
 		l.wantZero(&f, "links to core that were lost", int64(l.links()-links))
+		budget := int64(l.metric("barrage_edge_memory_budget_bytes")) >> 20
+		f.count("memory budget that the edge has derived, MiB", budget)
+		if budget == 0 || budget > s.memoryMiB {
+			l.t.Errorf("the edge has a budget of %d MiB under a limit of %d", budget, s.memoryMiB)
+		}
 		l.logShed()
 	})
 	if !ok {
 		f.annotate("**failed**")
 	}
 	f.print(s.stdout, title)
+}
+
+// A pinnedDialer keeps a client on its first edge. Otherwise it could move away from the overload.
+type pinnedDialer struct {
+	endpoint string
+	tls      *tls.Config
+}
+
+func (d pinnedDialer) Dial(ctx context.Context, _ string) (client.Conn, error) {
+	conn, err := transport.Dial(ctx, d.endpoint, transport.DialOptions{TLS: d.tls, Encoding: protocol.JSON})
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
 }
 
 // startEpisodes runs each episode at its time. finish ends them, and returns their tallies.

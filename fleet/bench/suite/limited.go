@@ -104,7 +104,7 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
 	// The server is our own child on loopback. Verifying its chain would slow the generator.
 	l.server = crowd.Server{Address: rig.FreeAddress(t), Dialect: sys.dialect, Token: l.cluster.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
 	l.feeder = l.server
-	env := []string{"GOMAXPROCS=2", "GOGC=", "GOMEMLIMIT="} // Go chooses 2 under any lower CPU limit
+	env := []string{"GOMAXPROCS=2", "GOMEMLIMIT="} // Go chooses 2 under any lower CPU limit
 	if memory == chartMemory {
 		env = append(env, chartGoMemory)
 	}
@@ -125,7 +125,7 @@ func (l *limited) startBarrage(webTLS string, env []string) {
 	rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
 	edge := func(name, address string, flags ...string) *rig.Process {
 		p := c.NewEdge(t, name, c.Addresses[:1], slices.Concat(flags, []string{
-			"--region", "r1", "--listen-http=", "--listen-https", address, "--limits-max-connections", chartConnections,
+			"--listen-http=", "--listen-https", address, "--limits-max-connections", chartConnections,
 			"--listen-cert", filepath.Join(webTLS, "tls.crt"), "--listen-key", filepath.Join(webTLS, "tls.key"),
 		})...)
 		c.Edges, c.Endpoints = append(c.Edges, p), append(c.Endpoints, "wss://"+address+"/v1/ws")
@@ -133,8 +133,8 @@ func (l *limited) startBarrage(webTLS string, env []string) {
 	}
 	api := rig.FreeAddress(t)
 	l.api, l.feeder.Address = "http://"+api, rig.FreeAddress(t)
-	l.start(edge("e1", l.server.Address, "--listen-api", api, "--listen-api-plain"), env)
-	edge("e2", l.feeder.Address).Start(t)
+	l.start(edge("e1", l.server.Address, "--region", "r1", "--listen-api", api, "--listen-api-plain"), env)
+	edge("e2", l.feeder.Address, "--region", "r2").Start(t) // in the same region, clients would be asked to move to it
 	rig.WaitReady(t, c.Edges...)
 }
 

@@ -157,6 +157,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	if err := o.buildPrograms(ctx, work); err != nil {
 		return err
 	}
+	if err := os.Unsetenv("GOGC"); err != nil { // a setting for the compiler must not reach the servers
+		return err
+	}
 	s := &suite{options: o, work: work, stdout: stdout, stderr: stderr}
 	if err := s.writeWebTLS(); err != nil {
 		return err
