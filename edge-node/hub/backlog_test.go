@@ -58,17 +58,17 @@ func TestResumesShareReadsAndSegments(t *testing.T) {
 
 // The arena's history never applies retractions, like a replica that is behind.
 func TestBacklogForgetsRemovedMessages(t *testing.T) {
-	for _, seq := range []uint64{50, 450} { // in a page, in the tail
-		for _, mark := range []protocol.RecordMark{{Retracts: seq}, {Retracts: 1, Purge: "eve"}, {Retracts: 501, Purge: protocol.PurgeAll}} {
+	for _, seq := range []uint64{50, 550} { // in a page, in the tail
+		for _, mark := range []protocol.RecordMark{{Retracts: seq}, {Retracts: 1, Purge: "eve"}, {Retracts: 601, Purge: protocol.PurgeAll}} {
 			for _, cached := range []bool{false, true} {
 				inArena(t, 0, func(t *testing.T, a *arena) {
-					a.fill(500)
+					a.fill(600)
 					if cached {
-						a.resume("ann", seq-10).has(60, 460, seq)
+						a.resume("ann", seq-10).has(60, 560, seq)
 					}
 					removal := a.say(mark, "")
 					bob := a.resume("bob", seq-10)
-					bob.has(1, 461, removal)
+					bob.has(1, 561, removal)
 					if bob.got[seq].GetText() != "" {
 						t.Errorf("after %+v, cached %v: %v", mark, cached, bob.got[seq])
 					}
