@@ -1,0 +1,136 @@
+// Package handshake makes new connections wait for their turn on the CPU before any cryptography,
+// so that a wave of arrivals does not delay the clients who are connected. The handshakes
+// themselves are left to crypto/tls and package transport.
+package handshake
+
+import (
+	"container/list"
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+)
+
+const (
+	// maxWait bounds the wait for a turn. The SDKs give up after 5 s, and need up to four more round trips.
+	maxWait = 3 * time.Second
+
+	// The CPU time of a handshake. With TLS it is about half as much for ECDSA, and twice for RSA.
+	tlsCost   = time.Millisecond
+	plainCost = 50 * time.Microsecond
+
+	// The memory of a pending handshake in bytes, with its goroutines and its socket.
+	tcpBytes  = 16 << 10
+	quicBytes = 64 << 10
+
+	// MaxBytes has room for 16,384 pending handshakes over TCP: what several CPUs finish within maxWait.
+	MaxBytes = 256 << 20
+
+	// A full edge completes this many handshakes a second, only to say where else to connect.
+	fullRate  = 50
+	fullBurst = 200
+)
+
+// A Scheduler hands out turns. *overload.Manager implements it.
+type Scheduler interface {
+	Admit(ctx context.Context, class overload.Class, cost time.Duration) error
+	Yield()
+	Shed(class overload.Class, reason overload.Reason, n int)
+}
+
+// Options configure a Gate.
+type Options struct {
+	Scheduler Scheduler
+	Class     overload.Class
+	// MaxBytes bounds the memory of pending handshakes.
+	MaxBytes int64
+	// Full reports whether the edge would reject a client after its handshake, and why. It may be nil.
+	Full func() (overload.Reason, bool)
+}
+
+// A Gate admits the TLS handshakes of any number of listeners.
+type Gate struct {
+	opts       Options
+	maxWait    time.Duration
+	rejections *rate.Limiter
+
+	mu     sync.Mutex // guards the fields below, and those of each place
+	bytes  int64      // of all places; <= opts.MaxBytes
+	silent list.List  // of *place: those without a ClientHello, oldest first
+}
+
+// A place is the memory that is reserved for one pending handshake.
+type place struct {
+	bytes  int64
+	conn   io.Closer
+	silent *list.Element
+}
+
+// NewGate returns a Gate. It has no goroutines of its own.
+func NewGate(o Options) *Gate {
+	return &Gate{opts: o, maxWait: maxWait, rejections: rate.NewLimiter(fullRate, fullBurst)}
+}
+
+// reserve returns nil if there is no place. silent is the connection if its ClientHello has not
+// arrived yet. The oldest of those are closed to make room, so they cannot lock others out.
+func (g *Gate) reserve(bytes int64, silent io.Closer) *place {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for g.bytes+bytes > g.opts.MaxBytes {
+		g.shed(overload.Queue)
+		if g.silent.Len() == 0 {
+			return nil
+		}
+		oldest := g.silent.Remove(g.silent.Front()).(*place)
+		g.bytes -= oldest.bytes
+		oldest.bytes = 0
+		_ = oldest.conn.Close()
+	}
+	p := &place{bytes: bytes, conn: silent}
+	g.bytes += bytes
+	if silent != nil {
+		p.silent = g.silent.PushBack(p)
+	}
+	return p
+}
+
+// endSilence protects a place from reserve. It returns false if the place was taken already.
+func (g *Gate) endSilence(p *place) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.silent.Remove(p.silent)
+	return p.bytes > 0
+}
+
+func (g *Gate) release(p *place) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.bytes -= p.bytes
+}
+
+// admit waits for a turn, and reports whether the handshake is still worth its cost.
+func (g *Gate) admit(ctx context.Context, gone func() bool) bool {
+	wait, cancel := context.WithTimeout(ctx, g.maxWait)
+	defer cancel()
+	err := g.opts.Scheduler.Admit(wait, g.opts.Class, tlsCost)
+	if ctx.Err() != nil {
+		return false
+	}
+	if err != nil || gone() {
+		g.shed(overload.CPU)
+		return false
+	}
+	if g.opts.Full != nil {
+		if reason, full := g.opts.Full(); full && !g.rejections.Allow() {
+			g.shed(reason)
+			return false
+		}
+	}
+	return true
+}
+
+func (g *Gate) shed(reason overload.Reason) { g.opts.Scheduler.Shed(g.opts.Class, reason, 1) }

@@ -1,0 +1,136 @@
+package handshake
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/protocol/ops/await"
+)
+
+// hello is a whole handshake record.
+const hello = "\x16\x03\x01\x00\x05hello"
+
+// fixture is a listener, and its Scheduler.
+type fixture struct {
+	net.Listener
+	gate                  *Gate
+	turns                 chan struct{}
+	accepted              chan net.Conn
+	waiting, shed, failed atomic.Int32
+}
+
+func (f *fixture) Admit(ctx context.Context, _ overload.Class, _ time.Duration) error {
+	f.waiting.Add(1)
+	select {
+	case <-f.turns:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (*fixture) Yield()                                      {}
+func (f *fixture) Shed(overload.Class, overload.Reason, int) { f.shed.Add(1) }
+
+func start(t *testing.T, places int64, wait time.Duration) *fixture {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &fixture{turns: make(chan struct{}), accepted: make(chan net.Conn, 10)}
+	f.gate = NewGate(Options{Scheduler: f, MaxBytes: places * tcpBytes})
+	f.gate.maxWait = wait
+	f.Listener = f.gate.Listener(ln, func() { f.failed.Add(1) })
+	go func() {
+		for nc, err := f.Accept(); err == nil; nc, err = f.Accept() {
+			f.accepted <- nc
+		}
+	}()
+	t.Cleanup(func() {
+		_ = f.Close()
+		if f.gate.bytes != 0 || f.gate.silent.Len() != 0 || len(f.accepted) != 0 {
+			t.Errorf("left over: %d bytes, %d silent and %d accepted connections", f.gate.bytes, f.gate.silent.Len(), len(f.accepted))
+		}
+	})
+	return f
+}
+
+func (f *fixture) dial(t *testing.T, first string) net.Conn {
+	t.Helper()
+	nc, err := new(net.Dialer).DialContext(t.Context(), "tcp", f.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = nc.Close() })
+	_, _ = io.WriteString(nc, first) // the listener may have closed it
+	return nc
+}
+
+func wantCount(t *testing.T, what string, n *atomic.Int32, want int32) {
+	t.Helper()
+	await.True(t, "the count of "+what, func() bool { return n.Load() == want })
+}
+
+func wantClosed(t *testing.T, nc net.Conn) {
+	t.Helper()
+	_ = nc.SetReadDeadline(time.Now().Add(30 * time.Second))
+	if _, err := nc.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("the connection is open: %v", err)
+	}
+}
+
+func TestOnlyWholeHelloTakesTurn(t *testing.T) {
+	f := start(t, 10, time.Hour)
+	slow := f.dial(t, hello[:7])
+	_ = f.dial(t, hello[:7]).Close()
+	wantCount(t, "failures", &f.failed, 1)
+	wantCount(t, "waiters", &f.waiting, 0)
+	_, _ = io.WriteString(slow, hello[7:])
+	wantCount(t, "waiters", &f.waiting, 1)
+	if len(f.accepted) > 0 {
+		t.Fatal("accepted before its turn")
+	}
+	close(f.turns)
+	nc := <-f.accepted
+	defer nc.Close()
+	_ = slow.Close()
+	if got, _ := io.ReadAll(nc); string(got) != hello {
+		t.Errorf("the server read %q", got)
+	}
+}
+
+func TestClosedClientIsShed(t *testing.T) {
+	f := start(t, 10, time.Hour)
+	_ = f.dial(t, hello).Close()
+	wantCount(t, "waiters", &f.waiting, 1)
+	close(f.turns)
+	wantCount(t, "shed handshakes", &f.shed, 1)
+}
+
+func TestLongWaitIsShed(t *testing.T) {
+	f := start(t, 10, time.Millisecond)
+	wantClosed(t, f.dial(t, hello))
+	wantCount(t, "shed handshakes", &f.shed, 1)
+}
+
+func TestFullGateClosesSilentClientsFirst(t *testing.T) {
+	f := start(t, 1, time.Hour)
+	silent := f.dial(t, "")
+	f.dial(t, hello)
+	wantClosed(t, silent)
+	wantCount(t, "waiters", &f.waiting, 1)
+	wantClosed(t, f.dial(t, hello))
+	wantCount(t, "shed handshakes", &f.shed, 2)
+	if _, err := f.gate.QUIC(new(tls.Config)).GetConfigForClient(nil); err == nil {
+		t.Error("a QUIC handshake got a place")
+	}
+}

@@ -1,0 +1,148 @@
+package handshake
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/protocol/ops/steady"
+)
+
+const (
+	// helloTimeout bounds the time from accepting a connection to the end of its first TLS record.
+	helloTimeout = 5 * time.Second
+	// acceptBatch is how many connections a listener with TLS accepts in one round. It is far more than
+	// the handshakes of a round, so the backlog is not in the kernel, where its age is unknown.
+	acceptBatch = 64
+	// plainBatch is how many connections without TLS share a turn.
+	plainBatch = 20
+)
+
+// Listener returns a listener to put below TLS. Its Accept returns a connection, unread, when the
+// ClientHello has arrived and it is that connection's turn. So a waiting connection has no TLS state,
+// and the server's deadlines start after the wait. failed is called for each connection that ends
+// without a ClientHello.
+func (g *Gate) Listener(ln net.Listener, failed func()) net.Listener {
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &listener{Listener: ln, gate: g, failed: failed, ready: make(chan accepted), closed: ctx.Done(), cancel: cancel}
+	l.run = func() { l.running.Go(func() { l.acceptAll(ctx) }) }
+	return l
+}
+
+type listener struct {
+	net.Listener
+	gate    *Gate
+	failed  func()
+	ready   chan accepted
+	closed  <-chan struct{}
+	cancel  context.CancelFunc
+	run     func() // called by the first Accept, because Options.Full needs an edge that has started
+	once    sync.Once
+	running sync.WaitGroup
+}
+
+type accepted struct {
+	conn net.Conn
+	err  error
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	l.once.Do(l.run)
+	select {
+	case a := <-l.ready:
+		return a.conn, a.err
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+// Close also ends the connections that Accept has not returned yet.
+func (l *listener) Close() error {
+	l.once.Do(func() {})
+	l.cancel()
+	defer l.running.Wait()
+	return l.Listener.Close()
+}
+
+func (l *listener) acceptAll(ctx context.Context) {
+	for n := 1; ctx.Err() == nil; n++ {
+		if n%acceptBatch == 0 {
+			l.gate.opts.Scheduler.Yield()
+		}
+		nc, err := l.Listener.Accept()
+		if err != nil {
+			l.offer(accepted{err: err}) // the server pauses before its next Accept
+			continue
+		}
+		p := l.gate.reserve(tcpBytes, nc)
+		if p == nil {
+			_ = nc.Close()
+			continue
+		}
+		l.running.Go(func() {
+			defer l.gate.release(p)
+			if !l.awaitHello(ctx, nc, p) || !l.gate.admit(ctx, func() bool { return peerClosed(nc) }) || !l.offer(accepted{conn: nc}) {
+				_ = nc.Close()
+			}
+		})
+	}
+}
+
+// awaitHello reports whether the ClientHello has arrived.
+func (l *listener) awaitHello(ctx context.Context, nc net.Conn, p *place) bool {
+	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
+	defer stop()
+	_ = nc.SetReadDeadline(time.Now().Add(helloTimeout))
+	arrived := awaitRecord(nc)
+	_ = nc.SetReadDeadline(time.Time{})
+	if !arrived {
+		l.failed()
+	}
+	return l.gate.endSilence(p) && arrived
+}
+
+// offer waits for a call of Accept. It returns false if the listener was closed instead.
+func (l *listener) offer(a accepted) bool {
+	select {
+	case l.ready <- a:
+		return true
+	case <-l.closed:
+		return false
+	}
+}
+
+// Plain returns a listener for connections without TLS. Their handshakes cost about as much as
+// rejecting them, so they wait for their turn in the kernel's backlog. One goroutine at a time may
+// call Accept.
+func Plain(ln net.Listener, m *overload.Manager) net.Listener {
+	return &plainListener{Listener: ln, manager: m}
+}
+
+type plainListener struct {
+	net.Listener
+	manager  *overload.Manager
+	accepted uint
+}
+
+func (l *plainListener) Accept() (net.Conn, error) {
+	l.accepted++
+	if l.accepted%plainBatch == 0 {
+		// A new flow waits behind the first frames of earlier arrivals, but not behind TLS handshakes.
+		l.manager.AdmitFlow(new(overload.Flow), overload.Arrival, plainBatch*plainCost, steady.Nano(time.Now()))
+	}
+	return l.Listener.Accept()
+}
+
+// SyscallConn lets package transport set options of the socket.
+func (l *plainListener) SyscallConn() (syscall.RawConn, error) { return rawConn(l.Listener) }
+
+func rawConn(socket any) (syscall.RawConn, error) {
+	if s, ok := socket.(syscall.Conn); ok {
+		return s.SyscallConn()
+	}
+	return nil, errors.ErrUnsupported
+}

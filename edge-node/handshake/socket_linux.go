@@ -1,0 +1,60 @@
+package handshake
+
+import (
+	"encoding/binary"
+	"errors"
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+// The record layer of TLS (RFC 8446, section 5.1).
+const (
+	recordHeader    = 5
+	recordHandshake = 22
+	maxRecord       = 1 << 14
+)
+
+// awaitRecord waits until the socket has a whole TLS record, or bytes that TLS will reject. It
+// leaves them there. It returns false if the connection ends, or the read deadline passes.
+func awaitRecord(nc net.Conn) (arrived bool) {
+	raw, err := rawConn(nc)
+	if err != nil {
+		return true
+	}
+	_ = raw.Read(func(fd uintptr) bool {
+		arrived = hasRecord(int(fd))
+		return arrived || hungUp(fd)
+	})
+	return arrived
+}
+
+func hasRecord(fd int) bool {
+	var header [recordHeader]byte
+	if n, _, _ := unix.Recvfrom(fd, header[:], unix.MSG_PEEK); n < recordHeader {
+		return false
+	}
+	size := int(binary.BigEndian.Uint16(header[3:]))
+	if header[0] != recordHandshake || size > maxRecord {
+		return true
+	}
+	queued, err := unix.IoctlGetUint32(fd, unix.SIOCINQ)
+	return err != nil || int(queued) >= recordHeader+size
+}
+
+// peerClosed reports whether the client has closed the connection, even if bytes are still unread.
+func peerClosed(nc net.Conn) (closed bool) {
+	if raw, err := rawConn(nc); err == nil {
+		_ = raw.Control(func(fd uintptr) { closed = hungUp(fd) })
+	}
+	return closed
+}
+
+func hungUp(fd uintptr) bool {
+	for {
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
+		if !errors.Is(err, unix.EINTR) {
+			return n > 0
+		}
+	}
+}
