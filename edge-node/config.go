@@ -18,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/peer/mesh"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
@@ -38,6 +39,8 @@ type Config struct {
 	CoreAge    time.Duration `yaml:"core_age" help:"replace the connection to core after about this long, so that new addresses and weights take effect; 0: never"`
 	Drain      time.Duration `yaml:"drain" help:"time over which clients are asked to move when this edge stops, or its region is drained"`
 	WriteStall time.Duration `yaml:"write_stall" help:"close a connection that accepts no bytes for this long"`
+
+	MemoryBudget config.Bytes `yaml:"memory_budget" help:"memory for the process and its sockets, such as 2GiB; near it, the edge sheds load; 0: 90 % of the container's limit, if there is one"`
 
 	Compress  bool `yaml:"compress" help:"compress the messages of large rooms for WebSocket clients that offer permessage-deflate; --compress=false turns it off"`
 	Rebalance bool `yaml:"rebalance" help:"ask clients to move when this edge has clearly more than its share of the region, and take those of other edges; --rebalance=false turns it off"`
@@ -144,6 +147,9 @@ func (c Config) Validate() error {
 	}
 	if c.Drain < 0 || c.Drain > maxDrain {
 		bad("drain %s: use at most %s", c.Drain, maxDrain)
+	}
+	if c.MemoryBudget != 0 && c.MemoryBudget < minMemoryBudget {
+		bad("memory_budget %s: use at least %s, with a unit as in 2GiB, or 0 to derive it from the container's limit", c.MemoryBudget, minMemoryBudget)
 	}
 	if c.Limits.TrackCache < 0 {
 		bad("limits.track_cache %d: use a number of bytes, or 0 for the default", c.Limits.TrackCache)

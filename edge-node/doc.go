@@ -6,6 +6,7 @@
 //
 //	session            one connection: frames, handshake, joined rooms, order numbers; draining
 //	sse                a room as Server-Sent Events: an HTTP response that acts as a connection
+//	handshake          makes new connections wait for their turn before any cryptography
 //	api                the server API: HTTP requests from applications' back ends
 //	tracks             the comments of recorded videos over HTTP, for players; their cache
 //	rooms              what a user does, with or without a connection: rights, rate limits,

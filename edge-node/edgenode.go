@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/credentials"
 
@@ -54,6 +55,8 @@ type Options struct {
 	PageAPI  bool
 	Log      *slog.Logger          // nil: discarded
 	Registry prometheus.Registerer // nil: a new registry
+
+	ownsProcess bool // the edge may set Go's memory limit
 }
 
 // An Edge is a running edge. To stop it, call Drain and then Close. Close alone ends
@@ -115,7 +118,8 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = status.Close() }()
-	return serve(ctx, cfg, Options{Log: log, Registry: status.Registry()}, status, reload)
+	cfg.MemoryBudget = memoryBudget(cfg.MemoryBudget, memlimit.FromCgroup, log)
+	return serve(ctx, cfg, Options{Log: log, Registry: status.Registry(), ownsProcess: true}, status, reload)
 }
 
 // serve runs the edge. It reports the edge's readiness to status, and reads certificates
@@ -196,6 +200,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if opts.Registry == nil {
 		opts.Registry = prometheus.NewRegistry()
 	}
+	cfg.fitPools(opts.Log)
 	e := &Edge{cfg: cfg, log: opts.Log, outage: &outage.Switch{}}
 	defer func() {
 		if err != nil {
@@ -218,7 +223,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if e.overload, err = overload.New(opts.Registry); err != nil {
 		return nil, err
 	}
-	if e.listeners, err = openListeners(ctx, cfg, e.log); err != nil {
+	if e.listeners, err = openListeners(ctx, cfg, e.overload, e.log); err != nil {
 		return nil, err
 	}
 	var lookup dialer.Lookup
@@ -257,11 +262,19 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 		return nil, err
 	}
 	sessions.Store(e.sessions)
+	memory, err := overload.NewMemoryMonitor(e.overload, overload.MemoryOptions{
+		Budget: int64(cfg.MemoryBudget), LimitRuntime: opts.ownsProcess, Sockets: e.listeners.options.Meter.Measure,
+		DropCaches: e.tracks.ShrinkCache, Evict: e.sessions.Evict, Log: opts.Log, Registry: opts.Registry,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("register metrics: %w", err)
+	}
 	if err := e.listeners.open(e, opts); err != nil {
 		return nil, err
 	}
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
+	e.following.Go(func() { memory.Run(life) })
 	e.following.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }

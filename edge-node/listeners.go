@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/edge-node/api"
+	"github.com/barrage-im/barrage/edge-node/handshake"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/sse"
 	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol"
@@ -34,11 +36,15 @@ type listeners struct {
 	edge    *Edge                   // set before anything is served
 	cert    *pki.ServingCertificate // nil without TLS
 
+	overload *overload.Manager
+	gate     *handshake.Gate // for the TLS of clients
+
 	api       net.Listener // for applications' servers; nil: none
 	apiServer *http.Server
 
 	server   *http.Server
 	ws       *transport.WebSocket
+	streams  *transport.EventStreams
 	cancel   context.CancelFunc
 	serving  sync.WaitGroup
 	failed   chan error // holds one error: why a listener stopped by itself
@@ -95,12 +101,16 @@ func (l *listeners) closeFrame(udp bool) func(transport.Format, *protocol.Error)
 	return func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseFrame(f, udp, err) }
 }
 
-func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listeners, err error) {
+func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *slog.Logger) (_ *listeners, err error) {
 	proxies, err := proxy.New(cfg.Proxy, log)
 	if err != nil {
 		return nil, err
 	}
-	l := &listeners{failed: make(chan error, 1), cancel: func() {}}
+	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m}
+	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
+	l.gate = handshake.NewGate(handshake.Options{
+		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: func() (overload.Reason, bool) { return l.edge.sessions.Full() },
+	})
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
 	}, []string{"reason"})
@@ -110,7 +120,7 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
 		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
-		Close:   l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client,
+		Close:   l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
 	}
 	defer func() {
 		if err != nil {
@@ -132,7 +142,9 @@ func openListeners(ctx context.Context, cfg Config, log *slog.Logger) (_ *listen
 			return nil, fmt.Errorf("listen for the API: %w", err)
 		}
 		if l.cert != nil && !cfg.Listen.APIPlain {
-			l.api = tls.NewListener(l.api, l.httpsConfig())
+			// Its own gate, because clients may fill theirs. Servers need far fewer connections.
+			gate := handshake.NewGate(handshake.Options{Scheduler: m, Class: overload.Site, MaxBytes: pending / 4})
+			l.api = tls.NewListener(gate.Listener(l.api, func() {}), l.httpsConfig())
 		}
 	}
 	return l, nil
@@ -145,7 +157,7 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 		at.kinds = append(at.kinds, transport.KindOf(scheme))
 	}
 	if p.listen == nil {
-		ln, err := l.options.Listen(ctx, p.address)
+		ln, err := l.listenTCP(ctx, p, "request")
 		if err != nil {
 			return fmt.Errorf("listen: %w", err)
 		}
@@ -160,7 +172,11 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 	if p.encrypted() {
 		secure = l.cert.Config()
 	}
+	if at.kinds[0].UDP {
+		secure = l.gate.QUIC(secure)
+	}
 	options := l.options
+	options.Listen = func(ctx context.Context, _ string) (net.Listener, error) { return l.listenTCP(ctx, p, "tls") }
 	options.Close = l.closeFrame(at.kinds[0].UDP)
 	ln, err := p.listen(p.address, secure, options)
 	if err != nil {
@@ -169,6 +185,19 @@ func (l *listeners) listen(ctx context.Context, p port) error {
 	at.address, at.stream = ln.Addr().String(), ln
 	l.raw = append(l.raw, at)
 	return nil
+}
+
+// listenTCP opens a port whose connections wait for their turn. Those that never begin TLS are
+// counted with reason.
+func (l *listeners) listenTCP(ctx context.Context, p port, reason string) (net.Listener, error) {
+	ln, err := l.options.Listen(ctx, p.address)
+	if err != nil {
+		return nil, err
+	}
+	if p.encrypted() {
+		return l.gate.Listener(ln, func() { l.options.Refused(reason) }), nil
+	}
+	return handshake.Plain(ln, l.overload), nil
 }
 
 func (l *listeners) httpsConfig() *tls.Config {
@@ -186,10 +215,11 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
 	l.ws = transport.NewWebSocket(l.options, e.sessions.Accept)
+	l.streams = transport.NewEventStreams(l.options)
 	mux := http.NewServeMux()
 	mux.Handle(transport.WebSocketPath, l.ws)
 	mux.Handle(sdkPath, serveSDK(js.Bundle))
-	mux.Handle(sse.Pattern, sse.Handler(l.options, e.sessions.Accept))
+	mux.Handle(sse.Pattern, sse.Handler(l.options, l.streams, e.sessions.Accept))
 	mux.Handle(sse.PreflightPattern, sse.Preflight(l.options))
 	mux.Handle(tracks.Prefix, e.tracks)
 	for _, path := range []string{"/v1/openapi.json", "/v1/rooms", "/v1/rooms/{room}/messages", "/v1/rooms/{room}/members"} {
@@ -293,6 +323,7 @@ func (l *listeners) close() {
 		}
 	}
 	if l.ws != nil {
+		l.serving.Go(func() { _ = l.streams.Close() })
 		_ = l.ws.Close()
 	}
 	for _, at := range l.raw {

@@ -1,5 +1,17 @@
 package overload
 
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
 // Pressure says how near the process is to its memory budget.
 type Pressure uint8
 
@@ -10,5 +22,152 @@ const (
 	Critical          // also disconnect those who hold most
 )
 
+// Thresholds, in percent of the budget. The rest is room for garbage.
+const (
+	normalBelow  = 75 // High ends here, so that it does not flap
+	highFrom     = 80
+	evictTo      = 85
+	criticalFrom = 90
+)
+
+const (
+	// measureEvery is the interval between two measurements.
+	measureEvery = 250 * time.Millisecond
+	// socketSample is how many sockets of a listener one measurement reads, at about 1 µs each.
+	socketSample = 128
+	// socketBytes is the kernel's memory for a socket with empty queues.
+	socketBytes = 4 << 10
+	// Exact measurements are at least confirmEvery apart, and take at most 1/confirmShare of the time.
+	confirmEvery = time.Second
+	confirmShare = 10
+	// evictEvery is longer than a closing connection keeps its memory.
+	evictEvery = 4 * time.Second
+)
+
 // MemoryPressure returns the current pressure. Without a budget it is Normal.
-func (m *Manager) MemoryPressure() Pressure { return Normal }
+func (m *Manager) MemoryPressure() Pressure {
+	if m == nil {
+		return Normal
+	}
+	return Pressure(m.pressure.Load())
+}
+
+// MemoryOptions connect a MemoryMonitor to its edge.
+type MemoryOptions struct {
+	Budget int64 // in bytes; 0: only measure
+	// LimitRuntime lets the monitor lower Go's memory limit, which applies to the whole process.
+	LimitRuntime bool
+	// Sockets returns the number of sockets and the bytes of their queues, estimated from a sample.
+	Sockets func(sample int) (sockets, queued int64)
+	// DropCaches is called repeatedly under pressure.
+	DropCaches func()
+	// Evict closes connections that hold about this many bytes together, and returns their number.
+	Evict    func(bytes int64) int
+	Log      *slog.Logger
+	Registry prometheus.Registerer
+}
+
+// A MemoryMonitor compares the memory in use with the budget, and sets a Manager's pressure.
+type MemoryMonitor struct {
+	opts    MemoryOptions
+	manager *Manager
+	used    *prometheus.GaugeVec
+
+	// Tests replace these.
+	readRuntime func() usage
+	collect     func()
+
+	// Owned by Run.
+	nextConfirm, nextEvict time.Time
+}
+
+// NewMemoryMonitor returns a monitor, which does nothing before Run.
+func NewMemoryMonitor(m *Manager, o MemoryOptions) (*MemoryMonitor, error) {
+	used := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "barrage_edge_memory_used_bytes", Help: "Memory that counts against the budget, by kind: go, without garbage, and sockets.",
+	}, []string{"kind"})
+	budget := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barrage_edge_memory_budget_bytes", Help: "The memory budget of the process; 0 if it has none.",
+	}, func() float64 { return float64(o.Budget) })
+	pressure := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "barrage_edge_memory_pressure", Help: "0: normal; 1: new clients are rejected; 2: connections are closed too.",
+	}, func() float64 { return float64(m.MemoryPressure()) })
+	mm := &MemoryMonitor{opts: o, manager: m, used: used, readRuntime: readRuntime, collect: runtime.GC}
+	mm.measure(socketSample)
+	return mm, errors.Join(o.Registry.Register(used), o.Registry.Register(budget), o.Registry.Register(pressure))
+}
+
+// Run measures until ctx ends. Go's memory limit never exceeds the one at the start, such as
+// GOMEMLIMIT, and is restored at the end.
+func (mm *MemoryMonitor) Run(ctx context.Context) {
+	limits := mm.opts.LimitRuntime && mm.opts.Budget > 0
+	var initial, current int64
+	if limits {
+		initial = debug.SetMemoryLimit(-1)
+		defer debug.SetMemoryLimit(initial)
+	}
+	tick := time.NewTicker(measureEvery)
+	defer tick.Stop()
+	for {
+		limit := min(mm.check().runtimeLimit(mm.opts.Budget), initial)
+		// Setting the limit stops the world, so small changes are skipped.
+		if limits && max(limit-current, current-limit) > mm.opts.Budget/100 {
+			debug.SetMemoryLimit(limit)
+			current = limit
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+// check measures once, and acts on the result.
+func (mm *MemoryMonitor) check() usage {
+	budget, before := mm.opts.Budget, mm.manager.MemoryPressure()
+	u := mm.measure(socketSample)
+	if u.pressure(budget, before) == Normal && before == Normal {
+		return u
+	}
+	// The live heap is that of the last collection, and the sockets are a sample. Only exact figures
+	// change the pressure.
+	now := time.Now()
+	if now.Before(mm.nextConfirm) {
+		return u
+	}
+	if before > Normal {
+		mm.opts.DropCaches()
+	}
+	mm.collect()
+	u = mm.measure(math.MaxInt)
+	mm.nextConfirm = now.Add(max(confirmEvery, confirmShare*time.Since(now)))
+	pressure := u.pressure(budget, before)
+	mm.manager.pressure.Store(uint32(pressure))
+
+	log := mm.opts.Log.With("budget_bytes", budget, "go_bytes", u.live, "socket_bytes", u.sockets)
+	switch {
+	case before == Normal && pressure > Normal: // caches are dropped before any connection is
+		mm.nextConfirm = now.Add(confirmEvery)
+		log.Warn("memory is nearly used up, so new clients are rejected; add edges, or give this one more memory")
+	case before > Normal && pressure == Normal:
+		log.Info("memory use is normal again")
+	case pressure == Critical && !now.Before(mm.nextEvict):
+		n := mm.opts.Evict(u.total() - budget/100*evictTo)
+		mm.nextEvict = time.Now().Add(evictEvery)
+		mm.manager.Shed(Chat, Memory, n)
+		if n > 0 {
+			log.Warn("closed the connections that held the most memory", "connections", n)
+		}
+	}
+	return u
+}
+
+func (mm *MemoryMonitor) measure(sample int) usage {
+	u := mm.readRuntime()
+	sockets, queued := mm.opts.Sockets(sample)
+	u.sockets = sockets*socketBytes + queued
+	mm.used.WithLabelValues("go").Set(float64(u.live))
+	mm.used.WithLabelValues("sockets").Set(float64(u.sockets))
+	return u
+}

@@ -53,6 +53,8 @@ type Manager struct {
 
 	busy         atomic.Bool
 	rejectedChat atomic.Bool // for lack of CPU time, since Watch last looked
+
+	pressure atomic.Uint32 // a Pressure, set by the MemoryMonitor
 }
 
 // New starts a Manager. Close stops it.

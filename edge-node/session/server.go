@@ -147,7 +147,10 @@ func (s *Server) Accept(conn transport.Conn) transport.Handler {
 		err = errStopping()
 	case s.Router.RedirectsClients():
 		err = errLeft()
-	case s.cfg.MaxConnections > 0 && s.count.Load() >= int64(s.cfg.MaxConnections):
+	case s.Overload.MemoryPressure() >= overload.High:
+		s.Overload.Shed(overload.Arrival, overload.Memory, 1)
+		err = errNoMemory()
+	case s.atMaxConnections():
 		err = protocol.Errorf(protocol.CloseEdgeFull, "this edge is full; connect to another one")
 	case address != "" && !s.addresses.Acquire(address):
 		err = protocol.Errorf(protocol.CloseAddressLimit, "too many connections from this address")

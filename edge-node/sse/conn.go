@@ -1,6 +1,8 @@
 package sse
 
 import (
+	"bytes"
+	"errors"
 	"net"
 	"net/http"
 	"sync"
@@ -8,73 +10,151 @@ import (
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/transport"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A conn is a transport.Conn whose bytes are written by a stream.
+// A conn is the transport.Conn of a session, and the transport.Handler of a socket. Events pass
+// through it without being copied. Frames for this reader alone are converted by its stream.
 type conn struct {
-	info transport.Info
-	wake chan struct{} // capacity 1: there is something to write
+	socket  transport.Conn
+	session transport.Handler // set before the first command
+	running sync.WaitGroup    // runCommands
 
-	mu     sync.Mutex // guards the fields below
-	frames []byte     // accepted, and not written yet
-	last   []byte     // written after it, when code is set
-	code   protocol.Code
+	mu         sync.Mutex // guards the fields below; taken after the session's lock
+	stream     stream
+	keepAlive  *time.Timer
+	commanding bool // runCommands is running
+}
+
+// open starts a session on socket. It returns nil if the edge has rejected it.
+func open(socket transport.Conn, accept transport.Accept, header http.Header, join joinRequest, token string) transport.Handler {
+	c := &conn{socket: socket, stream: stream{header: header, join: join}}
+	session := accept(c)
+	if session == nil {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.session = session
+	c.keepAlive = time.AfterFunc(keepAlive, c.sendComment)
+	c.stream.send(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: token, Client: "events"}}})
+	c.flush()
+	return c
 }
 
 // Info implements transport.Conn.
-func (c *conn) Info() transport.Info { return c.info }
+func (c *conn) Info() transport.Info { return c.socket.Info() }
 
 // Send implements transport.Conn.
-func (c *conn) Send(frames []byte) error {
+func (c *conn) Send(encoded []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.code != 0:
+	case c.stream.ended:
 		return net.ErrClosed
-	case c.frames != nil:
+	case c.stream.out != nil:
 		return transport.ErrBusy
 	}
-	c.frames = frames
-	c.signal()
+	if _, frame, _ := transport.CutEvents(encoded); frame == nil && c.stream.begun() {
+		return c.socket.Send(encoded)
+	}
+	c.stream.deliver(encoded)
+	c.flush()
 	return nil
 }
 
 // CloseWith implements transport.Conn.
-func (c *conn) CloseWith(frames []byte, code protocol.Code) {
+func (c *conn) CloseWith(encoded []byte, code protocol.Code) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.code == 0 {
-		c.last, c.code = frames, code
-		c.signal()
-	}
+	c.stream.deliver(encoded)
+	c.close(code)
 }
 
 // Hold implements transport.Conn. The client sends nothing that could be delayed.
 func (c *conn) Hold(time.Duration) {}
 
-func (c *conn) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
+// Held implements transport.Holder.
+func (c *conn) Held() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.socket.(transport.Holder).Held() + cap(c.stream.out)
+}
+
+// OnFrame implements transport.Handler. It is never called.
+func (c *conn) OnFrame([]byte) {}
+
+// OnWritable implements transport.Handler.
+func (c *conn) OnWritable() {
+	c.mu.Lock()
+	c.flush()
+	c.mu.Unlock()
+	c.session.OnWritable()
+}
+
+// OnClose implements transport.Handler.
+func (c *conn) OnClose(err error) {
+	c.mu.Lock()
+	c.stream.ended = true
+	c.keepAlive.Stop()
+	c.mu.Unlock()
+	c.running.Wait()
+	if cause, ok := errors.AsType[*protocol.Error](err); !ok || cause.Code == 0 {
+		err = nil // a reader has no other way to leave than to drop the connection
+	}
+	c.session.OnClose(err)
+}
+
+// flush passes the stream's text to the socket, and then its commands to the session. So a
+// heartbeat is acknowledged only if the socket accepts bytes. The caller holds mu, also for close.
+func (c *conn) flush() {
+	s := &c.stream
+	if s.ended {
+		c.close(0)
+		return
+	}
+	if s.out != nil && c.socket.Send(s.out) != nil {
+		return // OnWritable or OnClose follows
+	}
+	s.out = nil
+	if len(s.commands) > 0 && !c.commanding {
+		c.commanding = true
+		c.running.Go(c.runCommands) // the session holds its lock during Send
 	}
 }
 
-// waiting returns the pending output; code is set if the connection then ends.
-func (c *conn) waiting() (frames, last []byte, code protocol.Code) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.frames, c.last, c.code
+func (c *conn) close(code protocol.Code) {
+	c.socket.CloseWith(c.stream.out, code)
+	c.stream.out, c.stream.ended = nil, true
 }
 
-// written lets the connection accept more bytes.
-func (c *conn) written() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.frames = nil
+func (c *conn) runCommands() {
+	for f := c.nextCommand(); f != nil; f = c.nextCommand() {
+		c.session.OnFrame(bytes.TrimSpace(protocol.AppendClient(nil, protocol.JSON, f)))
+	}
 }
 
-// newConn returns the connection that a session sees.
-func newConn(r *http.Request, client net.Addr) *conn {
-	info := transport.Info{Transport: "events", Format: transport.Events, Remote: client, Origin: r.Header.Get("Origin"), Since: time.Now()}
-	return &conn{info: info, wake: make(chan struct{}, 1)}
+// nextCommand returns nil if runCommands must end.
+func (c *conn) nextCommand() (f *wire.ClientFrame) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.stream
+	if s.ended || len(s.commands) == 0 {
+		s.commands, c.commanding = nil, false
+		return nil
+	}
+	f, s.commands = s.commands[0], s.commands[1:]
+	return f
+}
+
+func (c *conn) sendComment() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.stream.ended {
+		return
+	}
+	if c.stream.begun() && c.stream.out == nil {
+		_ = c.socket.Send(comment) // a busy connection is not silent
+	}
+	c.keepAlive.Reset(keepAlive)
 }

@@ -3,7 +3,7 @@
 //
 // Each request becomes a session that joins one room, so permissions, limits, moderation and
 // resuming work as for any other client. The hub encodes the room's events once for all
-// readers, in the format transport.Events. This package writes them to the response, and plays
+// readers, in the format transport.Events. This package passes them to the connection, and plays
 // the client's part in the conversation with the session.
 package sse
 
@@ -36,8 +36,8 @@ const (
 	defaultRecent = 50
 )
 
-// Handler serves each request with a session from accept.
-func Handler(o transport.Options, accept transport.Accept) http.Handler {
+// Handler serves each request with a session from accept. streams owns the connections.
+func Handler(o transport.Options, streams *transport.EventStreams, accept transport.Accept) http.Handler {
 	return forAllowedOrigins(o, func(w http.ResponseWriter, r *http.Request) {
 		join, err := joinOf(r)
 		if err != nil {
@@ -45,16 +45,15 @@ func Handler(o transport.Options, accept transport.Accept) http.Handler {
 			refuseRequest(w, err)
 			return
 		}
-		s := &stream{
-			w: w, control: http.NewResponseController(w), stall: o.WriteStall, join: join, conn: newConn(r, o.ClientOf(r)),
-		}
-		// The server's limit for reading a request would end the stream after 15 s.
-		if r.Method == http.MethodHead || s.control.SetReadDeadline(time.Time{}) != nil {
+		if r.Method == http.MethodHead {
 			w.Header().Set("Content-Type", "text/event-stream")
 			return
 		}
-		s.session = accept(s.conn)
-		s.run(r, tokenOf(r))
+		header, token := w.Header().Clone(), tokenOf(r)
+		start := func(socket transport.Conn) transport.Handler { return open(socket, accept, header, join, token) }
+		if err := streams.Hijack(w, r, start); err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+		}
 	})
 }
 
@@ -120,17 +119,24 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 // refuseRequest answers a request that never becomes a stream. A browser's EventSource does
 // not try again.
 func refuseRequest(w http.ResponseWriter, err *protocol.Error) {
+	status, body := errorResponse(w.Header(), err)
+	w.WriteHeader(status)
+	_, _ = w.Write(body) // the client may have disconnected
+}
+
+// errorResponse returns the response for err, and adds its fields to header.
+func errorResponse(header http.Header, err *protocol.Error) (status int, body []byte) {
 	status, hint := http.StatusBadRequest, "correct the URL: /v1/rooms/ROOM/events takes recent, after and token"
 	switch err.Code { //nolint:exhaustive // the others are about the request
 	case protocol.CloseUnauthenticated, protocol.CloseTokenExpired:
 		status, hint = http.StatusUnauthorized, "get a new token for a client, and send it as ?token= or as Authorization: Bearer TOKEN"
-		w.Header().Set("WWW-Authenticate", `Bearer realm="barrage"`)
+		header.Set("WWW-Authenticate", `Bearer realm="barrage"`)
 	case protocol.Forbidden, protocol.Banned:
 		status, hint = http.StatusForbidden, "a reader needs an allowed origin, a token that may join this room, and a user who is not banned"
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(refusal{protocol.WireError(err), hint}) // the client may have disconnected
+	header.Set("Content-Type", "application/json")
+	body, _ = json.Marshal(refusal{protocol.WireError(err), hint}) // strings and numbers always encode
+	return status, append(body, '\n')
 }
 
 // A refusal has the fields of an error frame, and says what to do.

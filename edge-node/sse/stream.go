@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -17,76 +18,32 @@ import (
 // comment is a line that readers ignore. It keeps proxies from closing the connection.
 var comment = []byte(":\n\n")
 
-// A stream writes what its session sends to one response. Only run uses it.
+// A stream converts what its session sends into the text of one response, and into the commands
+// that a client would send. It does no I/O.
 type stream struct {
-	w       http.ResponseWriter
-	control *http.ResponseController
-	stall   time.Duration
-	join    joinRequest
-	conn    *conn
-	session transport.Handler // nil if the edge refused the session
+	header http.Header // of the response; nil once it has been written
+	join   joinRequest
+	ended  bool // nothing is written any more
 
-	begun bool // the response has a status
-	ended bool // nothing is written any more
+	out      []byte              // for the socket
+	commands []*wire.ClientFrame // for the session
 }
 
-// run serves the session until one side ends.
-func (s *stream) run(r *http.Request, token string) {
-	var end error
-	if s.session != nil {
-		defer func() { s.session.OnClose(end) }()
-		s.send(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: token, Client: "events"}}})
-	}
-	beat := time.NewTicker(keepAlive)
-	defer beat.Stop()
-	for !s.ended {
-		select {
-		case <-s.conn.wake:
-		case <-beat.C:
-			if s.begun {
-				s.write(comment)
-			}
-		case <-r.Context().Done():
-			return
-		}
-		frames, last, code := s.conn.waiting()
-		for _, b := range [][]byte{frames, last} {
-			if end = s.deliver(b); end != nil {
-				return
-			}
-		}
-		if end = s.flush(); end != nil {
-			return
-		}
-		if code != 0 {
-			end = &protocol.Error{Code: code}
-			return
-		}
-		if frames != nil {
-			s.conn.written()
-			s.session.OnWritable()
-		}
-	}
-}
+// begun reports whether the response has a status.
+func (s *stream) begun() bool { return s.header == nil }
 
-// send passes a command to the session.
-func (s *stream) send(f *wire.ClientFrame) {
-	s.session.OnFrame(bytes.TrimSpace(protocol.AppendClient(nil, protocol.JSON, f)))
-}
+func (s *stream) send(f *wire.ClientFrame) { s.commands = append(s.commands, f) }
 
 // deliver writes the events in b, and acts on the frames between them.
-func (s *stream) deliver(b []byte) error {
-	for len(b) > 0 {
+func (s *stream) deliver(b []byte) {
+	for len(b) > 0 && !s.ended {
 		events, frame, rest := transport.CutEvents(b)
 		s.write(events)
 		if frame != nil {
-			if err := s.handle(frame); err != nil {
-				return err
-			}
+			s.handle(frame)
 		}
 		b = rest
 	}
-	return nil
 }
 
 // A reply has those frames for a single reader that need an action.
@@ -126,10 +83,11 @@ type joined struct {
 }
 
 // handle acts on one frame of the session.
-func (s *stream) handle(b []byte) error {
+func (s *stream) handle(b []byte) {
 	var f reply
 	if err := json.Unmarshal(b, &f); err != nil {
-		return fmt.Errorf("read a frame of the session: %w", err)
+		s.refuse(protocol.Errorf(protocol.CloseInternal, "internal server error; connect again"))
+		return
 	}
 	switch {
 	case f.Connected != nil:
@@ -142,9 +100,6 @@ func (s *stream) handle(b []byte) error {
 		s.write(transport.Event{Name: "room", Data: f.Room}.Append(nil))
 	case f.Heartbeat != nil:
 		s.write(comment)
-		if err := s.flush(); err != nil {
-			return err
-		}
 		s.send(&wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: &wire.HeartbeatAck{Seq: f.Heartbeat.Seq}}})
 	case f.Sanction != nil && f.Sanction.GetAction() == protocol.Ban: // the session has left the room
 		s.refuse(&protocol.Error{Code: cmp.Or(protocol.Code(f.Sanction.GetCode()), protocol.Banned), Message: cmp.Or(f.Sanction.GetReason(), "you were removed from this room"), Sanction: f.Sanction})
@@ -155,7 +110,6 @@ func (s *stream) handle(b []byte) error {
 	case f.Close != nil:
 		s.refuse(&protocol.Error{Code: f.Close.Code, Message: f.Close.Message, RetryAfter: f.Close.Retry})
 	}
-	return nil
 }
 
 // begin writes the reply to join as the first events.
@@ -192,9 +146,12 @@ func (s *stream) begin(j *joined) {
 // when, because a browser's EventSource never repeats a request with another status.
 func (s *stream) refuse(err *protocol.Error) {
 	again := err.Code.Temporary() || err.Code >= protocol.CloseDraining && err.Code < protocol.CloseTokenExpired
-	if !s.begun && !again {
-		s.begun, s.ended = true, true
-		refuseRequest(s.w, err)
+	if !s.begun() && !again {
+		status, body := errorResponse(s.header, err)
+		s.header.Set("Content-Length", strconv.Itoa(len(body)))
+		s.writeHeader(status)
+		s.write(body)
+		s.ended = true
 		return
 	}
 	s.event(transport.Event{Name: "closed"}, protocol.WireError(err))
@@ -217,19 +174,20 @@ func (s *stream) write(text []byte) {
 	if s.ended || len(text) == 0 {
 		return
 	}
-	if !s.begun {
-		s.begun = true
-		h := s.w.Header()
-		h.Set("Content-Type", "text/event-stream")
-		h.Set("X-Accel-Buffering", "no") // nginx would collect events otherwise
+	if !s.begun() {
+		s.header.Set("Content-Type", "text/event-stream")
+		s.header.Set("X-Accel-Buffering", "no") // nginx would collect events otherwise
+		s.writeHeader(http.StatusOK)
 	}
-	_ = s.control.SetWriteDeadline(time.Now().Add(s.stall)) // every connection of this server has deadlines
-	_, _ = s.w.Write(text)                                  // flush reports an error
+	s.out = append(s.out, text...)
 }
 
-func (s *stream) flush() error {
-	if !s.begun {
-		return nil
-	}
-	return s.control.Flush()
+// writeHeader begins a response that ends with the connection (RFC 9112, section 6.3). Without
+// chunks, the bytes that all readers share can be written as they are.
+func (s *stream) writeHeader(status int) {
+	s.header.Set("Connection", "close")
+	s.header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
+	text := bytes.NewBuffer(fmt.Appendf(nil, "HTTP/1.1 %d %s\r\n", status, http.StatusText(status)))
+	_ = s.header.Write(text) // a buffer accepts everything
+	s.out, s.header = append(text.Bytes(), "\r\n"...), nil
 }

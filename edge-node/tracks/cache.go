@@ -173,6 +173,14 @@ func (c *cache) end(f *flight, q query, who string) {
 	}
 }
 
+func (c *cache) shrink(bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.bytes > bytes {
+		c.remove(c.recent.Back())
+	}
+}
+
 func (c *cache) sweep(now time.Time) {
 	c.rates.Sweep(now)
 	c.mu.Lock()

@@ -107,6 +107,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Sweep forgets the answers that nobody asks for, and the callers that no limit holds back.
 func (s *Server) Sweep(now time.Time) { s.cache.sweep(now) }
 
+// ShrinkCache drops the least recently used answers, down to an eighth of Options.CacheBytes. Without
+// the popular ones, every viewer would cause a read from core.
+func (s *Server) ShrinkCache() { s.cache.shrink(s.cache.maxBytes / 8) }
+
 // read answers a request for comments or counts. The policy is checked for each request, before the cache.
 func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protocol.Error {
 	q, token, err := parseQuery(r, f)

@@ -85,6 +85,7 @@ var light = map[string][]string{
 var doors = map[string][]string{
 	"filippo.io/age":                          {"core/backup/location", "core", "fleet/restore"}, // the last two only in tests
 	"github.com/minio/minio-go":               {"core/backup/location"},
+	"github.com/KimMachineGun/automemlimit":   {"edge-node"},
 	"github.com/hashicorp/raft":               {"core/replica"},
 	"github.com/hashicorp/raft-wal":           {"core/replica"},
 	"github.com/cockroachdb/pebble":           {"core/replica"},
