@@ -48,7 +48,7 @@ type Audience struct {
 	Joined, Dropped   atomic.Int64 // viewers
 
 	// Only the observers, which decode their messages, count these.
-	Messages, Gaps atomic.Int64
+	Messages, Gaps atomic.Int64 // of Barrage
 	Skipped        atomic.Int64 // messages that are missing without a gap or a sample
 	Delays         Delays       // from publish to delivery
 
@@ -191,9 +191,9 @@ func (v *viewer) handle(k kind, line []byte) {
 				a.Skipped.Add(int64(seq - position - 1))
 			}
 			v.position.Store(seq)
+			a.Messages.Add(1)
 		}
 		if _, _, sent, ok := ledger.ParseMarker(message[max(0, bytes.IndexByte(message, '~')):]); ok {
-			a.Messages.Add(1)
 			a.Delays.Since(sent)
 			v.newest.Store(max(sent, v.newest.Load()))
 		}

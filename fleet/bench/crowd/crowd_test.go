@@ -76,6 +76,9 @@ func TestObserverCountsMessagesMissingWithoutGap(t *testing.T) {
 	if skipped, gaps := v.audience.Skipped.Load(), v.audience.Gaps.Load(); skipped != 2 || gaps != 1 {
 		t.Errorf("got %d skipped and %d gaps, want 2 and 1", skipped, gaps)
 	}
+	if got := v.audience.Messages.Load(); got != 4 {
+		t.Errorf("got %d messages, want 4", got)
+	}
 }
 
 func TestOfferDropsBeyondWindow(t *testing.T) {

@@ -25,12 +25,12 @@ var finalLoads = []finalLoad{
 		return offer(ctx, l.server, float64(e.size), floodRooms(maxPublishers)...)
 	}},
 	{"sampled viewers", 6000, func(ctx context.Context, l *limited, e episode) tally {
-		a := crowd.Watch(ctx, l.server, crowd.View{Room: sampledRoom, Viewers: e.size, Samples: true, Reactions: reactionRate})
+		a := crowd.Watch(ctx, l.server, crowd.View{Room: sampledRoom, Viewers: e.size, Wave: true, Samples: true, Reactions: reactionRate})
 		offer(ctx, l.feeder, sampledRate, sampledRoom)
 		return tallyOf(ctx, a)
 	}},
 	{"slow readers", 5000, func(ctx context.Context, l *limited, e episode) tally {
-		a := crowd.Watch(ctx, l.server, crowd.View{Room: liveRoom, Viewers: e.size, ReadRate: phoneRate})
+		a := crowd.Watch(ctx, l.server, crowd.View{Room: liveRoom, Viewers: e.size, Wave: true, ReadRate: phoneRate})
 		offer(ctx, l.feeder, liveRate, liveRoom)
 		return tallyOf(ctx, a)
 	}},
