@@ -209,6 +209,22 @@ groups:
           summary: The number of edges is at its maximum, or edges refuse users
           description: 'Raise the maximum number of edges before more users arrive.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edges-at-maximum.md
+      - alert: BarrageEdgeOverloaded
+        expr: count by (region) (avg_over_time(barrage_edge_overloaded[2m]) > 0.5)
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Edges are short of CPU time or memory, and shed work
+          description: 'Region {{ $labels.region }}: {{ $value }} edges.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-overloaded.md
+      - alert: BarrageChatIsLate
+        expr: max by (region) (histogram_quantile(0.9, rate(barrage_edge_delivery_age_seconds_bucket[2m])) > 2)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: Viewers get messages late, because an edge cannot keep up
+          description: 'Region {{ $labels.region }}: a tenth of its deliveries are over {{ $value | humanize }} s old.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/chat-is-late.md
       - alert: BarrageSlowConsumers
         expr: |
           sum by (region) (increase(barrage_edge_closed_total{reason="slow_consumer"}[10m]))

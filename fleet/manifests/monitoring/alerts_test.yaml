@@ -189,6 +189,27 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="BarrageEdgesAtMaximum"}', value: 1}]
 
+  - name: one edge is overloaded, and later delivers old messages
+    interval: 30s
+    input_series:
+      - {series: 'barrage_edge_overloaded{region="eu", pod="edge-1"}', values: '0x4 1 0x4 1x30'}
+      - {series: 'barrage_edge_overloaded{region="eu", pod="edge-2"}', values: '0x40'}
+      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="2"}', values: '0+100x20 2000x20'}
+      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="5"}', values: '0+100x40'}
+      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="+Inf"}', values: '0+100x40'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 4m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples: [{labels: '{alertname="BarrageEdgeOverloaded"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="BarrageChatIsLate"}', value: 1}
+          - {labels: '{alertname="BarrageEdgeOverloaded"}', value: 1}
+
   - name: users are too slow
     interval: 1m
     input_series:

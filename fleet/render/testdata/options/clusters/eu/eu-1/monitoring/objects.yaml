@@ -443,6 +443,26 @@ spec:
       for: 5m
       labels:
         severity: warning
+    - alert: BarrageEdgeOverloaded
+      annotations:
+        description: 'Region {{ $labels.region }}: {{ $value }} edges.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/edge-overloaded.md
+        summary: Edges are short of CPU time or memory, and shed work
+      expr: count by (region) (avg_over_time(barrage_edge_overloaded[2m]) > 0.5)
+      for: 1m
+      labels:
+        severity: warning
+    - alert: BarrageChatIsLate
+      annotations:
+        description: 'Region {{ $labels.region }}: a tenth of its deliveries are over
+          {{ $value | humanize }} s old.'
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/chat-is-late.md
+        summary: Viewers get messages late, because an edge cannot keep up
+      expr: max by (region) (histogram_quantile(0.9, rate(barrage_edge_delivery_age_seconds_bucket[2m]))
+        > 2)
+      for: 2m
+      labels:
+        severity: warning
     - alert: BarrageSlowConsumers
       annotations:
         description: 'Region {{ $labels.region }}: {{ $value | humanize }} in ten
