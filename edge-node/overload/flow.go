@@ -28,7 +28,8 @@ type Flow struct {
 }
 
 // AdmitFlow is Admit for a flow's next piece of work. now is from steady.Nano. It returns how long it has waited.
-func (m *Manager) AdmitFlow(f *Flow, class Class, cost time.Duration, now int64) (waited time.Duration) {
+// If that is timeout or more, the work is not admitted. A timeout of 0 means none.
+func (m *Manager) AdmitFlow(f *Flow, class Class, cost, timeout time.Duration, now int64) (waited time.Duration) {
 	if m == nil {
 		return 0
 	}
@@ -36,9 +37,19 @@ func (m *Manager) AdmitFlow(f *Flow, class Class, cost time.Duration, now int64)
 	if turn == 0 || m.cpu.take(turn) {
 		return 0
 	}
-	m.cpu.wait(nil, queue, turn)
+	var late chan struct{}
+	if timeout > 0 {
+		expired := make(chan struct{})
+		defer time.AfterFunc(timeout, func() { close(expired) }).Stop()
+		late = expired
+	}
+	m.cpu.wait(late, queue, turn)
 	f.turnAt = steady.Nano(time.Now())
-	return time.Duration(f.turnAt - now)
+	waited = time.Duration(f.turnAt - now)
+	if timeout > 0 && waited >= timeout {
+		f.left = 0
+	}
+	return waited
 }
 
 // charge returns the turn that the flow needs for work of this cost; 0 if the last one covers it.
@@ -52,6 +63,10 @@ func (f *Flow) charge(class Class, cost time.Duration, now int64) (turn time.Dur
 		}
 		f.turnAt, left = now, turn
 	}
-	f.left, f.used = int32(left-cost), int32(min(used+cost, 2*maxTurn))
+	f.left, f.used = int32(left-cost), int32(used)
+	f.Use(cost)
 	return turn, queue
 }
+
+// Use records work that the flow does without waiting. Its next turns pay for it.
+func (f *Flow) Use(cost time.Duration) { f.used = int32(min(time.Duration(f.used)+cost, 2*maxTurn)) }

@@ -10,6 +10,7 @@ import (
 )
 
 type metrics struct {
+	overloaded   prometheus.Counter // of refused
 	published    prometheus.Counter
 	reactions    prometheus.Counter
 	panics       prometheus.Counter
@@ -66,6 +67,7 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 			m.itemsDropped.WithLabelValues(code.Name())
 		}
 	}
+	m.overloaded = m.refused.WithLabelValues(protocol.Overloaded.Name())
 	if reg == nil {
 		return m, nil
 	}

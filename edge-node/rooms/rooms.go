@@ -126,6 +126,10 @@ func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.
 // CountRefusal counts a command that the caller has refused. A Sender counts the outcomes that
 // it reports to its Publisher itself.
 func (s *Service) CountRefusal(err *protocol.Error) {
+	if err.Code == protocol.Overloaded { // looking up the label would be a tenth of such a rejection
+		s.met.overloaded.Inc()
+		return
+	}
 	s.met.refused.WithLabelValues(err.Code.Name()).Inc()
 }
 

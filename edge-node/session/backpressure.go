@@ -11,7 +11,7 @@ import (
 
 // Estimates of CPU time. They divide the CPU among the classes, and do not limit its use.
 const (
-	rejectionCost = time.Microsecond
+	rejectionCost = 2 * time.Microsecond
 	publishCost   = 8 * time.Microsecond
 	commandCost   = 20 * time.Microsecond
 	arrivalCost   = 150 * time.Microsecond // verifying a token, or answering a join
@@ -21,8 +21,10 @@ const (
 const (
 	// maxBacklog is how long a publish may have waited unread. Older ones are rejected, so that a
 	// backlog ends with the overload. A short timeout lowers it, down to minBacklog.
-	maxBacklog = time.Second
+	maxBacklog = 2 * time.Second
 	minBacklog = 100 * time.Millisecond
+	// The first turn of a backlog pays for shortBacklog rejections, and the second for longBacklog.
+	shortBacklog, longBacklog = 16, 450
 	// fullLanePause is how long a connection is not read after core's lane had no room for its publish.
 	fullLanePause = 5 * time.Millisecond
 )
@@ -51,15 +53,17 @@ func (s *Session) awaitCommand(f *wire.ClientFrame, size int, now int64) {
 	if class == overload.Moderation && (s.Claims() == nil || !s.srv.Rooms.Moderates(s, room)) {
 		class = overload.Chat
 	}
-	s.awaitTurn(class, cost+byteCost*time.Duration(size), now)
+	s.awaitTurn(class, cost+byteCost*time.Duration(size), 0, now)
 }
 
 // awaitTurn blocks until the CPU is free for a frame. Nothing is read meanwhile, so TCP or QUIC slows the client down.
-func (s *Session) awaitTurn(class overload.Class, cost time.Duration, now int64) {
-	waited := s.srv.Overload.AdmitFlow(&s.flow, class, cost, now)
+// It returns the new time.
+func (s *Session) awaitTurn(class overload.Class, cost, timeout time.Duration, now int64) int64 {
+	waited := s.srv.Overload.AdmitFlow(&s.flow, class, cost, timeout, now)
 	if p := s.publisher; p != nil {
 		p.backlog.add(waited, now)
 	}
+	return now + int64(waited)
 }
 
 // awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
@@ -69,17 +73,28 @@ func (p *publisher) awaitPublish(m *protocol.Publish, now int64) *protocol.Error
 		limit = min(max(time.Duration(m.TimeoutMS)*time.Millisecond/2, minBacklog), limit)
 	}
 	class, bytes := p.sender.Class(), byteCost*time.Duration(len(m.Text)+len(m.Data))
-	if p.backlog.age() > limit { // as bulk work, rejections cannot use up the CPU
-		p.awaitTurn(overload.Bulk, rejectionCost+bytes/4, now)
-	} else {
-		p.awaitTurn(class, publishCost+bytes, now)
+	if left := limit - p.backlog.age(); left > 0 {
+		p.backlog.rejected = 0
+		now = p.awaitTurn(class, publishCost+bytes, left, now)
+		if p.backlog.age() < limit {
+			return nil
+		}
 	}
-	if p.backlog.age() <= limit {
-		return nil
+	if cost := p.backlog.rejectionTurn(bytes); cost > 0 { // as bulk work, rejections cannot use up the CPU
+		p.setThrottled(true)
+		p.awaitTurn(overload.Bulk, cost, 0, now)
+		p.setThrottled(false)
 	}
+	p.flow.Use(rejectionCost)
 	p.srv.Overload.Shed(class, overload.CPU, 1)
 	p.backlog.reject(p.srv.cfg.Outstanding)
 	return errBacklog
+}
+
+func (s *Session) setThrottled(on bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.throttled = on
 }
 
 // drains is transport.Drains for the session's connection.
@@ -91,25 +106,25 @@ func (s *Session) drains() uint32 {
 	return transport.Drains(conn)
 }
 
-// A backlog bounds how long backpressure has kept a connection's current frame waiting. The frame
-// has arrived after the last but one read that emptied the socket, so only the waits since then count.
+// A backlog bounds how long backpressure has kept a connection's current frame waiting. Only the waits
+// since the last but one advance of transport.Drains count. The bound is up to twice the true time.
 type backlog struct {
 	drains         uint32
-	earlier, later time.Duration // the waits before and after the last such read
+	earlier, later time.Duration // the waits before and after the last advance
 	resumed        int64         // steady.Nano: when the last frame had its turn
-	rejected       int
+	rejected       int           // in a row
 }
 
 // next is called for each frame, before it waits.
 func (b *backlog) next(drains uint32, now int64) {
-	switch idle := time.Duration(now-b.resumed) > maxBacklog/4; {
+	switch idle := time.Duration(now-b.resumed) > maxBacklog/8; {
 	case drains == b.drains:
 	case drains == b.drains+1 && !idle:
 		b.earlier, b.later = b.later, 0
 	default:
 		*b = backlog{}
 	}
-	b.drains = drains
+	b.drains, b.resumed = drains, now
 }
 
 func (b *backlog) add(waited time.Duration, now int64) {
@@ -118,6 +133,18 @@ func (b *backlog) add(waited time.Duration, now int64) {
 }
 
 func (b *backlog) age() time.Duration { return b.earlier + b.later }
+
+// rejectionTurn returns the cost of the turn that the next rejection waits for; 0: none. Two turns cover all small
+// publishes of a backlog. If it took longer, what the client sends in their place would become stale too.
+func (b *backlog) rejectionTurn(bytes time.Duration) time.Duration {
+	switch {
+	case b.rejected == shortBacklog:
+		return longBacklog * rejectionCost
+	case b.rejected == 0 || bytes > publishCost:
+		return shortBacklog*rejectionCost + bytes/4
+	}
+	return 0
+}
 
 // reject counts a rejected publish. A client has at most outstanding unanswered ones, so after that
 // many the backlog has ended, even if the client never lets the socket run empty.

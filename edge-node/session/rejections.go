@@ -1,6 +1,7 @@
 package session
 
 import (
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -30,9 +31,12 @@ func (p *publisher) reject(id uint64, err *protocol.Error, now int64) {
 	if p.phase >= closing {
 		return
 	}
+	if len(p.out) >= rejectionBytes/16 { // a long run needs one allocation for each write
+		p.out = slices.Grow(p.out, max(rejectionBytes-len(p.out), 0))
+	}
 	p.out = protocol.AppendError(p.out, p.format.Encoding(), id, err)
 	switch {
-	case single || len(p.out) >= min(rejectionBytes, p.srv.cfg.Outbox):
+	case single || len(p.out) >= min(rejectionBytes*15/16, p.srv.cfg.Outbox):
 		p.flush()
 	case !r.deferred:
 		r.deferred = true

@@ -51,19 +51,20 @@ type Session struct {
 	// taken before mu.
 	rights sync.Mutex
 
-	mu      sync.Mutex // guards the fields below
-	phase   phase
-	greeted bool // the reply to connect has been queued
-	mark    rebalance.Mark
-	open    int32 // publishes and moderators' commands that core has not answered
-	large   int32 // how many bytes of out came from pushLarge
-	claims  *auth.Claims
-	beat    monitor.Conn
-	id      string
-	out     []byte        // frames that wait for the connection
-	pages   *pageQueue    // nil unless pages have been asked for
-	admit   []*hub.Member // members whose joined reply is in out
-	rooms   []joinedRoom  // rooms joined or being joined
+	mu        sync.Mutex // guards the fields below
+	phase     phase
+	greeted   bool // the reply to connect has been queued
+	throttled bool // the edge does not read the connection, so its silence proves nothing
+	mark      rebalance.Mark
+	open      int32 // publishes and moderators' commands that core has not answered
+	large     int32 // how many bytes of out came from pushLarge
+	claims    *auth.Claims
+	beat      monitor.Conn
+	id        string
+	out       []byte        // frames that wait for the connection
+	pages     *pageQueue    // nil unless pages have been asked for
+	admit     []*hub.Member // members whose joined reply is in out
+	rooms     []joinedRoom  // rooms joined or being joined
 }
 
 // A joinedRoom is a room that the session has joined or is joining.
@@ -256,6 +257,9 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 	}
 	if s.phase != connected { // the transport limits how long these phases last
 		return now.Add(cfg.Heartbeat)
+	}
+	if s.throttled {
+		s.beat.Heard(steady.Nano(now))
 	}
 	if s.claims.Expires.IsZero() {
 		return s.beat.Visit(now)

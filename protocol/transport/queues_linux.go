@@ -19,10 +19,20 @@ func limitQueues(raw syscall.RawConn) {
 }
 
 // notSent returns the bytes that count against sendQueue; 0 if the kernel does not say.
-func notSent(raw syscall.RawConn) int {
+func notSent(raw syscall.RawConn) int { return queueLength(raw, unix.SIOCOUTQNSD) }
+
+// notRead returns the bytes in the receive queue. raw may be nil.
+func notRead(raw syscall.RawConn) (n int, ok bool) {
+	if raw == nil {
+		return 0, false
+	}
+	return queueLength(raw, unix.SIOCINQ), true
+}
+
+func queueLength(raw syscall.RawConn, request uintptr) int {
 	var n int32
 	_ = raw.Control(func(fd uintptr) { // the call does not wait, so the scheduler need not know
-		_, _, _ = unix.RawSyscall(unix.SYS_IOCTL, fd, unix.SIOCOUTQNSD, uintptr(unsafe.Pointer(&n)))
+		_, _, _ = unix.RawSyscall(unix.SYS_IOCTL, fd, request, uintptr(unsafe.Pointer(&n)))
 	})
 	return int(n)
 }

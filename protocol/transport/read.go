@@ -16,8 +16,8 @@ import (
 type inbound struct {
 	parser parser
 	raw    rawRead
-	more   bool          // the last read filled its buffer
-	drains uint32        // see Drains
+	more   bool // the last read filled its buffer
+	drains drainCounter
 	frames uint64        // number of frames passed to the handler
 	armed  uint64        // number of the frame that the read deadline is for, from 1; 0: no deadline
 	hold   time.Duration // how long to wait before the next frame, set by the handler
@@ -96,9 +96,7 @@ func (c *conn) read() error {
 // readRaw reads once from the socket.
 func (c *conn) readRaw(wait bool) error {
 	b, err := c.in.raw.read(c.raw, wait)
-	if err != nil || len(b) < cap(b) {
-		c.in.drains++
-	}
+	c.in.drains.read(c.raw, len(b), cap(b))
 	if err != nil {
 		return err
 	}
@@ -137,9 +135,7 @@ func (c *conn) readLayered(wait bool) error {
 	}
 	n, err := c.nc.Read(buf)
 	c.in.more = n == len(buf)
-	if !c.in.more {
-		c.in.drains++
-	}
+	c.in.drains.read(nil, n, len(buf))
 	if n > 0 {
 		if err := c.consume(buf[:n]); err != nil {
 			return err

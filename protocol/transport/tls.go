@@ -34,7 +34,7 @@ type tlsSocket struct {
 	unblocked bool // Write never blocks; set once, before the first Send
 	// room is how many bytes are known to fit into sendQueue. It is owned by the caller of encrypt.
 	room   int32
-	drains uint32 // see Drains; owned by the reading goroutine
+	drains drainCounter // owned by the reading goroutine
 
 	mu     sync.Mutex // guards the fields below; never held while waiting
 	try    rawWrite
@@ -112,9 +112,7 @@ func (s *tlsSocket) Read(b []byte) (n int, err error) {
 	} else {
 		n, err = s.Conn.Read(b)
 	}
-	if n < len(b) {
-		s.drains++
-	}
+	s.drains.read(s.raw, n, len(b))
 	return n, err
 }
 
