@@ -7,6 +7,7 @@ import (
 	"container/list"
 	"context"
 	"io"
+	"runtime"
 	"sync"
 	"time"
 
@@ -18,6 +19,9 @@ import (
 const (
 	// maxWait bounds the wait for a turn. The SDKs give up after 5 s, and need up to four more round trips.
 	maxWait = 3 * time.Second
+
+	// scheduledPerCPU handshakes wait in the Scheduler, which is enough for two of its rounds.
+	scheduledPerCPU = 4
 
 	// The CPU time of a handshake. With TLS it is about half as much for ECDSA, and twice for RSA.
 	tlsCost   = time.Millisecond
@@ -57,6 +61,7 @@ type Gate struct {
 	opts       Options
 	maxWait    time.Duration
 	rejections *rate.Limiter
+	queue      queue // in front of the Scheduler
 
 	mu     sync.Mutex // guards the fields below, and those of each place
 	bytes  int64      // of all places; <= opts.MaxBytes
@@ -72,7 +77,9 @@ type place struct {
 
 // NewGate returns a Gate. It has no goroutines of its own.
 func NewGate(o Options) *Gate {
-	return &Gate{opts: o, maxWait: maxWait, rejections: rate.NewLimiter(fullRate, fullBurst)}
+	g := &Gate{opts: o, maxWait: maxWait, rejections: rate.NewLimiter(fullRate, fullBurst)}
+	g.queue.free = scheduledPerCPU * runtime.GOMAXPROCS(0)
+	return g
 }
 
 // reserve returns nil if there is no place. silent is the connection if its ClientHello has not
@@ -112,15 +119,20 @@ func (g *Gate) release(p *place) {
 	g.bytes -= p.bytes
 }
 
-// admit waits for a turn, and reports whether the handshake is still worth its cost.
-func (g *Gate) admit(ctx context.Context, gone func() bool) bool {
-	wait, cancel := context.WithTimeout(ctx, g.maxWait)
+// admit waits for a turn, and reports whether the handshake is still worth its cost. The client
+// has already waited for age.
+func (g *Gate) admit(ctx context.Context, age time.Duration, gone func() bool) bool {
+	wait, cancel := context.WithTimeout(ctx, g.maxWait-age)
 	defer cancel()
-	err := g.opts.Scheduler.Admit(wait, g.opts.Class, tlsCost)
+	admitted := false
+	if wait.Err() == nil && g.queue.acquire(wait) {
+		admitted = !gone() && g.opts.Scheduler.Admit(wait, g.opts.Class, tlsCost) == nil
+		g.queue.release()
+	}
 	if ctx.Err() != nil {
 		return false
 	}
-	if err != nil || gone() {
+	if !admitted || gone() {
 		g.shed(overload.CPU)
 		return false
 	}

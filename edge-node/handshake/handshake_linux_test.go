@@ -110,14 +110,15 @@ func TestOnlyWholeHelloTakesTurn(t *testing.T) {
 
 func TestClosedClientIsShed(t *testing.T) {
 	f := start(t, 10, time.Hour)
-	_ = f.dial(t, hello).Close()
+	nc := f.dial(t, hello)
 	wantCount(t, "waiters", &f.waiting, 1)
+	_ = nc.Close()
 	close(f.turns)
 	wantCount(t, "shed handshakes", &f.shed, 1)
 }
 
 func TestLongWaitIsShed(t *testing.T) {
-	f := start(t, 10, time.Millisecond)
+	f := start(t, 10, 50*time.Millisecond)
 	wantClosed(t, f.dial(t, hello))
 	wantCount(t, "shed handshakes", &f.shed, 1)
 }

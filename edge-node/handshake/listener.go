@@ -16,8 +16,8 @@ const (
 	// helloTimeout bounds the time from accepting a connection to the end of its first TLS record.
 	helloTimeout = 5 * time.Second
 	// acceptBatch is how many connections a listener with TLS accepts in one round. It is far more than
-	// the handshakes of a round, so the backlog is not in the kernel, where its age is unknown.
-	acceptBatch = 64
+	// the handshakes of a round, so the backlog is not in the kernel, which serves the oldest first.
+	acceptBatch = 32
 	// plainBatch is how many connections without TLS share a turn.
 	plainBatch = 20
 )
@@ -85,7 +85,8 @@ func (l *listener) acceptAll(ctx context.Context) {
 		}
 		l.running.Go(func() {
 			defer l.gate.release(p)
-			if !l.awaitHello(ctx, nc, p) || !l.gate.admit(ctx, func() bool { return peerClosed(nc) }) || !l.offer(accepted{conn: nc}) {
+			gone := func() bool { return peerClosed(nc) }
+			if !l.awaitHello(ctx, nc, p) || !l.gate.admit(ctx, helloAge(nc), gone) || !l.offer(accepted{conn: nc}) {
 				_ = nc.Close()
 			}
 		})

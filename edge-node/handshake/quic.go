@@ -18,7 +18,7 @@ func (g *Gate) QUIC(config *tls.Config) *tls.Config {
 		}
 		defer g.release(p)
 		// quic-go reads no packets of this connection meanwhile, so a close is not seen.
-		if !g.admit(hello.Context(), func() bool { return false }) {
+		if !g.admit(hello.Context(), 0, func() bool { return false }) {
 			return nil, errOverloaded
 		}
 		return nil, nil

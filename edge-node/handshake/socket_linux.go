@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -57,4 +58,16 @@ func hungUp(fd uintptr) bool {
 			return n > 0
 		}
 	}
+}
+
+// helloAge returns how long ago the client's last bytes arrived, which includes the kernel's backlog.
+func helloAge(nc net.Conn) (age time.Duration) {
+	if raw, err := rawConn(nc); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+				age = time.Duration(info.Last_data_recv) * time.Millisecond
+			}
+		})
+	}
+	return age
 }

@@ -2,9 +2,13 @@
 
 package handshake
 
-import "net"
+import (
+	"net"
+	"time"
+)
 
 // On other systems a connection takes its turn as soon as it is accepted.
 
-func awaitRecord(net.Conn) bool { return true }
-func peerClosed(net.Conn) bool  { return false }
+func awaitRecord(net.Conn) bool       { return true }
+func peerClosed(net.Conn) bool        { return false }
+func helloAge(net.Conn) time.Duration { return 0 }
