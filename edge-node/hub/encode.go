@@ -1,6 +1,8 @@
 package hub
 
 import (
+	"slices"
+
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -64,4 +66,24 @@ func (f *flush) encodedFor(m *Member) []byte {
 	}
 	f.variants[key] = encoded
 	return encoded
+}
+
+// A pairing identifies an encoded batch that is followed by a push.
+type pairing struct {
+	batch *byte
+	push  *push
+}
+
+// withPush returns an encoded batch and a push for one write. Members share the result.
+func (f *flush) withPush(batch []byte, p *push, format transport.Format) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	key := pairing{&batch[0], p}
+	if f.pairings == nil {
+		f.pairings = make(map[pairing][]byte)
+	}
+	if f.pairings[key] == nil {
+		f.pairings[key] = slices.Concat(batch, p.encoded(format))
+	}
+	return f.pairings[key]
 }

@@ -61,7 +61,8 @@ type flush struct {
 	shadows []shadow
 
 	deflate  [transport.AllFormats]bool // the format has enough members to compress the batch for them
-	mu       sync.Mutex                 // guards variants
+	mu       sync.Mutex                 // guards variants and pairings
+	pairings map[pairing][]byte
 	variants map[variant][]byte
 
 	delivery *delivery // nil: none of the messages is traced
@@ -80,6 +81,7 @@ func (r *Room) flush() {
 	var records []byte
 	if len(f.groups) == 0 {
 		r.flushed, r.flushing, r.sweep = r.tail.head, false, false
+		r.finishCarriedPush()
 		r.mu.Unlock()
 		return
 	}
@@ -87,6 +89,7 @@ func (r *Room) flush() {
 	records, f.to = r.tail.read(f.from, head, maxBatch)
 	if f.to == f.from && !r.sweep {
 		r.flushing = false
+		r.finishCarriedPush()
 		r.mu.Unlock()
 		return
 	}
@@ -147,6 +150,10 @@ func (f *flush) send(s *memberGroup) {
 	var covered, leftOut uint64
 	arrived := int64(math.MaxInt64)
 	s.mu.Lock()
+	var totals *push
+	if len(f.groups) > 1 {
+		totals = f.room.duePush(s, &f.room.pushes[reactionsPush])
+	}
 	for _, m := range s.members {
 		if m.state != live {
 			continue
@@ -171,9 +178,14 @@ func (f *flush) send(s *memberGroup) {
 			m.resume()
 			continue
 		}
+		var carried stale
+		if totals != nil && m.watches {
+			encoded, carried = f.withPush(encoded, totals, m.format), staleReactions
+		}
 		switch err := m.conn.Send(encoded); {
 		case err == nil:
 			m.cursor = b.to
+			m.stale &^= carried
 			covered += b.to - b.from
 			leftOut += b.omitted.count()
 			m.sent.Store(clock)
@@ -191,6 +203,9 @@ func (f *flush) send(s *memberGroup) {
 		default:
 			m.state = lagging // the connection is closed, and its owner will leave the room
 		}
+	}
+	if totals != nil {
+		totals.send(h, s)
 	}
 	s.mu.Unlock()
 	if writes > 0 {
@@ -210,6 +225,7 @@ func (r *Room) flushDone(cut bool) {
 	now := r.hub.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	defer r.finishCarriedPush()
 	r.flushing = false
 	if r.closed {
 		return

@@ -3,6 +3,7 @@ package hub
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -127,6 +128,44 @@ func TestLowPriorityGetsAQuarter(t *testing.T) {
 		})
 		if ran != [2]int{75, 25} {
 			t.Errorf("ran %v", ran)
+		}
+	})
+}
+
+func TestFlushesCarryReactionsToACrowd(t *testing.T) {
+	inVenue(t, func(t *testing.T, v *venue) {
+		const crowd = 2 * groupSize
+		var got [crowd]string
+		var kind string
+		var afterWrite func()
+		for i := range crowd {
+			g := v.seat("room", 1, guest{info: browser, onWrite: func(b []byte) {
+				got[i] += string(b)
+				if i == crowd-1 && afterWrite != nil {
+					afterWrite()
+				}
+			}})
+			kind = g.member.WatchReactions().GetTotals()[0].GetKind()
+		}
+		react := func(total uint64) {
+			v.hub.Room("room").Update(&rpc.RoomUpdate{Epoch: 1, Reactions: []*rpc.ReactionCount{{Kind: kind, Count: total}}})
+			time.Sleep(protocol.ReactionInterval + time.Millisecond)
+		}
+		afterWrite = sync.OnceFunc(func() { react(888) }) // too late for the flush
+		release := v.stall()
+		v.writes.Store(0)
+		v.post("room", "goal")
+		react(777)
+		release()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		for _, text := range got {
+			if strings.Count(text, "goal") != 1 || strings.Count(text, "777") != 1 || strings.Count(text, "888") != 1 {
+				t.Fatalf("a member got %q", text)
+			}
+		}
+		if n := v.writes.Load(); n != 2*crowd {
+			t.Errorf("%d writes, want two for each of %d members", n, crowd)
 		}
 	})
 }

@@ -28,6 +28,7 @@ func (k pushKind) stale() stale { return [...]stale{stalePresence, staleState, s
 type pushState struct {
 	latest  *push // nil: no round is under way
 	version uint32
+	carried bool // flushes send latest, in place of a round
 }
 
 // A push is a frame that is not a message.
@@ -71,8 +72,23 @@ func (r *Room) startPushRound(s *pushState) {
 		s.latest = nil
 		return
 	}
+	// A round costs a crowd as much as a flush. So while flushes follow each other, they carry
+	// the totals of reactions in the same writes.
+	s.carried = s.latest.kind == reactionsPush && r.flushing && len(r.groups) > 1
+	if s.carried {
+		return
+	}
 	round := &pushRound{room: r, state: s, version: s.version, groups: r.groups}
 	round.queue(0)
+}
+
+// finishCarriedPush starts a round for the groups that flushes have not reached, unless another
+// flush follows. Caller holds mu.
+func (r *Room) finishCarriedPush() {
+	if s := &r.pushes[reactionsPush]; s.carried {
+		s.carried = false
+		r.startPushRound(s)
+	}
 }
 
 func (p *pushRound) queue(i int) { p.room.hub.work.put(task{do: func() { p.work(i) }}) }
@@ -82,7 +98,12 @@ func (p *pushRound) work(i int) {
 	if i+1 < len(p.groups) {
 		p.queue(i + 1)
 	}
-	p.send(p.groups[i])
+	s := p.groups[i]
+	s.mu.Lock()
+	if latest := p.room.duePush(s, p.state); latest != nil {
+		latest.send(p.room.hub, s)
+	}
+	s.mu.Unlock()
 	if int(p.done.Add(1)) < len(p.groups) {
 		return
 	}
@@ -97,38 +118,41 @@ func (p *pushRound) work(i int) {
 	r.startPushRound(p.state)
 }
 
-func (p *pushRound) send(s *memberGroup) {
-	r, h := p.room, p.room.hub
-	clock := h.clock.Load()
-	writes := 0
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// duePush returns the latest push if a group has not had it, and marks the members that need it.
+// Caller holds s.mu.
+func (r *Room) duePush(s *memberGroup, of *pushState) *push {
 	r.mu.Lock()
-	latest := p.state.latest
+	p := of.latest
 	r.mu.Unlock()
-	if s.pushed[latest.kind] == latest.version {
-		return
+	if p == nil || s.pushed[p.kind] == p.version {
+		return nil
 	}
-	if state := latest.frame.GetRoom(); state != nil && state != r.State() { // the newer state is about to be pushed
-		return
+	if state := p.frame.GetRoom(); state != nil && state != r.State() { // the newer state is about to be pushed
+		return nil
 	}
-	s.pushed[latest.kind] = latest.version
-	what := latest.kind.stale()
+	s.pushed[p.kind] = p.version
 	for _, m := range s.members {
-		if what == staleReactions && !m.watches {
+		if p.kind != reactionsPush || m.watches {
+			m.stale |= p.kind.stale()
+		}
+	}
+	return p
+}
+
+// send writes the push to the members of a group that still need it. Caller holds s.mu.
+func (p *push) send(h *Hub, s *memberGroup) {
+	clock, what := h.clock.Load(), p.kind.stale()
+	writes := 0
+	for _, m := range s.members {
+		if m.stale&what == 0 || m.state == joining {
 			continue
 		}
-		if m.state == joining {
-			m.stale |= what
-			continue
-		}
-		switch err := m.conn.Send(latest.encoded(m.format)); {
+		switch err := m.conn.Send(p.encoded(m.format)); {
 		case err == nil:
 			m.sent.Store(clock)
 			m.stale &^= what
 			writes++
 		case errors.Is(err, transport.ErrBusy):
-			m.stale |= what
 			h.met.dropped.WithLabelValues("push_busy").Inc()
 		}
 	}
