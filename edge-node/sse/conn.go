@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"net"
-	"net/http"
 	"sync"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 )
 
 // A conn is the transport.Conn of a session, and the transport.Handler of a socket. Events pass
-// through it without being copied. Frames for this reader alone are converted by its stream.
+// through it unchanged. Frames for this reader alone are converted by its stream.
 type conn struct {
 	socket  transport.Conn
 	session transport.Handler // set before the first command
@@ -27,8 +26,8 @@ type conn struct {
 }
 
 // open starts a session on socket. It returns nil if the edge has rejected it.
-func open(socket transport.Conn, accept transport.Accept, header http.Header, join joinRequest, token string) transport.Handler {
-	c := &conn{socket: socket, stream: stream{header: header, join: join}}
+func open(socket transport.Conn, accept transport.Accept, s stream, token string) transport.Handler {
+	c := &conn{socket: socket, stream: s}
 	session := accept(c)
 	if session == nil {
 		return nil
@@ -56,11 +55,19 @@ func (c *conn) Send(encoded []byte) error {
 		return transport.ErrBusy
 	}
 	if _, frame, _ := transport.CutEvents(encoded); frame == nil && c.stream.begun() {
-		return c.socket.Send(encoded)
+		return c.sendShared(encoded)
 	}
 	c.stream.deliver(encoded)
 	c.flush()
 	return nil
+}
+
+// sendShared sends text that other readers may get too.
+func (c *conn) sendShared(text []byte) error {
+	if c.stream.chunked && len(text) > 0 {
+		return transport.SendChunk(c.socket, text)
+	}
+	return c.socket.Send(text)
 }
 
 // CloseWith implements transport.Conn.
@@ -124,6 +131,9 @@ func (c *conn) flush() {
 }
 
 func (c *conn) close(code protocol.Code) {
+	if c.stream.chunked && c.stream.begun() {
+		c.stream.out = transport.AppendChunk(c.stream.out, nil)
+	}
 	c.socket.CloseWith(c.stream.out, code)
 	c.stream.out, c.stream.ended = nil, true
 }
@@ -154,7 +164,7 @@ func (c *conn) sendComment() {
 		return
 	}
 	if c.stream.begun() && c.stream.out == nil {
-		_ = c.socket.Send(comment) // a busy connection is not silent
+		_ = c.sendShared(comment) // a busy connection is not silent
 	}
 	c.keepAlive.Reset(keepAlive)
 }

@@ -49,8 +49,8 @@ func Handler(o transport.Options, streams *transport.EventStreams, accept transp
 			w.Header().Set("Content-Type", "text/event-stream")
 			return
 		}
-		header, token := w.Header().Clone(), tokenOf(r)
-		start := func(socket transport.Conn) transport.Handler { return open(socket, accept, header, join, token) }
+		s, token := stream{header: w.Header().Clone(), join: join, chunked: r.ProtoAtLeast(1, 1)}, tokenOf(r)
+		start := func(socket transport.Conn) transport.Handler { return open(socket, accept, s, token) }
 		if err := streams.Hijack(w, r, start); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -23,7 +22,9 @@ var comment = []byte(":\n\n")
 type stream struct {
 	header http.Header // of the response; nil once it has been written
 	join   joinRequest
-	ended  bool // nothing is written any more
+	// chunked lets a client tell the end of the response from a crash. HTTP/1.0 has no chunks.
+	chunked bool
+	ended   bool // nothing is written any more
 
 	out      []byte              // for the socket
 	commands []*wire.ClientFrame // for the session
@@ -148,7 +149,6 @@ func (s *stream) refuse(err *protocol.Error) {
 	again := err.Code.Temporary() || err.Code >= protocol.CloseDraining && err.Code < protocol.CloseTokenExpired
 	if !s.begun() && !again {
 		status, body := errorResponse(s.header, err)
-		s.header.Set("Content-Length", strconv.Itoa(len(body)))
 		s.writeHeader(status)
 		s.write(body)
 		s.ended = true
@@ -179,15 +179,23 @@ func (s *stream) write(text []byte) {
 		s.header.Set("X-Accel-Buffering", "no") // nginx would collect events otherwise
 		s.writeHeader(http.StatusOK)
 	}
+	if s.chunked {
+		s.out = transport.AppendChunk(s.out, text)
+		return
+	}
 	s.out = append(s.out, text...)
 }
 
-// writeHeader begins a response that ends with the connection (RFC 9112, section 6.3). Without
-// chunks, the bytes that all readers share can be written as they are.
+// writeHeader begins the last response of the connection.
 func (s *stream) writeHeader(status int) {
+	version := "1.0"
+	if s.chunked {
+		version = "1.1"
+		s.header.Set("Transfer-Encoding", "chunked")
+	}
 	s.header.Set("Connection", "close")
 	s.header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
-	text := bytes.NewBuffer(fmt.Appendf(nil, "HTTP/1.1 %d %s\r\n", status, http.StatusText(status)))
+	text := bytes.NewBuffer(fmt.Appendf(nil, "HTTP/%s %d %s\r\n", version, status, http.StatusText(status)))
 	_ = s.header.Write(text) // a buffer accepts everything
 	s.out, s.header = append(text.Bytes(), "\r\n"...), nil
 }

@@ -93,15 +93,18 @@ func (c *conn) writeNow(b []byte) (int, error) {
 }
 
 // writeLater starts the goroutine that writes in the background. c.mu is held.
-func (c *conn) writeLater(encoded []byte) {
+func (c *conn) writeLater(encoded []byte, next ...[]byte) {
 	c.busy = true
 	c.writing.Store(int32(len(encoded)))
+	for _, b := range next {
+		c.writing.Add(int32(len(b)))
+	}
 	c.writers.Add(1)
-	go c.drain(encoded)
+	go c.drain(encoded, next)
 }
 
-// drain writes the rest of a write, and then any waiting pong and last frames.
-func (c *conn) drain(encoded []byte) {
+// drain writes the rest of a write and its next parts, and then any waiting pong and last frames.
+func (c *conn) drain(encoded []byte, next [][]byte) {
 	defer c.writers.Done()
 	// ending is read together with busy. If CloseWith comes later, it ends the writes itself,
 	// and may have started another goroutine for its write.
@@ -119,6 +122,8 @@ func (c *conn) drain(encoded []byte) {
 		}
 		c.mu.Lock()
 		switch {
+		case len(next) > 0:
+			encoded, next = next[0], next[1:]
 		case c.pong != nil:
 			encoded, c.pong = c.pong, nil
 		case c.last != nil:

@@ -9,8 +9,8 @@ import (
 )
 
 // EventStreams turns HTTP/1 requests into connections of the format Events. Such a connection
-// writes the bytes of Send unchanged, so they must begin with the header of a response that ends
-// with the connection. OnFrame is never called.
+// writes the bytes of Send unchanged, so they must begin with the header of a response. It is the
+// last one on the connection. OnFrame is never called.
 type EventStreams struct{ set *connSet }
 
 // NewEventStreams returns an empty set of streams. Options.Close does not apply to them.

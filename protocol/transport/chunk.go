@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"net"
+	"strconv"
+	"sync"
+)
+
+var (
+	crlf         = []byte("\r\n")
+	chunkBuffers = sync.Pool{New: func() any { return new([]byte) }}
+)
+
+// AppendChunk appends data as one chunk of an HTTP/1.1 body (RFC 9112, section 7.1). An empty chunk ends the body.
+func AppendChunk(dst, data []byte) []byte {
+	dst = append(strconv.AppendInt(dst, int64(len(data)), 16), crlf...)
+	return append(append(dst, data...), crlf...)
+}
+
+// SendChunk is to.Send(AppendChunk(nil, data)) for a connection of EventStreams, except that a slow
+// reader keeps no copy of data.
+func SendChunk(to Conn, data []byte) error {
+	c := to.(*conn)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.closed || c.closing.Load():
+		return net.ErrClosed
+	case c.busy:
+		return ErrBusy
+	}
+	pooled := chunkBuffers.Get().(*[]byte)
+	defer chunkBuffers.Put(pooled)
+	chunk := AppendChunk((*pooled)[:0], data)
+	*pooled = chunk
+	n, err := c.writeNow(chunk)
+	if err != nil {
+		c.closed = true
+		c.abort()
+		return err
+	}
+	if n == len(chunk) && !c.secure.backedUp() {
+		return nil
+	}
+	header := append([]byte(nil), chunk[:len(chunk)-len(data)-len(crlf)]...)
+	parts := [][]byte{header, data, crlf}
+	for i, part := range parts {
+		written := min(n, len(part))
+		parts[i], n = part[written:], n-written
+	}
+	c.writeLater(parts[0], parts[1:]...)
+	return nil
+}
