@@ -164,16 +164,21 @@ func (s *Shard) lanesInOrder() []*lane {
 // ofLeader reports whether l only stands in for a lane, because the shard publishes a message itself.
 func (l *lane) ofLeader() bool { return l.edge == 0 }
 
-func holdKey(p *rpc.PublishView) string { return rpc.HoldKey(string(p.Room), p.Overtakes) }
+func holdKey(p *rpc.PublishView) string {
+	return rpc.HoldKey(string(p.Room), rpc.Priority(p.Overtakes))
+}
 
 // holds reports whether a publish may follow one of its publisher that was rejected temporarily.
 func (l *lane) holds(p *rpc.PublishView) bool {
 	if len(l.held) == 0 {
 		return false
 	}
-	_, own := l.held[holdKey(p)]
-	_, all := l.held[rpc.HoldKey(string(p.Room), true)]
-	return own || all
+	for priority := rpc.Priority(p.Overtakes); priority <= rpc.PriorityReserved; priority++ {
+		if _, held := l.held[rpc.HoldKey(string(p.Room), priority)]; held {
+			return true
+		}
+	}
+	return false
 }
 
 // hold makes the lane refuse later publishes to a room until the room is released. This keeps the order of the edge's

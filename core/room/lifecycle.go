@@ -38,8 +38,9 @@ type room struct {
 	unretracted uint64           // no stored message before this seq has a tombstone; saves reads
 
 	// Publish rate: tokens is how many thousandths of a publish were left at the time tokensAt.
-	// It is negative while the room uses its allowance, and at most 1000*publish_burst.
+	// 0 <= tokens <= 1000*publish_burst
 	tokens, tokensAt int64
+	allowanceUsed    int64 // in the same unit, at the same time
 
 	// Members.
 	edges      map[uint64]uint32 // number of sessions, > 0, by edge incarnation
@@ -202,7 +203,7 @@ func (s *Shard) storeRoom(b machine.Batch, r *room) {
 	v := machine.BeginValue(s.value)
 	for _, n := range []uint64{
 		r.epoch, uint64(r.created), uint64(r.active), r.first, r.head, r.keys.first,
-		uint64(r.tokens), uint64(r.tokensAt), r.version, uint64(r.due),
+		r.packTokens(), uint64(r.tokensAt), r.version, uint64(r.due),
 	} {
 		v = binary.AppendUvarint(v, n)
 	}

@@ -157,7 +157,8 @@ func decodeRoom(name string, v []byte) (*room, bool) {
 	r := &room{timer: -1}
 	r.epoch, r.created, r.active = f.uvarint(), int64(f.uvarint()), int64(f.uvarint())
 	r.first, r.head, r.keys.first = f.uvarint(), f.uvarint(), f.uvarint()
-	r.tokens, r.tokensAt = int64(f.uvarint()), int64(f.uvarint())
+	r.unpackTokens(f.uvarint())
+	r.tokensAt = int64(f.uvarint())
 	r.version = f.uvarint()
 	r.due = int64(f.uvarint())
 	r.fingerprint = f.fixed64()

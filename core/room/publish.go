@@ -35,7 +35,10 @@ func (s *Shard) validPublish(p *rpc.PublishView) bool {
 	if p.Verdict == rpc.VerdictRefused && s.Level() < rpc.LevelLookUp || p.Service && s.Level() < rpc.LevelSlowMode {
 		return false
 	}
-	if p.Verdict == rpc.VerdictNoSpace && s.Level() < rpc.LevelDiskFull || p.Overtakes && s.Level() < rpc.LevelOverload {
+	if p.Verdict == rpc.VerdictNoSpace && s.Level() < rpc.LevelDiskFull {
+		return false
+	}
+	if p.Overtakes > 0 && s.Level() < rpc.LevelOverload || p.Overtakes > uint64(rpc.PriorityReserved) {
 		return false
 	}
 	if (len(p.Facts) > 0 || p.Settings != 0 || p.Reserved) && s.Level() < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
@@ -72,7 +75,7 @@ func (s *Shard) publishAs(name, key string, m *wire.Message, res *rpc.Result) pr
 // be refused now.
 func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 	place, placed := protocol.PlaceOf(p.Body)
-	if !s.validPublish(p) || placed && s.Level() < rpc.LevelTracks || len(place.ID) > 0 && p.Overtakes {
+	if !s.validPublish(p) || placed && s.Level() < rpc.LevelTracks || len(place.ID) > 0 && p.Overtakes > 0 {
 		res.Code = uint32(protocol.BadCommand)
 		return
 	}
@@ -149,8 +152,7 @@ func (s *Shard) publishView(l *lane, p *rpc.PublishView, res *rpc.Result) {
 		res.Code = uint32(protocol.RoomFull)
 		return
 	}
-	priority := (rpc.HasPriority(rpc.Rank(p.Rank), p.Reserved) || l.ofLeader()) && s.Level() >= rpc.LevelOverload
-	if code, wait := s.refuse(r, len(place.ID) > 0, priority); code != protocol.OK {
+	if code, wait := s.refuse(r, len(place.ID) > 0, priorityOf(l, p, s.Level())); code != protocol.OK {
 		res.Code, res.RetryAfterMs = uint32(code), uint64(max(wait, 1))
 		s.hold(l, holdKey(p))
 		return
@@ -223,7 +225,7 @@ func (s *Shard) keysWait(r *room) int64 {
 
 // refuse returns the reason why a room accepts no publish at the moment, and for how long, in ms. Otherwise it counts
 // the publish for the room's rate, unless it is imported.
-func (s *Shard) refuse(r *room, imported, priority bool) (code protocol.Code, wait int64) {
+func (s *Shard) refuse(r *room, imported bool, priority rpc.Priority) (code protocol.Code, wait int64) {
 	switch {
 	case r.head >= protocol.MaxSeq:
 		return protocol.Overloaded, 0

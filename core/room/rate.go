@@ -2,29 +2,44 @@ package room
 
 import "github.com/barrage-im/barrage/protocol/rpc"
 
-// minAllowance is the smallest allowance of a room, in messages.
-const minAllowance = 5
+// A room at its publish rate has an allowance for messages with priority: a share of its rate and burst, and at least
+// these minimums. Moderators may use only half of the burst, so that the rest is left for reserved kinds.
+const (
+	allowanceShare    = 4
+	minAllowanceRate  = 5
+	minAllowanceBurst = 20
+)
 
-// allowance returns how many messages with priority a room accepts while it is at its publish rate. They are a debt that
-// the rate repays before other messages pass again, so the rate still bounds the room.
-func allowance(policy *rpc.Policy) int64 { return max(int64(policy.PublishBurst)/2, minAllowance) }
+func priorityOf(l *lane, p *rpc.PublishView, level uint32) rpc.Priority {
+	switch {
+	case level < rpc.LevelOverload:
+		return rpc.PriorityChat
+	case l.ofLeader(): // a moderator has approved it
+		return rpc.PriorityOf(rpc.Rank_MODERATOR, p.Reserved)
+	}
+	return rpc.PriorityOf(rpc.Rank(p.Rank), p.Reserved)
+}
 
 // takeToken counts a publish for the room's rate. If that is used up, it returns how long to wait, in ms.
-func (r *room) takeToken(now int64, priority bool) (wait int64) {
+func (r *room) takeToken(now int64, priority rpc.Priority) (wait int64) {
 	rate, full := int64(r.policy.PublishRate), 1000*int64(r.policy.PublishBurst)
-	if gone := now - r.tokensAt; gone > (full-min(r.tokens, 0))/rate {
-		r.tokens = full
-	} else {
-		r.tokens = min(full, r.tokens+gone*rate)
+	extraRate, extra := max(rate/allowanceShare, minAllowanceRate), max(full/allowanceShare, 1000*minAllowanceBurst)
+	gone := min(now-r.tokensAt, full+extra) // enough to refill both at any rate
+	r.tokens, r.tokensAt = min(full, r.tokens+gone*rate), now
+	r.allowanceUsed = max(r.allowanceUsed-max(gone, 0)*extraRate, 0)
+	switch {
+	case r.tokens >= 1000:
+		r.tokens -= 1000
+	case r.allowanceUsed+1000 <= extra*int64(priority)/int64(rpc.PriorityReserved):
+		r.allowanceUsed += 1000
+	default:
+		return (1000 - r.tokens + rate - 1) / rate
 	}
-	r.tokensAt = now
-	needed := int64(1000)
-	if priority {
-		needed -= 1000 * allowance(r.policy.Policy)
-	}
-	if r.tokens < needed {
-		return (needed - r.tokens + rate - 1) / rate
-	}
-	r.tokens -= 1000
 	return 0
 }
+
+// packTokens returns both counters as the one number that a room's record has for them. Below rpc.LevelOverload its
+// upper half is 0.
+func (r *room) packTokens() uint64 { return uint64(r.allowanceUsed)<<32 | uint64(r.tokens) }
+
+func (r *room) unpackTokens(n uint64) { r.allowanceUsed, r.tokens = int64(n>>32), int64(uint32(n)) }

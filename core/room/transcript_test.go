@@ -260,7 +260,7 @@ func (p *player) command(text string) []byte {
 		return encode(&rpc.Command{Op: &rpc.Command_Publish{Publish: &rpc.Publish{
 			Origin: origin, Room: a["room"], User: a["user"], Key: a["key"], Body: body, DeadlineMs: int64(a.number("deadline")),
 			Rank: uint32(a.number("rank")), Verdict: uint32(a.number("verdict")), Rules: a.number("rules"), Service: a["service"] != "",
-			Reserved: a["reserved"] != "", Overtakes: a["overtakes"] != "",
+			Reserved: a["reserved"] != "", Overtakes: uint32(a.number("overtakes")),
 		}}})
 	case "moderate": // moderate room=a by=m rank=1 mute=u for=1000 reason=x, or retract=SEQ, or slow=MS, or ban=u purge clicked=SEQ
 		m := &rpc.Moderate{

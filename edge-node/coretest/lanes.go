@@ -255,10 +255,12 @@ func (c *Core) publish(l *lane, p *rpc.Publish, res *rpc.Result) {
 		}
 		return
 	}
-	hold := rpc.HoldKey(p.GetRoom(), p.GetOvertakes())
-	if l.held[hold] || l.held[rpc.HoldKey(p.GetRoom(), true)] {
-		res.Code = uint32(protocol.OutOfOrder)
-		return
+	hold := rpc.HoldKey(p.GetRoom(), rpc.Priority(p.GetOvertakes()))
+	for priority := rpc.Priority(p.GetOvertakes()); priority <= rpc.PriorityReserved; priority++ {
+		if l.held[rpc.HoldKey(p.GetRoom(), priority)] {
+			res.Code = uint32(protocol.OutOfOrder)
+			return
+		}
 	}
 	if code := c.barred(p.GetRoom(), p.GetUser(), p.GetRank(), protocol.Mute, protocol.Ban); code != protocol.OK {
 		res.Code = uint32(code)

@@ -72,10 +72,11 @@ type Sender struct {
 	// mu is held from the check of a message's order until the message is in its lane, or in the
 	// room's check queue. Upstream continues with a room's later publishes only after Answered has
 	// returned for a refused one, so no publish can overtake that one.
-	mu       sync.Mutex
-	queued   []*checkQueue // of those rooms in which messages wait
-	waiting  int           // bytes in queued
-	ordinary int           // publishes in lanes that do not overtake; no later one may pass them
+	mu      sync.Mutex
+	queued  []*checkQueue // of those rooms in which messages wait
+	waiting int           // bytes in queued
+	// unanswered counts the publishes in lanes by Overtakes. No later one may have a higher value.
+	unanswered [rpc.PriorityReserved + 1]int
 }
 
 // NewSender returns the Sender for a connection.
@@ -190,10 +191,13 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 
 // push queues a message for its shard. Caller holds mu.
 func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Error {
-	out.Overtakes = s.ordinary == 0 && out.Class != overload.Bulk && rpc.HasPriority(rpc.Rank(m.Rank), m.Reserved) && s.svc.reached(rpc.LevelOverload)
+	priority := rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved)
+	for out.Overtakes < priority && s.unanswered[out.Overtakes] == 0 && out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload) {
+		out.Overtakes++
+	}
 	err := s.svc.core.Publish(*out, m)
-	if err == nil && !out.Overtakes {
-		s.ordinary++
+	if err == nil {
+		s.unanswered[out.Overtakes]++
 	}
 	return err
 }
@@ -205,9 +209,7 @@ func (s *Sender) Answered(p *upstream.Publish, r *rpc.Result) {
 	s.svc.settings.learn(p.Room, r.GetSettings())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !p.Overtakes {
-		s.ordinary--
-	}
+	s.unanswered[p.Overtakes]--
 	switch code := protocol.Code(r.GetCode()); {
 	case r.GetSanction() != nil:
 		s.refuseLocked(p, hub.Refusal(p.Room, r.GetSanction()))

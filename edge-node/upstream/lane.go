@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
@@ -64,13 +65,17 @@ func (o *op) share() (from overload.Source, size int) {
 	return overload.Source{Class: o.class, Room: o.room}, max(len(o.data)+opOverhead, maxLaneBytes/maxLaneCommands)
 }
 
-// holdKeys returns the keys of lane.held that hold up a publish.
-func (o *op) holdKeys() []string {
-	keys := []string{rpc.HoldKey(o.room, true), rpc.UserInRoom(o.room, o.user), rpc.HoldKey(o.room, false)}
-	if o.publish.Overtakes {
-		return keys[:2]
+// waitsFor reports whether a key of lane.held holds up the op.
+func (o *op) waitsFor(key string) bool {
+	if o.kind != opPublish || !strings.HasPrefix(key, o.room) {
+		return false
 	}
-	return keys
+	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
+		if key == rpc.HoldKey(o.room, p) {
+			return true
+		}
+	}
+	return key == rpc.UserInRoom(o.room, o.user)
 }
 
 // owned reports whether an owner still waits for the outcome.
@@ -324,7 +329,7 @@ func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
 	}
 	for _, ops := range [][]*op{rest, l.queue} {
 		for _, later := range ops {
-			if later.kind == opPublish && later.room == o.room && slices.Contains(later.holdKeys(), key) {
+			if later.waitsFor(key) {
 				left++
 			}
 		}
@@ -345,10 +350,14 @@ func (l *lane) heldBy(o *op) (keys []string) {
 	if len(l.held) == 0 || o.kind != opPublish {
 		return nil
 	}
-	for _, key := range o.holdKeys() {
-		if _, held := l.held[key]; held {
-			keys = append(keys, key)
+	// While one room is held, every publish comes here. These look-ups do not allocate.
+	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
+		if _, held := l.held[rpc.HoldKey(o.room, p)]; held {
+			keys = append(keys, rpc.HoldKey(o.room, p))
 		}
+	}
+	if _, held := l.held[rpc.UserInRoom(o.room, o.user)]; held {
+		keys = append(keys, rpc.UserInRoom(o.room, o.user))
 	}
 	return keys
 }

@@ -352,7 +352,7 @@ func TestFloodsLeaveRoomInTheLane(t *testing.T) {
 func TestPriorityOvertakesOnlyOrdinaryHolds(t *testing.T) {
 	l := opened(t)
 	paid := func(key string) *protocol.Error {
-		return l.push(&op{kind: opPublish, room: "r", user: "shop", data: []byte(key), publish: Publish{Owner: named(key), Overtakes: true}})
+		return l.push(&op{kind: opPublish, room: "r", user: "shop", data: []byte(key), publish: Publish{Owner: named(key), Overtakes: rpc.PriorityReserved}})
 	}
 	mustPush(t, l, "r", "a")
 	mustPush(t, l, "r", "b")

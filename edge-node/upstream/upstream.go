@@ -102,8 +102,8 @@ type Publish struct {
 	// Class decides how much of its lane the publish may use. One that core will probably not store
 	// is bulk work, so that a wave of spam cannot fill the lane.
 	Class overload.Class
-	// Overtakes lets it pass a room whose ordinary publishes are held up: see rpc.HoldKey.
-	Overtakes bool
+	// Overtakes lets it pass a room in which publishes of a lower priority are held up: see rpc.HoldKey.
+	Overtakes rpc.Priority
 
 	// Owner is notified of the outcome. ID and Order are for the owner's use. Taken is
 	// when the edge read the message; zero: now.

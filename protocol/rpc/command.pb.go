@@ -671,7 +671,7 @@ type Publish struct {
 	Facts         []byte                 `protobuf:"bytes,11,opt,name=facts,proto3" json:"facts,omitempty"`                             // fields 14 and 15 of barrage.v1.Message, encoded. A retry may have others. From level 3 on
 	Settings      uint64                 `protobuf:"varint,12,opt,name=settings,proto3" json:"settings,omitempty"`                      // RoomSettings.digest of the settings by which the edge has judged it; refused with settings_changed if the room has others. From level 3 on
 	Reserved      bool                   `protobuf:"varint,13,opt,name=reserved,proto3" json:"reserved,omitempty"`                      // as in barrage.v1.Message. From level 3 on
-	Overtakes     bool                   `protobuf:"varint,14,opt,name=overtakes,proto3" json:"overtakes,omitempty"`                    // it has priority, and so has every unanswered publish of its publisher: see rpc.HoldKey. From level 4 on
+	Overtakes     uint32                 `protobuf:"varint,14,opt,name=overtakes,proto3" json:"overtakes,omitempty"`                    // the lowest rpc.Priority of this and its publisher's unanswered publishes: see rpc.HoldKey. From level 4 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -797,11 +797,11 @@ func (x *Publish) GetReserved() bool {
 	return false
 }
 
-func (x *Publish) GetOvertakes() bool {
+func (x *Publish) GetOvertakes() uint32 {
 	if x != nil {
 		return x.Overtakes
 	}
-	return false
+	return 0
 }
 
 // Moderate changes what users may do in a room, or takes a message back.
@@ -3107,7 +3107,7 @@ const file_protocol_rpc_command_proto_rawDesc = "" +
 	"\x05facts\x18\v \x01(\fR\x05facts\x12\x1a\n" +
 	"\bsettings\x18\f \x01(\x04R\bsettings\x12\x1a\n" +
 	"\breserved\x18\r \x01(\bR\breserved\x12\x1c\n" +
-	"\tovertakes\x18\x0e \x01(\bR\tovertakes\"\x8c\x04\n" +
+	"\tovertakes\x18\x0e \x01(\rR\tovertakes\"\x8c\x04\n" +
 	"\bModerate\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x12\n" +

@@ -1,13 +1,27 @@
 package rpc
 
-// HasPriority reports whether a message may use its room's allowance above the publish rate, from LevelOverload on.
-func HasPriority(rank Rank, reserved bool) bool { return reserved || rank >= Rank_MODERATOR }
+// A Priority says how much of its room's allowance above the publish rate a message may use, from LevelOverload on.
+type Priority uint32
 
-// HoldKey returns what a lane holds after a publish to a room was rejected temporarily. A publish that overtakes waits
-// only for the hold of its own kind. Any other waits for both, because its publisher may have sent both kinds.
-func HoldKey(room string, overtakes bool) string {
-	if overtakes {
-		return UserInRoom(room, "")
+// The priorities.
+const (
+	PriorityChat Priority = iota
+	PriorityModerator
+	PriorityReserved
+)
+
+// PriorityOf returns the priority of a message.
+func PriorityOf(rank Rank, reserved bool) Priority {
+	switch {
+	case reserved:
+		return PriorityReserved
+	case rank >= Rank_MODERATOR:
+		return PriorityModerator
 	}
-	return room
+	return PriorityChat
 }
+
+// HoldKey returns what a lane holds after a publish to a room was rejected temporarily. That stops the publishes whose
+// Publish.overtakes is the same or lower, because only those can be later ones of the same publisher. For chat it is
+// the room's name.
+func HoldKey(room string, overtakes Priority) string { return room + "\x00\x00"[:overtakes] }

@@ -65,7 +65,7 @@ type PublishContent struct {
 	Settings uint64 // digest of the room's settings by which the message was judged
 	Reserved bool   // the room's policy reserves its kind
 
-	Overtakes bool // see HoldKey
+	Overtakes Priority // see HoldKey
 }
 
 // AppendBody appends the message's body.
@@ -79,7 +79,7 @@ func EncodePublish(room string, deadlineMS int64, m *PublishContent) []byte {
 	size := protowire.SizeBytes(len(room)) + protowire.SizeBytes(len(m.User)) + protowire.SizeBytes(len(m.Key)) +
 		protowire.SizeBytes(body) + 4*tagSize
 	size += sizeNumber(uint64(deadlineMS)) + sizeNumber(uint64(m.Rank)) + sizeNumber(uint64(m.Verdict)) + sizeNumber(m.Rules) + sizeNumber(m.Origin)
-	service, reserved, overtakes := numberOf(m.Service), numberOf(m.Reserved), numberOf(m.Overtakes)
+	service, reserved, overtakes := numberOf(m.Service), numberOf(m.Reserved), uint64(m.Overtakes)
 	size += sizeNumber(service) + sizeNumber(m.Settings) + sizeNumber(reserved) + sizeNumber(overtakes)
 	if len(m.Facts) > 0 {
 		size += tagSize + protowire.SizeBytes(len(m.Facts))
@@ -141,7 +141,7 @@ type PublishView struct {
 	Service, Reserved     bool
 	Facts                 []byte
 	Settings              uint64
-	Overtakes             bool
+	Overtakes             uint64
 }
 
 // Decode reads an encoded Publish, without the Command around it, and allocates nothing. It returns false if a field is
@@ -190,7 +190,7 @@ func (p *PublishView) Decode(b []byte) bool {
 		case publishReserved<<3 | varintType:
 			p.Reserved = v != 0
 		case publishOvertakes<<3 | varintType:
-			p.Overtakes = v != 0
+			p.Overtakes = v
 		default:
 			return false
 		}

@@ -20,12 +20,12 @@ func TestThePublishCodecAgreesWithTheSchema(t *testing.T) {
 			m := &rpc.PublishContent{
 				User: strings.Repeat("u", 1+size%128), Name: "U", Key: []byte("k"), Kind: []byte("chat"), Text: []byte("hi"), Data: make([]byte, size),
 				Rank: uint32(size % 3), Verdict: uint32(deadline % 4), Rules: uint64(size), Origin: uint64(deadline) * 7, Service: size%2 == 1,
-				Facts: make([]byte, size%300), Settings: uint64(deadline) << 20, Reserved: size%3 == 1, Overtakes: size%3 == 2,
+				Facts: make([]byte, size%300), Settings: uint64(deadline) << 20, Reserved: size%3 == 1, Overtakes: rpc.Priority(size % 3),
 			}
 			want := &rpc.Publish{
 				Room: "lobby", User: m.User, Key: string(m.Key), Body: protocol.AppendBody(nil, m.User, m.Name, m.Kind, m.Text, m.Data),
 				DeadlineMs: deadline, Rank: m.Rank, Verdict: m.Verdict, Rules: m.Rules, Origin: m.Origin, Service: m.Service, Facts: m.Facts, Settings: m.Settings, Reserved: m.Reserved,
-				Overtakes: m.Overtakes,
+				Overtakes: uint32(m.Overtakes),
 			}
 			var command rpc.Command
 			if err := proto.Unmarshal(rpc.EncodePublish("lobby", deadline, m), &command); err != nil || !proto.Equal(command.GetPublish(), want) {
@@ -40,7 +40,7 @@ func TestThePublishCodecAgreesWithTheSchema(t *testing.T) {
 			if !v.Decode(encoded) || !proto.Equal(want, &rpc.Publish{
 				Room: string(v.Room), User: string(v.User), Key: string(v.Key), Body: v.Body,
 				DeadlineMs: v.DeadlineMS, Rank: uint32(v.Rank), Verdict: uint32(v.Verdict), Rules: v.Rules, Origin: v.Origin, Service: v.Service,
-				Facts: v.Facts, Settings: v.Settings, Reserved: v.Reserved, Overtakes: v.Overtakes,
+				Facts: v.Facts, Settings: v.Settings, Reserved: v.Reserved, Overtakes: uint32(v.Overtakes),
 			}) {
 				t.Errorf("%d bytes of data, deadline %d: Decode reads another publish", size, deadline)
 			}
