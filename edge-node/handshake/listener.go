@@ -133,7 +133,7 @@ func (l *plainListener) Accept() (net.Conn, error) {
 	l.accepted++
 	if l.accepted%plainBatch == 0 {
 		// A new flow waits behind the first frames of earlier arrivals, but not behind TLS handshakes.
-		l.manager.AdmitFlow(new(overload.Flow), overload.Arrival, plainBatch*plainCost, 0, steady.Nano(time.Now()))
+		l.manager.AdmitFlow(new(overload.Flow), overload.Source{Class: overload.Arrival}, plainBatch*plainCost, 0, steady.Nano(time.Now()))
 	}
 	return l.Listener.Accept()
 }

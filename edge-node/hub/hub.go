@@ -128,11 +128,27 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	h.met = met
 	h.clock.Store(steady.Nano(time.Now()))
 	for range cfg.Workers {
-		h.done.Go(func() { h.work.run(task.run) })
+		h.done.Go(h.runWorker)
 	}
 	h.done.Go(func() { h.runReads(ctx) })
 	h.done.Go(func() { h.runTimers(ctx) })
 	return h, nil
+}
+
+// yieldEvery is how long a worker runs before the link to core and admitted work have a round.
+const yieldEvery = 5 * time.Millisecond
+
+func (h *Hub) runWorker() {
+	var worked time.Duration
+	h.work.run(func(t task) {
+		began := time.Now()
+		t.run()
+		worked += time.Since(began)
+		if worked >= yieldEvery {
+			worked = 0
+			h.cfg.Overload.Yield()
+		}
+	})
 }
 
 // Close stops writing, and waits for the hub's goroutines. Members receive nothing after

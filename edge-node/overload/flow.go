@@ -10,6 +10,8 @@ const (
 	// maxTurn bounds the work that a flow does in one turn. About a hundred publishes fit, whose
 	// replies then share a write.
 	maxTurn = time.Millisecond
+	// minTurn pays for waking the flow, a read and a write.
+	minTurn = 32 * time.Microsecond
 	// turnLife is how long a flow may use the rest of a turn. Otherwise thousands of idle
 	// connections could spend theirs at the same moment.
 	turnLife = 10 * time.Millisecond
@@ -29,12 +31,12 @@ type Flow struct {
 
 // AdmitFlow is Admit for a flow's next piece of work. now is from steady.Nano. It returns how long it has waited.
 // If that is timeout or more, the work is not admitted. A timeout of 0 means none.
-func (m *Manager) AdmitFlow(f *Flow, class Class, cost, timeout time.Duration, now int64) (waited time.Duration) {
+func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, now int64) (waited time.Duration) {
 	if m == nil {
 		return 0
 	}
-	turn, queue := f.charge(class, min(cost, maxTurn), now)
-	if turn == 0 || m.cpu.take(turn) {
+	t := f.charge(from, min(cost, maxTurn), now)
+	if t.cost == 0 || m.cpu.take(t.cost) {
 		return 0
 	}
 	var late chan struct{}
@@ -43,29 +45,29 @@ func (m *Manager) AdmitFlow(f *Flow, class Class, cost, timeout time.Duration, n
 		defer time.AfterFunc(timeout, func() { close(expired) }).Stop()
 		late = expired
 	}
-	m.cpu.wait(late, queue, turn)
+	m.cpu.wait(late, t)
 	f.turnAt = steady.Nano(time.Now())
 	waited = time.Duration(f.turnAt - now)
 	if timeout > 0 && waited >= timeout {
-		f.left = 0
+		f.turnAt -= int64(2 * turnLife) // it has no turn to use or to continue
 	}
 	return waited
 }
 
-// charge returns the turn that the flow needs for work of this cost; 0 if the last one covers it.
-func (f *Flow) charge(class Class, cost time.Duration, now int64) (turn time.Duration, queue queueID) {
+// charge returns the turn that the flow needs for work of this cost; a zero one if the last turn covers it.
+func (f *Flow) charge(from Source, cost time.Duration, now int64) (t turn) {
 	used, left := time.Duration(f.used), time.Duration(f.left)
 	if since := time.Duration(now - f.turnAt); left < cost || since > turnLife {
 		used = max(used-since/lightShare, 0)
-		turn, queue = min(max(used, cost), maxTurn), lightQueue(class)
-		if used > lightBurst {
-			queue = heavyQueue(class)
+		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: min(max(used, cost, minTurn), maxTurn)}
+		if used <= lightBurst { // it waits only once for the few frames that it has
+			t.queue, t.continues = lightQueue(from.Class), since < maxTurn
 		}
-		f.turnAt, left = now, turn
+		f.turnAt, left = now, t.cost
 	}
 	f.left, f.used = int32(left-cost), int32(used)
 	f.Use(cost)
-	return turn, queue
+	return t
 }
 
 // Use records work that the flow does without waiting. Its next turns pay for it.

@@ -24,7 +24,7 @@ func (m *Manager) register(reg prometheus.Registerer) error {
 			m.shed[class][reason] = shed.WithLabelValues(class.String(), reason.String())
 		}
 		errs = append(errs, reg.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "barrage_edge_queue_delay_seconds", Help: "How long the oldest work that waits for the CPU has waited, by class.",
+			Name: "barrage_edge_queue_delay_seconds", Help: "How long the next work has waited for the CPU, by class.",
 			ConstLabels: prometheus.Labels{"class": class.String()},
 		}, func() float64 { return m.Delay(class).Seconds() })))
 	}

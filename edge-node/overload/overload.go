@@ -81,7 +81,7 @@ func (m *Manager) Close() {
 // Admit waits until it is the turn of work that needs about cost of CPU time, or until ctx ends.
 // There is nothing to release, so the work may block afterwards. The caller must hold no lock.
 func (m *Manager) Admit(ctx context.Context, class Class, cost time.Duration) error {
-	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), requestQueue(class), cost) {
+	if m == nil || m.cpu.take(cost) || m.cpu.wait(ctx.Done(), turn{queue: requestQueue(class), cost: cost}) {
 		return nil
 	}
 	return ctx.Err()
@@ -97,7 +97,7 @@ func (m *Manager) AdmitRequest(ctx context.Context, class Class, cost time.Durat
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxRequestWait)
 	defer cancel()
-	admitted := m.cpu.wait(ctx.Done(), requestQueue(class), cost)
+	admitted := m.cpu.wait(ctx.Done(), turn{queue: requestQueue(class), cost: cost})
 	if !admitted {
 		m.Shed(class, CPU, 1)
 	}
@@ -121,11 +121,11 @@ func (m *Manager) Reserve(queue *Shares, from Source, size int) bool {
 // because Go hardly polls the network while any goroutine is runnable.
 func (m *Manager) Yield() {
 	if m != nil {
-		m.cpu.wait(nil, lightQueue(Moderation), 0)
+		m.cpu.wait(nil, turn{queue: lightQueue(Moderation)})
 	}
 }
 
-// Delay returns how long the oldest waiting work of a class has waited.
+// Delay returns how long the next waiting work of a class has waited.
 func (m *Manager) Delay(class Class) time.Duration {
 	if m == nil {
 		return 0

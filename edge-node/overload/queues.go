@@ -1,9 +1,6 @@
 package overload
 
-import (
-	"container/list"
-	"time"
-)
+import "time"
 
 // weights are the shares of CPU time that the classes get while all of them have work. With strict
 // priorities, one flood of chat would keep every new viewer out.
@@ -34,40 +31,42 @@ func (id queueID) weight() int64 {
 	return weights[class]
 }
 
+// A turn is what work asks for.
+type turn struct {
+	queue     queueID
+	room      string
+	cost      time.Duration
+	continues bool // it finishes the work of the flow's last turn, so it goes first
+}
+
 // A waiter is work that waits for its turn.
 type waiter struct {
-	queue    queueID
-	cost     time.Duration
+	turn
 	since    time.Time
 	admitted chan struct{}
-	element  *list.Element // nil: not in its queue
+	position Position
 }
 
 // queues choose the next waiter by start-time fair queueing (Goyal, Vin and Cheng, 1996).
 type queues [queuesPerClass * numClasses]struct {
-	waiters list.List
+	waiters RoundRobin[*waiter]
 	debt    int64 // weighted cost by which the queue is ahead of its share; >= 0
 }
 
-func (q *queues) push(w *waiter) { w.element = q[w.queue].waiters.PushBack(w) }
+func (q *queues) push(w *waiter) {
+	waiters := &q[w.queue].waiters
+	w.position = waiters.Push(w.room, w)
+	if w.continues {
+		w.since = waiters.Peek().since // the queue's delay stays the same
+		waiters.MoveToFront(w.position)
+	}
+}
 
 // remove reports whether w was still waiting.
-func (q *queues) remove(w *waiter) bool {
-	if w.element == nil {
-		return false
-	}
-	q[w.queue].waiters.Remove(w.element)
-	w.element = nil
-	return true
-}
+func (q *queues) remove(w *waiter) bool { return q[w.queue].waiters.Remove(w.position) }
 
-// front returns the oldest waiter of a queue, or nil.
-func (q *queues) front(id queueID) *waiter {
-	if e := q[id].waiters.Front(); e != nil {
-		return e.Value.(*waiter)
-	}
-	return nil
-}
+// front returns the next waiter of a queue, or nil.
+func (q *queues) front(id queueID) *waiter { return q[id].waiters.Peek() }
 
 // next returns the waiter whose turn it is, or nil.
 func (q *queues) next() (next *waiter) {
@@ -85,7 +84,7 @@ func (q *queues) pop() *waiter {
 	if w == nil {
 		return nil
 	}
-	q.remove(w)
+	q[w.queue].waiters.Pop()
 	paid := q[w.queue].debt
 	for id := range q {
 		q[id].debt = max(q[id].debt-paid, 0)

@@ -52,8 +52,8 @@ func (s *scheduler) take(cost time.Duration) bool {
 }
 
 // wait queues work, and reports whether it was admitted before cancel was closed.
-func (s *scheduler) wait(cancel <-chan struct{}, queue queueID, cost time.Duration) (admitted bool) {
-	w := &waiter{queue: queue, cost: cost, since: time.Now(), admitted: make(chan struct{})}
+func (s *scheduler) wait(cancel <-chan struct{}, t turn) (admitted bool) {
+	w := &waiter{turn: t, since: time.Now(), admitted: make(chan struct{})}
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()

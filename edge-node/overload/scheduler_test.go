@@ -13,7 +13,7 @@ func TestQueuesShareByWeight(t *testing.T) {
 	var q queues
 	for class := range numClasses {
 		for range 3000 {
-			q.push(&waiter{queue: heavyQueue(class), cost: time.Millisecond})
+			q.push(&waiter{turn: turn{queue: heavyQueue(class), cost: time.Millisecond}})
 		}
 	}
 	var got [numClasses]int
@@ -31,9 +31,9 @@ func TestQuietFlowOvertakesFloods(t *testing.T) {
 	var q queues
 	turns := 0
 	for i := range int64(10_000) {
-		if turn, queue := flood.charge(Chat, cost, i*int64(cost)); turn > 0 && i > 200 {
+		if next := flood.charge(Source{Class: Chat}, cost, i*int64(cost)); next.cost > 0 && i > 200 {
 			turns++
-			q.push(&waiter{queue: queue, cost: turn})
+			q.push(&waiter{turn: next})
 		}
 	}
 	if turns > 80 {
@@ -41,12 +41,34 @@ func TestQuietFlowOvertakesFloods(t *testing.T) {
 	}
 	for i := range int64(50) {
 		q.pop()
-		turn, queue := quiet.charge(Chat, cost, i*int64(50*time.Millisecond))
-		w := &waiter{queue: queue, cost: turn}
+		next := quiet.charge(Source{Class: Chat}, cost, i*int64(50*time.Millisecond))
+		w := &waiter{turn: next}
 		q.push(w)
 		if q.pop() != w {
 			t.Fatalf("frame %d of a quiet connection waits behind a flood", i)
 		}
+	}
+}
+
+func TestCrowdDelaysOnlyItsOwnRoom(t *testing.T) {
+	const now = int64(time.Hour)
+	var q queues
+	ask := func(f *Flow, room string) *waiter {
+		w := &waiter{turn: f.charge(Source{Chat, room}, minTurn, now)}
+		q.push(w)
+		return w
+	}
+	fans := make([]Flow, 1000)
+	for i := range fans {
+		ask(&fans[i], "final")
+	}
+	quiet := ask(new(Flow), "quiet")
+	q.pop()
+	if second := ask(&fans[0], "final"); q.pop() != second {
+		t.Error("a connection waits again for its second frame")
+	}
+	if q.pop() != quiet {
+		t.Error("a quiet room waits behind a crowd")
 	}
 }
 
@@ -67,9 +89,9 @@ func TestSchedulerAdmitsOneRoundAtATime(t *testing.T) {
 	var wg sync.WaitGroup
 	var admitted atomic.Int32
 	for range 1000 {
-		wg.Go(func() { s.wait(cancelled.Done(), heavyQueue(Bulk), roundTime) })
+		wg.Go(func() { s.wait(cancelled.Done(), turn{queue: heavyQueue(Bulk), cost: roundTime}) })
 		wg.Go(func() {
-			if s.wait(nil, heavyQueue(Chat), roundTime) {
+			if s.wait(nil, turn{queue: heavyQueue(Chat), cost: roundTime}) {
 				admitted.Add(1)
 			}
 			s.mu.Lock()
@@ -84,7 +106,7 @@ func TestSchedulerAdmitsOneRoundAtATime(t *testing.T) {
 	if admitted.Load() != 1000 || s.starting != 0 || s.queues.next() != nil {
 		t.Errorf("%d admitted, %d starting", admitted.Load(), s.starting)
 	}
-	if !s.wait(nil, heavyQueue(Chat), time.Hour) {
+	if !s.wait(nil, turn{queue: heavyQueue(Chat), cost: time.Hour}) {
 		t.Error("a closed scheduler has rejected work")
 	}
 }

@@ -53,13 +53,13 @@ func (s *Session) awaitCommand(f *wire.ClientFrame, size int, now int64) {
 	if class == overload.Moderation && (s.Claims() == nil || !s.srv.Rooms.Moderates(s, room)) {
 		class = overload.Chat
 	}
-	s.awaitTurn(class, cost+byteCost*time.Duration(size), 0, now)
+	s.awaitTurn(overload.Source{Class: class}, cost+byteCost*time.Duration(size), 0, now)
 }
 
 // awaitTurn blocks until the CPU is free for a frame. Nothing is read meanwhile, so TCP or QUIC slows the client down.
 // It returns the new time.
-func (s *Session) awaitTurn(class overload.Class, cost, timeout time.Duration, now int64) int64 {
-	waited := s.srv.Overload.AdmitFlow(&s.flow, class, cost, timeout, now)
+func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, now int64) int64 {
+	waited := s.srv.Overload.AdmitFlow(&s.flow, from, cost, timeout, now)
 	if p := s.publisher; p != nil {
 		p.backlog.add(waited, now)
 	}
@@ -67,7 +67,7 @@ func (s *Session) awaitTurn(class overload.Class, cost, timeout time.Duration, n
 }
 
 // awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
-func (p *publisher) awaitPublish(m *protocol.Publish, now int64) *protocol.Error {
+func (p *publisher) awaitPublish(m *protocol.Publish, room string, now int64) *protocol.Error {
 	limit := maxBacklog
 	if m.TimeoutMS != 0 {
 		limit = min(max(time.Duration(m.TimeoutMS)*time.Millisecond/2, minBacklog), limit)
@@ -75,14 +75,14 @@ func (p *publisher) awaitPublish(m *protocol.Publish, now int64) *protocol.Error
 	class, bytes := p.sender.Class(), byteCost*time.Duration(len(m.Text)+len(m.Data))
 	if left := limit - p.backlog.age(); left > 0 {
 		p.backlog.rejected = 0
-		now = p.awaitTurn(class, publishCost+bytes, left, now)
+		now = p.awaitTurn(overload.Source{Class: class, Room: room}, publishCost+bytes, left, now)
 		if p.backlog.age() < limit {
 			return nil
 		}
 	}
 	if cost := p.backlog.rejectionTurn(bytes); cost > 0 { // as bulk work, rejections cannot use up the CPU
 		p.setThrottled(true)
-		p.awaitTurn(overload.Bulk, cost, 0, now)
+		p.awaitTurn(overload.Source{Class: overload.Bulk, Room: room}, cost, 0, now)
 		p.setThrottled(false)
 	}
 	p.flow.Use(rejectionCost)

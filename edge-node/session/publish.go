@@ -53,8 +53,8 @@ func (s *Session) publish(m *protocol.Publish, now int64) {
 }
 
 func (p *publisher) submit(m *protocol.Publish, now int64) *protocol.Error {
-	rejection := p.awaitPublish(m, now)
 	room, err := p.sender.Room(m.Room)
+	rejection := p.awaitPublish(m, room, now)
 	if err != nil {
 		return err
 	}

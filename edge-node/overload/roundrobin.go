@@ -1,0 +1,73 @@
+package overload
+
+import "container/list"
+
+// A RoundRobin is a queue in which rooms take turns. Within a room it is first in, first out.
+// The zero value is empty. It has no lock.
+type RoundRobin[T any] struct {
+	rooms map[string]*roomQueue // never has an empty one
+	turns list.List             // of *roomQueue
+}
+
+type roomQueue struct {
+	name  string
+	items list.List
+	turn  *list.Element
+}
+
+// A Position identifies an item in a RoundRobin.
+type Position struct {
+	room *roomQueue
+	item *list.Element
+}
+
+// Push appends an item to its room.
+func (r *RoundRobin[T]) Push(room string, item T) Position {
+	q := r.rooms[room]
+	if q == nil {
+		if r.rooms == nil {
+			r.rooms = map[string]*roomQueue{}
+		}
+		q = &roomQueue{name: room}
+		q.turn = r.turns.PushBack(q)
+		r.rooms[room] = q
+	}
+	return Position{q, q.items.PushBack(item)}
+}
+
+// MoveToFront makes an item the next one.
+func (r *RoundRobin[T]) MoveToFront(p Position) {
+	p.room.items.MoveToFront(p.item)
+	r.turns.MoveToFront(p.room.turn)
+}
+
+// Peek returns the next item, or the zero value.
+func (r *RoundRobin[T]) Peek() (item T) {
+	if turn := r.turns.Front(); turn != nil {
+		item = turn.Value.(*roomQueue).items.Front().Value.(T)
+	}
+	return item
+}
+
+// Pop removes the next item, which must exist.
+func (r *RoundRobin[T]) Pop() T {
+	item, q := r.Peek(), r.turns.Front().Value.(*roomQueue)
+	r.turns.MoveToBack(q.turn)
+	r.Remove(Position{q, q.items.Front()})
+	return item
+}
+
+// Remove removes an item, and reports whether it was still in the queue.
+func (r *RoundRobin[T]) Remove(p Position) bool {
+	q := p.room
+	before := q.items.Len()
+	q.items.Remove(p.item)
+	if q.items.Len() == before {
+		return false
+	}
+	if q.items.Len() == 0 {
+		r.turns.Remove(q.turn)
+		delete(r.rooms, q.name)
+	}
+	return true
+}
