@@ -93,7 +93,7 @@ type Calls struct {
 func NewCalls(limits Limits, observer Observer, m *overload.Manager) *Calls {
 	return &Calls{
 		limits: limits, observer: observer, overload: m, shares: overload.Shares{Limit: maxCalls},
-		places: places{limit: limits.InFlight, waiting: map[overload.Source]*room{}},
+		places: places{window: newWindow(limits)},
 	}
 }
 
@@ -108,7 +108,7 @@ func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.
 	c.done.Go(func() {
 		outcome := Overloaded
 		if c.await(ctx, place) {
-			outcome = c.run(ctx, from.Class == overload.Bulk, call)
+			outcome = c.run(ctx, place, call)
 		}
 		c.places.release(place)
 		c.shares.Remove(from, 1)
@@ -122,7 +122,7 @@ func (c *Calls) Go(ctx context.Context, from overload.Source, call func(context.
 
 func (c *Calls) await(ctx context.Context, place *request) bool {
 	wait := c.limits.Deadline + extraWait
-	if place.from.Class == overload.Bulk {
+	if place.class == overload.Bulk {
 		wait = bulkWait
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -140,7 +140,7 @@ func (c *Calls) RetryAfter() time.Duration {
 	return max(c.breaker.wait(time.Now()), minWait)
 }
 
-func (c *Calls) run(ctx context.Context, bulk bool, call func(context.Context) error) Outcome {
+func (c *Calls) run(ctx context.Context, place *request, call func(context.Context) error) Outcome {
 	began := time.Now()
 	c.mu.Lock()
 	allowed, halfOpen := c.breaker.allow(began)
@@ -155,11 +155,11 @@ func (c *Calls) run(ctx context.Context, bulk bool, call func(context.Context) e
 	if err != nil && errors.Is(context.Cause(limited), errDeadline) {
 		err = errDeadline
 	}
-	if bulk {
-		c.places.adaptBulk(time.Since(began) < c.limits.Deadline/2)
+	if err == nil {
+		c.places.answered(place, time.Since(began))
 	}
-	// A call that its client has cancelled says nothing about the service. Nor does one that an import has made late.
-	if err != nil && (ctx.Err() != nil || bulk && reasonOf(err) == "timeout") {
+	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls have made late.
+	if err != nil && (ctx.Err() != nil || reasonOf(err) == "timeout" && c.places.timedOut(place)) {
 		c.mu.Lock()
 		c.breaker.gaveUp(halfOpen)
 		c.mu.Unlock()

@@ -70,11 +70,12 @@ func TestOutcomes(t *testing.T) {
 		peak            int
 		answered, fails int
 	}{
-		"a burst waits for its places":           {final, 1000, 70 * time.Millisecond, 256, 1000, 0},
-		"the excess is no failure":               {final, 5000, 250 * time.Millisecond, 256, 1024, 0},
-		"a hanging service is not our overload":  {final, 1000, time.Hour, 256, 0, 1000},
-		"an import leaves most places free":      {imported, 1000, 70 * time.Millisecond, 64, 1000, 0},
-		"an import's timeouts are not a failure": {imported, 1000, time.Hour, minBulk, 0, 0},
+		"a burst waits for its places":          {final, 1000, 70 * time.Millisecond, 256, 1000, 0},
+		"the excess is no failure":              {final, 5000, 250 * time.Millisecond, 256, 1024, 0},
+		"a hanging service is not our overload": {final, 1000, time.Hour, 256, 0, 1000},
+		"an import leaves most places free":     {imported, 1000, 70 * time.Millisecond, 64, 1000, 0},
+		"an import speeds up at a slow service": {imported, 1000, 180 * time.Millisecond, 64, 1000, 0},
+		"an import reports a hanging service":   {imported, 1000, time.Hour, 1, 0, 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -85,7 +86,7 @@ func TestOutcomes(t *testing.T) {
 				if s.outcomes != want || s.peak != tt.peak || s.failures != tt.fails {
 					t.Errorf("outcomes %v, %d at once, %d failures; want %v, %d, %d", s.outcomes, s.peak, s.failures, want, tt.peak, tt.fails)
 				}
-				if p := &s.calls.places; p.used != 0 || len(p.waiting) != 0 || s.calls.shares.Total() != 0 {
+				if p := &s.calls.places; p.used != 0 || p.waiting[tt.from.Class].Peek() != nil || s.calls.shares.Total() != 0 {
 					t.Error("places have leaked")
 				}
 			})
@@ -103,6 +104,31 @@ func TestPlacesGoByClassThenByRoom(t *testing.T) {
 		s.calls.Wait()
 		if want := []overload.Source{final, paid, final, quiet, final, final, imported}; !slices.Equal(s.order, want) {
 			t.Errorf("order %v, want %v", s.order, want)
+		}
+	})
+}
+
+func TestOwnBurstIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(256, 0)
+		free := time.Now() // the service needs 2.5 ms for each call, also for an abandoned one
+		for range 900 {
+			s.calls.Go(t.Context(), final, func(ctx context.Context) error {
+				var wait time.Duration
+				s.record(func() {
+					wait = max(time.Until(free), 0) + 2501*time.Microsecond
+					free = time.Now().Add(wait)
+				})
+				select {
+				case <-time.After(wait):
+				case <-ctx.Done():
+				}
+				return ctx.Err()
+			}, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
+		}
+		s.calls.Wait()
+		if s.outcomes[Failed] > 0 || s.outcomes[Answered] < 100 {
+			t.Errorf("outcomes %v, want no failure", s.outcomes)
 		}
 	})
 }

@@ -1,57 +1,36 @@
 package backend
 
 import (
-	"container/list"
 	"context"
 	"sync"
+	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
 
-const (
-	// bulkShare divides the places: bulk work gets at most one part.
-	bulkShare = 4
-	// minBulk is the number of places with which bulk work starts.
-	minBulk = 4
-)
-
 // places limits the concurrent calls to a service. Free places go to the highest class, and to its rooms in turn.
 type places struct {
-	limit int // never changed
-
-	mu        sync.Mutex // guards the fields below
-	used      int
-	bulk      int                          // the part of used that bulk work has
-	extraBulk int                          // what bulk work may have above minBulk
-	waiting   map[overload.Source]*room    // never has an empty one
-	turns     [overload.Bulk + 1]list.List // of *room, by class
-}
-
-// A room has the waiting requests of one source.
-type room struct {
-	requests list.List
-	turn     *list.Element
+	mu      sync.Mutex // guards the fields below
+	window  window
+	used    int
+	bulk    int // the part of used that bulk work has
+	waiting [overload.Bulk + 1]overload.RoundRobin[*request]
 }
 
 // A request is a call's claim to a place.
 type request struct {
-	from    overload.Source
-	granted chan struct{}
-	element *list.Element // nil: it has a place
+	class      overload.Class
+	position   overload.Position
+	granted    chan struct{}
+	concurrent int // places in use when it was granted
 }
 
 // request queues a call. The caller must call release, whether or not it gets a place.
 func (p *places) request(from overload.Source) *request {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.waiting[from]
-	if r == nil {
-		r = &room{}
-		r.turn = p.turns[from.Class].PushBack(r)
-		p.waiting[from] = r
-	}
-	req := &request{from: from, granted: make(chan struct{})}
-	req.element = r.requests.PushBack(req)
+	req := &request{class: from.Class, granted: make(chan struct{})}
+	req.position = p.waiting[from.Class].Push(from.Room, req)
 	p.grant()
 	return req
 }
@@ -69,36 +48,32 @@ func (r *request) wait(ctx context.Context) bool {
 func (p *places) release(req *request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if req.element != nil {
-		p.dequeue(req)
-		return
+	if !p.waiting[req.class].Remove(req.position) {
+		p.count(req, -1)
+		p.grant()
 	}
-	p.count(req, -1)
-	p.grant()
 }
 
-// adaptBulk gives bulk work one more place after a prompt response, and halves them after a late one. So an import does
-// not push the service over the deadline of live chat.
-func (p *places) adaptBulk(prompt bool) {
+func (p *places) answered(req *request, took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if prompt {
-		p.extraBulk = min(p.extraBulk+1, p.limit/bulkShare)
-	} else {
-		p.extraBulk /= 2
-	}
+	p.window.answered(req.class == overload.Bulk, took, time.Now())
+}
+
+// timedOut reports whether this edge's own calls have caused the timeout.
+func (p *places) timedOut(req *request) (congested bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.window.timedOut(req.class == overload.Bulk, req.concurrent, time.Now())
 }
 
 func (p *places) grant() {
-	maxBulk := max(min(minBulk+p.extraBulk, p.limit/bulkShare), 1)
 	for class := range overload.Bulk + 1 {
-		turns := &p.turns[class]
-		for turns.Len() > 0 && p.used < p.limit && (class != overload.Bulk || p.bulk < maxBulk) {
-			r := turns.Front().Value.(*room)
-			turns.MoveToBack(r.turn)
-			req := r.requests.Front().Value.(*request)
-			p.dequeue(req)
+		q := &p.waiting[class]
+		for q.Peek() != nil && p.used < p.window.all && (class != overload.Bulk || p.bulk < p.window.bulk) {
+			req := q.Pop()
 			p.count(req, 1)
+			req.concurrent = p.used
 			close(req.granted)
 		}
 	}
@@ -106,17 +81,7 @@ func (p *places) grant() {
 
 func (p *places) count(req *request, n int) {
 	p.used += n
-	if req.from.Class == overload.Bulk {
+	if req.class == overload.Bulk {
 		p.bulk += n
-	}
-}
-
-func (p *places) dequeue(req *request) {
-	r := p.waiting[req.from]
-	r.requests.Remove(req.element)
-	req.element = nil
-	if r.requests.Len() == 0 {
-		p.turns[req.from.Class].Remove(r.turn)
-		delete(p.waiting, req.from)
 	}
 }

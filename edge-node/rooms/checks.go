@@ -48,7 +48,7 @@ func (j *queuedPublish) askHook() (waits bool) {
 	}
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
-	if svc.hook.Ask(ctx, j.source.Class, &rpc.CheckRequest{
+	if svc.hook.Ask(ctx, j.class, &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
 		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd,
 	}, func(a rules.Answer, outcome backend.Outcome) {

@@ -44,7 +44,8 @@ type queuedPublish struct {
 	role    string // of the author
 	backEnd bool
 	profile []byte
-	source  overload.Source
+	class   overload.Class  // of the message
+	source  overload.Source // for the memory that it holds
 	size    int
 	newKey  bool
 	trace   trace.Context // for the external checks
@@ -115,7 +116,7 @@ func (j *queuedPublish) reserve() *protocol.Error {
 func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedPublish {
 	j := &queuedPublish{from: s, policy: d.policy, newKey: d.newKey, trace: d.trace, out: *out, message: d.message, verdict: *v, err: d.refusal}
 	j.role, j.backEnd, j.profile = d.role.Name, d.backEnd, d.profile
-	j.source = overload.Source{Class: out.Class, Room: out.Room}
+	j.class, j.source = d.class, overload.Source{Class: out.Class, Room: out.Room}
 	if !j.passes() { // a wave of spam must leave room for the others
 		j.source.Class = overload.Bulk
 	}
