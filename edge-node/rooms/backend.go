@@ -9,6 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/hub"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -39,7 +40,7 @@ func (b Backend) requestIn(ctx context.Context, claims *auth.Claims, room string
 	if _, followed := b.svc.settings.current(room); followed || claims.May(token.Moderate, room) || !b.svc.reached(rpc.LevelSettings) {
 		return r
 	}
-	if _, err := b.svc.Allowed(r, token.Join, room); err == nil && b.svc.rates.allowCall(r) == nil {
+	if _, err := b.svc.Allowed(r, token.Join, room); err == nil && b.svc.rates.allowCall(r, overload.Chat) == nil {
 		res, _ := b.svc.core.ReadSettings(ctx, &rpc.RoomRequest{Room: room}) // without them the user is no moderator
 		r.settings = hub.NewSettings(res.GetSettings())
 	}
@@ -194,7 +195,7 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 
 // send sends a moderator's command to core and waits for the answer.
 func (b Backend) send(ctx context.Context, claims *auth.Claims, command *Command) (*wire.Moderated, *protocol.Error) {
-	if err := b.svc.rates.allowCall(request{claims: claims}); err != nil {
+	if err := b.svc.rates.allowCall(request{claims: claims}, overload.Moderation); err != nil {
 		return nil, err
 	}
 	if err := b.svc.awaitAdmission(ctx, request{claims: claims}, ""); err != nil {
@@ -238,7 +239,7 @@ func (b Backend) Disconnect(ctx context.Context, claims *auth.Claims, d *Disconn
 	if err := protocol.CheckReason(d.Reason); err != nil {
 		return AsError(err)
 	}
-	if err := b.svc.rates.allowService(claims); err != nil {
+	if err := b.svc.rates.allowService(claims, overload.Moderation); err != nil {
 		return err
 	}
 	res, err := b.svc.core.Disconnect(ctx, &rpc.DisconnectUser{

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -64,7 +65,7 @@ func (b Backend) Import(ctx context.Context, claims *auth.Claims, room string, c
 	if err := b.MayImport(claims, room); err != nil {
 		return nil, err
 	}
-	if err := b.svc.rates.allowService(claims); err != nil {
+	if err := b.svc.rates.allowService(claims, overload.Bulk); err != nil {
 		return nil, err
 	}
 	for i := range comments {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -21,7 +22,7 @@ func (b Backend) DeleteRoom(ctx context.Context, claims *auth.Claims, room, reas
 	if !b.svc.reached(rpc.LevelDeleteRoom) && b.svc.core.State() != nil {
 		return nil, protocol.Errorf(protocol.Unsupported, "deleting a room needs level %d of the cluster; try again when its upgrade is finished", rpc.LevelDeleteRoom)
 	}
-	if err := b.svc.rates.allowService(claims); err != nil {
+	if err := b.svc.rates.allowService(claims, overload.Moderation); err != nil {
 		return nil, err
 	}
 	res, err := b.svc.core.DeleteRoom(ctx, req)

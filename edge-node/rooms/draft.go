@@ -144,8 +144,10 @@ func checkFields(p *protocol.Publish) *protocol.Error {
 func (s *Sender) limitRate(d *draft, now time.Time) *protocol.Error {
 	claims, key := s.to.Claims(), d.rateKey
 	switch {
+	case claims.Service && d.message.Reserved:
+		return s.svc.rates.allowService(claims, overload.Site)
 	case claims.Service:
-		return s.svc.rates.allowService(claims)
+		return s.svc.rates.allowService(claims, overload.Chat)
 	case d.forbidden(), d.mutedByRole(): // otherwise every new name of a room would have a new limit
 		key = rateKey(claims.User, "")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/limit"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -53,19 +54,24 @@ func (s *Service) Sweep(now time.Time) {
 	}
 }
 
-// allowService counts a message or another call of an application's server.
-func (r *rates) allowService(claims *auth.Claims) *protocol.Error {
-	if ok, wait := r.services.Allow(claims.User, time.Now()); !ok {
+// allowService counts a message or another call of an application's server. Moderation and reserved kinds
+// have limits of their own, so that the chat that it relays cannot use them up.
+func (r *rates) allowService(claims *auth.Claims, class overload.Class) *protocol.Error {
+	key := claims.User
+	if class < overload.Chat {
+		key = rateKey(key, class.String())
+	}
+	if ok, wait := r.services.Allow(key, time.Now()); !ok {
 		return rateLimited("too many calls from this service; slow down, or ask the operator to raise limits.service_rate", wait)
 	}
 	return nil
 }
 
 // allowCall counts a page or another call. Services have a higher limit than users.
-func (r *rates) allowCall(c Caller) *protocol.Error {
+func (r *rates) allowCall(c Caller, class overload.Class) *protocol.Error {
 	claims := c.Claims()
 	if claims.Service {
-		return r.allowService(claims)
+		return r.allowService(claims, class)
 	}
 	if ok, wait := r.pages.Allow(claims.User, time.Now()); !ok {
 		return rateLimited("too many requests; slow down", wait)

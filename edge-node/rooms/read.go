@@ -61,16 +61,16 @@ func (s *Service) Members(c Caller, m *wire.Members) (Read[*wire.MembersPage], *
 // also that of a room unless room is empty, and then holds one of the edge's Limits.Reads slots. Only
 // the calls of moderators and back ends have no room, and some slots are reserved for them.
 func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *protocol.Error) {
-	if err := s.rates.allowCall(c); err != nil {
+	from := overload.Source{Class: overload.Chat, Room: room}
+	if room == "" {
+		from.Class = overload.Moderation
+	}
+	if err := s.rates.allowCall(c, from.Class); err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context) (none T, _ *protocol.Error) {
 		if err := s.awaitAdmission(ctx, c, room); err != nil {
 			return none, err
-		}
-		from := overload.Source{Class: overload.Chat, Room: room}
-		if room == "" {
-			from.Class = overload.Moderation
 		}
 		if !s.overload.Reserve(&s.reading, from, 1) {
 			return none, tooManyPages()
