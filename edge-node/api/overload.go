@@ -15,20 +15,21 @@ const (
 	// One room's share is about a thousand small requests.
 	maxRequestBytes = 80 << 20
 	requestBytes    = 32 << 10 // of a request besides its body
+	smallBatch      = 8 << 10
 
 	// Estimates of CPU time.
 	requestCost = 50 * time.Microsecond
 	byteCost    = 50 * time.Nanosecond
 )
 
-// classOf returns the priority of a request.
-func (a *API) classOf(claims *auth.Claims, room string, to *route) overload.Class {
+// classOf returns the priority of a request whose body has not been read. A large batch is probably relayed chat.
+func (a *API) classOf(claims *auth.Claims, room string, body int, to *route) overload.Class {
 	switch {
 	case to.verb == token.Speak: // imports
 		return overload.Bulk
 	case to.verb == token.Manage && claims.Service, to.verb == token.Moderate && a.backend.Allowed(claims, to.verb, room) == nil:
 		return overload.Moderation
-	case to.verb == token.Publish && claims.Service:
+	case to.verb == token.Publish && claims.Service && (room != "" || body <= smallBatch):
 		return overload.Site
 	}
 	return overload.Chat
@@ -40,7 +41,7 @@ func (a *API) awaitTurn(r *http.Request, claims *auth.Claims, to *route) (done f
 	if body < 0 { // unknown
 		body = requestBytes
 	}
-	from, size := overload.Source{Class: a.classOf(claims, room, to), Room: room}, requestBytes+body
+	from, size := overload.Source{Class: a.classOf(claims, room, body, to), Room: room}, requestBytes+body
 	if a.overload.Reserve(&a.serving, from, size) {
 		done = func() { a.serving.Remove(from, size) }
 		if a.overload.AdmitRequest(r.Context(), from.Class, requestCost+byteCost*time.Duration(body)) {

@@ -31,10 +31,18 @@ func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ 
 		}
 		cancel(errDeadline)
 	})
-	return ctx, func() {
+	return announced{ctx, d}, func() {
 		cancel(nil)
 		if !timer.Stop() {
 			<-done
 		}
 	}
 }
+
+// announced tells gRPC the timeout that it passes on to the service. It starts when the request is sent.
+type announced struct {
+	context.Context //nolint:containedctx // it is a context
+	timeout         time.Duration
+}
+
+func (a announced) Deadline() (time.Time, bool) { return time.Now().Add(a.timeout), true }

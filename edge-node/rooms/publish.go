@@ -87,6 +87,11 @@ func (s *Service) NewSender(p Publisher) *Sender {
 // Class returns that of the last message, as a guess for the next one.
 func (s *Sender) Class() overload.Class { return s.class }
 
+// Timeout returns the time after which a message must not be stored any more.
+func (s *Sender) Timeout(p *protocol.Publish) time.Duration {
+	return cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, s.svc.limits.PublishTimeout)
+}
+
 // Room checks the name of a room and returns it as a string. It does not allocate if the last
 // message went to the same room.
 func (s *Sender) Room(name []byte) (string, *protocol.Error) {
@@ -109,6 +114,7 @@ func (s *Sender) Publish(p *protocol.Publish, waited time.Duration) *protocol.Er
 		err = s.limitRate(&d, now)
 	}
 	if err != nil {
+		s.class = overload.Chat // a flood above its rate has no priority
 		return err
 	}
 	s.class, d.waited = d.class, waited
@@ -132,8 +138,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	if d.refusal == nil {
 		v = svc.judge(d, tooSoon != nil, now)
 	}
-	timeout := cmp.Or(time.Duration(p.TimeoutMS)*time.Millisecond, svc.limits.PublishTimeout)
-	out := upstream.Publish{Room: d.room, Deadline: now.Add(timeout - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
+	out := upstream.Publish{Room: d.room, Deadline: now.Add(s.Timeout(p) - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
 	if tooSoon != nil {
 		out.Class = overload.Bulk
 	}

@@ -68,10 +68,7 @@ func (s *Session) awaitTurn(from overload.Source, cost, timeout time.Duration, n
 
 // awaitPublish waits for the turn of a publish. It returns an error if the publish has waited too long.
 func (p *publisher) awaitPublish(m *protocol.Publish, room string, now int64) *protocol.Error {
-	limit := maxBacklog
-	if m.TimeoutMS != 0 {
-		limit = min(max(time.Duration(m.TimeoutMS)*time.Millisecond/2, minBacklog), limit)
-	}
+	limit := min(max(p.sender.Timeout(m)/2, minBacklog), maxBacklog)
 	class, bytes := p.sender.Class(), byteCost*time.Duration(len(m.Text)+len(m.Data))
 	if left := limit - p.backlog.age(); left > 0 {
 		p.backlog.rejected = 0
