@@ -122,8 +122,12 @@ func (s *stream) begin(j *joined) {
 		messages[i] = transport.MessageEvent(j.Epoch, m.Seq, m.Retracts, raw)
 	}
 	j.Messages, j.Gap, j.Ignored = nil, nil, s.join.ignored
+	var skipped struct{ Last uint64 }
+	_ = json.Unmarshal(gap, &skipped) // 0 without a gap, or with a new epoch
 	position := j.Head
 	switch {
+	case skipped.Last > 0: // the messages up to the head are still to come
+		position = skipped.Last
 	case j.Recovered && s.join.Since != nil:
 		position = *s.join.Since
 	case len(messages) > 0:
