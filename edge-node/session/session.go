@@ -2,6 +2,7 @@ package session
 
 import (
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -158,8 +159,10 @@ func (s *Session) OnWritable() {
 	if len(s.out) > 0 || s.phase != connected {
 		return
 	}
-	for _, seat := range s.rooms {
-		if seat.joined {
+	// The first room with a backlog may fill the connection again, so it must not always be the same.
+	first := rand.IntN(max(len(s.rooms), 1))
+	for i := range s.rooms {
+		if seat := &s.rooms[(first+i)%len(s.rooms)]; seat.joined {
 			seat.member.Writable()
 		}
 	}
