@@ -9,13 +9,14 @@ import (
 )
 
 // A room's tail begins with the oldest message that its first joins have asked for. If a later
-// join asks for more recent ones, up to protocol.MaxRecent, they are read once and put in front of the
+// join asks for older ones, up to protocol.MaxRecent, they are read once and put in front of the
 // tail. All joins that come meanwhile wait for the same read.
 
 // earlier is the state of that. Room.mu guards it.
 type earlier struct {
 	base    uint64    // of the tail, until it is trimmed: then it has no space for older messages
 	waiters []*Member // not empty while a read is queued or under way
+	shrunk  bool      // the tail was trimmed while memory was short, so it may have space again afterwards
 }
 
 // Subscription implements upstream.Feed.
@@ -43,7 +44,7 @@ func (r *Room) wantedBase(m *Member) uint64 {
 	if req.Resume && (req.Epoch == 0 || req.Epoch == r.epoch) {
 		return r.tail.base // the backlog serves it
 	}
-	if r.tail.base != r.earlier.base {
+	if r.tail.base != r.earlier.base && (!r.earlier.shrunk || r.hub.shortOfMemory()) {
 		return r.tail.base
 	}
 	return min(max(after, max(r.first, 1)-1), r.tail.base)
@@ -86,6 +87,7 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 		if older != nil && older.head == r.tail.base {
 			size := r.tail.bytes
 			r.tail.prepend(older)
+			r.earlier.shrunk = h.shortOfMemory()
 			if r.earlier.base = r.tail.base; older.base > max(from, max(first, 1)-1) {
 				r.earlier.base-- // readTail has trimmed it
 			}

@@ -38,7 +38,11 @@ func (r *Room) tailLimit(size int) int {
 // and other members catch up from history. Caller holds mu.
 func (r *Room) trimTail(size int) {
 	h, t := r.hub, &r.tail
-	t.trim(r.tailLimit(size), h.cfg.TailMessages, r.flushedToAll())
+	limit := r.tailLimit(size)
+	if limit < min(t.bytes, h.cfg.TailBytes) {
+		r.earlier.shrunk = true
+	}
+	t.trim(limit, h.cfg.TailMessages, r.flushedToAll())
 	if t.bytes > h.cfg.TailBytes && t.bytes > h.backlogLimit() {
 		base := t.baseWithin(h.backlogLimit() / 2)
 		r.sampling.condense(t, base)

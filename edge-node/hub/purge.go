@@ -99,6 +99,28 @@ func (t *tail) removals() (list []removal) {
 	return list
 }
 
+// withRemovals is tail.apply for checked records that need not be consecutive.
+func withRemovals(records []byte, list []removal) (out []byte) {
+	if len(list) == 0 {
+		return records
+	}
+	_ = protocol.ForEachRecord(records, func(seq uint64, _ int64, record []byte) bool {
+		sender := string(protocol.RecordSender(record))
+		for _, x := range list {
+			switch {
+			case sender == "": // a placeholder stays
+			case x.seq == seq:
+				record, _ = protocol.AppendTombstone(nil, record)
+			case x.purge.covers(seq, sender):
+				record = purged(nil, record)
+			}
+		}
+		out = append(out, record...)
+		return true
+	})
+	return out
+}
+
 // apply replaces the removed messages by their tombstones.
 func (t *tail) apply(list []removal) {
 	for _, x := range list {

@@ -67,6 +67,14 @@ func (f *refresh) checks(m *Member) bool {
 	return named || f.everybody
 }
 
+// awaitsRefresh reports whether the member's rights may be out of date.
+func (m *Member) awaitsRefresh() bool {
+	r := m.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.refreshing != nil && r.refreshing.checks(m) || r.nextRefresh != nil && r.nextRefresh.checks(m)
+}
+
 func (f *refresh) informs(m *Member) bool { return f.review && m.Rank() >= rpc.Rank_MODERATOR }
 
 // work handles some of the members, and queues the rest.

@@ -190,6 +190,7 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.sampling != nil {
 		r.sampling.remember(r.epoch, r.tail.head-uint64(added), b.GetRecords())
 	}
+	r.sampling.removeHeld(b.GetRecords())
 	if added > 0 {
 		r.tail.chunks[len(r.tail.chunks)-1].arrived = steady.Nano(now)
 	}

@@ -178,6 +178,18 @@ func (s *sampling) condense(t *tail, base uint64) {
 	}
 }
 
+// removeHeld applies the removals among new records to what condense has saved. s may be nil.
+func (s *sampling) removeHeld(records []byte) {
+	if s == nil {
+		return
+	}
+	for _, x := range s.samplers {
+		if x != nil && len(x.held) > 0 {
+			x.held = withRemovals(x.held, appendRemovals(nil, records))
+		}
+	}
+}
+
 // flushHeld flushes the room even if no further message has arrived.
 func (r *Room) flushHeld() {
 	r.mu.Lock()
