@@ -94,7 +94,7 @@ func (p *pageRead) run(ctx context.Context) {
 		if got != nil {
 			got.apply(p.removals)
 			b.addPage(got)
-			b.evict(h.backlogLimit())
+			b.evict(r.backlogLimit())
 		}
 	}
 	r.mu.Unlock()

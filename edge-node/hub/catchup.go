@@ -99,7 +99,7 @@ func (m *Member) advance(observeAge bool) bool {
 	r.mu.Lock()
 	if s != nil && r.count > 1 && r.backlog == b && b.version == version && !m.view().seesAny(s.shadows) {
 		b.addSegment(key, s)
-		b.evict(r.hub.backlogLimit())
+		b.evict(r.backlogLimit())
 	}
 	r.mu.Unlock()
 	return m.sendSegment(s)

@@ -16,13 +16,15 @@ func (h *Hub) shortOfMemory() bool {
 	return h.tails.Load() > h.cfg.TotalTailBytes || h.cfg.Overload.MemoryPressure() >= overload.High
 }
 
-// backlogLimit returns the bytes that a room may cache in pages, and again in segments. It is never
-// less than a page, or every member would read its own.
-func (h *Hub) backlogLimit() int {
-	if h.shortOfMemory() {
-		return 2 * pageBytes
+// backlogLimit returns the bytes that the room may cache in pages, and again in segments. Without
+// enough of a cache, each member reads a page for each segment. So a crowd keeps its cache even
+// while memory is short. Caller holds mu.
+func (r *Room) backlogLimit() int {
+	limit := burstFactor * r.hub.cfg.TailBytes
+	if r.hub.shortOfMemory() {
+		limit = min(r.count, limit/segmentBytes) * segmentBytes
 	}
-	return max(burstFactor*h.cfg.TailBytes, 2*pageBytes)
+	return max(limit, 2*pageBytes)
 }
 
 // tailLimit returns the bytes that the tail may keep when it grows from size.
@@ -43,8 +45,8 @@ func (r *Room) trimTail(size int) {
 		r.earlier.shrunk = true
 	}
 	t.trim(limit, h.cfg.TailMessages, r.flushedToAll())
-	if t.bytes > h.cfg.TailBytes && t.bytes > h.backlogLimit() {
-		base := t.baseWithin(h.backlogLimit() / 2)
+	if t.bytes > h.cfg.TailBytes && t.bytes > r.backlogLimit() {
+		base := t.baseWithin(r.backlogLimit() / 2)
 		r.sampling.condense(t, base)
 		t.trim(0, 0, base)
 		if base > r.flushed {

@@ -80,3 +80,22 @@ func TestBanPrecedesCatchUp(t *testing.T) {
 		}
 	})
 }
+
+func TestACrowdSharesReadsDuringAShortage(t *testing.T) {
+	inArena(t, 0, func(t *testing.T, a *arena) {
+		for range groupSize {
+			a.join("fan", 5, JoinRequest{})
+		}
+		a.hub.tails.Add(a.hub.cfg.TotalTailBytes)
+		for range 3 * pageSpan {
+			a.say(protocol.RecordMark{}, strings.Repeat("x", 450))
+			time.Sleep(time.Millisecond)
+		}
+		for range 10 {
+			a.resume("back", 0)
+		}
+		if a.reads > 4 {
+			t.Errorf("%d reads of 3 pages", a.reads)
+		}
+	})
+}
