@@ -180,8 +180,10 @@ func (c *conn) push(encoded []byte) error {
 		progress := false
 		switch {
 		case c.raw != nil:
+			// The queue can be far above sendQueue, so a slow client may read for long before more fits.
+			before := notSent(c.raw)
 			n, err = c.nc.Write(encoded)
-			progress = n > 0
+			progress = n > 0 || notSent(c.raw) < before
 		case c.secure.backedUp():
 			progress, err = c.secure.flush()
 		case c.secure != nil:

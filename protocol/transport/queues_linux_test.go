@@ -5,6 +5,10 @@ import (
 	"io"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/protocol/ops/need"
 )
 
 func TestSlowReaderHoldsLittleMemory(t *testing.T) {
@@ -50,5 +54,27 @@ func TestReceiveQueueDoesNotGrow(t *testing.T) {
 	_, _ = nc.Write(flood)
 	if held := c.Held(); held > 3*receiveQueue {
 		t.Errorf("the socket holds %d bytes", held)
+	}
+}
+
+func TestDrainingAFullQueueIsProgress(t *testing.T) {
+	need.Tier(t, need.Slow)
+	client, session := newRig(t, "tcp", Options{WriteStall: safeLimit}, nil).connect(t)
+	c, sent := session.conn.(*conn), make([]byte, 16<<20)
+	_ = tcpOf(client.nc).SetReadBuffer(64 << 10)
+	_ = c.raw.Control(func(fd uintptr) { // like a last segment that exceeds the limit, at the scale of loopback
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 2<<20)
+	})
+	if err := c.Send(sent); err != nil {
+		t.Fatal(err)
+	}
+	limitQueues(c.raw)
+	const steps, step = 22, 64 << 10
+	for range steps {
+		_, _ = io.CopyN(io.Discard, client.nc, step)
+		time.Sleep(safeLimit / 10)
+	}
+	if _, err := io.CopyN(io.Discard, client.nc, int64(len(sent)-steps*step)); err != nil {
+		t.Errorf("a client that kept reading was closed: %v", err)
 	}
 }
