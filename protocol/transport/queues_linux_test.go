@@ -59,22 +59,26 @@ func TestReceiveQueueDoesNotGrow(t *testing.T) {
 
 func TestDrainingAFullQueueIsProgress(t *testing.T) {
 	need.Tier(t, need.Slow)
-	client, session := newRig(t, "tcp", Options{WriteStall: safeLimit}, nil).connect(t)
+	const stall = 2 * time.Second
+	client, session := newRig(t, "tcp", Options{WriteStall: stall}, nil).connect(t)
 	c, sent := session.conn.(*conn), make([]byte, 16<<20)
 	_ = tcpOf(client.nc).SetReadBuffer(64 << 10)
 	_ = c.raw.Control(func(fd uintptr) { // like a last segment that exceeds the limit, at the scale of loopback
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 2<<20)
 	})
+	_ = c.nc.SetWriteDeadline(time.Now().Add(stall / 10))
+	_, _ = c.nc.Write(sent)
+	_ = c.nc.SetWriteDeadline(time.Time{})
+	limitQueues(c.raw)
 	if err := c.Send(sent); err != nil {
 		t.Fatal(err)
 	}
-	limitQueues(c.raw)
-	const steps, step = 22, 64 << 10
-	for range steps {
+	step := int64(notSent(c.raw) / 20)
+	for range 15 {
 		_, _ = io.CopyN(io.Discard, client.nc, step)
-		time.Sleep(safeLimit / 10)
+		time.Sleep(stall / 10)
 	}
-	if _, err := io.CopyN(io.Discard, client.nc, int64(len(sent)-steps*step)); err != nil {
+	if _, err := io.CopyN(io.Discard, client.nc, int64(len(sent))-15*step); err != nil {
 		t.Errorf("a client that kept reading was closed: %v", err)
 	}
 }
