@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// maxWait bounds the wait for a turn. The SDKs give up after 5 s, and need up to four more round trips.
-	maxWait = 3 * time.Second
+	// maxWait bounds the wait for a turn. It is when the SDKs give up. Closing earlier would only bring them back sooner.
+	maxWait = 5 * time.Second
 
 	// scheduledPerCPU handshakes wait in the Scheduler, which is enough for two of its rounds.
 	scheduledPerCPU = 4

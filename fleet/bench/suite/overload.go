@@ -302,7 +302,10 @@ func (s *suite) overloadArrivals(ctx context.Context) {
 		readers.Delays.Take()
 		p = l.during(func() {
 			wave = l.watch(crowd.View{Room: liveRoom, Viewers: clients, Wave: true})
-			l.until(time.Duration(1.5*float64(clients)/unloaded+10)*time.Second, wave.Complete)
+			began, timeout := time.Now(), time.Duration(1.5*float64(clients)/unloaded+10)*time.Second
+			l.until(timeout, func() bool { return wave.Joined.Load() >= int64(clients)*9/10 })
+			f.add("joins/s until 90 % have joined, % of unloaded", 100*float64(wave.Joined.Load())/time.Since(began).Seconds()/unloaded, 0)
+			l.until(timeout, wave.Complete) // the last ones are in the SDK's longest backoff
 		})
 		joined := float64(wave.Joined.Load() - wave.Dropped.Load())
 		f.add("% joined (target: 100)", 100*joined/float64(clients), 2)
