@@ -135,19 +135,21 @@ func New(cfg Config, core Core, log *slog.Logger, reg prometheus.Registerer) (*H
 	return h, nil
 }
 
-// yieldEvery is how long a worker runs before the link to core and admitted work have a round.
-const yieldEvery = 5 * time.Millisecond
+// A worker that has had no pause for yieldAfter lets the link to core and admitted work have a round every yieldEvery.
+const yieldAfter, yieldEvery = 50 * time.Millisecond, 5 * time.Millisecond
 
 func (h *Hub) runWorker() {
-	var worked time.Duration
+	var ended, yieldAt time.Time
 	h.work.run(func(t task) {
-		began := time.Now()
-		t.run()
-		worked += time.Since(began)
-		if worked >= yieldEvery {
-			worked = 0
+		switch now := time.Now(); {
+		case now.Sub(ended) > yieldEvery/10:
+			yieldAt = now.Add(yieldAfter)
+		case now.After(yieldAt):
 			h.cfg.Overload.Yield()
+			yieldAt = time.Now().Add(yieldEvery)
 		}
+		t.run()
+		ended = time.Now()
 	})
 }
 

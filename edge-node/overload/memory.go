@@ -31,10 +31,10 @@ const (
 )
 
 const (
-	// measureEvery is the interval between two measurements.
-	measureEvery = 250 * time.Millisecond
+	// measureEvery is the interval between two measurements, and relaxedEvery that below half of the budget.
+	measureEvery, relaxedEvery = 250 * time.Millisecond, time.Second
 	// socketSample is how many sockets of a listener one measurement reads, at about 1 µs each.
-	socketSample = 128
+	socketSample = 64
 	// socketBytes is the kernel's memory for a socket with empty queues.
 	socketBytes = 4 << 10
 	// Exact measurements are at least confirmEvery apart, and take at most 1/confirmShare of the time.
@@ -109,7 +109,13 @@ func (mm *MemoryMonitor) Run(ctx context.Context) {
 	tick := time.NewTicker(measureEvery)
 	defer tick.Stop()
 	for {
-		limit := min(mm.check().runtimeLimit(mm.opts.Budget), initial)
+		u := mm.check()
+		if mm.opts.Budget == 0 || u.total() < mm.opts.Budget/2 {
+			tick.Reset(relaxedEvery)
+		} else {
+			tick.Reset(measureEvery)
+		}
+		limit := min(u.runtimeLimit(mm.opts.Budget), initial)
 		// Setting the limit stops the world, so small changes are skipped.
 		if limits && max(limit-current, current-limit) > mm.opts.Budget/100 {
 			debug.SetMemoryLimit(limit)
