@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// maxTurn bounds the work that a flow does in one turn. About a hundred publishes fit, whose
-	// replies then share a write.
+	// maxTurn bounds the small pieces of work that a flow does in one turn. About a hundred publishes
+	// fit, whose replies then share a write. A larger piece continues the turn in a later round.
 	maxTurn = time.Millisecond
 	// minTurn pays for waking the flow, a read and a write.
 	minTurn = 32 * time.Microsecond
@@ -35,7 +35,7 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 	if m == nil {
 		return 0
 	}
-	t := f.charge(from, min(cost, maxTurn), now)
+	t := f.charge(from, cost, now)
 	if t.cost == 0 || m.cpu.take(t.cost) {
 		return 0
 	}
@@ -59,7 +59,7 @@ func (f *Flow) charge(from Source, cost time.Duration, now int64) (t turn) {
 	used, left := time.Duration(f.used), time.Duration(f.left)
 	if since := time.Duration(now - f.turnAt); left < cost || since > turnLife {
 		used = max(used-since/lightShare, 0)
-		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: min(max(used, cost, minTurn), maxTurn)}
+		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && since < turnLife}
 		if used <= lightBurst { // it waits only once for the few frames that it has
 			t.queue, t.continues = lightQueue(from.Class), since < maxTurn
 		}

@@ -4,13 +4,13 @@ import "time"
 
 // weights are the shares of CPU time that the classes get while all of them have work. With strict
 // priorities, one flood of chat would keep every new viewer out.
-var weights = [numClasses]int64{Moderation: 256, Site: 64, Chat: 16, Arrival: 4, Bulk: 1}
+var weights = [numClasses]int64{Moderation: 512, Site: 128, Chat: 32, Arrival: 8, Bulk: 1}
 
 const (
 	// lightFactor multiplies the weight of a class's light queue.
 	lightFactor = 4
 	// maxWeight is that of the first queue.
-	maxWeight = 256 * lightFactor
+	maxWeight = 512 * lightFactor
 )
 
 // A queueID names a queue. Each class has three, so that neither a connection that sends little nor a

@@ -17,10 +17,10 @@ func TestQueuesShareByWeight(t *testing.T) {
 		}
 	}
 	var got [numClasses]int
-	for range 3410 {
+	for range 3405 {
 		got[q.pop().queue/queuesPerClass]++
 	}
-	if want := [...]int{2560, 640, 160, 40, 10}; got != want {
+	if want := [...]int{2560, 640, 160, 40, 5}; got != want {
 		t.Errorf("turns by class: %v, want %v", got, want)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // Estimates of CPU time. They divide the CPU among the classes, and do not limit its use.
 const (
-	rejectionCost = 2 * time.Microsecond
+	rejectionCost = 3 * time.Microsecond
 	publishCost   = 8 * time.Microsecond
 	commandCost   = 20 * time.Microsecond
 	arrivalCost   = 150 * time.Microsecond // verifying a token, or answering a join
@@ -24,7 +24,7 @@ const (
 	maxBacklog = 2 * time.Second
 	minBacklog = 100 * time.Millisecond
 	// The first turn of a backlog pays for shortBacklog rejections, and the second for longBacklog.
-	shortBacklog, longBacklog = 16, 450
+	shortBacklog, longBacklog = 64, protocol.MaxOutstanding
 	// fullLanePause is how long a connection is not read after core's lane had no room for its publish.
 	fullLanePause = 5 * time.Millisecond
 )
