@@ -6,7 +6,6 @@ package handshake
 import (
 	"container/list"
 	"context"
-	"io"
 	"runtime"
 	"sync"
 	"time"
@@ -65,14 +64,13 @@ type Gate struct {
 
 	mu     sync.Mutex // guards the fields below, and those of each place
 	bytes  int64      // of all places; <= opts.MaxBytes
-	silent list.List  // of *place: those without a ClientHello, oldest first
+	places list.List  // of *place, oldest first
 }
 
 // A place is the memory that is reserved for one pending handshake.
 type place struct {
-	bytes  int64
-	conn   io.Closer
-	silent *list.Element
+	bytes int64
+	evict context.CancelFunc
 }
 
 // NewGate returns a Gate. It has no goroutines of its own.
@@ -82,41 +80,31 @@ func NewGate(o Options) *Gate {
 	return g
 }
 
-// reserve returns nil if there is no place. silent is the connection if its ClientHello has not
-// arrived yet. The oldest of those are closed to make room, so they cannot lock others out.
-func (g *Gate) reserve(bytes int64, silent io.Closer) *place {
+// reserve takes a place until release is called. If there is none, it ends the context of the oldest handshake: that
+// client is silent, or about to give up. Rejecting the newest would bring it back at once, and leave only stale ones.
+func (g *Gate) reserve(ctx context.Context, bytes int64) (_ context.Context, release func()) {
+	ctx, cancel := context.WithCancel(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.bytes+bytes > g.opts.MaxBytes {
+	for g.bytes+bytes > g.opts.MaxBytes && g.places.Len() > 0 {
 		g.shed(overload.Queue)
-		if g.silent.Len() == 0 {
-			return nil
-		}
-		oldest := g.silent.Remove(g.silent.Front()).(*place)
-		g.bytes -= oldest.bytes
-		oldest.bytes = 0
-		_ = oldest.conn.Close()
+		g.free(g.places.Front())
 	}
-	p := &place{bytes: bytes, conn: silent}
 	g.bytes += bytes
-	if silent != nil {
-		p.silent = g.silent.PushBack(p)
+	element := g.places.PushBack(&place{bytes, cancel})
+	return ctx, func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.free(element)
 	}
-	return p
 }
 
-// endSilence protects a place from reserve. It returns false if the place was taken already.
-func (g *Gate) endSilence(p *place) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.silent.Remove(p.silent)
-	return p.bytes > 0
-}
-
-func (g *Gate) release(p *place) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+// free may be called more than once for a place. Caller holds mu.
+func (g *Gate) free(element *list.Element) {
+	p := g.places.Remove(element).(*place)
 	g.bytes -= p.bytes
+	p.bytes = 0
+	p.evict()
 }
 
 // admit waits for a turn, and reports whether the handshake is still worth its cost. The client

@@ -2,7 +2,6 @@ package handshake
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -57,8 +56,8 @@ func start(t *testing.T, places int64, wait time.Duration) *fixture {
 	}()
 	t.Cleanup(func() {
 		_ = f.Close()
-		if f.gate.bytes != 0 || f.gate.silent.Len() != 0 || len(f.accepted) != 0 {
-			t.Errorf("left over: %d bytes, %d silent and %d accepted connections", f.gate.bytes, f.gate.silent.Len(), len(f.accepted))
+		if f.gate.bytes != 0 || f.gate.places.Len() != 0 || len(f.accepted) != 0 {
+			t.Errorf("left over: %d bytes, %d pending and %d accepted connections", f.gate.bytes, f.gate.places.Len(), len(f.accepted))
 		}
 	})
 	return f
@@ -123,15 +122,13 @@ func TestLongWaitIsShed(t *testing.T) {
 	wantCount(t, "shed handshakes", &f.shed, 1)
 }
 
-func TestFullGateClosesSilentClientsFirst(t *testing.T) {
+func TestFullGateClosesTheOldest(t *testing.T) {
 	f := start(t, 1, time.Hour)
-	silent := f.dial(t, "")
-	f.dial(t, hello)
+	silent, older := f.dial(t, ""), f.dial(t, hello)
 	wantClosed(t, silent)
 	wantCount(t, "waiters", &f.waiting, 1)
-	wantClosed(t, f.dial(t, hello))
+	f.dial(t, hello)
+	wantClosed(t, older)
+	wantCount(t, "waiters", &f.waiting, 2)
 	wantCount(t, "shed handshakes", &f.shed, 2)
-	if _, err := f.gate.QUIC(new(tls.Config)).GetConfigForClient(nil); err == nil {
-		t.Error("a QUIC handshake got a place")
-	}
 }

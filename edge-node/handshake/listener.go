@@ -78,15 +78,11 @@ func (l *listener) acceptAll(ctx context.Context) {
 			l.offer(accepted{err: err}) // the server pauses before its next Accept
 			continue
 		}
-		p := l.gate.reserve(tcpBytes, nc)
-		if p == nil {
-			_ = nc.Close()
-			continue
-		}
+		ctx, release := l.gate.reserve(ctx, tcpBytes)
 		l.running.Go(func() {
-			defer l.gate.release(p)
+			defer release()
 			gone := func() bool { return peerClosed(nc) }
-			if !l.awaitHello(ctx, nc, p) || !l.gate.admit(ctx, helloAge(nc), gone) || !l.offer(accepted{conn: nc}) {
+			if !l.awaitHello(ctx, nc) || !l.gate.admit(ctx, helloAge(nc), gone) || !l.offer(accepted{conn: nc}) {
 				_ = nc.Close()
 			}
 		})
@@ -94,16 +90,16 @@ func (l *listener) acceptAll(ctx context.Context) {
 }
 
 // awaitHello reports whether the ClientHello has arrived.
-func (l *listener) awaitHello(ctx context.Context, nc net.Conn, p *place) bool {
+func (l *listener) awaitHello(ctx context.Context, nc net.Conn) bool {
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
 	_ = nc.SetReadDeadline(time.Now().Add(helloTimeout))
 	arrived := awaitRecord(nc)
 	_ = nc.SetReadDeadline(time.Time{})
-	if !arrived {
+	if !arrived && ctx.Err() == nil {
 		l.failed()
 	}
-	return l.gate.endSilence(p) && arrived
+	return arrived
 }
 
 // offer waits for a call of Accept. It returns false if the listener was closed instead.

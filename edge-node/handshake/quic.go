@@ -12,13 +12,10 @@ var errOverloaded = errors.New("this edge is overloaded; connect to another one"
 func (g *Gate) QUIC(config *tls.Config) *tls.Config {
 	config = config.Clone()
 	config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		p := g.reserve(quicBytes, nil)
-		if p == nil {
-			return nil, errOverloaded
-		}
-		defer g.release(p)
+		ctx, release := g.reserve(hello.Context(), quicBytes)
+		defer release()
 		// quic-go reads no packets of this connection meanwhile, so a close is not seen.
-		if !g.admit(hello.Context(), 0, func() bool { return false }) {
+		if !g.admit(ctx, 0, func() bool { return false }) {
 			return nil, errOverloaded
 		}
 		return nil, nil
