@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/fleet/bench/lean"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
@@ -35,6 +36,10 @@ const (
 
 // A Server is the target of a load.
 type Server struct {
+	// Pacer starts new attempts only when the generator has CPU time left. Otherwise they would make
+	// those under way time out, which does not happen to clients on their own machines. It may be nil.
+	Pacer *overload.Manager
+
 	Address string
 	Dialect *Dialect
 	TLS     *tls.Config
@@ -67,6 +72,9 @@ func (e *closeError) Error() string { return "closed by the server: " + e.frame 
 
 // dial makes one attempt to connect, after a number of failed ones. The connection ends with ctx.
 func (s Server) dial(ctx context.Context, v View, failures int) (*conn, error) {
+	if err := s.Pacer.Admit(ctx, overload.Arrival, time.Millisecond); err != nil {
+		return nil, err
+	}
 	c := &conn{dialect: s.Dialect, user: "fan" + strconv.FormatInt(users.Add(1), 10)}
 	attempt, cancel := context.WithTimeout(ctx, connectTimeout+min(time.Duration(failures)*connectTimeoutStep, connectTimeout))
 	defer cancel()

@@ -12,6 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/fleet/bench/crowd"
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/test/rig"
@@ -102,7 +105,7 @@ func (s *suite) startLimited(t rig.T, sys system, memory int64) *limited {
 	})
 	l.cluster.TokenTTL = 24 * time.Hour
 	// The server is our own child on loopback. Verifying its chain would slow the generator.
-	l.server = crowd.Server{Address: rig.FreeAddress(t), Dialect: sys.dialect, Token: l.cluster.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
+	l.server = crowd.Server{Pacer: l.newPacer(), Address: rig.FreeAddress(t), Dialect: sys.dialect, Token: l.cluster.Token, TLS: &tls.Config{InsecureSkipVerify: true}}
 	l.feeder = l.server
 	env := []string{"GOMAXPROCS=2", "GOMEMLIMIT="} // Go chooses 2 under any lower CPU limit
 	if memory == chartMemory {
@@ -299,4 +302,11 @@ func (l *limited) during(f func()) period {
 	p.to = time.Now()
 	p.server, p.generator = (serverCPU()-server).Seconds()/p.seconds(), (proc.CPUTime()-generator).Seconds()/p.seconds()
 	return p
+}
+
+func (l *limited) newPacer() *overload.Manager {
+	m, err := overload.New(prometheus.NewRegistry())
+	l.must(err)
+	l.t.Cleanup(m.Close)
+	return m
 }
