@@ -24,8 +24,8 @@ const (
 	MaxInFlight = 4096
 	// MaxAnswer limits the answers of services, in bytes on the wire.
 	MaxAnswer = 128 << 10
-	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a quarter, which is two
-	// requests of an import.
+	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a fifth, which holds
+	// any request of an import.
 	maxCalls = 2 * MaxInFlight
 	// A call waits for a place for the deadline and this much longer, so that it sees the breaker open if the service
 	// hangs. Bulk work waits for half of the default publish timeout.

@@ -116,7 +116,7 @@ func TestSharesLeaveRoomForOthers(t *testing.T) {
 	for _, tt := range []struct {
 		from Source
 		want int
-	}{{Source{Bulk, "video"}, 400}, {Source{Chat, "final"}, 500}, {Source{Bulk, "other"}, 0}, {Source{Chat, "quiet"}, 250}, {Source{Moderation, "final"}, 225}} {
+	}{{Source{Bulk, "video"}, 350}, {Source{Chat, "final"}, 475}, {Source{Bulk, "other"}, 0}, {Source{Chat, "quiet"}, 238}, {Source{Moderation, "final"}, 219}} {
 		n := 0
 		for s.TryAdd(tt.from, 1) {
 			n++

@@ -5,6 +5,10 @@ import "sync"
 // ceilings say up to how many sixteenths each class may fill a queue.
 var ceilings = [numClasses]int{Moderation: 16, Site: 15, Chat: 14, Arrival: 14, Bulk: 8}
 
+// A source is quiet while it holds at most 1/quietShare of a queue. The last sixteenth below a ceiling is only for those,
+// because hundreds of flooding rooms would leave almost nothing free.
+const quietShare = 1024
+
 // A Source is where work comes from. Queues are shared fairly among sources.
 type Source struct {
 	Class Class
@@ -12,7 +16,7 @@ type Source struct {
 }
 
 // Shares divides a bounded queue among sources: none may hold more than is still free below the ceiling of its class
-// (Choudhury and Hahne's dynamic threshold, 1998). So one source gets half, two get a third each, and one that holds
+// (Choudhury and Hahne's dynamic threshold, 1998). So one source gets about half, two get a third each, and one that holds
 // nothing finds room. Any goroutine may use it.
 type Shares struct {
 	Limit int // in the caller's unit; never changed
@@ -26,7 +30,11 @@ type Shares struct {
 func (s *Shares) TryAdd(from Source, size int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if 16*(s.total+s.held[from]) >= s.Limit*ceilings[from.Class] {
+	held, ceiling := s.held[from], ceilings[from.Class]
+	if held > s.Limit/quietShare {
+		ceiling--
+	}
+	if 16*(s.total+held) >= s.Limit*ceiling {
 		return false
 	}
 	s.add(from, size)

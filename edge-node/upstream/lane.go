@@ -60,8 +60,11 @@ type op struct {
 	done          func(*rpc.Result) // called with the result of a moderator's command
 }
 
-// share returns what the op counts for in its lane.
+// share returns what the op counts for in its lane. The edge's own commands have limits of their own.
 func (o *op) share() (from overload.Source, size int) {
+	if o.kind != opPublish && o.kind != opModerate {
+		return from, 0
+	}
 	return overload.Source{Class: o.class, Room: o.room}, max(len(o.data)+opOverhead, maxLaneBytes/maxLaneCommands)
 }
 
@@ -156,7 +159,6 @@ func newLane(shard uint32, now time.Time) *lane {
 func (l *lane) push(o *op) *protocol.Error {
 	switch held := l.heldBy(o); {
 	case !o.owned():
-		l.shares.Add(o.share())
 	case o.kind == opPublish && l.dropping:
 		return unavailable()
 	case slices.ContainsFunc(held, func(key string) bool { return l.reconfigured[key] }):
@@ -193,7 +195,6 @@ func (l *lane) restart(lease []byte, now time.Time) {
 	l.late = append(l.late, l.giveUpHeld()...)
 	kept := make([]*op, 1, len(l.queue)+1)
 	kept[0] = &op{kind: opLease, data: lease}
-	l.shares.Add(kept[0].share())
 	for _, o := range l.queue {
 		if o.kind == opLease || o.ownerAnswered { // the new lease replaces older ones
 			l.drop(o)

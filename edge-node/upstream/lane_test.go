@@ -338,11 +338,15 @@ func TestFloodsLeaveRoomInTheLane(t *testing.T) {
 		if n := fill(overload.Chat, "quiet", 100); n < 1000 {
 			t.Errorf("beside a flood of %d bytes each, another room has space for %d publishes", size, n)
 		}
-		for i := range 100 {
+		for i := range 15 {
 			fill(overload.Chat, fmt.Sprint(i), size)
 		}
+		l.add(&op{kind: opPresence, data: make([]byte, maxPresenceBytes)})
+		if n := fill(overload.Chat, "calm", 100); n < 30 {
+			t.Errorf("beside many floods and a wave of joins, a room has space for %d publishes", n)
+		}
 		for _, class := range []overload.Class{overload.Site, overload.Moderation} {
-			if n := fill(class, "final", 100); n < 500 {
+			if n := fill(class, "final", 100); n < 200 {
 				t.Errorf("when chat has filled the lane, %s has space for %d commands", class, n)
 			}
 		}

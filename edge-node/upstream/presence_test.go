@@ -160,8 +160,8 @@ func TestPresenceIsBoundedAndContinuesWithTheAnswers(t *testing.T) {
 	c.link.Store(&link{})
 	c.queuePresence()
 	l := c.lanes[1]
-	if l.shares.Total() < maxPresenceBytes || l.shares.Total() > maxPresenceBytes+maxProposalBytes {
-		t.Fatalf("%d bytes are queued", l.shares.Total())
+	if l.presence < maxPresenceBytes || l.presence > maxPresenceBytes+maxProposalBytes {
+		t.Fatalf("%d bytes are queued", l.presence)
 	}
 	for len(l.queue) > 0 {
 		p, _ := l.take(time.Now())
