@@ -118,7 +118,9 @@ linters:
         linters: [forbidigo]
         text: main decides the exit code
       - linters: [contextcheck] # what is started here outlives the call: its Close ends it, not the caller's context
-        text: ^Function `(\S+->)?(Start|New|Close|open)\S*` should pass
+        text: ^Function `(\S+->)?(Start|New|Close|open|Listener|QUIC)\S*` should pass
+      - path: ^fleet/bench/suite/
+        linters: [contextcheck] # its rig.T carries the context, as in a test
       - path: _test\.go$
         linters: [noctx] # a listener on loopback is there at once
         text: net\.Listen must
