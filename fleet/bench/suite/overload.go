@@ -98,16 +98,16 @@ func (s *suite) overloadPublishers(ctx context.Context) {
 		for _, times := range []float64{3, 10} {
 			prefix := fmt.Sprintf("%.0f ×: ", times)
 			p, goodput := s.flood(l, f, prefix, cpus, times*peak)
-			f.add(prefix+"goodput, % of the peak (target: 80)", 100*goodput/peak, 0)
+			f.add(prefix+"goodput, % of the peak", 100*goodput/peak, 0)
 			var recovery time.Duration
 			for _, probe := range probes {
 				o := probe.Between(p.from, p.to)
 				l.logError(prefix+probe.name, o.Err)
-				f.add(prefix+probe.name+", % at the first try (target: 99)", o.Percent(), 0)
+				f.add(prefix+probe.name+", % at the first try", o.Percent(), 0)
 				f.add(prefix+probe.name+", p99 ms", o.Latency.P99, 0)
 				recovery = max(recovery, probe.Recovery(p.to, normal))
 			}
-			f.add(prefix+"s until these are normal again (target: 2)", recovery.Seconds(), 1)
+			f.add(prefix+"s until these are normal again", recovery.Seconds(), 1)
 		}
 	}, barrage, centrifuge, nats)
 }
@@ -162,7 +162,7 @@ func (s *suite) flood(l *limited, f *figures, prefix string, cpus, rate float64)
 	if l.until(drainTimeout, func() bool { return pubs.Unanswered() == 0 }) {
 		drained = number(time.Since(p.to).Seconds(), 1)
 	}
-	f.text(prefix+"s until the publishers have all answers (target: 2)", drained)
+	f.text(prefix+"s until the publishers have all answers", drained)
 	l.wait(max(time.Second, time.Until(p.to.Add(3*time.Second))))
 	return p, goodput
 }
@@ -185,7 +185,7 @@ func (s *suite) overloadSampled(ctx context.Context) {
 			}
 		})
 		f.add("messages stored/s", float64(feed.Acked.Load())/p.seconds(), 0)
-		f.text(fmt.Sprintf("highest age of a viewer's newest message in each %d s, s (target: under 2, and flat)", s.seconds), strings.Join(ages, ", "))
+		f.text(fmt.Sprintf("highest age of a viewer's newest message in each %d s, s", s.seconds), strings.Join(ages, ", "))
 		f.add("age on delivery, p99 s", a.Delays.Take().P99/1e3, 1)
 		f.add("reactions/s", (l.metric("barrage_edge_reactions_total")-reactions)/p.seconds(), 0)
 		f.count("viewers disconnected", a.Dropped.Load())
@@ -220,19 +220,19 @@ func (s *suite) overloadSlow(ctx context.Context) {
 
 		each := func(bytes int64) float64 { return float64(bytes) / 1e3 / float64(readers) }
 		f.add("messages accepted/s", float64(feed.Acked.Load())/p.seconds(), 0)
-		f.add("KB a slow reader, with sockets (target: 64)", each(peak.Process+peak.Sockets-before.Process-before.Sockets), 0)
+		f.add("KB a slow reader, with sockets", each(peak.Process+peak.Sockets-before.Process-before.Sockets), 0)
 		f.add("of these, in sockets", each(peak.Sockets-before.Sockets), 0)
 		f.add("of these, before the first message", each(idle.Process-before.Process), 0)
-		f.count("slow readers disconnected (target: 0)", slow.Dropped.Load())
-		f.add("% with a message or a gap in the last 10 s (target: 100)", 100*float64(slow.Served(10*time.Second))/float64(readers), 1)
+		f.count("slow readers disconnected", slow.Dropped.Load())
+		f.add("% with a message or a gap in the last 10 s", 100*float64(slow.Served(10*time.Second))/float64(readers), 1)
 		f.add("age of their newest message, s", slow.Age(ledger.Now()-int64(time.Since(p.from))).Seconds(), 0)
 		beside := healthy.Delays.Take()
 		f.text("healthy readers alone, p50; p99 ms", number(alone.P50, 0)+"; "+number(alone.P99, 0))
-		f.text("healthy readers meanwhile, p50; p99 ms (target: twice that)", number(beside.P50, 0)+"; "+number(beside.P99, 0))
+		f.text("healthy readers meanwhile, p50; p99 ms", number(beside.P50, 0)+"; "+number(beside.P99, 0))
 		f.count("healthy readers disconnected", healthy.Dropped.Load())
 		f.cpus("", p)
 		if l.system == barrage { // a slow reader notices late that it was disconnected
-			f.add("readers that the edge no longer has (target: 0)", float64(readers+healthyReaders)-l.metric("barrage_edge_connections"), 0)
+			f.add("readers that the edge no longer has", float64(readers+healthyReaders)-l.metric("barrage_edge_connections"), 0)
 		}
 		l.checkComplete(healthy, slow)
 	}, barrage, batchingCentrifuge, nats)
@@ -274,7 +274,7 @@ func (s *suite) overloadResume(ctx context.Context) {
 			close(start)
 			l.require("all have caught up", func() bool { return a.Complete() && a.Reached(head) == clients })
 		})
-		f.add("reads from core (target: 10)", l.metric("barrage_edge_history_reads_total"), 0)
+		f.add("reads from core", l.metric("barrage_edge_history_reads_total"), 0)
 		f.add("messages a client", float64(a.Messages.Load())/float64(clients), 0)
 		f.count("gaps", a.Gaps.Load())
 		f.add("KB a client, with the handshake", float64(a.Received())/1e3/float64(clients), 0)
@@ -308,14 +308,14 @@ func (s *suite) overloadArrivals(ctx context.Context) {
 			l.until(timeout, wave.Complete) // the last ones are in the SDK's longest backoff
 		})
 		joined := float64(wave.Joined.Load() - wave.Dropped.Load())
-		f.add("% joined (target: 100)", 100*joined/float64(clients), 2)
+		f.add("% joined", 100*joined/float64(clients), 2)
 		f.add("after s", p.seconds(), 1)
-		f.add("joins/s, % of unloaded (target: 80)", 100*joined/p.seconds()/unloaded, 0)
+		f.add("joins/s, % of unloaded", 100*joined/p.seconds()/unloaded, 0)
 		f.count("failed attempts", wave.Retries.Load())
 		o := probe.Between(p.from, p.to)
 		l.logError(probe.name, o.Err)
-		f.add("connected clients: acknowledgement, p99 ms (target: 500)", o.Latency.P99, 0)
-		f.add("connected clients: delivery, p99 ms (target: 500)", readers.Delays.Take().P99, 0)
+		f.add("connected clients: acknowledgement, p99 ms", o.Latency.P99, 0)
+		f.add("connected clients: delivery, p99 ms", readers.Delays.Take().P99, 0)
 		f.cpus("", p)
 	}, barrage, centrifuge, nats)
 }

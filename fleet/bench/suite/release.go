@@ -55,7 +55,7 @@ func (s *suite) release(ctx context.Context) {
 			return
 		}
 	}
-	fmt.Fprint(s.stdout, "\nBelow capacity, JSON over wss. The change is the median over the rounds (target: at most +5 %).\n\n"+
+	fmt.Fprint(s.stdout, "\nBelow capacity, JSON over wss. The change is the median over the rounds.\n\n"+
 		"| | the last release | this tree | change, % | lowest and highest |\n|---|---|---|---|---|\n")
 	for i, c := range list {
 		old, now := &trials[i][0], &trials[i][1]
