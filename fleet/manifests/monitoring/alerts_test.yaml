@@ -20,6 +20,10 @@ tests:
       - {series: 'barrage_edge_refused_total{region="eu", reason="timeout"}', values: '0+50x60'}
       - {series: 'barrage_edge_refused_total{region="eu", reason="rate_limited"}', values: '0+6000x60'} # the clients' own fault
       - {series: 'barrage_edge_connections{region="eu", namespace="barrage"}', values: '20000x60'}
+      - {series: 'barrage_edge_overloaded{region="eu", pod="edge-1"}', values: '0x60'}
+      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="2"}', values: '0+99x60'}
+      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="5"}', values: '0+100x60'}
+      - {series: 'barrage_edge_delivery_age_seconds_bucket{region="eu", pod="edge-1", le="+Inf"}', values: '0+100x60'}
       - {series: 'barrage_edge_closed_total{region="eu", reason="slow_consumer"}', values: '0+20x60'}
       - {series: 'barrage_edge_closed_total{region="eu", reason="client"}', values: '0+900x60'}
       - {series: 'barrage_edge_core_connected{region="eu", pod="edge-1"}', values: '1x20 0 1x39'} # core restarts
