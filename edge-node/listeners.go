@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/api"
 	"github.com/barrage-im/barrage/edge-node/handshake"
 	"github.com/barrage-im/barrage/edge-node/overload"
+	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/sse"
 	"github.com/barrage-im/barrage/edge-node/tracks"
 	"github.com/barrage-im/barrage/protocol"
@@ -29,12 +31,12 @@ import (
 // listeners are the listeners of an edge. They are opened first, because the other parts
 // need their addresses, and start to serve last.
 type listeners struct {
-	web     []clientListener // HTTP and HTTPS
-	raw     []clientListener // TCP, TLS and QUIC
-	options transport.Options
-	refused *prometheus.CounterVec
-	edge    *Edge                   // set before anything is served
-	cert    *pki.ServingCertificate // nil without TLS
+	web      []clientListener // HTTP and HTTPS
+	raw      []clientListener // TCP, TLS and QUIC
+	options  transport.Options
+	refused  *prometheus.CounterVec
+	sessions atomic.Pointer[session.Server] // set before anything is served
+	cert     *pki.ServingCertificate        // nil without TLS
 
 	overload *overload.Manager
 	gate     *handshake.Gate // for the TLS of clients
@@ -96,9 +98,17 @@ type acceptor interface {
 	Close() error
 }
 
+// full is session.Server.Full. QUIC starts handshakes as soon as its port is open, so there may be no server yet.
+func (l *listeners) full() (reason overload.Reason, full bool) {
+	if sessions := l.sessions.Load(); sessions != nil {
+		return sessions.Full()
+	}
+	return reason, false
+}
+
 // closeFrame returns the function that makes the close frames of a listener.
 func (l *listeners) closeFrame(udp bool) func(transport.Format, *protocol.Error) []byte {
-	return func(f transport.Format, err *protocol.Error) []byte { return l.edge.sessions.CloseFrame(f, udp, err) }
+	return func(f transport.Format, err *protocol.Error) []byte { return l.sessions.Load().CloseFrame(f, udp, err) }
 }
 
 func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *slog.Logger) (_ *listeners, err error) {
@@ -109,7 +119,7 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m}
 	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
 	l.gate = handshake.NewGate(handshake.Options{
-		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: func() (overload.Reason, bool) { return l.edge.sessions.Full() },
+		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full,
 	})
 	l.refused = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "barrage_edge_handshakes_refused_total", Help: "Connections that ended during the transport's handshake, by reason.",
@@ -208,7 +218,7 @@ func (l *listeners) httpsConfig() *tls.Config {
 
 // open starts to serve clients.
 func (l *listeners) open(e *Edge, opts Options) error {
-	l.edge = e
+	l.sessions.Store(e.sessions)
 	if err := opts.Registry.Register(l.refused); err != nil {
 		return fmt.Errorf("register metrics: %w", err)
 	}

@@ -97,7 +97,7 @@ func TestFullEdgeLimitsHandshakes(t *testing.T) {
 			if elapsed := time.Since(began); float64(n) > 201+50*elapsed.Seconds() {
 				t.Fatalf("%s: %d handshakes in %s", url, n, elapsed)
 			} else if elapsed > 5*time.Second {
-				t.Skip("this machine is too slow to reach the limit")
+				break // a slow machine stays below the limit
 			}
 		}
 	}
