@@ -64,7 +64,6 @@ func (s *suite) startCluster(ctx context.Context, on setup) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	c := &cluster{setup: on, scope: &rig.Scope{Dir: s.work, Log: s.stderr}}
-	//nolint:contextcheck // t carries ctx
 	err := c.scope.Do(ctx, func(t rig.T) {
 		c.Cluster = rig.NewCluster(t, program)
 		c.Env = limitCPUs(on.processors)

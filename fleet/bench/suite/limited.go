@@ -85,7 +85,7 @@ func (s *suite) withLimited(ctx context.Context, sys system, memory int64, f fun
 	}
 	scope := &rig.Scope{Dir: s.work, Log: s.stderr}
 	defer scope.Close()
-	err := scope.Do(ctx, func(t rig.T) { f(s.startLimited(t, sys, memory)) }) //nolint:contextcheck // t carries ctx
+	err := scope.Do(ctx, func(t rig.T) { f(s.startLimited(t, sys, memory)) })
 	if err != nil {
 		s.failures.Add(1)
 		fmt.Fprintf(s.stderr, "FAILED: %s: %v\n", sys.name, err)
