@@ -80,7 +80,8 @@ func (v *volume) unmount() error {
 	if err != nil {
 		return fmt.Errorf("umount %s: %w: %s", v.dir, err, out)
 	}
-	return nil
+	// Removing the directory also unmounts it in other namespaces. Otherwise the next mount would get the dead file system.
+	return errors.Join(os.Remove(v.dir), os.Mkdir(v.dir, 0o755))
 }
 
 // cutPower ends the processes and cuts all volumes at once: what was not synced
@@ -130,6 +131,12 @@ func TestVolumeLosesWhatWasNotSynced(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	v := newVolume(t, "probe", 32)
+	other := exec.CommandContext(t.Context(), "sleep", "600") // as "ip netns exec" in another test, it has a copy of the mount
+	other.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	if err := other.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = other.Wait() })
 	synced, unsynced := filepath.Join(v.dir, "synced"), filepath.Join(v.dir, "unsynced")
 	f, err := os.Create(synced)
 	if err != nil {
