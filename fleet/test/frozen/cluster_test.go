@@ -79,6 +79,10 @@ func startCluster(t *testing.T, data, filterKey string, age time.Duration) clien
 	t.Setenv("BARRAGE_OPERATOR_TLS", s.file("operator"))
 	t.Setenv("BARRAGE_ADMIN_API", s.startFederation(verify))
 	t.Setenv("BARRAGE_ADMIN_TOKEN_FILE", s.file("admin.jwt"))
+	await.Success(t, "federation knows the cluster's state", func() error {
+		_, err := c.barrage("webhook", "list")
+		return err
+	})
 	return c.backEnd()
 }
 
