@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +37,9 @@ const (
 
 // ErrInvalid marks an answer that the edge does not understand.
 var ErrInvalid = errors.New("invalid answer")
+
+// errBusy marks a response with which a service sheds load.
+var errBusy = errors.New("it is overloaded or down")
 
 // An Observer is notified of the outcomes of calls. Any goroutine may call its methods.
 type Observer interface {
@@ -158,14 +162,28 @@ func (c *Calls) run(ctx context.Context, place *request, call func(context.Conte
 	if err == nil {
 		c.places.answered(place, time.Since(began))
 	}
-	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls have made late.
-	if err != nil && (ctx.Err() != nil || reasonOf(err) == "timeout" && c.places.timedOut(place)) {
+	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls have made fail.
+	if err != nil && (ctx.Err() != nil || c.congested(place, err)) {
 		c.mu.Lock()
 		c.breaker.gaveUp(halfOpen)
 		c.mu.Unlock()
 		return Overloaded
 	}
 	return c.record(err, halfOpen)
+}
+
+// congested records a failed call, and reports whether this edge's own calls have caused the failure.
+func (c *Calls) congested(place *request, err error) bool {
+	if isBusy(err) {
+		return c.places.rejected()
+	}
+	return reasonOf(err) == "timeout" && c.places.timedOut(place)
+}
+
+// isBusy reports whether a service has shed a call. The gRPC library uses the same code for a response that is too large.
+func isBusy(err error) bool {
+	s := status.Convert(err)
+	return errors.Is(err, errBusy) || s.Code() == codes.ResourceExhausted && !strings.HasPrefix(s.Message(), "grpc: ")
 }
 
 func reasonOf(err error) string {

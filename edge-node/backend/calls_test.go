@@ -2,11 +2,15 @@ package backend
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
 )
@@ -131,4 +135,43 @@ func TestOwnBurstIsNoFailure(t *testing.T) {
 			t.Errorf("outcomes %v, want no failure", s.outcomes)
 		}
 	})
+}
+
+func TestBusyResponses(t *testing.T) {
+	for name, tt := range map[string]struct {
+		capacity int
+		err      error
+	}{
+		"429":            {20, new(Client).statusError(http.StatusTooManyRequests)},
+		"503":            {20, new(Client).statusError(http.StatusServiceUnavailable)},
+		"gRPC":           {20, status.Error(codes.ResourceExhausted, "busy")},
+		"503 while down": {0, new(Client).statusError(http.StatusServiceUnavailable)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newService(256, 0)
+				workers := make(chan struct{}, tt.capacity)
+				for range 900 {
+					s.calls.Go(t.Context(), final, func(context.Context) error {
+						time.Sleep(time.Millisecond)
+						select {
+						case workers <- struct{}{}:
+							time.Sleep(20 * time.Millisecond)
+							<-workers
+							return nil
+						default:
+							return tt.err
+						}
+					}, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
+				}
+				s.calls.Wait()
+				if tt.capacity > 0 && (s.outcomes[Failed] > 0 || s.outcomes[Answered] < 100) {
+					t.Errorf("outcomes %v, want no failure", s.outcomes)
+				}
+				if tt.capacity == 0 && s.outcomes[Failed] < 300 {
+					t.Errorf("outcomes %v, want failures after the first burst", s.outcomes)
+				}
+			})
+		})
+	}
 }

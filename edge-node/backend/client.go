@@ -137,6 +137,8 @@ func (c *Client) statusError(status int) error {
 		return fmt.Errorf("%s; check that it has the secret of %s.secret, and that the clocks agree", text, c.settings)
 	case status == http.StatusNotFound, status == http.StatusMethodNotAllowed:
 		return fmt.Errorf("%s; check the path in %s.address, and that the service takes POST there", text, c.settings)
+	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
+		return fmt.Errorf("%s: %w; look for the cause in its own log", text, errBusy)
 	}
 	return fmt.Errorf("%s; look for the cause in its own log. It has to answer with status 200 and JSON such as %s", text, c.example)
 }

@@ -67,6 +67,13 @@ func (p *places) timedOut(req *request) (congested bool) {
 	return p.window.timedOut(req.class == overload.Bulk, req.concurrent, time.Now())
 }
 
+// rejected reports whether this edge's own calls have made the service shed load.
+func (p *places) rejected() (congested bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.window.rejected(p.used, time.Now())
+}
+
 func (p *places) grant() {
 	for class := range overload.Bulk + 1 {
 		q := &p.waiting[class]

@@ -42,14 +42,27 @@ func (w *window) answered(bulk bool, took time.Duration, now time.Time) {
 
 // timedOut records a timeout, and reports whether the service is congested by our calls.
 func (w *window) timedOut(bulk bool, concurrent int, now time.Time) (congested bool) {
-	recent := func(t time.Time) bool { return now.Sub(t) < aliveFor+w.limits.Deadline }
 	w.bulk = max(w.bulk/2, 1)
-	switch {
-	case !recent(w.lastResponse): // it is down, and the breaker decides
+	if !w.recent(w.lastResponse, now) { // it is down, and the breaker decides
 		w.all = w.limits.InFlight
 		return false
-	case concurrent > fewCalls:
+	}
+	w.shrink(concurrent, now)
+	return bulk || w.recent(w.lastCongestion, now)
+}
+
+// rejected records that the service has shed a call, and reports whether it is congested by our calls. Rejections
+// are faster than responses, so a burst gets them before the service has shown that it works.
+func (w *window) rejected(concurrent int, now time.Time) (congested bool) {
+	w.bulk = max(w.bulk/2, 1)
+	w.shrink(concurrent, now)
+	return concurrent > fewCalls || w.recent(w.lastResponse, now)
+}
+
+func (w *window) shrink(concurrent int, now time.Time) {
+	if concurrent > fewCalls {
 		w.all, w.lastCongestion = min(w.all, max(concurrent/2, fewCalls)), now
 	}
-	return bulk || recent(w.lastCongestion)
 }
+
+func (w *window) recent(t, now time.Time) bool { return now.Sub(t) < aliveFor+w.limits.Deadline }
