@@ -1,7 +1,7 @@
 package overload
 
 import (
-	"os"
+	"io"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -18,8 +18,9 @@ const roundTime = 2 * time.Millisecond
 // idle, so the scheduler needs no estimate of the capacity, and wrong costs waste no CPU time.
 type scheduler struct {
 	// A byte in this pipe starts a round. Unlike a channel, it wakes run through the network poller.
-	reader, writer *os.File
-	done           sync.WaitGroup
+	reader io.ReadCloser
+	writer io.WriteCloser
+	done   sync.WaitGroup
 
 	budget atomic.Int64 // what is left of this round, in nanoseconds; <= 0 while work waits
 
@@ -31,7 +32,7 @@ type scheduler struct {
 }
 
 func startScheduler() (*scheduler, error) {
-	reader, writer, err := os.Pipe()
+	reader, writer, err := newWakeup()
 	if err != nil {
 		return nil, err
 	}
