@@ -154,7 +154,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 	answered := func(outcome backend.Outcome) {
 		switch ok := outcome == backend.Answered; {
 		case outcome == backend.Overloaded:
-			then(&protocol.Error{Code: protocol.Overloaded, Message: "too many clients are waiting for the admission service; try again", RetryAfter: 1000})
+			then(&protocol.Error{Code: protocol.Overloaded, Message: "the admission service is overloaded; try again", RetryAfter: 1000})
 		case ok && *a.Allow:
 			c.decisions.remember(about, "", time.Now().Add(admittedFor))
 			then(nil)
@@ -193,7 +193,7 @@ func (c *Check) Failed(reason string, err error) {
 	c.met.failures.WithLabelValues(reason).Inc()
 	if err != nil {
 		c.complaint.Do(func() {
-			c.log.Warn("no valid answer from the admission check; admission.connect or the room's policy decides", "reason", reason, "error", err)
+			c.log.Warn("no valid answer from the admission check; admission.connect or the room's policy decides, unless the reason is busy", "reason", reason, "error", err)
 		})
 	}
 }

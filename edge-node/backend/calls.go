@@ -43,7 +43,7 @@ var errBusy = errors.New("it is overloaded or down")
 
 // An Observer is notified of the outcomes of calls. Any goroutine may call its methods.
 type Observer interface {
-	// Failed reports a request without a valid answer, by reason: timeout, error, garbage
+	// Failed reports a request without a valid answer, by reason: busy, timeout, error, garbage
 	// or open. The last one was not sent, and has no error.
 	Failed(reason string, err error)
 	// Paused reports that calls have stopped, because the service does not respond.
@@ -174,8 +174,9 @@ func (c *Calls) run(ctx context.Context, place *request, call func(context.Conte
 
 // congested records a failed call, and reports whether this edge's own calls have caused the failure.
 func (c *Calls) congested(place *request, err error) bool {
-	if isBusy(err) {
-		return c.places.rejected()
+	if isBusy(err) && c.places.rejected() {
+		c.observer.Failed("busy", err)
+		return true
 	}
 	return reasonOf(err) == "timeout" && c.places.timedOut(place)
 }
@@ -216,4 +217,4 @@ func (c *Calls) record(err error, halfOpen bool) Outcome {
 
 // Reasons lists the reasons that Observer.Failed is called with, so that their counters
 // can start at 0. in_flight stays at 0; dashboards may still name it.
-func Reasons() []string { return []string{"error", "garbage", "in_flight", "open", "timeout"} }
+func Reasons() []string { return []string{"busy", "error", "garbage", "in_flight", "open", "timeout"} }

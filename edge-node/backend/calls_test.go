@@ -165,13 +165,35 @@ func TestBusyResponses(t *testing.T) {
 					}, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
 				}
 				s.calls.Wait()
-				if tt.capacity > 0 && (s.outcomes[Failed] > 0 || s.outcomes[Answered] < 100) {
+				if s.outcomes[Failed] > 0 || s.outcomes[Answered] < tt.capacity {
 					t.Errorf("outcomes %v, want no failure", s.outcomes)
 				}
-				if tt.capacity == 0 && s.outcomes[Failed] < 300 {
-					t.Errorf("outcomes %v, want failures after the first burst", s.outcomes)
+				if s.failures == 0 {
+					t.Error("the observer was not told")
 				}
+				time.Sleep(3 * time.Second)
+				s.calls.Go(t.Context(), final, func(context.Context) error { return tt.err }, func(o Outcome) {
+					if tt.capacity == 0 && o != Failed {
+						t.Errorf("outcome %v after 3 s without a verdict, want a failure", o)
+					}
+				})
+				s.calls.Wait()
 			})
 		})
+	}
+}
+
+func TestWindowRecoversFromRejections(t *testing.T) {
+	w, now := newWindow(Limits{Deadline: 300 * time.Millisecond, InFlight: 256}), time.Now()
+	if !w.rejected(1, now) {
+		t.Error("the first rejection after a start counts as a failure")
+	}
+	w.answered(false, 5*time.Millisecond, now)
+	w.rejected(5, now)
+	for range 10 {
+		w.answered(false, 180*time.Millisecond, now.Add(3*time.Second))
+	}
+	if w.all != fewCalls+10 {
+		t.Errorf("%d calls at once after ten slow verdicts, want %d", w.all, fewCalls+10)
 	}
 }

@@ -10,6 +10,8 @@ const (
 	// aliveFor is how long after a response and a deadline the service counts as congested, and not as
 	// down. It may first have to work off the calls that were abandoned.
 	aliveFor = 2 * time.Second
+	// rejectionGap separates two runs of rejections. It is longer than the breaker's backoff.
+	rejectionGap = 30 * time.Second
 )
 
 // A window adapts the number of concurrent calls to what the service answers in time. Without it, a burst
@@ -20,6 +22,8 @@ type window struct {
 	fastest   time.Duration // of the recent responses
 
 	lastResponse, lastCongestion time.Time
+	// The first and the last rejection since the last response.
+	firstRejection, lastRejection time.Time
 }
 
 func newWindow(l Limits) window {
@@ -28,11 +32,13 @@ func newWindow(l Limits) window {
 
 // answered records a response. Bulk work backs off before live chat would time out.
 func (w *window) answered(bulk bool, took time.Duration, now time.Time) {
-	w.lastResponse = now
+	w.lastResponse, w.lastRejection = now, time.Time{}
 	w.fastest = min(took, w.fastest+(took-w.fastest)/1024)
 	step := -1
 	if took <= (w.fastest+w.limits.Deadline)/2 {
 		step = 1
+	}
+	if step > 0 || !w.recent(w.lastCongestion, now) {
 		w.all = min(w.all+1, w.limits.InFlight)
 	}
 	if bulk {
@@ -55,8 +61,16 @@ func (w *window) timedOut(bulk bool, concurrent int, now time.Time) (congested b
 // are faster than responses, so a burst gets them before the service has shown that it works.
 func (w *window) rejected(concurrent int, now time.Time) (congested bool) {
 	w.bulk = max(w.bulk/2, 1)
+	if now.Sub(w.lastRejection) > rejectionGap {
+		w.firstRejection = now
+	}
+	w.lastRejection = now
+	if !w.recent(w.firstRejection, now) { // it is down, and the breaker decides
+		w.all = w.limits.InFlight
+		return false
+	}
 	w.shrink(concurrent, now)
-	return concurrent > fewCalls || w.recent(w.lastResponse, now)
+	return true
 }
 
 func (w *window) shrink(concurrent int, now time.Time) {

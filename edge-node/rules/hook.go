@@ -150,7 +150,7 @@ func (h *Hook) Failed(reason string, err error) {
 	h.met.failures.WithLabelValues(reason).Inc()
 	if err != nil {
 		h.complaint.Do(func() {
-			h.log.Warn("no valid answer from the moderation hook; the room's hook policy decides", "reason", reason, "error", err)
+			h.log.Warn("no valid answer from the moderation hook; the room's hook policy decides, unless the reason is busy", "reason", reason, "error", err)
 		})
 	}
 }
