@@ -171,7 +171,10 @@ func TestBusyResponses(t *testing.T) {
 				if s.failures == 0 {
 					t.Error("the observer was not told")
 				}
-				time.Sleep(3 * time.Second)
+				for range 3 {
+					s.calls.Go(t.Context(), final, func(context.Context) error { return tt.err }, func(Outcome) {})
+					time.Sleep(time.Second)
+				}
 				s.calls.Go(t.Context(), final, func(context.Context) error { return tt.err }, func(o Outcome) {
 					if tt.capacity == 0 && o != Failed {
 						t.Errorf("outcome %v after 3 s without a verdict, want a failure", o)
@@ -195,5 +198,19 @@ func TestWindowRecoversFromRejections(t *testing.T) {
 	}
 	if w.all != fewCalls+10 {
 		t.Errorf("%d calls at once after ten slow verdicts, want %d", w.all, fewCalls+10)
+	}
+}
+
+func TestWindowIgnoresIdleTimeBetweenRejections(t *testing.T) {
+	w, now := newWindow(Limits{Deadline: 300 * time.Millisecond, InFlight: 256}), time.Now()
+	w.rejected(60, now)
+	if !w.timedOut(false, 60, now.Add(300*time.Millisecond)) {
+		t.Error("a timeout at a service that sheds load counts as a failure")
+	}
+	for i, want := range []bool{true, true, false, false} {
+		now = now.Add(10 * time.Second)
+		if got := w.rejected(60, now); got != want {
+			t.Errorf("burst %d without a verdict: congested is %t, want %t", i+2, got, want)
+		}
 	}
 }

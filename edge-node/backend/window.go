@@ -10,8 +10,8 @@ const (
 	// aliveFor is how long after a response and a deadline the service counts as congested, and not as
 	// down. It may first have to work off the calls that were abandoned.
 	aliveFor = 2 * time.Second
-	// rejectionGap separates two runs of rejections. It is longer than the breaker's backoff.
-	rejectionGap = 30 * time.Second
+	// maxRejectionGap limits what the time between two rejections counts for. Idle time says nothing about the service.
+	maxRejectionGap = time.Second
 )
 
 // A window adapts the number of concurrent calls to what the service answers in time. Without it, a burst
@@ -22,8 +22,10 @@ type window struct {
 	fastest   time.Duration // of the recent responses
 
 	lastResponse, lastCongestion time.Time
-	// The first and the last rejection since the last response.
-	firstRejection, lastRejection time.Time
+
+	// A response resets these.
+	lastRejection time.Time
+	rejectingFor  time.Duration
 }
 
 func newWindow(l Limits) window {
@@ -32,7 +34,7 @@ func newWindow(l Limits) window {
 
 // answered records a response. Bulk work backs off before live chat would time out.
 func (w *window) answered(bulk bool, took time.Duration, now time.Time) {
-	w.lastResponse, w.lastRejection = now, time.Time{}
+	w.lastResponse, w.lastRejection, w.rejectingFor = now, time.Time{}, 0
 	w.fastest = min(took, w.fastest+(took-w.fastest)/1024)
 	step := -1
 	if took <= (w.fastest+w.limits.Deadline)/2 {
@@ -49,7 +51,7 @@ func (w *window) answered(bulk bool, took time.Duration, now time.Time) {
 // timedOut records a timeout, and reports whether the service is congested by our calls.
 func (w *window) timedOut(bulk bool, concurrent int, now time.Time) (congested bool) {
 	w.bulk = max(w.bulk/2, 1)
-	if !w.recent(w.lastResponse, now) { // it is down, and the breaker decides
+	if !w.recent(w.lastResponse, now) && !w.shedding(now) { // it is down, and the breaker decides
 		w.all = w.limits.InFlight
 		return false
 	}
@@ -61,16 +63,21 @@ func (w *window) timedOut(bulk bool, concurrent int, now time.Time) (congested b
 // are faster than responses, so a burst gets them before the service has shown that it works.
 func (w *window) rejected(concurrent int, now time.Time) (congested bool) {
 	w.bulk = max(w.bulk/2, 1)
-	if now.Sub(w.lastRejection) > rejectionGap {
-		w.firstRejection = now
+	if !w.lastRejection.IsZero() {
+		w.rejectingFor += min(now.Sub(w.lastRejection), maxRejectionGap)
 	}
 	w.lastRejection = now
-	if !w.recent(w.firstRejection, now) { // it is down, and the breaker decides
+	if !w.shedding(now) { // it is down, and the breaker decides
 		w.all = w.limits.InFlight
 		return false
 	}
 	w.shrink(concurrent, now)
 	return true
+}
+
+// shedding reports whether the service rejects calls, and has not done only that for too long.
+func (w *window) shedding(now time.Time) bool {
+	return w.recent(w.lastRejection, now) && w.rejectingFor < aliveFor+w.limits.Deadline
 }
 
 func (w *window) shrink(concurrent int, now time.Time) {
