@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 //go:generate go test -run ^TestTheReferenceIsCurrent$ . -update

@@ -21,14 +21,14 @@ import (
 	"github.com/barrage-im/barrage/fleet/bench/drill"
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat"
 	"github.com/barrage-im/barrage/fleet/dev"
-	"github.com/barrage-im/barrage/protocol/client/cmd/chat"
-	"github.com/barrage-im/barrage/protocol/client/cmd/track"
+	"github.com/barrage-im/barrage/protocol/cmd/cert"
+	"github.com/barrage-im/barrage/protocol/cmd/chat"
+	"github.com/barrage-im/barrage/protocol/cmd/config"
+	"github.com/barrage-im/barrage/protocol/cmd/token"
+	"github.com/barrage-im/barrage/protocol/cmd/track"
+	"github.com/barrage-im/barrage/protocol/cmd/version"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
-	"github.com/barrage-im/barrage/protocol/ops/cmd/config"
-	"github.com/barrage-im/barrage/protocol/ops/cmd/token"
-	"github.com/barrage-im/barrage/protocol/ops/cmd/version"
 )
 
 // commands returns the tree of all commands. Each part describes its own.

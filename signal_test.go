@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // asProgram is the environment variable that makes this test binary run as barrage.

@@ -15,8 +15,8 @@ import (
 	"filippo.io/age"
 
 	"github.com/barrage-im/barrage/core/cmd"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // backupOf returns the command line of a backup by a job, with further flags.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // Open connections outlive a certificate, so the node works until it needs a new one.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // hardware has the errors of a node's clocks.

@@ -19,10 +19,10 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // A cluster is a set of core nodes in this process, on loopback.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The edge does not read until the live message is stored, so flow control has stopped the history by then.

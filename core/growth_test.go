@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/shards"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // startRegions starts one node for each of regions, and waits until placements can be changed.

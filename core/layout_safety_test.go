@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // replaceDisk restarts a node with an empty data directory, and returns the old one.

@@ -13,9 +13,9 @@ import (
 	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {

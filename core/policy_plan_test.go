@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func (c *cluster) putPolicies(accept bool, policies ...*rpc.Policy) *rpc.ControlResult {

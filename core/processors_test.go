@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 func TestANodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/core"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // stallable is a connection whose writes wait while the network stalls. The peer receives nothing, and neither side

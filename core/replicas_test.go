@@ -16,9 +16,9 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // talk publishes some messages in a room of a shard.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/cmd"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var freeze = flag.String("freeze", "", "write the backups of TestLaterDecisionsAreAppliedToOlderHistory into this folder, for a new release")

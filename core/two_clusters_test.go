@@ -20,11 +20,11 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/peers"
 	"github.com/barrage-im/barrage/core/port"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/clusterid"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const refusedTotal = "barrage_core_connections_refused_total"

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

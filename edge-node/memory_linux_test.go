@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // requestEvents opens a stream, and reads only its first byte.

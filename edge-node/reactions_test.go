@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

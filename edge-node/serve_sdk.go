@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )

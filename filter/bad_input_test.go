@@ -9,7 +9,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func masked(words ...string) (entries []filter.Entry) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var update = flag.Bool("update", false, "write the golden files of lists again")

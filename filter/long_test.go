@@ -5,7 +5,7 @@ package filter_test
 import (
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The engines are compared on a million messages. That takes a minute, and would take ten

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The filter may hit this many more friendly messages than a plain search for the same

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/filter"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // countingEnv is set for the test binary whose filter counts its steps.

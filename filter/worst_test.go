@@ -10,8 +10,8 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // family is a group of texts that are slow for the same reason.

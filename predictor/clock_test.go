@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/barrage-im/barrage/predictor/demand"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var errNoPast = &demand.Error{Kind: demand.Empty, Err: demand.ErrNoHistory}

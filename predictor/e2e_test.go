@@ -30,9 +30,9 @@ import (
 	"github.com/barrage-im/barrage/predictor/keda"
 	"github.com/barrage-im/barrage/predictor/signal"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A server is Debian's Prometheus, which scrapes one page.

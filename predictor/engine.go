@@ -6,7 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/predictor/habit"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // levels of the published quantiles; the plan's level is added.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // A calendar has the events of the file and those of the admin API. If one of the two cannot be

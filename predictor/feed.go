@@ -13,9 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/format/schedule"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 // feedTimeout limits a request for the events. A federation process may have to try several core nodes.

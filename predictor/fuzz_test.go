@@ -13,7 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/predictor/series"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // FuzzSchedule reads a schedule. The result is a valid load, or

@@ -20,7 +20,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A fake is a source that a test controls.

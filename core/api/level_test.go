@@ -15,9 +15,9 @@ import (
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // startAlone starts a server whose node leads all of its shards and is not a member of a cluster yet.

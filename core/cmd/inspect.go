@@ -17,10 +17,10 @@ import (
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/core/restore"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )

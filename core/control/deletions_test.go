@@ -6,8 +6,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestDeletionRecordsAreBounded(t *testing.T) {

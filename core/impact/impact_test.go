@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 
 	"github.com/barrage-im/barrage/core/impact"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/effect"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // stateOf parses policies such as "live:* retain_messages:5; *". The placement eu is confined.

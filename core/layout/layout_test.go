@@ -10,8 +10,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func cluster(first []uint32, placements ...string) *rpc.ControlState {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // watch is a Clock that a test controls: Day also depends on wrong, Count only on counted.

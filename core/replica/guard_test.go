@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestADataDirectoryHasOneProcessOneNodeAndOneCluster(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // preferringB returns a cluster whose shard prefers b as its leader, and is led by b.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestSectionsAreCommittedInOrderOnEveryNode(t *testing.T) {

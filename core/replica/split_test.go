@@ -18,8 +18,8 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // withRooms gives a cluster the real machine, because a split is the work of both.

@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const pastKeyWindow = int64(2 * protocol.KeyWindow / 1e6)

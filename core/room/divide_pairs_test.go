@@ -9,8 +9,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // restoredSide restores one side of a cut from the state before it, as a shard whose log is shifted by some indexes.

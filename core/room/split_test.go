@@ -17,8 +17,8 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

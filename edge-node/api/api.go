@@ -18,8 +18,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/export"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

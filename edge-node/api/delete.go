@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 )
 
 func (a *API) deleteRoom(ctx context.Context, in *roomjson.DeleteRoom) (*roomjson.DeletedRoom, error) {

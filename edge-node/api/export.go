@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
-	"github.com/barrage-im/barrage/protocol/ops/export"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/comments"
-	"github.com/barrage-im/barrage/protocol/ops/export"
+	"github.com/barrage-im/barrage/protocol/format/comments"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/format/comments"
 )
 
 type importIn struct {

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

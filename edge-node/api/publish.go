@@ -12,7 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 )
 
 // content has the fields of a message that its author sets.

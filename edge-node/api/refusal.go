@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 )
 
 // A Refusal is the body of every error: what a client gets in an error frame, and what to do.

@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/export"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

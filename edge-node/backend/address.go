@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops/signature"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 

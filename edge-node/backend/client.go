@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/signature"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/overload"
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // hello is a whole handshake record.

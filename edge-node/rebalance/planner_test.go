@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/edge-node/rebalance"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const anySpread = 1000 // percent

@@ -17,9 +17,9 @@ import (
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/filter"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // As in package backend.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 // An answer is a finished body. It never changes.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/rooms"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )

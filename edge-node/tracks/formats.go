@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/format/comments"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

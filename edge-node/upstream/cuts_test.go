@@ -8,9 +8,9 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/edge-node/upstream"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // accepting is the owner of publishes that must be stored.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/coretest"
 	"github.com/barrage-im/barrage/edge-node/upstream"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // The machine of a failed core node may also have run a server of the cluster's name

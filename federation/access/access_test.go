@@ -20,7 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/federation/access"
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )

@@ -19,8 +19,8 @@ import (
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/federation/webhook"
-	"github.com/barrage-im/barrage/protocol/ops/export"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

@@ -25,7 +25,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"

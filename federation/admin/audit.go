@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 type auditIn struct {

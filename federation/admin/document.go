@@ -11,9 +11,9 @@ import (
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

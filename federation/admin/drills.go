@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )

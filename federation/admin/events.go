@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

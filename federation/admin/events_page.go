@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // eventsCacheTime is how long all requests for /events get the same answer, also if it is an error.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops/export"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
 )
 
 func (a *API) export(ctx context.Context, q *export.Query) (*export.Download, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

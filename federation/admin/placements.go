@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

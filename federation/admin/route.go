@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/federation/access"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 // A route is one operation, and the role that it needs.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/federation/access"
-	"github.com/barrage-im/barrage/protocol/ops/export"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 )
 
 const (

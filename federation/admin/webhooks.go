@@ -5,7 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/federation/webhook"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 type webhookList struct {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 // maxListed is how many groups or claims a refusal lists.

@@ -20,7 +20,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/rest"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 

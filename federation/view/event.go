@@ -3,7 +3,7 @@ package view
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // An AnnouncedEvent is an event for which the predictors provide capacity.

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 )
 
 const (

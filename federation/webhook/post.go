@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/signature"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/corpus"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // quickly runs the benchmark with one pass over small lists.

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 // chatSample is the number of bytes from which the format of a chat is recognised.

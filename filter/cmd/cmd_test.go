@@ -14,7 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // invoke runs a sub-command with this standard input.

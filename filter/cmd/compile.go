@@ -10,11 +10,11 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 type compileOptions struct {

@@ -15,10 +15,10 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )

@@ -8,8 +8,8 @@ import (
 
 	"github.com/barrage-im/barrage/filter"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 // maxKeyFile is the maximum size of a key file, in bytes.

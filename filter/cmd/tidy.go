@@ -12,7 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
 // tidy converts a file that was saved or exported in another format into an ordinary

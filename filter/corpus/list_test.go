@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/filter"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestListIsRealistic(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const confined = "placements: [{name: eu, home: eu, survive: zone, regions: [eu]}]"

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const withoutService = "patches: [{target: {kind: Service, name: learner-us-1-0}, patch: {$patch: delete}}]"

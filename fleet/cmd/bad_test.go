@@ -14,7 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // listener is the output of a command. It calls a function when an expected text

@@ -12,7 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/check"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 

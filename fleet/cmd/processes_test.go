@@ -16,7 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // validated runs validate on a new description, and returns its warnings and errors.

@@ -16,8 +16,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // shaped describes a fleet by its keys of core and the nodes of eu and us. Empty: there is no such region.

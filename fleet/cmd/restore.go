@@ -11,9 +11,9 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/fleet/restore"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
 )
 
 type restoreFlags struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/backup/location"
 	"github.com/barrage-im/barrage/core/backup/location/s3test"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestRestoreDownloadsFromBucket(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A user changes the version and rolls it out.

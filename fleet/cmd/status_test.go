@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/observe"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // Clusters that cannot be reached are unknown, not healthy, and the command fails.

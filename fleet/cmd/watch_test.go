@@ -13,7 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A user or image automation pushes a description, and it is rolled out in waves. A

@@ -8,7 +8,7 @@ import (
 	roomcmd "github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // testComments shows that a position passes through what other rooms have: keys, the filter, the review queue and pushes.

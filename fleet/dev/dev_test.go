@@ -21,8 +21,8 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/bench/drill"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A drill cuts off the region of all leaders. Its clients and the leaders move to

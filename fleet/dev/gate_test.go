@@ -20,7 +20,7 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // request is send without a body. It leaves out the header of the answer.

@@ -13,7 +13,7 @@ import (
 	rooms "github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {

@@ -20,10 +20,10 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	filtercmd "github.com/barrage-im/barrage/filter/cmd"
 	"github.com/barrage-im/barrage/protocol"
-	trackcmd "github.com/barrage-im/barrage/protocol/client/cmd/track"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/comments"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	trackcmd "github.com/barrage-im/barrage/protocol/cmd/track"
+	"github.com/barrage-im/barrage/protocol/format/comments"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cmd/region"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // lobby is a room with high rate limits. The built-in policy would slow the talkers

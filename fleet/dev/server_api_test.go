@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestEveryRegionFindsALateRepetition sends a job of an hour ago to each region. Only one of

@@ -9,8 +9,8 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cmd/placement"
 	"github.com/barrage-im/barrage/federation/cmd/room"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/format/comments"
 )
 
 var trackSize = flag.Int("track-size", 1_000_000, "comments in the track of BenchmarkTrackSegment")

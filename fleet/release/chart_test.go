@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestThePackedChartGivesTheSameObjectsAndKnowsItsVersion(t *testing.T) {

@@ -25,7 +25,7 @@ import (
 	"github.com/spdx/tools-golang/spdxlib"
 
 	"github.com/barrage-im/barrage/fleet/release/pack"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const linux = "linux/" + runtime.GOARCH

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops/config"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
 // eventsService is the Service through which predictors read the admin API's events.

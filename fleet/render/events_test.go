@@ -16,8 +16,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/predictor"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops/config"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
 // predictorOf reads the rendered files of a cluster's predictor as the predictor does, and returns

@@ -25,7 +25,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")

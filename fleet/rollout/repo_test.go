@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // remote is a bare repository with one commit on main.

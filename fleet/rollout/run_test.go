@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A world is a set of clusters that do what the repository says, as Flux would.

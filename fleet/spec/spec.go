@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops/config"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 

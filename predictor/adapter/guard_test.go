@@ -13,7 +13,7 @@ import (
 	authentication "k8s.io/api/authentication/v1"
 	authorisation "k8s.io/api/authorization/v1"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/study/public"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestUnitRootsAgainstROnPublicSeries(t *testing.T) {

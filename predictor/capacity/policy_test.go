@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/capacity"
 	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func config() capacity.Config {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/predictor/study/sim"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
 )
 
 // eventOptions give a tool the events that were announced during a series.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/study/sim"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // replayMade replays the last week of a made load with the default policy. It returns the pods that each tick needed,

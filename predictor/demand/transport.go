@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 

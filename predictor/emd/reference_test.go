@@ -5,7 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/emd"
 	"github.com/barrage-im/barrage/predictor/study/public"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // peer has PyEMD's errors for one true part.

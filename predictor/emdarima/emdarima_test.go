@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/arima"
 	"github.com/barrage-im/barrage/predictor/emd"
 	"github.com/barrage-im/barrage/predictor/emdarima"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // forecast returns the forecast of the h samples after y.

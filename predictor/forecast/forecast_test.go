@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/predictor/forecast"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var few = []float64{0.05, 0.1, 0.5, 0.9, 0.95}

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // lost reads the counter of lost log lines.

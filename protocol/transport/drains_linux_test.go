@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 func TestDrainsAdvanceInASocketThatNeverEmpties(t *testing.T) {

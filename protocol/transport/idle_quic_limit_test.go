@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against

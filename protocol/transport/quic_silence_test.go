@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // Path MTU discovery must be off on both sides. It sends packets when the connection

@@ -17,8 +17,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // everyTLSVersion runs body with a client that has finished its handshake.

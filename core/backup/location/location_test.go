@@ -17,7 +17,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/backup/location"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func text(content string, then error) func(io.Writer) error {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cmd/adminapi"
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 

@@ -17,9 +17,9 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // fleet is a core node of a cluster with three regions. ap is marked as lost. A

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/ops/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )

@@ -12,9 +12,9 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/export"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/barrage-im/barrage/federation/view"
-	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 

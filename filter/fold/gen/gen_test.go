@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/filter/fold"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var built = sync.OnceValues(func() (*builder, error) {

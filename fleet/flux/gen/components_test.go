@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/flux"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestComponentsAreWhatFluxGenerates(t *testing.T) {

@@ -19,10 +19,10 @@ import (
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/cmd/event"
 	"github.com/barrage-im/barrage/predictor"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

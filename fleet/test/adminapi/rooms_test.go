@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 // read gets a page as a moderator, and returns it with one field of each item in one of its lists.

@@ -16,8 +16,8 @@ import (
 	filtercmd "github.com/barrage-im/barrage/filter/cmd"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // until repeats an admin's request until the answer has this status and these texts. On a

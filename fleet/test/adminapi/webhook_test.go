@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
-	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A backEnd is an application that receives events, and fails now and then.

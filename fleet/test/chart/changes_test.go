@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A cluster has objects by their paths. It serves as much of the API as Helm's lookup needs.

@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/federation"
 	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/protocol/ops/config"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const chart = "../../chart"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench"
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestBenchUsesTheEncryptedTransports(t *testing.T) {

@@ -3,7 +3,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestCompressionWithRealClients runs Chromium and the package ws through nginx.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {

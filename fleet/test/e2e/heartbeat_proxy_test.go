@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // startHAProxy starts a proxy that closes connections after a silence of limit, and returns its address.

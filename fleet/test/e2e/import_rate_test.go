@@ -15,10 +15,10 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench"
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/comments"
+	"github.com/barrage-im/barrage/protocol/format/comments"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 var importedComments = flag.Int("imported-comments", 1_000_000, "size of the file in BenchmarkTrackImport")

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestLongInstallFromAClone follows the README, and the lines for the Go SDK.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestPagesAgreeWithTheModel runs a few of the sequences that web/model draws; make test-model runs

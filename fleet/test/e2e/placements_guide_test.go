@@ -13,8 +13,8 @@ import (
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The commands of the guide run in order. No room may lose a message or get another policy.

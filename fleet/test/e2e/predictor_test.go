@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {

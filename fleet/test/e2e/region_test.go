@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The core node that leads the rooms and the edge of its region are killed, and stay down. The

@@ -16,8 +16,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var backupMessages = flag.Int("backup-messages", 1_000_000, "messages for TestFullBackupFigures")

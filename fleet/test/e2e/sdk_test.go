@@ -20,8 +20,8 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/history"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/ops/proc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A webCrowd is clients on the JavaScript SDK, half of them in Node and half in a page

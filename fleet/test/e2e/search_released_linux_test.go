@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The search must find four known bugs of release 0.3.0, and the same seeds must pass with the working tree.

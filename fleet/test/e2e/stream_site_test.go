@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestStreamSite starts docs/examples/stream-site with its one command, and drives it and the console in Chromium

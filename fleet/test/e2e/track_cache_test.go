@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // TestTracksBehindACache puts nginx, as docs/reference/tracks.md configures it, between viewers and an edge.

@@ -15,10 +15,10 @@ import (
 
 	"github.com/barrage-im/barrage/federation/view"
 	"github.com/barrage-im/barrage/fleet/test/rig"
-	"github.com/barrage-im/barrage/protocol/ops/await"
-	"github.com/barrage-im/barrage/protocol/ops/need"
-	"github.com/barrage-im/barrage/protocol/ops/signature"
+	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A webhookReceiver is one of the receivers in docs/examples/webhooks.

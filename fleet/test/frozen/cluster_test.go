@@ -23,12 +23,12 @@ import (
 	"github.com/barrage-im/barrage/federation/cmd/room"
 	"github.com/barrage-im/barrage/federation/cmd/webhook"
 	filtercmd "github.com/barrage-im/barrage/filter/cmd"
-	"github.com/barrage-im/barrage/protocol/client/cmd/track"
+	"github.com/barrage-im/barrage/protocol/cmd/cert"
+	"github.com/barrage-im/barrage/protocol/cmd/token"
+	"github.com/barrage-im/barrage/protocol/cmd/track"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/await"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/ops/cmd/cert"
-	"github.com/barrage-im/barrage/protocol/ops/cmd/token"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 const (

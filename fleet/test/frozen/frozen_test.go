@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/ops/await"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 // localTimes are the places that show people a time of day without its zone, and why.
 var localTimes = map[string]string{
-	"protocol/client/cmd/chat/text.go": "lines of a chat; /help says whose time it is",
+	"protocol/cmd/chat/text.go": "lines of a chat; /help says whose time it is",
 }
 
 // Operators compare times of several machines, and read them in other countries: what

@@ -18,7 +18,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func main() {

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A plan is one run of go test.

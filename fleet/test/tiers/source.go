@@ -16,7 +16,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // A testID identifies a top-level test. Its fields are those of an event of go test -json.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/public"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // daily returns a load with a daily season of m steps, noise and a random walk.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/study/backtest"
 	"github.com/barrage-im/barrage/predictor/study/public"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The limits: geometric means over the public load traces of the error relative to R's

@@ -7,7 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // baseline has the results of the reference program for one trace.

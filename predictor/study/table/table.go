@@ -15,8 +15,8 @@ import (
 	"golang.org/x/text/width"
 
 	"github.com/barrage-im/barrage/predictor/series"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
 // Options set what the table leaves open. With the zero value, everything is detected.

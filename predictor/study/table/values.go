@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/series"
-	"github.com/barrage-im/barrage/protocol/ops/schedule"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // values chooses the column with the load: the first one with numbers after the times, or

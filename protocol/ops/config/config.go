@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
 // ReadYAML fills v, a pointer to a struct, from a YAML file by the rules of Load: it

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/barrage-im/barrage/protocol/ops/textfile"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
 // readable converts a YAML file to UTF-8 from whatever encoding the editor used.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestCommand(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
-	"github.com/barrage-im/barrage/protocol/ops/need"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestAllBarsAreMet(t *testing.T) {

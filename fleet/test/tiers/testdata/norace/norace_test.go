@@ -5,7 +5,7 @@ package norace
 import (
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestFails(t *testing.T) {

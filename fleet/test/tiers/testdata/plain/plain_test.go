@@ -3,7 +3,7 @@ package plain
 import (
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/ops/need"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 func TestLongNames(*testing.T) {}

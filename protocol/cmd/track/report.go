@@ -1,0 +1,91 @@
+package track
+
+import (
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/barrage-im/barrage/protocol/format/comments"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+)
+
+// barWidth is the number of characters of the progress bar.
+const barWidth = 24
+
+// A report is the result of an import or a copy, also of one that has stopped.
+type report struct {
+	comments.Totals
+	Changed       comments.Causes `json:"changed,omitempty"`
+	FileCut       bool            `json:"file_cut,omitempty"`
+	MissingBefore uint64          `json:"missing_before,omitempty"`
+	Complete      bool            `json:"complete"` // the command has come to the end
+
+	place string // what Cause.First counts
+}
+
+// progress shows a bar, or only the count if total is 0.
+func (r *report) progress(c *cli.Call, done, total uint64) {
+	count := human.Count(r.Imported+r.Duplicates, "comment", "comments")
+	if total == 0 {
+		c.Progressf("%s", count)
+		return
+	}
+	done = min(done, total)
+	c.Progressf("[%-*s] %3d%%  %s", barWidth, strings.Repeat("#", int(done*barWidth/total)), done*100/total, count)
+}
+
+// finish prints the report, unless the command has failed before anything happened. It returns the command's error.
+func (r *report) finish(c *cli.Call, failure error) error {
+	r.Complete = failure == nil
+	if failure != nil && r.Imported+r.Duplicates+r.Skipped.Sum() == 0 {
+		return failure
+	}
+	if err := c.Print(r, r.write); failure == nil {
+		return err
+	}
+	if r.Imported+r.Duplicates == 0 {
+		return failure
+	}
+	return fmt.Errorf("%w\nrun the command again to continue; it doubles nothing", failure)
+}
+
+func (r *report) write(w io.Writer) error {
+	var b strings.Builder
+	fmt.Fprintf(&b, "imported %s", human.Count(r.Imported, "comment", "comments"))
+	if r.Masked > 0 {
+		fmt.Fprintf(&b, ", %d of them masked by the filter", r.Masked)
+	}
+	if r.Duplicates > 0 {
+		fmt.Fprintf(&b, "; the track already had %d", r.Duplicates)
+	}
+	b.WriteString("\n")
+	list := func(verb string, causes comments.Causes) {
+		for _, c := range causes {
+			fmt.Fprintf(&b, "%s %d (%s): %s\n  first at %s %d", verb, c.Count, printable(c.Name), printable(c.Message), r.place, c.First)
+			if c.Excerpt != "" {
+				b.WriteString(": " + printable(c.Excerpt))
+			}
+			b.WriteString("\n")
+		}
+	}
+	list("skipped", r.Skipped)
+	list("changed", r.Changed)
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// printable escapes the characters of a text from outside that a terminal would act on.
+func printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if unicode.IsGraphic(r) {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return b.String()
+}

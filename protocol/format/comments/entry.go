@@ -1,0 +1,185 @@
+package comments
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/format/textfile"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// mappedUser begins the user ids that stand for authors whom a file does not name with a valid id.
+const mappedUser = "imported:"
+
+// A reason is why an entry is skipped or changed.
+type reason struct{ name, message string }
+
+// Why entries are skipped.
+var (
+	malformed   = &reason{"malformed", "the entry is incomplete, or its syntax is wrong"}
+	hugeEntry   = &reason{"huge_entry", fmt.Sprintf("the entry has more than %d KiB", MaxEntry>>10)}
+	notAComment = &reason{"not_a_comment", "it is a gift, a paid message or another event"}
+	specialMode = &reason{"special_mode", "it is an animation or a script (modes 7 to 9)"}
+	badPosition = &reason{"bad_position", fmt.Sprintf("the position is missing, negative or beyond %.0f hours", protocol.MaxPosition.Hours())}
+	notUTF8     = &reason{"bad_encoding", "the text is not UTF-8; save the file as UTF-8, and import it again"}
+	noText      = &reason{"no_text", "the text is empty"}
+	longText    = &reason{"long_text", fmt.Sprintf("the text has more than %d bytes", protocol.MaxComment)}
+)
+
+// How comments are changed.
+var (
+	fewFields     = &reason{"missing_fields", "missing fields have their defaults"}
+	unknownMember = &reason{"unknown_member", "members other than at_ms, text, mode, color, size, user, name, written_ms and id are ignored"}
+	badCharacters = &reason{"bad_characters", "control characters or invalid bytes are removed"}
+	unknownEntity = &reason{"unknown_entity", "an entity stays as it is written"}
+	otherMode     = &reason{"other_mode", "the mode is not supported, so the comment scrolls"}
+	badSize       = &reason{"bad_size", fmt.Sprintf("the size is brought into the range %d to %d", protocol.MinSize, protocol.MaxSize)}
+	badColor      = &reason{"bad_color", "the color is not valid, so the comment is white"}
+	badDate       = &reason{"bad_date", "the date is not valid, so the comment gets that of the import"}
+	badUser       = &reason{"bad_user", "the user is missing or not a valid id, and gets one that begins with " + mappedUser}
+)
+
+// An entry is a comment as a file spells it. An empty field is missing.
+type entry struct {
+	position                string
+	unitMS                  float64 // of position
+	mode, size, color, date string
+	user, name, id, text    string
+
+	skip    *reason
+	changes []*reason
+}
+
+func (e *entry) change(how *reason) {
+	if !slices.Contains(e.changes, how) {
+		e.changes = append(e.changes, how)
+	}
+}
+
+// repair removes a few invalid bytes. Many mean another encoding. What is left of such a text would be nonsense, and would
+// keep a later import from storing the right one.
+func (e *entry) repair(text []byte) []byte {
+	if !textfile.MostlyUTF8(text) {
+		e.skip = notUTF8
+	}
+	e.change(badCharacters)
+	return bytes.ToValidUTF8(text, nil)
+}
+
+// comment converts an entry, or sets skip.
+func (e *entry) comment() Comment {
+	c := Comment{Text: e.text, Mode: e.readMode(), Size: e.readSize(), Color: e.readColor(), WrittenMS: e.readDate(), User: e.readUser(), ID: e.id}
+	at, ok := number(e.position)
+	switch at = math.Round(at * e.unitMS); {
+	case e.skip != nil:
+	case !ok || at < 0 || at > float64(protocol.MaxPosition.Milliseconds()):
+		e.skip = badPosition
+	case c.Text == "":
+		e.skip = noText
+	case len(c.Text) > protocol.MaxComment:
+		e.skip = longText
+	default:
+		c.AtMS, c.Name = uint32(at), protocol.CleanName(e.name)
+		if protocol.CheckDanmaku(&wire.Danmaku{Id: c.ID}) != nil {
+			c.ID = digest(c.ID)
+		}
+		c.Identify()
+	}
+	return c
+}
+
+func number(text string) (float64, bool) {
+	n, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
+	return n, err == nil && !math.IsNaN(n) && !math.IsInf(n, 0)
+}
+
+// readMode takes our names, and Bilibili's numbers.
+func (e *entry) readMode() string {
+	switch strings.ToLower(e.mode) {
+	case "", "1", "2", "3", protocol.ModeScroll:
+	case "4", protocol.ModeBottom:
+		return protocol.ModeBottom
+	case "5", protocol.ModeTop:
+		return protocol.ModeTop
+	case "7", "8", "9":
+		e.skip = specialMode
+	default: // such as 6, which scrolls from left to right
+		e.change(otherMode)
+	}
+	return ""
+}
+
+func (e *entry) readSize() uint32 {
+	n, ok := number(e.size)
+	switch {
+	case e.size == "" || ok && (n == 0 || n == protocol.DefaultSize):
+		return 0
+	case !ok:
+		e.change(badSize)
+		return 0
+	case n < protocol.MinSize || n > protocol.MaxSize:
+		e.change(badSize)
+	}
+	return uint32(min(max(math.Round(n), protocol.MinSize), protocol.MaxSize))
+}
+
+// readColor takes #rrggbb, #rgb, and a decimal number, which may have an alpha channel in front.
+func (e *entry) readColor() string {
+	const white = 0xffffff
+	if e.color == "" {
+		return ""
+	}
+	digits, hex := strings.CutPrefix(e.color, "#")
+	base := 10
+	if hex {
+		if base = 16; len(digits) == 3 {
+			digits = string([]byte{digits[0], digits[0], digits[1], digits[1], digits[2], digits[2]})
+		}
+	}
+	n, err := strconv.ParseInt(digits, base, 33)
+	if err != nil || hex && (len(digits) != 6 || n < 0) {
+		e.change(badColor)
+		return ""
+	}
+	if n &= white; n == white {
+		return ""
+	}
+	return fmt.Sprintf("#%06x", n)
+}
+
+// readDate takes Unix time in seconds or in milliseconds.
+func (e *entry) readDate() int64 {
+	const year3000 = 32_503_680_000_000
+	n, ok := number(e.date)
+	if e.date == "" || ok && n == 0 {
+		return 0
+	}
+	if n < MinWrittenMS {
+		n *= 1000
+	}
+	if !ok || n < MinWrittenMS || n > year3000 {
+		e.change(badDate)
+		return 0
+	}
+	return int64(math.Round(n))
+}
+
+// readUser returns a valid id, which is the same for all comments of an author.
+func (e *entry) readUser() string {
+	user := protocol.Canonical(e.user)
+	if protocol.CheckUser(user) == nil {
+		return user
+	}
+	if e.change(badUser); user+e.name == "" {
+		return mappedUser + "unknown"
+	}
+	if user == "" {
+		user = e.name
+	}
+	return mappedUser + digest(user)
+}

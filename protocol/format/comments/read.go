@@ -1,0 +1,170 @@
+package comments
+
+import (
+	"bufio"
+	"bytes"
+	"compress/flate"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/format/textfile"
+)
+
+const (
+	// sampleBytes is how much of a file's beginning decides about its compression and its format.
+	sampleBytes = 4096
+	// maxExcerpt bounds Cause.Excerpt, in bytes.
+	maxExcerpt = 160
+)
+
+// ErrTooLarge is the error for a file above MaxFile.
+var ErrTooLarge = fmt.Errorf("the file is larger than the limit of %d GiB; split it", MaxFile>>30)
+
+var errFormat = errors.New(`the file is neither Bilibili's XML, with <d p="…"> for each comment, nor JSON Lines, with an object in each line`)
+
+// A Reader takes the comments out of a file, in constant memory. It is used like a bufio.Scanner. A faulty entry does not
+// stop it: it is repaired or skipped, and counted. In these counts, First is a line number.
+type Reader struct {
+	Comment Comment // the one that Scan has found; valid in a track
+	Line    uint64  // on which it begins
+
+	Skipped Causes // entries that were left out
+	Changed Causes // comments that were taken with a change
+	// Cut is set at the end if the file is not complete.
+	Cut bool
+
+	source   *limited
+	pieces   *bufio.Scanner
+	format   format
+	nextLine uint64
+	found    bool // the file has entries
+}
+
+// A format cuts a file into pieces, and reads them. Every byte is in a piece.
+type format interface {
+	// cut returns the length of the first piece, or 0 if it needs more data. If final is set, there will be no more for this piece.
+	cut(data []byte, final bool) int
+	// read interprets the piece that was cut last. ok is false if it is no entry.
+	read(piece []byte) (e entry, ok bool)
+	// complete reports whether the file may end here.
+	complete() bool
+}
+
+// NewReader recognises a file's compression, encoding and format by its content.
+func NewReader(file io.Reader) (*Reader, error) {
+	unpacked, err := unpack(bufio.NewReaderSize(file, sampleBytes))
+	if err != nil {
+		return nil, err
+	}
+	source := &limited{from: unpacked, left: MaxFile}
+	decoded, _, err := textfile.NewReader(source)
+	if err != nil {
+		return nil, err
+	}
+	text := bufio.NewReaderSize(decoded, sampleBytes)
+	sample, _ := text.Peek(sampleBytes) // textfile has read more than that, without an error
+	r := &Reader{source: source, pieces: bufio.NewScanner(text), nextLine: 1}
+	switch first := bytes.IndexAny(sample, "<{["); {
+	case len(bytes.TrimSpace(sample)) == 0, first >= 0 && sample[first] == '{':
+		r.format = &linesFormat{}
+	case first >= 0 && sample[first] == '<':
+		r.format = &xmlFormat{}
+	default:
+		return nil, errFormat
+	}
+	r.pieces.Buffer(make([]byte, MaxEntry), MaxEntry)
+	r.pieces.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		if len(data) > 0 {
+			if n := r.format.cut(data, atEOF || len(data) >= MaxEntry); n > 0 {
+				return n, data[:n], nil
+			}
+		}
+		return 0, nil, nil
+	})
+	return r, nil
+}
+
+// unpack undoes gzip, and the raw deflate in which Bilibili serves its files.
+func unpack(file *bufio.Reader) (io.Reader, error) {
+	sample, err := file.Peek(sampleBytes)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if bytes.HasPrefix(sample, []byte("\x1f\x8b")) {
+		return gzip.NewReader(file)
+	}
+	begin := make([]byte, 8)
+	_, _ = io.ReadFull(flate.NewReader(bytes.NewReader(sample)), begin) // deflate has no signature, so try it
+	if begin = bytes.TrimPrefix(begin, []byte("\ufeff")); bytes.HasPrefix(begin, []byte("<?xml")) || bytes.HasPrefix(begin, []byte("<i>")) {
+		return flate.NewReader(file), nil
+	}
+	return file, nil
+}
+
+// limited enforces MaxFile where the size is not known in advance. A compressed file that is cut ends like any other.
+type limited struct {
+	from io.Reader
+	left int64
+	cut  bool
+}
+
+func (l *limited) Read(p []byte) (int, error) {
+	n, err := l.from.Read(p)
+	if l.left -= int64(n); l.left < 0 {
+		return 0, ErrTooLarge
+	}
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		l.cut, err = true, io.EOF
+	}
+	return n, err
+}
+
+// Scan finds the next comment. It returns false at the end of the file, or after an error.
+func (r *Reader) Scan() bool {
+	for r.pieces.Scan() {
+		piece := r.pieces.Bytes()
+		r.Line = r.nextLine
+		r.nextLine += uint64(bytes.Count(piece, []byte("\n")))
+		e, ok := r.format.read(piece)
+		if !ok {
+			continue
+		}
+		r.found = true
+		if e.skip == nil {
+			r.Comment = e.comment()
+		}
+		if e.skip != nil {
+			r.Skipped.Add(r.causeOf(e.skip, piece))
+			continue
+		}
+		for _, change := range e.changes {
+			r.Changed.Add(r.causeOf(change, piece))
+		}
+		return true
+	}
+	r.Cut = r.source.cut || !r.format.complete()
+	return false
+}
+
+func (r *Reader) causeOf(why *reason, piece []byte) Cause {
+	return Cause{Name: why.name, Count: 1, First: r.Line, Message: why.message, Excerpt: Excerpt(piece)}
+}
+
+// Excerpt returns the beginning of an entry.
+func Excerpt(entry []byte) string {
+	if entry = bytes.TrimSpace(entry); len(entry) > maxExcerpt {
+		return strings.ToValidUTF8(string(entry[:maxExcerpt]), "") + "…"
+	}
+	return string(entry)
+}
+
+// Err returns why Scan has stopped, or nil at the end of the file.
+func (r *Reader) Err() error {
+	if r.pieces.Err() == nil && r.Cut && !r.found {
+		return errFormat
+	}
+	return r.pieces.Err()
+}
