@@ -3,9 +3,9 @@ package protocol
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"slices"
 	"strings"
 
+	actions "github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
@@ -110,30 +110,41 @@ func CheckModerate(action, user string, seq, durationMS uint64, reason string) e
 	if err := CheckReason(reason); err != nil {
 		return err
 	}
-	limit := uint64(0)
-	switch action {
-	case Mute, Ban:
-		limit = uint64(MaxSanction.Milliseconds())
-	case Slow:
-		limit = uint64(MaxSlowMode.Milliseconds())
-	}
-	ofUser := slices.Contains([]string{Mute, Unmute, Ban, Unban, Purge}, action)
-	ofMessage := action == Retract || action == Approve || action == Deny || action == Report
+	a, _ := actions.Lookup(action)
+	ofUser, limit := a.Target == actions.User, maxDurationMS(a)
 	switch {
-	case !ofUser && !ofMessage && action != Slow:
-		return Errorf(BadArgument, "the action must be retract, mute, unmute, ban, unban, slow, approve, deny, report or purge")
+	case !a.FromClient():
+		return Errorf(BadArgument, "the action must be %s", actions.List("or", actions.Action.FromClient))
 	case ofUser && CheckUser(user) != nil:
 		return Errorf(BadArgument, "%s needs a user id, as in the claim sub of a token, not %.70q", action, user)
 	case !ofUser && user != "":
 		return Errorf(BadArgument, "%s takes no user", action)
-	case ofMessage != (seq != 0) && action != Purge:
-		return Errorf(BadArgument, "retract, report, approve and deny need the seq of a message; other actions take none")
+	case needsSeq(a) != (seq != 0) && !a.OptionalSeq:
+		return Errorf(BadArgument, "%s need the seq of a message; other actions take none", actions.List("and", needsSeq))
 	case seq > MaxSeq:
 		return Errorf(BadArgument, "seq must be at most 2^53-1")
 	case durationMS > limit:
 		return Errorf(BadArgument, "duration_ms must be at most %d for %s", limit, action)
 	}
 	return nil
+}
+
+// needsSeq reports whether a client must name a message. It can name an item by its seq in the moderation feed.
+func needsSeq(a actions.Action) bool {
+	return a.FromClient() && (a.Target == actions.Message || a.Target == actions.Item)
+}
+
+func takesItem(a actions.Action) bool { return a.FromClient() && a.Target == actions.Item }
+
+func maxDurationMS(a actions.Action) uint64 {
+	switch a.Duration {
+	case actions.Sanction:
+		return uint64(MaxSanction.Milliseconds())
+	case actions.SlowMode:
+		return uint64(MaxSlowMode.Milliseconds())
+	default:
+		return 0
+	}
 }
 
 // CheckModeration is CheckModerate for a command with the option purge, which also
@@ -143,8 +154,8 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 	if !purge {
 		return CheckModerate(action, user, seq, durationMS, reason)
 	}
-	if action != Ban {
-		return Errorf(BadArgument, "purge can only be combined with the action ban; to remove messages without a ban, use the action purge")
+	if a, _ := actions.Lookup(action); !a.PurgeOption {
+		return Errorf(BadArgument, "%v", actions.ErrPurgeOption)
 	}
 	if err := CheckModerate(Purge, user, seq, 0, reason); err != nil {
 		return err
@@ -156,10 +167,11 @@ func CheckModeration(action, user string, purge bool, seq, durationMS uint64, re
 // review queue in place of a seq.
 func CheckModerateCommand(m *wire.Moderate) error {
 	seq := m.GetSeq()
-	switch decides := m.GetAction() == Approve || m.GetAction() == Deny; {
-	case m.GetItem() != 0 && !decides:
-		return Errorf(BadArgument, "only approve and deny take an item")
-	case decides && (m.GetItem() == 0) == (seq == 0):
+	a, _ := actions.Lookup(m.GetAction())
+	switch {
+	case m.GetItem() != 0 && !takesItem(a):
+		return Errorf(BadArgument, "only %s take an item", actions.List("and", takesItem))
+	case takesItem(a) && (m.GetItem() == 0) == (seq == 0):
 		return Errorf(BadArgument, "%s needs either the id of an item of the review queue, or the seq of a held message in the moderation feed", m.GetAction())
 	case m.GetItem() != 0:
 		seq = m.GetItem()

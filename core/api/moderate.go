@@ -62,6 +62,7 @@ func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRes
 
 func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
 	deadline := m.GetDeadlineMs() // by the time of day
+	minLevel, feature := requiredLevel(m)
 	for {
 		changed, state := s.directory.Changes(), s.shards.State()
 		id, ok := rpc.ShardOf(state, m.GetRoom())
@@ -71,13 +72,8 @@ func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRe
 		if own := s.shards.Serving(id); own != nil {
 			changed = own.LeaderChanges()
 		}
-		switch level, known := s.directory.Level(id); {
-		case known && rpc.NeedsLeader(m.GetAction()) && level < rpc.LevelSettings:
-			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(m.GetAction(), rpc.LevelSettings, level))
-		case known && m.GetAction() == rpc.ActionDeleteRoom && level < rpc.LevelDeleteRoom:
-			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("deleting a room", rpc.LevelDeleteRoom, level))
-		case known && rpc.Purges(m) && level < rpc.LevelPurge:
-			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly("a purge", rpc.LevelPurge, level))
+		if level, known := s.directory.Level(id); known && level < minLevel {
+			return moderated(&rpc.Result{Code: uint32(protocol.Unsupported)}, tooEarly(feature, minLevel, level))
 		}
 		if now, _ := s.directory.Time(id); deadline != 0 && now != 0 {
 			m.DeadlineMs = deadline + now - s.cfg.Clock.Day().UnixMilli()
@@ -96,6 +92,21 @@ func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRe
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
 		}
 	}
+}
+
+// requiredLevel returns the level that a shard needs for a command, and the command's name for
+// the error text. It returns 0 if there is nothing to check.
+func requiredLevel(m *rpc.Moderate) (level uint32, feature string) {
+	a, _ := rpc.ActionOf(m.GetAction())
+	switch {
+	case rpc.Purges(m) && a.Level <= rpc.LevelPurge:
+		return rpc.LevelPurge, "a purge"
+	case a.Level <= 1, a.Name == rpc.ActionNote: // nobody repeats a note, so stale knowledge of the level must not drop it
+		return 0, ""
+	case a.Name == rpc.ActionDeleteRoom:
+		return a.Level, "deleting a room"
+	}
+	return a.Level, a.Name
 }
 
 // tooEarly returns the text for a command that needs a higher level of the cluster.

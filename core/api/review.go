@@ -16,6 +16,7 @@ import (
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -59,7 +60,7 @@ func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.Rev
 // messages, because they may not be in the store yet.
 func (s *Server) copyMessage(ctx context.Context, shard *replica.Shard, m *rpc.Moderate) (protocol.Code, error) {
 	seq := m.GetConfigure().GetSet().GetPinned().GetSeq()
-	if action := m.GetAction(); action == protocol.Report || action == rpc.ActionRetractOwn {
+	if a, _ := rpc.ActionOf(m.GetAction()); a.NeedsLeader && a.Target == action.Message {
 		seq = m.GetSeq()
 	}
 	if seq == 0 {

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -49,8 +50,8 @@ func newMetrics(reg prometheus.Registerer, waiting *atomic.Int64) (*metrics, err
 	}
 	// Prometheus does not count the first value of a series as an increase.
 	m.itemsDropped.WithLabelValues("flood")
-	for _, action := range append([]string{protocol.Report, rpc.ActionOut, rpc.ActionConfigure, rpc.ActionRetractOwn}, rpc.Actions...) {
-		m.moderated.WithLabelValues(action)
+	for _, name := range append(action.Names(rpc.Action.FromClient), rpc.ActionOut, rpc.ActionConfigure, rpc.ActionRetractOwn) {
+		m.moderated.WithLabelValues(name)
 	}
 	for _, rule := range append(protocol.SpamRuleNames(), protocol.RuleWords) {
 		m.spam.WithLabelValues(rule)

@@ -3,7 +3,6 @@ package rooms
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/auth"
@@ -11,6 +10,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -26,13 +26,15 @@ type Command struct {
 
 // Moderate checks a command of a moderator, or one that members may send too.
 func (s *Service) Moderate(c Caller, m *wire.Moderate) (*Command, *protocol.Error) {
-	room, action := m.GetRoom(), m.GetAction()
+	room := m.GetRoom()
 	may, denied := s.Allowed(c, token.Moderate, room)
 	if denied == nil {
 		return s.command(c.Claims(), s.rankOf(c, room, may), m)
 	}
-	own := action == protocol.Retract && may.Policy.GetRetractOwn()
-	if denied.Code != protocol.Forbidden || protocol.IsFeed(room) || action != protocol.Report && !own {
+	a, _ := rpc.ActionOf(m.GetAction())
+	forMembers := a.Members && a.FromClient()
+	own := a.Name == protocol.Retract && may.Policy.GetRetractOwn()
+	if denied.Code != protocol.Forbidden || protocol.IsFeed(room) || !forMembers && !own {
 		return nil, denied
 	}
 	if _, err := s.allowed(c, token.Join, room); err != nil {
@@ -72,8 +74,9 @@ func (s *Service) command(claims *auth.Claims, rank rpc.Rank, m *wire.Moderate) 
 	if err := s.checkModerate(claims, m); err != nil {
 		return nil, err
 	}
-	if action := m.GetAction(); (action == protocol.Mute || action == protocol.Ban) && s.immune(claims, rank, m.GetRoom(), m.GetUser()) {
-		return nil, protocol.Errorf(protocol.Forbidden, "a %s applies only to users with a lower role than yours, so this one would have no effect; ask an owner or the operator", action)
+	a, _ := rpc.ActionOf(m.GetAction())
+	if a.Duration == action.Sanction && s.immune(claims, rank, m.GetRoom(), m.GetUser()) {
+		return nil, protocol.Errorf(protocol.Forbidden, "a %s applies only to users with a lower role than yours, so this one would have no effect; ask an owner or the operator", a.Name)
 	}
 	return &Command{svc: s, m: &rpc.Moderate{
 		Room: m.GetRoom(), Actor: claims.User, Name: s.ShownName(m.GetRoom(), claims.Name), Rank: uint32(rank), Action: m.GetAction(), User: m.GetUser(),
@@ -100,9 +103,13 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 	if (m.GetPurge() || m.GetAction() == protocol.Purge) && s.core.State().GetLevel() < rpc.LevelPurge {
 		return protocol.Errorf(protocol.Unsupported, "not all servers can remove everything that a user wrote, because they are being upgraded; retract single messages until then")
 	}
-	if action, lift := strings.CutPrefix(m.GetAction(), "un"); lift && claims.Reaches(m.GetUser()) { // the refusal would tell of another application's user
-		if x := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), action); x != nil {
-			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", action, x.GetRooms())
+	a, _ := rpc.ActionOf(m.GetAction())
+	if !a.NeedsLeader && a.Level > rpc.AsLevel(s.core.State().GetLevel()) { // core checks the level of the others
+		return tooEarly(a.Name)
+	}
+	if a.Lifts != "" && claims.Reaches(m.GetUser()) { // the refusal would tell of another application's user
+		if x := s.core.State().GetSanctions().Covering(m.GetRoom(), m.GetUser(), a.Lifts); x != nil {
+			return protocol.Errorf(protocol.Forbidden, "an operator has given this %s, for all rooms of %s; ask the operator to lift it", a.Lifts, x.GetRooms())
 		}
 	}
 	return nil

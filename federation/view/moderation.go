@@ -3,12 +3,12 @@ package view
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -36,11 +36,12 @@ func CheckModerate(m *rpc.Moderate) error {
 	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil && !rpc.IsPattern(m.GetRoom()) {
 		return err
 	}
-	switch action := m.GetAction(); {
-	case !slices.Contains(rpc.Actions, action):
-		return protocol.Errorf(protocol.BadArgument, "the action must be retract, mute, unmute, ban, unban, slow, approve, deny or purge")
-	case (action == protocol.Approve || action == protocol.Deny) && (m.GetItem() == 0 || m.GetSeq() != 0):
-		return protocol.Errorf(protocol.BadArgument, "%s needs the id of an item of the review queue, and takes no seq", action)
+	a, _ := rpc.ActionOf(m.GetAction())
+	switch {
+	case !a.FromOperator():
+		return protocol.Errorf(protocol.BadArgument, "the action must be %s", action.List("or", rpc.Action.FromOperator))
+	case a.Target == action.Item && (m.GetItem() == 0 || m.GetSeq() != 0):
+		return protocol.Errorf(protocol.BadArgument, "%s needs the id of an item of the review queue, and takes no seq", a.Name)
 	}
 	return protocol.CheckModerateCommand(&wire.Moderate{
 		Action: m.GetAction(), User: m.GetUser(), Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(), Item: m.GetItem(),

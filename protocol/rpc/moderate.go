@@ -3,14 +3,29 @@ package rpc
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 )
 
-// Actions are the moderation actions that core supports.
-var Actions = []string{"retract", "mute", "unmute", "ban", "unban", "slow", "purge", "approve", "deny"}
+// An Action is a row of the table of moderation actions.
+type Action = action.Action
+
+// ActionOf returns the action with a name, and whether it exists.
+func ActionOf(name string) (Action, bool) { return action.Lookup(name) }
+
+// ActionNames returns the names of all actions, including those that only servers send.
+func ActionNames() []string { return action.Names(func(Action) bool { return true }) }
+
+// Actions are the moderation actions that operators request by name.
+var Actions = action.Names(Action.FromOperator)
+
+// NeedsLeader reports whether edges send an action with the call ModerateRoom, and not on a lane.
+func NeedsLeader(name string) bool {
+	a, _ := ActionOf(name)
+	return a.NeedsLeader
+}
 
 // ActionOut takes a user out of a room. It is stored and enforced like a short ban, because every edge has to hear of
 // it. But it is no sanction: it is not listed, causes no event, and leaves bans as they are.
@@ -32,34 +47,35 @@ func CheckModerate(m *Moderate) error {
 	} else if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil {
 		return errors.New(message(err))
 	}
+	a, _ := ActionOf(m.GetAction())
 	switch {
-	case !slices.Contains(Actions, m.GetAction()) && m.GetAction() != ActionConfigure:
+	case !a.FromOperator() && a.Target != action.Settings:
 		return fmt.Errorf("action %.40q: use one of %v", m.GetAction(), Actions)
 	case len(m.GetReason()) > protocol.MaxReason:
 		return fmt.Errorf("the reason has %d bytes; the limit is %d", len(m.GetReason()), protocol.MaxReason)
 	case !utf8.ValidString(m.GetReason()):
 		return errors.New("the reason must be valid UTF-8")
-	case m.GetPurge() && m.GetAction() != "ban":
-		return errors.New("purge can only be combined with the action ban; to remove messages without a ban, use the action purge")
+	case m.GetPurge() && !a.PurgeOption:
+		return action.ErrPurgeOption
 	}
-	switch m.GetAction() {
-	case "retract":
+	switch a.Target {
+	case action.Message:
 		if m.GetSeq() == 0 || m.GetSeq() > protocol.MaxSeq {
-			return errors.New("retract needs the seq of a message")
+			return fmt.Errorf("%s needs the seq of a message", a.Name)
 		}
-	case protocol.Approve, protocol.Deny:
+	case action.Item:
 		if m.GetItem() == 0 {
 			return fmt.Errorf("%s needs the id of an item of the review queue", m.GetAction())
 		}
-	case ActionConfigure:
+	case action.Settings:
 		if err := protocol.CheckConfigure(m.GetConfigure()); err != nil {
 			return errors.New(message(err))
 		}
-	case "slow":
-		if m.GetDurationMs() > MaxSlowMode {
+	case action.Room:
+		if a.Duration == action.SlowMode && m.GetDurationMs() > MaxSlowMode {
 			return fmt.Errorf("slow mode of %d ms is too long; the limit is %d (a day)", m.GetDurationMs(), int64(MaxSlowMode))
 		}
-	default:
+	case action.User:
 		if err := protocol.CheckUser(m.GetUser()); err != nil {
 			return fmt.Errorf("user %.80q: %s", m.GetUser(), message(err))
 		}

@@ -43,3 +43,33 @@ func TestModerationsAreChecked(t *testing.T) {
 		}
 	}
 }
+
+// The table cannot import the constants for names and levels, so this test ties it to them.
+func TestActionTableMatchesConstants(t *testing.T) {
+	for level, names := range map[uint32][]string{
+		1:              {protocol.Retract, protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Slow, rpc.ActionOut},
+		rpc.LevelPurge: {protocol.Purge},
+		rpc.LevelSettings: {
+			protocol.Approve, protocol.Deny, protocol.Report, rpc.ActionConfigure, rpc.ActionHold, rpc.ActionRetractOwn, rpc.ActionNote,
+		},
+		rpc.LevelDeleteRoom: {rpc.ActionDeleteRoom},
+	} {
+		for _, name := range names {
+			members := name == protocol.Report || name == rpc.ActionHold || name == rpc.ActionRetractOwn
+			if a, _ := rpc.ActionOf(name); a.Level != level || a.Members != members {
+				t.Errorf("%s: got %+v, want level %d and members %t", name, a, level, members)
+			}
+		}
+	}
+}
+
+func TestInternalActionsAreRejected(t *testing.T) {
+	for _, name := range []string{rpc.ActionOut, rpc.ActionHold, rpc.ActionRetractOwn, rpc.ActionNote, rpc.ActionDeleteRoom} {
+		if err := protocol.CheckModerate(name, "", 0, 0, ""); err == nil || !strings.Contains(err.Error(), "the action must be") {
+			t.Errorf("%s from a client: got %v", name, err)
+		}
+		if rpc.CheckModerate(&rpc.Moderate{Room: "lobby", Action: name, User: "ann", Seq: 1, Item: 1}) == nil {
+			t.Errorf("%s from an operator was accepted", name)
+		}
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/action"
 )
 
 // IsPattern reports whether the room of a moderation is a pattern that covers many rooms.
@@ -17,9 +18,11 @@ func IsPattern(room string) bool { return strings.Contains(room, "*") }
 
 // checkPatternSanction checks what is special about a moderation of a pattern.
 func checkPatternSanction(m *Moderate) error {
+	a, _ := ActionOf(m.GetAction())
 	switch {
-	case !slices.Contains([]string{protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban}, m.GetAction()):
-		return fmt.Errorf("%.40q is not possible for all rooms of a pattern: only mute, unmute, ban and unban are; name one room", m.GetAction())
+	case !a.Pattern:
+		possible := action.List("and", func(a Action) bool { return a.Pattern })
+		return fmt.Errorf("%.40q is not possible for all rooms of a pattern: only %s are; name one room", m.GetAction(), possible)
 	case m.GetPurge():
 		return errors.New("a ban in all rooms of a pattern cannot be combined with purge; purge as a second command")
 	case len(m.GetRoom()) > MaxPattern:

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Actions of Moderate that clients do not know by these names. They need LevelSettings, and so do approve, deny and report.
+// Actions of Moderate that clients do not know by these names.
 const (
 	ActionConfigure  = "configure"   // changes a room's settings
 	ActionHold       = "hold"        // an edge adds a message to the review queue
@@ -31,16 +31,6 @@ func DecodeProfile(encoded []byte) *wire.Profile {
 		return nil
 	}
 	return p
-}
-
-// NeedsLeader reports whether an action is sent with the call ModerateRoom, and not on a lane. The leader reads the message
-// that it names, or tells the moderation feed afterwards.
-func NeedsLeader(action string) bool {
-	switch action {
-	case ActionConfigure, ActionRetractOwn, protocol.Approve, protocol.Deny, protocol.Report:
-		return true
-	}
-	return false
 }
 
 // Err returns a refusal as an error, or nil if there is none.

@@ -72,7 +72,8 @@ var below = map[string][]string{
 
 // light are the packages that applications import. Each lists all that it may import of ours.
 var light = map[string][]string{
-	"protocol":           {"protocol/wire"},
+	"protocol":           {"protocol/action", "protocol/wire"},
+	"protocol/action":    nil,
 	"protocol/wire":      nil,
 	"protocol/history":   nil,
 	"protocol/token":     {"protocol", "protocol/wire"},
