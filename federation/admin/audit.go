@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
@@ -19,12 +19,12 @@ type auditIn struct {
 }
 
 type auditPage struct {
-	Records []view.Audit `json:"records"`
-	More    bool         `json:"more" doc:"there are older ones"`
+	Records []service.Audit `json:"records"`
+	More    bool            `json:"more" doc:"there are older ones"`
 }
 
 func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
-	q := view.AuditQuery{
+	q := service.AuditQuery{
 		Room: in.Room, User: in.User, Actor: in.Actor, Actions: slices.DeleteFunc(in.Actions, func(action string) bool { return action == "" }),
 		BeforeMS: int64(min(in.BeforeMS, math.MaxInt64)), Limit: int(page(in.Limit)), Paged: true,
 	}
@@ -40,6 +40,6 @@ func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 			return nil, noStatus(s)
 		}
 	}
-	records, more, err := view.ReadAudit(ctx, a.core, s.State, q)
+	records, more, err := service.ReadAudit(ctx, a.core, s.State, q)
 	return &auditPage{records, more}, err
 }

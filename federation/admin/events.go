@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -42,13 +42,13 @@ func detailsOf(stored *rpc.Announcement) (schedule.Details, error) {
 }
 
 // viewOf describes a stored event, also one that cannot be read.
-func viewOf(stored *rpc.Announcement, now time.Time) view.AnnouncedEvent {
+func viewOf(stored *rpc.Announcement, now time.Time) service.AnnouncedEvent {
 	d, err := detailsOf(stored)
 	e := schedule.Event{Name: stored.GetName(), Details: d}
 	if err != nil {
-		return view.AnnouncedEvent{Event: e, Problem: err.Error()}
+		return service.AnnouncedEvent{Event: e, Problem: err.Error()}
 	}
-	return view.OfEvent(e, now)
+	return service.OfEvent(e, now)
 }
 
 type listEventsIn struct {
@@ -56,12 +56,12 @@ type listEventsIn struct {
 }
 
 type eventList struct {
-	Events []view.AnnouncedEvent `json:"events"`
+	Events []service.AnnouncedEvent `json:"events"`
 }
 
 func (a *API) listEvents(ctx context.Context, in *listEventsIn) (*eventList, error) {
 	events, err := a.announced(ctx)
-	out, now := &eventList{Events: []view.AnnouncedEvent{}}, time.Now()
+	out, now := &eventList{Events: []service.AnnouncedEvent{}}, time.Now()
 	for _, stored := range events {
 		if e := viewOf(stored, now); in.Region == "" || e.Region == "" || e.Region == in.Region {
 			out.Events = append(out.Events, e)
@@ -74,7 +74,7 @@ type eventIn struct {
 	Event string `path:"event" doc:"its name"`
 }
 
-func (a *API) showEvent(ctx context.Context, in *eventIn) (*view.AnnouncedEvent, error) {
+func (a *API) showEvent(ctx context.Context, in *eventIn) (*service.AnnouncedEvent, error) {
 	events, err := a.announced(ctx)
 	if err != nil {
 		return nil, err
@@ -89,10 +89,10 @@ func (a *API) showEvent(ctx context.Context, in *eventIn) (*view.AnnouncedEvent,
 type putEventIn struct {
 	ID string `path:"event" doc:"its name: up to 128 letters, digits and -_.:@"`
 
-	view.AnnouncedEvent // with next, so that the answer to GET can be sent back
+	service.AnnouncedEvent // with next, so that the answer to GET can be sent back
 }
 
-func (a *API) putEvent(ctx context.Context, in *putEventIn) (*view.AnnouncedEvent, error) {
+func (a *API) putEvent(ctx context.Context, in *putEventIn) (*service.AnnouncedEvent, error) {
 	e, now := in.Event, time.Now()
 	switch {
 	case !eventName.MatchString(in.ID):
@@ -122,7 +122,7 @@ func (a *API) putEvent(ctx context.Context, in *putEventIn) (*view.AnnouncedEven
 		put.KeepMs = uint64(over.Add(keepEnded).UnixMilli() - now.UnixMilli())
 	}
 	e.Name = in.ID
-	return new(view.OfEvent(e, now)), eventChanged(a.core.SetAnnouncement(ctx, put))
+	return new(service.OfEvent(e, now)), eventChanged(a.core.SetAnnouncement(ctx, put))
 }
 
 type removedEvent struct {

@@ -6,15 +6,15 @@ import (
 	"slices"
 
 	"github.com/barrage-im/barrage/federation/access"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 type placementList struct {
-	Placements []view.Placement `json:"placements"`
-	Plan       *view.PolicyPlan `json:"plan,omitempty" doc:"after a request with rooms: what the change does to them"`
+	Placements []service.Placement `json:"placements"`
+	Plan       *service.PolicyPlan `json:"plan,omitempty" doc:"after a request with rooms: what the change does to them"`
 }
 
 func (a *API) listPlacements(ctx context.Context, _ *nothing) (*placementList, error) {
@@ -22,19 +22,19 @@ func (a *API) listPlacements(ctx context.Context, _ *nothing) (*placementList, e
 	if err != nil {
 		return nil, err
 	}
-	return &placementList{Placements: view.Placements(st)}, nil
+	return &placementList{Placements: service.Placements(st)}, nil
 }
 
 type placementIn struct {
 	Placement string `path:"placement"`
 }
 
-func (a *API) showPlacement(ctx context.Context, in *placementIn) (*view.Placement, error) {
+func (a *API) showPlacement(ctx context.Context, in *placementIn) (*service.Placement, error) {
 	st, err := a.status(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if p := view.FindPlacement(st, in.Placement); p != nil {
+	if p := service.FindPlacement(st, in.Placement); p != nil {
 		return p, nil
 	}
 	return nil, protocol.Errorf(protocol.NotFound, "unknown placement %.80q; GET /v1/placements lists them", in.Placement)
@@ -97,15 +97,15 @@ func (a *API) removePlacement(ctx context.Context, in *placementIn) (*placementL
 }
 
 func (a *API) setPlacement(ctx context.Context, c *rpc.ChangePlacement) (*placementList, error) {
-	res, err := view.SetPlacement(ctx, a.core, c)
+	res, err := service.SetPlacement(ctx, a.core, c)
 	if err := plannedFailure(res, err); err != nil {
 		return nil, err
 	}
-	list, err := a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return c.GetDryRun() || view.HasChange(s, c) })
+	list, err := a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return c.GetDryRun() || service.HasChange(s, c) })
 	if err != nil {
 		return nil, err
 	}
-	list.Plan = view.OfPlan(res.GetPlan())
+	list.Plan = service.OfPlan(res.GetPlan())
 	return list, nil
 }
 
@@ -118,12 +118,12 @@ func (a *API) splitShard(ctx context.Context, in *splitIn) (*placementList, erro
 	if err != nil {
 		return nil, err
 	}
-	before, _ := view.Splits(st.GetState(), in.Shard)
+	before, _ := service.Splits(st.GetState(), in.Shard)
 	if err := failure(a.core.RequestSplit(ctx, &rpc.SplitShard{Shard: in.Shard})); err != nil {
 		return nil, err
 	}
 	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool {
-		done, pending := view.Splits(s, in.Shard)
+		done, pending := service.Splits(s, in.Shard)
 		return pending || done > before
 	})
 }

@@ -4,15 +4,15 @@ import (
 	"context"
 	"strconv"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // policyTable is a version of the policies.
 type policyTable struct {
-	Version  uint64        `json:"version" doc:"grows with every change"`
-	Policies []view.Policy `json:"policies" doc:"the first policy whose pattern matches a room's name applies; 0 means the built-in default"`
+	Version  uint64           `json:"version" doc:"grows with every change"`
+	Policies []service.Policy `json:"policies" doc:"the first policy whose pattern matches a room's name applies; 0 means the built-in default"`
 }
 
 func (a *API) policies(ctx context.Context, _ *nothing) (*policyTable, error) {
@@ -24,19 +24,19 @@ func (a *API) policies(ctx context.Context, _ *nothing) (*policyTable, error) {
 }
 
 func tableOf(res *rpc.Policies) *policyTable {
-	out := &policyTable{Version: res.GetVersion(), Policies: []view.Policy{}}
+	out := &policyTable{Version: res.GetVersion(), Policies: []service.Policy{}}
 	for _, p := range res.GetPolicies() {
-		out.Policies = append(out.Policies, *view.OfPolicy(p))
+		out.Policies = append(out.Policies, *service.OfPolicy(p))
 	}
 	return out
 }
 
 // policyChange is the request and the response of a change, so that a client can edit a response and send it back.
 type policyChange struct {
-	Version    uint64           `json:"version" doc:"the current one; it grows with every change"`
-	Policies   []view.Policy    `json:"policies" doc:"the first policy whose pattern matches a room's name applies; 0 means the built-in default"`
-	AcceptLoss bool             `json:"accept_loss,omitempty" doc:"confirms that rooms lose messages or confinement, as the plan says"`
-	Plan       *view.PolicyPlan `json:"plan,omitempty" doc:"in a response: what the change does to rooms. It has no meaning in a request"`
+	Version    uint64              `json:"version" doc:"the current one; it grows with every change"`
+	Policies   []service.Policy    `json:"policies" doc:"the first policy whose pattern matches a room's name applies; 0 means the built-in default"`
+	AcceptLoss bool                `json:"accept_loss,omitempty" doc:"confirms that rooms lose messages or confinement, as the plan says"`
+	Plan       *service.PolicyPlan `json:"plan,omitempty" doc:"in a response: what the change does to rooms. It has no meaning in a request"`
 }
 
 func (in *policyChange) wire() *rpc.PutPolicies {
@@ -49,12 +49,12 @@ func (in *policyChange) wire() *rpc.PutPolicies {
 
 func (a *API) setPolicies(ctx context.Context, in *policyChange) (*policyChange, error) {
 	put := in.wire()
-	res, err := view.SetPolicies(ctx, a.core, put)
+	res, err := service.SetPolicies(ctx, a.core, put)
 	if err := plannedFailure(res, err); err != nil {
 		return nil, err
 	}
 	stored := tableOf(&rpc.Policies{Policies: put.GetPolicies()})
-	return &policyChange{Version: res.GetVersion(), Policies: stored.Policies, Plan: view.OfPlan(res.GetPlan())}, nil
+	return &policyChange{Version: res.GetVersion(), Policies: stored.Policies, Plan: service.OfPlan(res.GetPlan())}, nil
 }
 
 // plannedFailure is failure for a change that may need a confirmation.
@@ -65,7 +65,7 @@ func plannedFailure(res *rpc.ControlResult, err error) error {
 	return failure(res, err)
 }
 
-func (a *API) planPolicies(ctx context.Context, in *policyChange) (*view.PolicyPlan, error) {
+func (a *API) planPolicies(ctx context.Context, in *policyChange) (*service.PolicyPlan, error) {
 	plan, err := a.core.PlanPolicies(ctx, in.wire())
 	if err := failure(plan.GetResult(), err); err != nil {
 		return nil, err
@@ -73,11 +73,11 @@ func (a *API) planPolicies(ctx context.Context, in *policyChange) (*view.PolicyP
 	if plan.GetImpact() == nil {
 		return nil, coreTooOld()
 	}
-	return view.OfPlan(plan), nil
+	return service.OfPlan(plan), nil
 }
 
-func (a *API) policyHistory(ctx context.Context, _ *nothing) (*view.PolicyHistory, error) {
-	return view.ReadPolicyHistory(ctx, a.core)
+func (a *API) policyHistory(ctx context.Context, _ *nothing) (*service.PolicyHistory, error) {
+	return service.ReadPolicyHistory(ctx, a.core)
 }
 
 type policyVersionIn struct {
@@ -85,7 +85,7 @@ type policyVersionIn struct {
 }
 
 func (a *API) policyVersion(ctx context.Context, in *policyVersionIn) (*policyTable, error) {
-	res, err := view.ReadPolicyVersion(ctx, a.core, in.Version)
+	res, err := service.ReadPolicyVersion(ctx, a.core, in.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ type policyDiffIn struct {
 	To   string `query:"to" doc:"absent: the current version"`
 }
 
-func (a *API) diffPolicies(ctx context.Context, in *policyDiffIn) (*view.PolicyDiff, error) {
+func (a *API) diffPolicies(ctx context.Context, in *policyDiffIn) (*service.PolicyDiff, error) {
 	var versions [2]*uint64 // 0 is a version too
 	for i, text := range []string{in.From, in.To} {
 		if n, err := strconv.ParseUint(text, 10, 64); err == nil {
@@ -106,5 +106,5 @@ func (a *API) diffPolicies(ctx context.Context, in *policyDiffIn) (*view.PolicyD
 			return nil, rest.Invalid("%.40q is not a version; GET /v1/policies/versions lists them", text)
 		}
 	}
-	return view.DiffPolicyVersions(ctx, a.core, versions[0], versions[1])
+	return service.DiffPolicyVersions(ctx, a.core, versions[0], versions[1])
 }

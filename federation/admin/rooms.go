@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
@@ -28,8 +28,8 @@ type roomsIn struct {
 }
 
 type roomPage struct {
-	Rooms  []view.Room `json:"rooms"`
-	Cursor string      `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
+	Rooms  []service.Room `json:"rooms"`
+	Cursor string         `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
 }
 
 func (a *API) listRooms(ctx context.Context, in *roomsIn) (*roomPage, error) {
@@ -37,9 +37,9 @@ func (a *API) listRooms(ctx context.Context, in *roomsIn) (*roomPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &roomPage{Rooms: []view.Room{}, Cursor: res.GetCursor()}
+	out := &roomPage{Rooms: []service.Room{}, Cursor: res.GetCursor()}
 	for _, r := range res.GetRooms() {
-		v := view.OfRoom(r)
+		v := service.OfRoom(r)
 		v.Policy = nil // it would make a page of rooms much longer
 		out.Rooms = append(out.Rooms, v)
 	}
@@ -50,7 +50,7 @@ type roomIn struct {
 	Room string `path:"room"`
 }
 
-func (a *API) showRoom(ctx context.Context, in *roomIn) (*view.Room, error) {
+func (a *API) showRoom(ctx context.Context, in *roomIn) (*service.Room, error) {
 	res, err := a.core.ShowRoom(ctx, &rpc.HeadRequest{Room: in.Room})
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (a *API) showRoom(ctx context.Context, in *roomIn) (*view.Room, error) {
 	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
 		return nil, err
 	}
-	v := view.OfRoom(res)
+	v := service.OfRoom(res)
 	return &v, nil
 }
 
@@ -108,7 +108,7 @@ func (a *API) members(ctx context.Context, in *membersIn) (*memberPage, error) {
 	}
 	out := &memberPage{Members: []member{}, Total: res.GetTotal(), Cursor: res.GetCursor(), Counted: res.GetCountsOnly()}
 	for _, u := range res.GetUsers() {
-		out.Members = append(out.Members, member{u.GetUser(), u.GetName(), u.GetSessions(), view.ProfileOf(u.GetProfile())})
+		out.Members = append(out.Members, member{u.GetUser(), u.GetName(), u.GetSessions(), service.ProfileOf(u.GetProfile())})
 	}
 	return out, nil
 }
@@ -121,13 +121,13 @@ type historyIn struct {
 }
 
 // historyPage gives the answer its name in the OpenAPI document.
-type historyPage view.History
+type historyPage service.History
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) {
 	if in.From != 0 && in.TimeMS != 0 {
 		return nil, rest.Invalid("give either from or time_ms, not both")
 	}
-	history, err := view.ReadHistory(ctx, a.core, in.Room, in.From, in.TimeMS, page(in.Limit))
+	history, err := service.ReadHistory(ctx, a.core, in.Room, in.From, in.TimeMS, page(in.Limit))
 	if refusal, ok := errors.AsType[*protocol.Error](err); ok && refusal.Code != protocol.Corrupt {
 		if refusal.Code == protocol.Unsupported {
 			return nil, refused(uint32(refusal.Code), refusal.Message)
@@ -143,15 +143,15 @@ type moderationIn struct {
 	Limit  uint32 `query:"limit" doc:"500 at most; a page ends after all sanctions of its last user; absent: all sanctions"`
 }
 
-func (a *API) moderation(ctx context.Context, in *moderationIn) (*view.Moderation, error) {
+func (a *API) moderation(ctx context.Context, in *moderationIn) (*service.Moderation, error) {
 	if in.Limit == 0 {
-		return view.ReadModeration(ctx, a.core, in.Room, in.Cursor)
+		return service.ReadModeration(ctx, a.core, in.Room, in.Cursor)
 	}
 	res, err := a.core.RoomModeration(ctx, &rpc.HeadRequest{Room: in.Room, Cursor: in.Cursor, Limit: page(in.Limit)})
 	if err != nil {
 		return nil, err
 	}
-	return new(view.OfModeration(in.Room, res)), nil
+	return new(service.OfModeration(in.Room, res)), nil
 }
 
 type moderateIn struct {
@@ -177,12 +177,12 @@ func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) 
 	m := &rpc.Moderate{
 		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
 	}
-	if err := view.CheckModerate(m); err != nil {
+	if err := service.CheckModerate(m); err != nil {
 		return nil, err
 	}
-	res, err := view.Moderate(ctx, a.core, m)
+	res, err := service.Moderate(ctx, a.core, m)
 	if err != nil {
 		return nil, err
 	}
-	return &moderated{res.GetSeq(), time.UnixMilli(res.GetTimeMs()).UTC(), view.NoteOn(in.Room, res), roomjson.ReviewItemOf(res.GetItem())}, nil
+	return &moderated{res.GetSeq(), time.UnixMilli(res.GetTimeMs()).UTC(), service.NoteOn(in.Room, res), roomjson.ReviewItemOf(res.GetItem())}, nil
 }

@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func (a *API) settings(ctx context.Context, in *roomIn) (*roomjson.Settings, error) {
-	return view.ReadSettings(ctx, a.core, in.Room)
+	return service.ReadSettings(ctx, a.core, in.Room)
 }
 
 type configureIn struct {
@@ -24,7 +24,7 @@ func (a *API) configure(ctx context.Context, in *configureIn) (*roomjson.Setting
 	if err != nil {
 		return nil, err
 	}
-	return view.Configure(ctx, a.core, change)
+	return service.Configure(ctx, a.core, change)
 }
 
 type reviewIn struct {
@@ -36,5 +36,5 @@ type reviewIn struct {
 
 func (a *API) review(ctx context.Context, in *reviewIn) (*roomjson.ReviewPage, error) {
 	limit := min(cmp.Or(in.Limit, protocol.MaxReviewPage), protocol.MaxReviewPage)
-	return view.ReadReview(ctx, a.core, &rpc.RoomRequest{Room: in.Room, State: in.State, Cursor: in.Cursor, Limit: limit})
+	return service.ReadReview(ctx, a.core, &rpc.RoomRequest{Room: in.Room, State: in.State, Cursor: in.Cursor, Limit: limit})
 }

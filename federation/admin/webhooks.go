@@ -3,13 +3,13 @@ package admin
 import (
 	"context"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 type webhookList struct {
-	Webhooks []view.Webhook `json:"webhooks"`
+	Webhooks []service.Webhook `json:"webhooks"`
 }
 
 func (a *API) listWebhooks(context.Context, *nothing) (*webhookList, error) {
@@ -21,7 +21,7 @@ type webhookIn struct {
 	Webhook string `path:"webhook" doc:"its name"`
 }
 
-func (a *API) showWebhook(ctx context.Context, in *webhookIn) (*view.Webhook, error) {
+func (a *API) showWebhook(ctx context.Context, in *webhookIn) (*service.Webhook, error) {
 	return a.webhooks.Get(ctx, in.Webhook)
 }
 
@@ -36,17 +36,17 @@ type putWebhookIn struct {
 	KeepBytes *uint64 `json:"keep_bytes,omitempty" doc:"how many bytes of events a shard keeps, 1 MiB to 16 GiB; absent: as before, or 256 MiB"`
 	ReplayMS  *uint64 `json:"replay_ms,omitempty" doc:"up to which age delivered events are kept for a replay, 0 to 24 hours; absent: as before, or 1 hour"`
 
-	MaxBodyBytes *uint32              `json:"max_body_bytes,omitempty" doc:"size of the largest body that is sent, 4 KiB to 4 MiB; absent: as before, or 96 KiB"`
-	Headers      []view.WebhookHeader `json:"headers,omitempty" doc:"sent with every request; absent: as before"`
+	MaxBodyBytes *uint32                 `json:"max_body_bytes,omitempty" doc:"size of the largest body that is sent, 4 KiB to 4 MiB; absent: as before, or 96 KiB"`
+	Headers      []service.WebhookHeader `json:"headers,omitempty" doc:"sent with every request; absent: as before"`
 
-	// The rest of a view.Webhook, so that the answer to GET can be sent back.
-	Name      string              `json:"name,omitempty" doc:"cannot be changed"`
-	PublicKey string              `json:"public_key,omitempty" doc:"cannot be changed"`
-	Secret    string              `json:"secret,omitempty" doc:"cannot be changed"`
-	Skipped   []view.SkippedEvent `json:"skipped,omitempty" doc:"is no setting, and has no effect"`
+	// The rest of a service.Webhook, so that the answer to GET can be sent back.
+	Name      string                 `json:"name,omitempty" doc:"cannot be changed"`
+	PublicKey string                 `json:"public_key,omitempty" doc:"cannot be changed"`
+	Secret    string                 `json:"secret,omitempty" doc:"cannot be changed"`
+	Skipped   []service.SkippedEvent `json:"skipped,omitempty" doc:"is no setting, and has no effect"`
 }
 
-func (a *API) putWebhook(ctx context.Context, in *putWebhookIn) (*view.Webhook, error) {
+func (a *API) putWebhook(ctx context.Context, in *putWebhookIn) (*service.Webhook, error) {
 	if in.Name != "" && in.Name != in.Webhook {
 		return nil, rest.Invalid("name %.80q differs from the name in the path; a webhook cannot be renamed, so leave it out", in.Name)
 	}
@@ -64,7 +64,7 @@ func (a *API) removeWebhook(ctx context.Context, in *webhookIn) (*removedWebhook
 	return &removedWebhook{in.Webhook}, a.webhooks.Remove(ctx, in.Webhook)
 }
 
-func (a *API) testWebhook(ctx context.Context, in *webhookIn) (*view.WebhookAttempt, error) {
+func (a *API) testWebhook(ctx context.Context, in *webhookIn) (*service.WebhookAttempt, error) {
 	return a.webhooks.Test(ctx, in.Webhook)
 }
 
@@ -73,12 +73,12 @@ type replayIn struct {
 	LastMS  uint64 `json:"last_ms" doc:"how far back, at most 24 hours"`
 }
 
-func (a *API) replayWebhook(ctx context.Context, in *replayIn) (*view.WebhookReplay, error) {
+func (a *API) replayWebhook(ctx context.Context, in *replayIn) (*service.WebhookReplay, error) {
 	return a.webhooks.Replay(ctx, in.Webhook, in.LastMS)
 }
 
 type deliveryList struct {
-	Deliveries []view.WebhookAttempt `json:"deliveries"`
+	Deliveries []service.WebhookAttempt `json:"deliveries"`
 }
 
 func (a *API) webhookDeliveries(ctx context.Context, in *webhookIn) (*deliveryList, error) {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -81,7 +81,7 @@ func eventOf(e *rpc.RoomEvent) Event {
 		ID: e.GetId(), Type: e.GetType(), Time: time.UnixMilli(e.GetTimeMs()).UTC(), Room: e.GetRoom(), Seq: e.GetSeq(), Last: e.GetLast(),
 		User: e.GetUser(), Name: e.GetName(), Action: e.GetAction(), By: e.GetActor(), Reason: e.GetReason(),
 		Region: e.GetRegion(), State: e.GetState(), Previous: e.GetPrevious(),
-		Profile: view.ProfileOf(e.GetProfile()), Item: e.GetItem(), Fields: e.GetFields(), Version: e.GetVersion(),
+		Profile: service.ProfileOf(e.GetProfile()), Item: e.GetItem(), Fields: e.GetFields(), Version: e.GetVersion(),
 	}
 	if out.Item != 0 {
 		out.Source, out.Action = out.Action, ""

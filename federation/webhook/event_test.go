@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -39,7 +39,7 @@ func TestEveryFieldOfAMessageIsPassedOn(t *testing.T) {
 		want[string(field.Name())] = value
 	}
 	encoded := recordOf(t, m)
-	history, err := view.OfRecords(protowire.AppendBytes(protowire.AppendTag(nil, recordField, protowire.BytesType), encoded))
+	history, err := service.OfRecords(protowire.AppendBytes(protowire.AppendTag(nil, recordField, protowire.BytesType), encoded))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,18 +8,18 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/federation/cluster"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // List returns all webhooks, with their public keys and without secrets.
-func (s *Service) List() ([]view.Webhook, error) {
+func (s *Service) List() ([]service.Webhook, error) {
 	state := s.cluster.Latest()
 	if state.View == nil {
 		return nil, unknown(state)
 	}
-	list := []view.Webhook{}
+	list := []service.Webhook{}
 	for _, w := range state.State.GetWebhooks().GetWebhooks() {
 		v := s.view(w)
 		v.Secret = ""
@@ -29,7 +29,7 @@ func (s *Service) List() ([]view.Webhook, error) {
 }
 
 // Get returns one webhook with its keys.
-func (s *Service) Get(ctx context.Context, name string) (*view.Webhook, error) {
+func (s *Service) Get(ctx context.Context, name string) (*service.Webhook, error) {
 	w, err := s.find(ctx, name)
 	if err != nil {
 		return nil, err
@@ -50,7 +50,7 @@ func (s *Service) Remove(ctx context.Context, name string) error {
 
 // Test sends a single event of type webhook.test, which belongs to no room. If the receiver
 // accepts it, events that wait because of failures are sent at once.
-func (s *Service) Test(ctx context.Context, name string) (*view.WebhookAttempt, error) {
+func (s *Service) Test(ctx context.Context, name string) (*service.WebhookAttempt, error) {
 	if s.keys == nil {
 		return nil, noSecret()
 	}
@@ -71,15 +71,15 @@ func (s *Service) Test(ctx context.Context, name string) (*view.WebhookAttempt, 
 }
 
 // Deliveries returns the last attempts of this process, the newest first.
-func (s *Service) Deliveries(ctx context.Context, name string) ([]view.WebhookAttempt, error) {
+func (s *Service) Deliveries(ctx context.Context, name string) ([]service.WebhookAttempt, error) {
 	if _, err := s.find(ctx, name); err != nil {
 		return nil, err
 	}
 	return s.attempts.newest(name), nil
 }
 
-func (s *Service) view(w *rpc.Webhook) view.Webhook {
-	v := view.OfWebhook(w)
+func (s *Service) view(w *rpc.Webhook) service.Webhook {
+	v := service.OfWebhook(w)
 	v.Skipped = s.skips.newest(w.GetName())
 	if s.keys != nil {
 		pair := s.keys.pair(w.GetName(), w.GetKey())

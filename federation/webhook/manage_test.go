@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-func service(t *testing.T, cfg Config, core *fakeCore) (*Service, error) {
+func newService(t *testing.T, cfg Config, core *fakeCore) (*Service, error) {
 	t.Helper()
 	return New(cfg, core, core, core, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 }
@@ -34,11 +34,11 @@ func TestBadSecretFiles(t *testing.T) {
 		strings.Repeat("a", 64):   "32 random bytes",
 		strings.Repeat("a", 5000): "is not a file of",
 	} {
-		if _, err := service(t, Config{Secret: secretFile(t, content)}, newFakeCore()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), MakeSecret) {
+		if _, err := newService(t, Config{Secret: secretFile(t, content)}, newFakeCore()); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), MakeSecret) {
 			t.Errorf("%.10q: %v", content, err)
 		}
 	}
-	if _, err := service(t, Config{Secret: filepath.Join(t.TempDir(), "none")}, newFakeCore()); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), MakeSecret) {
+	if _, err := newService(t, Config{Secret: filepath.Join(t.TempDir(), "none")}, newFakeCore()); !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), MakeSecret) {
 		t.Errorf("%v", err)
 	}
 }
@@ -49,7 +49,7 @@ func TestKeysAreThoseOfTheSecret(t *testing.T) {
 	core := newFakeCore()
 	seen := map[string]string{}
 	for _, content := range []string{testSecret, testSecret + "\n", "another" + testSecret} {
-		s, err := service(t, Config{Secret: secretFile(t, content)}, core)
+		s, err := newService(t, Config{Secret: secretFile(t, content)}, core)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,14 +72,14 @@ func TestKeysAreThoseOfTheSecret(t *testing.T) {
 
 func TestWebhooksThatCannotBeSet(t *testing.T) {
 	core := newFakeCore()
-	none, err := service(t, Config{}, core)
+	none, err := newService(t, Config{}, core)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := none.Put(t.Context(), "shop", Change{URL: "https://example.com"}); err == nil || !strings.Contains(err.Error(), MakeSecret) {
 		t.Errorf("without a secret: %v", err)
 	}
-	s, err := service(t, Config{Secret: secretFile(t, testSecret)}, core)
+	s, err := newService(t, Config{Secret: secretFile(t, testSecret)}, core)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -149,8 +149,8 @@ func retryAfter(text string, now time.Time) time.Duration {
 }
 
 // attempt describes an outcome for operators.
-func (o outcome) attempt(events int) view.WebhookAttempt {
-	a := view.WebhookAttempt{Time: o.began.UTC(), Status: o.status, TookMS: uint64(o.took.Milliseconds()), Events: events}
+func (o outcome) attempt(events int) service.WebhookAttempt {
+	a := service.WebhookAttempt{Time: o.began.UTC(), Status: o.status, TookMS: uint64(o.took.Milliseconds()), Events: events}
 	if o.err != nil {
 		a.Error = o.err.Error()
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -21,16 +21,16 @@ type Change struct {
 	Key    *uint32 // nil: as before
 	Off    string
 
-	KeepBytes, ReplayMS *uint64              // nil: as before, or the default
-	MaxBodyBytes        *uint32              // the same
-	Headers             []view.WebhookHeader // nil: as before
+	KeepBytes, ReplayMS *uint64                 // nil: as before, or the default
+	MaxBodyBytes        *uint32                 // the same
+	Headers             []service.WebhookHeader // nil: as before
 
 	// Keys are derived, so they cannot be set. They are accepted if they are unchanged.
 	PublicKey, Secret string
 }
 
 // Put adds a webhook, or replaces the one of that name.
-func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook, error) {
+func (s *Service) Put(ctx context.Context, name string, c Change) (*service.Webhook, error) {
 	if s.keys == nil {
 		return nil, noSecret()
 	}
@@ -52,7 +52,7 @@ func (s *Service) Put(ctx context.Context, name string, c Change) (*view.Webhook
 		w.MaxBodyBytes = 0 // which needs no higher level
 	}
 	if c.Headers == nil {
-		c.Headers = view.OfWebhook(before).Headers
+		c.Headers = service.OfWebhook(before).Headers
 	}
 	for _, h := range c.Headers {
 		w.Headers = append(w.Headers, &rpc.WebhookHeader{Name: h.Name, Value: h.Value})

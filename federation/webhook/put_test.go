@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func headers(namesAndValues ...string) (list []view.WebhookHeader) {
+func headers(namesAndValues ...string) (list []service.WebhookHeader) {
 	for pair := range slices.Chunk(namesAndValues, 2) {
-		list = append(list, view.WebhookHeader{Name: pair[0], Value: pair[1]})
+		list = append(list, service.WebhookHeader{Name: pair[0], Value: pair[1]})
 	}
 	return list
 }
@@ -57,14 +57,14 @@ func TestSecretsAreHiddenAndKept(t *testing.T) {
 		if d := shop.deliveries()[0]; d.header.Get("X-Key") != "sesame" || d.header.Get("Authorization") != "Basic YW5uOnNlc2FtZQ==" || d.verify(t, w.Secret) != nil {
 			t.Errorf("%v", d.header)
 		}
-		if w, err = s.Put(t.Context(), "shop", Change{URL: "http://sesame@10-0-0-2/", Headers: []view.WebhookHeader{}}); err != nil || len(w.Headers) > 0 || w.URL != "http://REDACTED@10-0-0-2/" {
+		if w, err = s.Put(t.Context(), "shop", Change{URL: "http://sesame@10-0-0-2/", Headers: []service.WebhookHeader{}}); err != nil || len(w.Headers) > 0 || w.URL != "http://REDACTED@10-0-0-2/" {
 			t.Errorf("%+v %v", w, err)
 		}
 	})
 }
 
 func TestSettingsOfAnOlderCluster(t *testing.T) {
-	s, err := service(t, Config{Secret: secretFile(t, testSecret)}, newFakeCore())
+	s, err := newService(t, Config{Secret: secretFile(t, testSecret)}, newFakeCore())
 	if err != nil {
 		t.Fatal(err)
 	}

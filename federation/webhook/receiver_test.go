@@ -152,7 +152,7 @@ func process(t *testing.T, core *fakeCore, n *network) (s *Service, stop func())
 func processWith(t *testing.T, cfg Config, core *fakeCore, n *network) (s *Service, stop func()) {
 	t.Helper()
 	cfg.Secret = secretFile(t, testSecret)
-	s, err := service(t, cfg, core)
+	s, err := newService(t, cfg, core)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/federation/cluster"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -29,7 +29,7 @@ const (
 
 // Replay lets a webhook receive the events of the last lastMS milliseconds again, with the
 // same ids. It returns when all shards have stored that; the events follow.
-func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view.WebhookReplay, error) {
+func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*service.WebhookReplay, error) {
 	if lastMS == 0 || lastMS > rpc.MaxEventAgeMS {
 		return nil, protocol.Errorf(protocol.BadArgument, "last_ms: use 1 to %d; no event is kept for more than %.0f hours", rpc.MaxEventAgeMS, rpc.MaxEventAge.Hours())
 	}
@@ -51,7 +51,7 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*view
 	if t := s.target(name); t != nil {
 		t.resume()
 	}
-	out := &view.WebhookReplay{Since: time.UnixMilli(since).UTC(), Complete: complete}
+	out := &service.WebhookReplay{Since: time.UnixMilli(since).UTC(), Complete: complete}
 	if !complete {
 		out.Missing = fmt.Sprintf("Earlier events cannot be replayed: the webhook did not exist or had another filter, or they are deleted. "+
 			"It keeps delivered events for %s, up to %s in a shard. Read earlier messages from the history of the rooms.",

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/barrage-im/barrage/federation/cluster"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -67,8 +67,8 @@ type Service struct {
 	metrics *metrics
 	chance  func() float64
 
-	attempts latest[view.WebhookAttempt]
-	skips    latest[view.SkippedEvent]
+	attempts latest[service.WebhookAttempt]
+	skips    latest[service.SkippedEvent]
 
 	mu      sync.Mutex         // guards the field below
 	targets map[string]*target // by name; only Run adds and removes them
@@ -205,7 +205,7 @@ func (s *Service) attempt(ctx context.Context, w *rpc.Webhook, id string, body [
 
 // skipped records for operators that a receiver has accepted events.lost in place of an event.
 func (s *Service) skipped(webhook string, e *Event, reason string, bytes int) {
-	s.skips.add(webhook, view.SkippedEvent{Time: time.Now().UTC(), ID: e.ID, Type: e.Type, Room: e.Room, Seq: e.Seq, Bytes: bytes, Reason: reason})
+	s.skips.add(webhook, service.SkippedEvent{Time: time.Now().UTC(), ID: e.ID, Type: e.Type, Room: e.Room, Seq: e.Seq, Bytes: bytes, Reason: reason})
 	s.metrics.skipped.WithLabelValues(webhook, reason).Inc()
 	s.log.Warn("skipped an event of a webhook, and sent events.lost instead", "webhook", webhook, "event", e.ID, "room", e.Room, "reason", reason, "bytes", bytes)
 }

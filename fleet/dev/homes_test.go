@@ -11,7 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cmd/placement"
 	rooms "github.com/barrage-im/barrage/federation/cmd/room"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -31,7 +31,7 @@ func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
 	if err := placement.Command().Run(t.Context(), append([]string{"show", "ap", "--wait", "--timeout", "1m", "--json"}, dev.shell(t).flags...), &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	var ap view.Placement
+	var ap service.Placement
 	if err := json.Unmarshal([]byte(out.String()), &ap); err != nil || len(ap.Details) != 1 || ap.Details[0].Leader != "core-ap" || ap.Details[0].Rooms == 0 {
 		t.Errorf("ap-lobby is not led in ap: %v\n%s", err, &out)
 	}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/cmd/adminapi"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -59,7 +59,7 @@ func request(ctx context.Context, c *cli.Call, o *adminapi.Options, method strin
 }
 
 func list(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
-	var all struct{ Events []view.AnnouncedEvent }
+	var all struct{ Events []service.AnnouncedEvent }
 	if err := request(ctx, c, o, http.MethodGet, nil, &all); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func set(ctx context.Context, c *cli.Call, o *setOptions) error {
 }
 
 func printAnswer(ctx context.Context, c *cli.Call, o *adminapi.Options, method string, in any) error {
-	var e view.AnnouncedEvent
+	var e service.AnnouncedEvent
 	if err := request(ctx, c, o, method, in, &e); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func remove(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 }
 
 // warn names the events that cannot be read, and those that seem to be announced twice.
-func warn(c *cli.Call, events ...view.AnnouncedEvent) {
+func warn(c *cli.Call, events ...service.AnnouncedEvent) {
 	var rules []schedule.Rule
 	for _, e := range events {
 		if e.Problem != "" {
@@ -115,7 +115,7 @@ func warn(c *cli.Call, events ...view.AnnouncedEvent) {
 	}
 }
 
-func table(out io.Writer, events ...view.AnnouncedEvent) error {
+func table(out io.Writer, events ...service.AnnouncedEvent) error {
 	const layout = "2006-01-02 15:04 Z07:00"
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tREGION\tSIZE\tNEXT START\tEND\tREPEATS")

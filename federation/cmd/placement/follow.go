@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -33,7 +33,7 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 	left := "this core node does not have the change yet"
 	for {
 		st, err := readStatus(ctx, c)
-		p := view.FindPlacement(st, ch.placement)
+		p := service.FindPlacement(st, ch.placement)
 		switch {
 		case err != nil:
 			if ctx.Err() == nil { // the change is made, so keep asking
@@ -45,7 +45,7 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			}
 		default:
 			arrived, left = true, remains(p)
-			if _, pending := view.Splits(st.GetState(), ch.shard); pending && left == "" {
+			if _, pending := service.Splits(st.GetState(), ch.shard); pending && left == "" {
 				left = fmt.Sprintf("shard %d is about to be split", ch.shard)
 			}
 			switch {
@@ -84,7 +84,7 @@ func (ch change) unfinished(why, left, next string) error {
 }
 
 // remains says what a placement waits for; empty: nothing.
-func remains(p *view.Placement) string { return cmp.Or(strings.Join(p.Steps, "; "), p.Waiting) }
+func remains(p *service.Placement) string { return cmp.Or(strings.Join(p.Steps, "; "), p.Waiting) }
 
 // undo returns the command that restores what a change replaces. Shards that were split stay.
 func undo(old *rpc.Placement, w *rpc.ChangePlacement) string {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/cmd/plantext"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -89,7 +89,7 @@ func list(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	if err != nil {
 		return err
 	}
-	all := view.Placements(st)
+	all := service.Placements(st)
 	return c.Print(all, func(w io.Writer) error { return writeList(w, all) })
 }
 
@@ -104,7 +104,7 @@ func show(ctx context.Context, c operator.Call, o *showOptions) error {
 	if err != nil {
 		return err
 	}
-	p := view.FindPlacement(st, c.Args[0])
+	p := service.FindPlacement(st, c.Args[0])
 	if p == nil {
 		return fmt.Errorf("unknown placement %.80q; barrage placement list shows them", c.Args[0])
 	}
@@ -197,7 +197,7 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 		return fmt.Errorf("there is already a placement %s; change it with barrage placement set", old.GetName())
 	}
 	w.Create = create
-	res, err := view.SetPlacement(ctx, c.Core, w)
+	res, err := service.SetPlacement(ctx, c.Core, w)
 	plan := res.GetPlan()
 	plantext.Warn(c, plan)
 	if err := cmp.Or(err, plantext.Unconfirmed(c, res), res.Err()); err != nil {
@@ -209,7 +209,7 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 	if o.DryRun {
 		result, lines := map[string]any{"possible": true}, ""
 		if plan != nil {
-			result["plan"], lines = view.OfPlan(plan), plantext.Lines(plan, false)
+			result["plan"], lines = service.OfPlan(plan), plantext.Lines(plan, false)
 		}
 		return c.Printf(result, "the cluster can do this; nothing was changed%s", lines)
 	}
@@ -217,7 +217,7 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 		fmt.Fprintln(c.Out, strings.TrimSpace(lines))
 	}
 	return follow(ctx, c, change{
-		placement: w.GetName(), undo: undo(old, w), arrived: func(s *rpc.ControlState) bool { return view.HasChange(s, w) },
+		placement: w.GetName(), undo: undo(old, w), arrived: func(s *rpc.ControlState) bool { return service.HasChange(s, w) },
 	}, o.NoWait)
 }
 
@@ -245,7 +245,7 @@ func split(ctx context.Context, c operator.Call, o *splitOptions) error {
 		return err
 	}
 	shard := uint32(n)
-	before, _ := view.Splits(st.GetState(), shard)
+	before, _ := service.Splits(st.GetState(), shard)
 	res, err := c.Core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard, Cancel: o.Cancel})
 	if err := cmp.Or(err, res.Err()); err != nil {
 		return err
@@ -255,7 +255,7 @@ func split(ctx context.Context, c operator.Call, o *splitOptions) error {
 	}
 	cancel := fmt.Sprintf("barrage placement split %d --cancel", shard)
 	return follow(ctx, c, change{placement: rpc.PlacementOf(st.GetState(), shard).GetName(), shard: shard, undo: cancel, arrived: func(s *rpc.ControlState) bool {
-		done, pending := view.Splits(s, shard)
+		done, pending := service.Splits(s, shard)
 		return done > before || pending
 	}}, o.NoWait)
 }

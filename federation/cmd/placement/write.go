@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -22,7 +22,7 @@ func row(table *tabwriter.Writer, cells ...any) {
 	fmt.Fprintln(table, strings.Join(texts, "\t"))
 }
 
-func writeList(w io.Writer, all []view.Placement) error {
+func writeList(w io.Writer, all []service.Placement) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row(table, "PLACEMENT", "HOME", "REGIONS", "VOTERS", "SHARDS", "GOAL", "SURVIVES", "STATE")
 	for _, p := range all {
@@ -31,7 +31,7 @@ func writeList(w io.Writer, all []view.Placement) error {
 	return table.Flush()
 }
 
-func printPlacement(c operator.Call, p *view.Placement) error {
+func printPlacement(c operator.Call, p *service.Placement) error {
 	return c.Print(p, func(w io.Writer) error {
 		table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 		row(table, "placement", p.Name)
@@ -64,7 +64,7 @@ func voters(n uint32) string {
 	return fmt.Sprint(n)
 }
 
-func nodes(all []view.PlacedNode) string {
+func nodes(all []service.PlacedNode) string {
 	var texts []string
 	for _, n := range all {
 		texts = append(texts, fmt.Sprintf("%s (%s)", n.Node, n.Region))
@@ -72,7 +72,7 @@ func nodes(all []view.PlacedNode) string {
 	return strings.Join(texts, ", ")
 }
 
-func rooms(p *view.Placement) string {
+func rooms(p *service.Placement) string {
 	all := p.Patterns
 	if p.Name == rpc.DefaultPlacement {
 		all = append(all, "all without a policy")
@@ -80,7 +80,7 @@ func rooms(p *view.Placement) string {
 	return cmp.Or(strings.Join(all, ", "), fmt.Sprintf("none yet; add some with barrage placement set %s --rooms PATTERN", p.Name))
 }
 
-func stored(p *view.Placement) string {
+func stored(p *service.Placement) string {
 	switch regions := strings.Join(p.Regions, ", "); {
 	case regions == "":
 		return "in any region"
@@ -91,7 +91,7 @@ func stored(p *view.Placement) string {
 	}
 }
 
-func state(p *view.Placement) string {
+func state(p *service.Placement) string {
 	switch left := remains(p); {
 	case p.Paused:
 		return cmp.Or(left, "in place; changes are paused") // the steps say that they are paused

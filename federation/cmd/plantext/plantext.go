@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -14,7 +14,7 @@ import (
 
 // Warn prints a plan's warnings.
 func Warn(c operator.Call, plan *rpc.PolicyPlan) {
-	if v := view.OfPlan(plan); v != nil {
+	if v := service.OfPlan(plan); v != nil {
 		for _, warning := range v.Warnings {
 			c.Warnf("%s", operator.Printable(warning))
 		}
@@ -37,7 +37,7 @@ func Lines(plan *rpc.PolicyPlan, applied bool) string {
 	} else if !applied {
 		b.WriteString("\nno room would move")
 	}
-	v := view.OfPlan(plan)
+	v := service.OfPlan(plan)
 	if v == nil {
 		return b.String()
 	}
@@ -66,7 +66,7 @@ func Unconfirmed(c operator.Call, res *rpc.ControlResult) error {
 	if res.GetCode() == 0 || res.GetPlan() == nil {
 		return nil
 	}
-	if err := c.Printf(map[string]any{"plan": view.OfPlan(res.GetPlan())}, "%s", strings.TrimSpace(Lines(res.GetPlan(), false))); err != nil {
+	if err := c.Printf(map[string]any{"plan": service.OfPlan(res.GetPlan())}, "%s", strings.TrimSpace(Lines(res.GetPlan(), false))); err != nil {
 		return err
 	}
 	return errors.New("nothing was changed, because rooms could lose messages or confinement. Check the plan; if you mean it, add --accept-loss")

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -26,7 +26,7 @@ type auditOptions struct {
 // audit merges the audit logs of control and of the shards, by time. With --room it
 // only asks the shard of that room.
 func audit(ctx context.Context, c operator.Call, o *auditOptions) error {
-	q := view.AuditQuery{Room: o.Room, User: o.User, Actor: o.Actor, Actions: strings.Fields(o.Action), Limit: int(o.Limit)}
+	q := service.AuditQuery{Room: o.Room, User: o.User, Actor: o.Actor, Actions: strings.Fields(o.Action), Limit: int(o.Limit)}
 	if err := q.Check(); err != nil {
 		return &ops.UsageError{Err: err}
 	}
@@ -34,14 +34,14 @@ func audit(ctx context.Context, c operator.Call, o *auditOptions) error {
 	if err != nil {
 		return err
 	}
-	records, more, err := view.ReadAudit(ctx, c.Core, status.GetState(), q)
+	records, more, err := service.ReadAudit(ctx, c.Core, status.GetState(), q)
 	if err != nil {
 		return err
 	}
 	return writeList(c, records, more, writeAudit)
 }
 
-func writeAudit(w io.Writer, views []view.Audit) error {
+func writeAudit(w io.Writer, views []service.Audit) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "TIME\tWHERE\tACTOR\tACTION\tDETAIL") // Flush returns any error
 	for _, v := range views {

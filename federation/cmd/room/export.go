@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -33,7 +33,7 @@ func exportRoom(ctx context.Context, c *cli.Call, o *exportOptions) error {
 		return ops.Usagef("give either --format csv or -o json, not both")
 	}
 	return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
-		e, err := export.Open(ctx, view.ExportPages(core, o.Timeout), q)
+		e, err := export.Open(ctx, service.ExportPages(core, o.Timeout), q)
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -172,14 +172,14 @@ func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Resul
 			return nil, &ops.UsageError{Err: err}
 		}
 	}
-	if err := view.CheckModerate(m); err != nil {
+	if err := service.CheckModerate(m); err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
-	res, err := view.Moderate(ctx, c.Core, m)
+	res, err := service.Moderate(ctx, c.Core, m)
 	if err != nil {
 		return nil, err
 	}
-	if note := view.NoteOn(m.GetRoom(), res); note != "" {
+	if note := service.NoteOn(m.GetRoom(), res); note != "" {
 		c.Warnf("%s", operator.Printable(note))
 	}
 	return res, nil
@@ -190,7 +190,7 @@ func sanctions(ctx context.Context, c operator.Call, _ *operator.Options) error 
 	if _, err := protocol.CanonicalRoom(room); err != nil && !rpc.IsPattern(room) {
 		return &ops.UsageError{Err: err}
 	}
-	shown, err := view.ReadModeration(ctx, c.Core, room, "")
+	shown, err := service.ReadModeration(ctx, c.Core, room, "")
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func sanctions(ctx context.Context, c operator.Call, _ *operator.Options) error 
 	return writeSanctions(c.Out, *shown)
 }
 
-func writeSanctions(w io.Writer, m view.Moderation) error {
+func writeSanctions(w io.Writer, m service.Moderation) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "USER\tACTION\tUNTIL\tBY\tREASON") // Flush returns any error
 	for _, s := range m.Sanctions {

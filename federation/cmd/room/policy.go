@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/federation/cmd/plantext"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/config"
@@ -26,8 +26,8 @@ import (
 // policyFile is the file that "room policy set" reads and "room policy show" prints.
 // Zero means the built-in default.
 type policyFile struct {
-	Version  uint64        `yaml:"version"` // version that the file is based on; absent: the current one
-	Policies []view.Policy `yaml:"policies"`
+	Version  uint64           `yaml:"version"` // version that the file is based on; absent: the current one
+	Policies []service.Policy `yaml:"policies"`
 }
 
 // noVersion stands for a file without a version. 0 cannot: it is the version of a cluster
@@ -45,14 +45,14 @@ func showPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 	}
 	current := table.GetVersion()
 	if versions[0] != nil {
-		if table, err = view.ReadPolicyVersion(ctx, c.Core, *versions[0]); err != nil {
+		if table, err = service.ReadPolicyVersion(ctx, c.Core, *versions[0]); err != nil {
 			return err
 		}
 	}
 	if c.JSON {
-		views := []*view.Policy{}
+		views := []*service.Policy{}
 		for _, p := range table.GetPolicies() {
-			views = append(views, view.OfPolicy(p))
+			views = append(views, service.OfPolicy(p))
 		}
 		return ops.WriteJSON(c.Out, map[string]any{"version": table.GetVersion(), "policies": views})
 	}
@@ -92,7 +92,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 		put.Expect = old.GetVersion()
 	}
 	var plan *rpc.PolicyPlan
-	if o.DryRun || view.MovesRooms(old.GetPolicies(), put.GetPolicies()) {
+	if o.DryRun || service.MovesRooms(old.GetPolicies(), put.GetPolicies()) {
 		plan, err = c.Core.PlanPolicies(ctx, put)
 	}
 	res := plan.GetResult()
@@ -100,7 +100,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	case outdated && o.DryRun:
 		return errors.New("--dry-run works once the core nodes are upgraded; nothing was changed")
 	case (outdated || err == nil) && !o.DryRun:
-		res, err = view.SetPolicies(ctx, c.Core, put)
+		res, err = service.SetPolicies(ctx, c.Core, put)
 	}
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 		return res.Err()
 	}
 	result := map[string]any{"count": len(put.GetPolicies())}
-	if shown := view.OfPlan(plan); shown != nil {
+	if shown := service.OfPlan(plan); shown != nil {
 		result["plan"] = shown
 	} else {
 		c.Warnf("this core node runs an older version, which does not check whether rooms lose messages")
@@ -152,11 +152,11 @@ func writePolicies(w io.Writer, table *rpc.Policies) error {
 	}
 	for _, p := range table.GetPolicies() {
 		bullet := "-"
-		view.OfPolicy(p).Each(func(name string, v reflect.Value) {
+		service.OfPolicy(p).Each(func(name string, v reflect.Value) {
 			if !isSet(v) && name != "pattern" {
 				return
 			}
-			if rules, ok := v.Interface().([]view.SpamRule); ok {
+			if rules, ok := v.Interface().([]service.SpamRule); ok {
 				fmt.Fprintf(&b, "    %s:\n", name)
 				for _, r := range rules {
 					fmt.Fprintf(&b, "      - %s\n", inline(reflect.ValueOf(r)))

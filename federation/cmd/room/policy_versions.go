@@ -9,7 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -28,7 +28,7 @@ func versionArgs(args []string) (versions [2]*uint64, _ error) {
 }
 
 func policyHistory(ctx context.Context, c operator.Call, _ *operator.Options) error {
-	all, err := view.ReadPolicyHistory(ctx, c.Core)
+	all, err := service.ReadPolicyHistory(ctx, c.Core)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func diffPolicies(ctx context.Context, c operator.Call, _ *operator.Options) err
 	if err != nil {
 		return err
 	}
-	diff, err := view.DiffPolicyVersions(ctx, c.Core, versions[0], versions[1])
+	diff, err := service.DiffPolicyVersions(ctx, c.Core, versions[0], versions[1])
 	if err != nil {
 		return err
 	}

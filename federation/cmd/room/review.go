@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -36,7 +36,7 @@ func review(ctx context.Context, c operator.Call, o *reviewOptions) error {
 	items := []*roomjson.ReviewItem{}
 	for more := true; more; more = req.Cursor != "" && len(items) < int(o.Limit) {
 		req.Limit = min(o.Limit-uint32(len(items)), protocol.MaxReviewPage)
-		page, err := view.ReadReview(ctx, c.Core, req)
+		page, err := service.ReadReview(ctx, c.Core, req)
 		if err != nil {
 			return err
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -214,7 +214,7 @@ func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 	if len(c.Args) == 1 {
 		pattern = c.Args[0]
 	}
-	rooms := []view.Room{} // an empty list is [] in JSON
+	rooms := []service.Room{} // an empty list is [] in JSON
 	cursor := ""
 	for len(rooms) < int(o.Limit) {
 		page, err := c.Core.ListRooms(ctx, &rpc.ListRoomsRequest{
@@ -224,7 +224,7 @@ func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 			return err
 		}
 		for _, r := range page.GetRooms() {
-			rooms = append(rooms, view.OfRoom(r))
+			rooms = append(rooms, service.OfRoom(r))
 		}
 		if cursor = page.GetCursor(); cursor == "" || len(page.GetRooms()) == 0 {
 			break
@@ -245,7 +245,7 @@ func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	if code := protocol.Code(detail.GetCode()); code != protocol.OK {
 		return protocol.Errorf(code, "there is no room %s; see barrage room list", room)
 	}
-	shown := view.OfRoom(detail)
+	shown := service.OfRoom(detail)
 	if c.JSON {
 		return ops.WriteJSON(c.Out, shown)
 	}
@@ -261,7 +261,7 @@ func history(ctx context.Context, c operator.Call, o *historyOptions) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	h, err := view.ReadHistory(ctx, c.Core, room, o.From, since, o.Limit)
+	h, err := service.ReadHistory(ctx, c.Core, room, o.From, since, o.Limit)
 	if errors.Is(err, &protocol.Error{Code: protocol.NotFound}) {
 		return protocol.Errorf(protocol.NotFound, "there is no room %s; see barrage room list", room)
 	}

@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
@@ -21,16 +21,16 @@ import (
 type settingsOptions struct {
 	operator.Options `yaml:",inline"`
 
-	Writers    string          `yaml:"writers" value:"WHO" help:"who may publish: everybody, tags or moderators"`
-	Tags       []string        `yaml:"tags" help:"with --writers tags: a token needs one of these tags"`
-	Slow       time.Duration   `yaml:"slow" help:"minimum interval between a user's messages; 0s: that of the policy"`
-	Pin        uint64          `yaml:"pin" value:"SEQ" help:"message to pin; 0: none"`
-	Data       string          `yaml:"data" help:"up to 4 KiB for your clients"`
-	Raid       bool            `yaml:"raid" help:"switch raid mode on; --raid=false switches it off"`
-	Moderators []string        `yaml:"moderators" help:"users who moderate the room"`
-	Words      []string        `yaml:"words" help:"words to block in this room"`
-	Spam       []view.SpamRule `yaml:"spam" help:"rules that replace those of the policy, such as '[{rule: links, action: hold}]'"`
-	IfVersion  uint64          `yaml:"if_version" help:"change nothing unless the settings have this version"`
+	Writers    string             `yaml:"writers" value:"WHO" help:"who may publish: everybody, tags or moderators"`
+	Tags       []string           `yaml:"tags" help:"with --writers tags: a token needs one of these tags"`
+	Slow       time.Duration      `yaml:"slow" help:"minimum interval between a user's messages; 0s: that of the policy"`
+	Pin        uint64             `yaml:"pin" value:"SEQ" help:"message to pin; 0: none"`
+	Data       string             `yaml:"data" help:"up to 4 KiB for your clients"`
+	Raid       bool               `yaml:"raid" help:"switch raid mode on; --raid=false switches it off"`
+	Moderators []string           `yaml:"moderators" help:"users who moderate the room"`
+	Words      []string           `yaml:"words" help:"words to block in this room"`
+	Spam       []service.SpamRule `yaml:"spam" help:"rules that replace those of the policy, such as '[{rule: links, action: hold}]'"`
+	IfVersion  uint64             `yaml:"if_version" help:"change nothing unless the settings have this version"`
 }
 
 func flagged[T any](c operator.Call, flag string, value T) rest.Patch[T] {
@@ -57,7 +57,7 @@ func settings(ctx context.Context, c operator.Call, o *settingsOptions) error {
 	case reads && c.Given("if-version"):
 		return ops.Usagef("--if-version needs a setting to change, such as --raid")
 	case reads:
-		shown, err = view.ReadSettings(ctx, c.Core, room)
+		shown, err = service.ReadSettings(ctx, c.Core, room)
 	default:
 		if c.Given("if-version") {
 			patch.IfVersion = &o.IfVersion
@@ -66,7 +66,7 @@ func settings(ctx context.Context, c operator.Call, o *settingsOptions) error {
 		if invalid != nil {
 			return &ops.UsageError{Err: invalid}
 		}
-		shown, err = view.Configure(ctx, c.Core, change)
+		shown, err = service.Configure(ctx, c.Core, change)
 	}
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-func writeRooms(w io.Writer, rooms []view.Room) error {
+func writeRooms(w io.Writer, rooms []service.Room) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "ROOM\tSHARD\tFIRST\tHEAD\tMEMBERS\tSIZE\tACTIVE\tSURVIVE") // Flush returns any error
 	for _, r := range rooms {
@@ -44,7 +44,7 @@ func writeList[T any](c operator.Call, rows []T, more bool, table func(io.Writer
 	return err
 }
 
-func writeRoom(w io.Writer, r view.Room) error {
+func writeRoom(w io.Writer, r service.Room) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	row := func(name string, format string, args ...any) {
 		_, _ = fmt.Fprintf(t, "%s\t%s\n", name, fmt.Sprintf(format, args...)) // Flush returns any error
@@ -100,7 +100,7 @@ func writeRoom(w io.Writer, r view.Room) error {
 		row("  filter", "%s, from severity %d; moderation hook %s", cmp.Or(p.Filter, "enforce"), max(p.FilterSeverity, 1), cmp.Or(p.Hook, "off"))
 		later := false // the rows above cover the fields up to hook
 		p.Each(func(name string, v reflect.Value) {
-			if rules, ok := v.Interface().([]view.SpamRule); ok {
+			if rules, ok := v.Interface().([]service.SpamRule); ok {
 				for _, r := range rules {
 					row("  "+name, "%s", operator.Printable(inline(reflect.ValueOf(r))))
 				}
@@ -130,7 +130,7 @@ func policyValue(name string, v reflect.Value) string {
 
 func milliseconds(ms uint64) string { return human.Duration(time.Duration(ms) * time.Millisecond) }
 
-func writeMessages(w io.Writer, messages []view.Message) error {
+func writeMessages(w io.Writer, messages []service.Message) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(t, "SEQ\tTIME\tSENDER\tKIND\tTEXT") // Flush returns any error
 	for _, m := range messages {

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/cmd/adminapi"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -44,7 +44,7 @@ func listen(ctx context.Context, c *cli.Call, o *listenOptions) error {
 	}
 	if o.Key == "" {
 		err := connect(ctx, c, o.Options, func(ctx context.Context, c *call) error {
-			var h view.Webhook
+			var h service.Webhook
 			err := c.do(ctx, http.MethodGet, path(name), nil, &h)
 			o.Key = h.PublicKey
 			return err

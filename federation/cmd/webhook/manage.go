@@ -11,7 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -28,7 +28,7 @@ func (c *call) json(v any) error {
 }
 
 func (c *call) list(ctx context.Context, _ []string) error {
-	var all struct{ Webhooks []view.Webhook }
+	var all struct{ Webhooks []service.Webhook }
 	if err := c.do(ctx, http.MethodGet, "", nil, &all); err != nil {
 		return err
 	}
@@ -52,23 +52,23 @@ func (c *call) list(ctx context.Context, _ []string) error {
 	return w.Flush()
 }
 
-func roomsOf(h view.Webhook) string {
+func roomsOf(h service.Webhook) string {
 	return operator.Printable(cmp.Or(strings.Join(h.Rooms, ","), "all"))
 }
 
-func eventsOf(h view.Webhook) string {
+func eventsOf(h service.Webhook) string {
 	return cmp.Or(strings.Join(h.Events, ","), "all except message.*")
 }
 
 func (c *call) show(ctx context.Context, args []string) error {
-	var h view.Webhook
+	var h service.Webhook
 	if err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h); err != nil {
 		return err
 	}
 	return c.print(h)
 }
 
-func (c *call) print(h view.Webhook) error {
+func (c *call) print(h service.Webhook) error {
 	if c.JSON {
 		return c.json(h)
 	}
@@ -110,7 +110,7 @@ func (c *call) remove(ctx context.Context, args []string) error {
 }
 
 func (c *call) test(ctx context.Context, args []string) error {
-	var a view.WebhookAttempt
+	var a service.WebhookAttempt
 	if err := c.do(ctx, http.MethodPost, path(args[0])+"/test", nil, &a); err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (c *call) replay(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	var r view.WebhookReplay
+	var r service.WebhookReplay
 	if err := c.do(ctx, http.MethodPost, path(args[0])+"/replay", map[string]any{"last_ms": last}, &r); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (c *call) replay(ctx context.Context, args []string) error {
 }
 
 func (c *call) deliveries(ctx context.Context, args []string) error {
-	var all struct{ Deliveries []view.WebhookAttempt }
+	var all struct{ Deliveries []service.WebhookAttempt }
 	if err := c.do(ctx, http.MethodGet, path(args[0])+"/deliveries", nil, &all); err != nil {
 		return err
 	}

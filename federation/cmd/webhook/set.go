@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/federation/cmd/adminapi"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -27,7 +27,7 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 			c.Ignoref([]string{flag}, "when it is empty or zero; the setting keeps its value")
 		}
 	}
-	var h view.Webhook
+	var h service.Webhook
 	err := c.do(ctx, http.MethodGet, path(args[0]), nil, &h)
 	if adminapi.IsNotFound(err) {
 		if len(args) == 1 {
@@ -76,7 +76,7 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 			return err
 		}
 	}
-	var now view.Webhook
+	var now service.Webhook
 	if err := c.do(ctx, http.MethodPut, path(args[0]), body, &now); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (c *call) set(ctx context.Context, args []string, o *setOptions) error {
 }
 
 // readHeaders reads a file of headers. Its errors do not quote a line, which may be a secret.
-func readHeaders(path string) ([]view.WebhookHeader, error) {
+func readHeaders(path string) ([]service.WebhookHeader, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, ops.Usagef("--headers-file: %w", err)
@@ -103,7 +103,7 @@ func readHeaders(path string) ([]view.WebhookHeader, error) {
 	if len(text) > maxHeadersFile {
 		return nil, ops.Usagef("--headers-file: %s is too long; all headers together may have %d bytes", path, rpc.MaxWebhookHeaderBytes)
 	}
-	headers := []view.WebhookHeader{} // not nil, which would keep the old ones
+	headers := []service.WebhookHeader{} // not nil, which would keep the old ones
 	for i, line := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
 		if strings.TrimSpace(line) == "" {
 			continue
@@ -112,7 +112,7 @@ func readHeaders(path string) ([]view.WebhookHeader, error) {
 		if !ok {
 			return nil, ops.Usagef("--headers-file: line %d of %s has no colon; write it as Name: value", i+1, path)
 		}
-		headers = append(headers, view.WebhookHeader{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})
+		headers = append(headers, service.WebhookHeader{Name: strings.TrimSpace(name), Value: strings.TrimSpace(value)})
 	}
 	return headers, nil
 }

@@ -18,7 +18,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 // An apiServer is the admin API with one webhook, shop.
 type apiServer struct {
 	mu   sync.Mutex // guards the fields below
-	hook view.Webhook
+	hook service.Webhook
 	put  map[string]any
 	fail string // why the receiver refuses tests
 }
@@ -49,21 +49,21 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.Method + " " + strings.TrimPrefix(r.URL.Path, "/v1/webhooks") {
 	case "GET ":
-		answer(http.StatusOK, map[string]any{"webhooks": []view.Webhook{a.hook}})
+		answer(http.StatusOK, map[string]any{"webhooks": []service.Webhook{a.hook}})
 	case "GET /shop":
 		answer(http.StatusOK, a.hook)
 	case "PUT /shop", "PUT /new":
 		a.put = map[string]any{}
 		_ = json.NewDecoder(r.Body).Decode(&a.put) // the test looks at it
-		answer(http.StatusOK, view.Webhook{Name: "shop"})
+		answer(http.StatusOK, service.Webhook{Name: "shop"})
 	case "DELETE /shop":
 		answer(http.StatusOK, map[string]string{"name": "shop"})
 	case "POST /shop/test":
-		answer(http.StatusOK, view.WebhookAttempt{Status: 200, TookMS: 12, Error: a.fail})
+		answer(http.StatusOK, service.WebhookAttempt{Status: 200, TookMS: 12, Error: a.fail})
 	case "POST /shop/replay":
-		answer(http.StatusOK, view.WebhookReplay{Missing: "They are deleted."})
+		answer(http.StatusOK, service.WebhookReplay{Missing: "They are deleted."})
 	case "GET /shop/deliveries":
-		answer(http.StatusOK, map[string]any{"deliveries": []view.WebhookAttempt{{Status: 500, TookMS: 1500, Events: 3, Error: "it \x1b[31mfailed"}}})
+		answer(http.StatusOK, map[string]any{"deliveries": []service.WebhookAttempt{{Status: 500, TookMS: 1500, Events: 3, Error: "it \x1b[31mfailed"}}})
 	default:
 		answer(http.StatusNotFound, map[string]string{"message": "there is no such webhook"})
 	}
@@ -72,7 +72,7 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func start(t *testing.T) *apiServer {
 	t.Helper()
 	pair := signature.Pair{Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
-	a := &apiServer{hook: view.Webhook{
+	a := &apiServer{hook: service.Webhook{
 		Name: "shop", URL: "https://example.com/x", Rooms: []string{"live:*"}, Events: []string{}, Key: 4, Off: "gone", PublicKey: pair.PublicText(), Secret: pair.SecretText(),
 	}}
 	server := httptest.NewServer(a)

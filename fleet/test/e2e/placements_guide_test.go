@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -60,15 +60,15 @@ func TestPlacementsGuide(t *testing.T) {
 		for name, room := range rooms {
 			_, err := room.Publish(t.Context(), client.Message{Text: fmt.Sprint("step ", i)}) // a lower retention would apply now
 			succeed(t, err)
-			var got view.Room
+			var got service.Room
 			c.MustCall(t, "show "+name, func(ctx context.Context, op rpc.OperatorClient) error {
 				detail, err := op.ShowRoom(ctx, &rpc.HeadRequest{Room: name})
-				if got = view.OfRoom(detail); err == nil && got.Head != uint64(41+i) {
+				if got = service.OfRoom(detail); err == nil && got.Head != uint64(41+i) {
 					return fmt.Errorf("the head is %d, want %d", got.Head, 41+i)
 				}
 				return err
 			})
-			if got.First != 1 || !reflect.DeepEqual(got.Policy, view.OfPolicy(rpc.EffectivePolicy(policy))) {
+			if got.First != 1 || !reflect.DeepEqual(got.Policy, service.OfPolicy(rpc.EffectivePolicy(policy))) {
 				text, _ := json.Marshal(got)
 				t.Fatalf("after %s: %s", match[0], text)
 			}

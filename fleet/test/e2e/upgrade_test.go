@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
@@ -137,7 +137,7 @@ type upgrade struct {
 type archive struct {
 	size  int               // messages, with those that retract others
 	told  map[string]string // by command
-	audit []view.Audit
+	audit []service.Audit
 }
 
 const (
@@ -275,7 +275,7 @@ func (u *upgrade) shardsOfLoad(t *testing.T, core int) []uint32 {
 	return shards
 }
 
-func audit(t *testing.T, o rig.CLI) (records []view.Audit) {
+func audit(t *testing.T, o rig.CLI) (records []service.Audit) {
 	t.Helper()
 	text := o.Run(t, "room", "audit", "--limit", "10000", "-o", "json")
 	if err := json.Unmarshal([]byte(text), &records); err != nil {

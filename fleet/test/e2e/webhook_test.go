@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -60,7 +60,7 @@ func TestWebhookReceivers(t *testing.T) {
 		address := rig.FreeAddress(t)
 		name, url := strings.ReplaceAll(r.name, ".", "-"), "http://"+address+"/"
 		out, err := webhook("set", name, url, "--json", "--events", "room.occupied,message.*", "--max-body-bytes", "4KiB")
-		var hook view.Webhook
+		var hook service.Webhook
 		if err := errors.Join(err, json.Unmarshal([]byte(out), &hook)); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}

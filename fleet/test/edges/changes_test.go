@@ -7,7 +7,7 @@ import (
 	"time"
 
 	edgenode "github.com/barrage-im/barrage/edge-node"
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
@@ -178,7 +178,7 @@ func manySanctions(t *testing.T, n int) {
 		t.Fatal(res)
 	}
 	await.True(t, "the pages list every sanction", func() bool {
-		return len(must(view.ReadModeration(t.Context(), c.operator, "lobby", ""))(t).Sanctions) == n+2
+		return len(must(service.ReadModeration(t.Context(), c.operator, "lobby", ""))(t).Sanctions) == n+2
 	})
 	if page := must(c.operator.RoomModeration(t.Context(), &rpc.HeadRequest{Room: "lobby", Limit: 10}))(t); len(page.GetSanctions()) != 10 || page.GetCursor() != "spammer-000009" {
 		t.Errorf("the first page is %v", page)

@@ -1,4 +1,4 @@
-package view_test
+package service_test
 
 import (
 	"reflect"
@@ -7,12 +7,12 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Every field of a policy survives the conversion to view.Policy and back.
+// Every field of a policy survives the conversion to service.Policy and back.
 func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
 	p := &rpc.Policy{}
 	m := p.ProtoReflect()
@@ -33,19 +33,19 @@ func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
 		case f.Kind() == protoreflect.Uint64Kind:
 			m.Set(f, protoreflect.ValueOfUint64(uint64(i)+1))
 		default:
-			t.Fatalf("view.OfPolicy cannot show %s, which is %s", f.Name(), f.Kind())
+			t.Fatalf("service.OfPolicy cannot show %s, which is %s", f.Name(), f.Kind())
 		}
 	}
-	shown := view.OfPolicy(p)
+	shown := service.OfPolicy(p)
 	shown.Each(func(name string, value reflect.Value) {
 		if value.IsZero() {
 			t.Errorf("%s is not shown", name)
 		}
 	})
 	if back := shown.Wire(); !proto.Equal(p, back) {
-		t.Errorf("view.Policy lacks a field; run make gen: %v became %v", p, back)
+		t.Errorf("service.Policy lacks a field; run make gen: %v became %v", p, back)
 	}
-	if none := view.OfPolicy(&rpc.Policy{}); none.Verbs == nil || !proto.Equal(none.Wire(), &rpc.Policy{}) {
+	if none := service.OfPolicy(&rpc.Policy{}); none.Verbs == nil || !proto.Equal(none.Wire(), &rpc.Policy{}) {
 		t.Errorf("an empty policy is shown as %+v", none)
 	}
 }

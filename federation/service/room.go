@@ -1,6 +1,6 @@
-// Package view has the JSON with which operators see rooms. The "-o json" output of
+// Package service has the JSON with which operators see rooms. The "-o json" output of
 // the commands and the admin API share it.
-package view
+package service
 
 import (
 	"cmp"

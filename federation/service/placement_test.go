@@ -1,9 +1,9 @@
-package view_test
+package service_test
 
 import (
 	"testing"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -29,7 +29,7 @@ func TestAPlacementSaysWhyItsLeaderIsNotAtHome(t *testing.T) {
 			state.Nodes = append(state.Nodes, &rpc.Node{Id: id, Region: id[2:]})
 		}
 		nodes := []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Shard: 1, Leader: c.leader, Voters: c.voters}}}}
-		got := view.Placements(&rpc.ClusterStatusResponse{State: state, Nodes: nodes})[0]
+		got := service.Placements(&rpc.ClusterStatusResponse{State: state, Nodes: nodes})[0]
 		if got.Survives != c.survives || got.Waiting != c.waiting || (got.AtHome == 1) != (c.waiting == "") {
 			t.Errorf("%v: got %+v", c, got)
 		}
@@ -43,7 +43,7 @@ func TestAPlacementSurvivesWhatItsWeakestShardDoes(t *testing.T) {
 		Layout:     &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 3, Voters: []string{"b", "c", "d"}}}, Splits: []uint32{2}},
 	}
 	nodes := []*rpc.NodeStatus{{Shards: []*rpc.ShardStatus{{Shard: 1, Voters: []string{"a"}}, {Shard: 2, Voters: []string{"a", "b", "c"}}}}}
-	p := view.Placements(&rpc.ClusterStatusResponse{State: state, Nodes: nodes})[0]
+	p := service.Placements(&rpc.ClusterStatusResponse{State: state, Nodes: nodes})[0]
 	if d := p.Details; p.Survives != "nothing" || d[1].Survives != "zone" || d[2].Survives != "region" || d[0].Splits || !d[1].Splits {
 		t.Errorf("%+v", p)
 	}

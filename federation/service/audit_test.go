@@ -1,4 +1,4 @@
-package view_test
+package service_test
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/federation/view"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -30,10 +30,10 @@ func (l *auditLog) Audit(_ context.Context, q *rpc.AuditRequest, _ ...grpc.CallO
 	return proto.CloneOf(&rpc.AuditResponse{Records: rest[:min(len(rest), int(q.GetLimit()))]}), nil
 }
 
-func (l *auditLog) read(t *testing.T, q view.AuditQuery) ([]view.Audit, bool) {
+func (l *auditLog) read(t *testing.T, q service.AuditQuery) ([]service.Audit, bool) {
 	t.Helper()
 	state := &rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}}
-	records, more, err := view.ReadAudit(t.Context(), l, state, q)
+	records, more, err := service.ReadAudit(t.Context(), l, state, q)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,25 +56,25 @@ func TestAuditRecordsAreSentencesAndCanBeFiltered(t *testing.T) {
 	for i, c := range cases {
 		l.add(int64(i+1), c[0], c[1], c[2])
 	}
-	records, _ := l.read(t, view.AuditQuery{Limit: 100})
+	records, _ := l.read(t, service.AuditQuery{Limit: 100})
 	for i, c := range cases {
 		if records[i].Summary != c[3] {
 			t.Errorf("got %q, want %q", records[i].Summary, c[3])
 		}
 	}
 	for _, c := range []struct {
-		q    view.AuditQuery
+		q    service.AuditQuery
 		want []uint64
 	}{
-		{view.AuditQuery{User: "eve"}, []uint64{1, 5}},
-		{view.AuditQuery{User: "bob"}, []uint64{2}},
-		{view.AuditQuery{Actor: "olga"}, []uint64{2, 3, 5, 7}},
-		{view.AuditQuery{Room: "lobby", Actor: "mia"}, []uint64{4}},
-		{view.AuditQuery{Actions: []string{"ban", "mute"}, BeforeMS: 2}, []uint64{1}},
+		{service.AuditQuery{User: "eve"}, []uint64{1, 5}},
+		{service.AuditQuery{User: "bob"}, []uint64{2}},
+		{service.AuditQuery{Actor: "olga"}, []uint64{2, 3, 5, 7}},
+		{service.AuditQuery{Room: "lobby", Actor: "mia"}, []uint64{4}},
+		{service.AuditQuery{Actions: []string{"ban", "mute"}, BeforeMS: 2}, []uint64{1}},
 	} {
 		c.q.Limit = 100
 		records, _ := l.read(t, c.q)
-		if !slices.EqualFunc(records, c.want, func(a view.Audit, index uint64) bool { return a.Index == index }) {
+		if !slices.EqualFunc(records, c.want, func(a service.Audit, index uint64) bool { return a.Index == index }) {
 			t.Errorf("%+v: got %v, want %v", c.q, records, c.want)
 		}
 	}
@@ -85,9 +85,9 @@ func TestPagesOfTheAuditLogSkipNothing(t *testing.T) {
 	for i := range int64(600) {
 		l.add(1+i*i/4000, "mia", "ban", "room lobby") // from 3 to 64 records in a millisecond
 	}
-	next, q := uint64(600), view.AuditQuery{Limit: 25, Paged: true}
+	next, q := uint64(600), service.AuditQuery{Limit: 25, Paged: true}
 	for more := true; more; {
-		var records []view.Audit
+		var records []service.Audit
 		records, more = l.read(t, q)
 		for _, r := range slices.Backward(records) {
 			if r.Index != next {
@@ -109,7 +109,7 @@ func TestTheAuditLogOfARoomCoversItsEarlierShards(t *testing.T) {
 	state := &rpc.ControlState{Routes: &rpc.Routes{First: []uint32{1}, Cuts: []*rpc.Cut{
 		{From: 1, To: 2}, {From: 1, To: 3, Rules: lobby}, {From: 3, To: 1, Rules: lobby},
 	}}}
-	records, _, err := view.ReadAudit(t.Context(), l, state, view.AuditQuery{Room: "lobby", Limit: 10})
+	records, _, err := service.ReadAudit(t.Context(), l, state, service.AuditQuery{Room: "lobby", Limit: 10})
 	if err != nil || len(records) != 2 || records[0].Shard != 1 || records[1].Shard != 3 {
 		t.Errorf("got %+v, %v; want the records of shards 1 and 3", records, err)
 	}
