@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/protocol"
@@ -35,12 +36,12 @@ func describe(routes []route) ([]byte, error) {
 			"Later versions may add values to the enums of answers.",
 		Token: "A token with the claim admin.", Failure: problem{},
 		Enums: roomjson.WithEnums(map[string][]string{
-			"action":   {protocol.Mute, protocol.Unmute, protocol.Ban, protocol.Unban, protocol.Retract, protocol.Purge, protocol.Slow, protocol.Approve, protocol.Deny},
+			"action":   rpc.Actions,
 			"sanction": {protocol.Mute, protocol.Ban},
 			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
 			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoMajority},
 			"health":   {region.Healthy, region.Degraded, region.Down, region.Unknown},
-			"part":     drillParts,
+			"part":     service.DrillParts,
 			"mode":     {bundle.Enforce, bundle.Report},
 			"event":    webhook.EventTypes(),
 		}),

@@ -6,6 +6,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -26,7 +27,7 @@ func TestDrillsWhileANodeIsOffTheNetwork(t *testing.T) {
 		t.Errorf("ending an outage: %v", err)
 	}
 	*st.DrillLeftMs = 0
-	if _, err := a.startDrill(t.Context(), &drill{Part: rpc.PartCore, Name: "c1", ForMS: 1000}); problemOf(err).Code != "nodes_down" {
+	if _, err := a.startDrill(t.Context(), &service.Drill{Part: rpc.PartCore, Name: "c1", ForMS: 1000}); problemOf(err).Code != "nodes_down" {
 		t.Errorf("a drill before the node is back: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
@@ -52,16 +53,16 @@ func (a *API) cachedEvents(ctx context.Context) ([]byte, error) {
 	return p.body, p.err
 }
 
-// encodeEvents does not check the events, because a predictor may be of a newer version. An event
+// encodeEvents includes invalid events, because a predictor may be of a newer version. An event
 // that cannot be decoded is sent empty, so that predictors report it.
 func (a *API) encodeEvents(ctx context.Context) ([]byte, error) {
-	stored, err := a.announced(ctx)
+	stored, err := service.ListEvents(ctx, a.core, "", time.Now())
 	if err != nil {
 		return nil, err
 	}
 	list := schedule.List{Events: make([]schedule.Event, len(stored))}
 	for i := range stored {
-		list.Events[i].Details, _ = detailsOf(stored[i])
+		list.Events[i].Details = stored[i].Details
 	}
 	return json.Marshal(list)
 }

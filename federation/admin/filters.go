@@ -1,15 +1,12 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
-	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/filter/remote"
-	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -48,29 +45,20 @@ type pushed struct {
 
 // pushFilter passes a bundle on. This process has no signing key; the edges check the signature.
 func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
-	m, err := bundle.ReadManifest(in.Bundle)
-	switch {
-	case err != nil:
-		return nil, rest.Invalid("%v; make one from your word lists with barrage filter compile --key", err)
-	case m.KeyID == "":
-		return nil, rest.Invalid("the bundle is not signed, so edges would refuse it; compile it again with --key")
-	case m.Name != in.Set:
-		return nil, rest.Invalid("the bundle was made for the set %s, not %.80q", m.Name, in.Set)
+	push, err := service.NewFilterPush(in.Set, in.Bundle, service.FilterOptions{Rooms: in.Rooms, Regions: in.Regions, Mode: in.Mode, AcceptHits: in.AcceptHits})
+	if err != nil {
+		return nil, err
 	}
 	st, err := a.status(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &pushed{Set: m.Name, Version: m.Version, Mode: cmp.Or(in.Mode, m.Mode, bundle.Enforce), Edges: []remote.Uptake{}}
-	put := &rpc.PutFilter{Name: m.Name, Rooms: in.Rooms, Stage: &rpc.FilterStage{Version: m.Version, Mode: out.Mode, Regions: in.Regions, AcceptHits: in.AcceptHits}}
-	res, err := remote.Send(ctx, a.core, put, in.Bundle)
-	if protocol.Code(res.GetCode()) == protocol.EpochChanged {
-		return nil, conflict("old_version", "compile the lists again with a higher --version", "%s", res.GetMessage())
-	}
-	if err := failure(res, err); err != nil {
+	if err := push.Send(ctx, a.core); err != nil {
 		return nil, err
 	}
-	before := remote.Uptakes(st.GetState(), m.Name)
+	put := push.Request
+	out := &pushed{Set: in.Set, Version: put.GetStage().GetVersion(), Mode: put.GetStage().GetMode(), Edges: []remote.Uptake{}}
+	before := remote.Uptakes(st.GetState(), in.Set)
 	a.await(ctx, uptakeWait, func(st *rpc.ClusterStatusResponse) bool {
 		edges, known := remote.Concerned(st.GetState(), put)
 		if known {
@@ -78,7 +66,7 @@ func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
 		}
 		return known && remote.Pending(edges, before) == 0
 	})
-	out.InForce = len(out.Edges) > 0 && !slices.ContainsFunc(out.Edges, func(e remote.Uptake) bool { return e.State != remote.InForce || e.Version != m.Version })
+	out.InForce = len(out.Edges) > 0 && !slices.ContainsFunc(out.Edges, func(e remote.Uptake) bool { return e.State != remote.InForce || e.Version != out.Version })
 	return out, nil
 }
 
@@ -87,7 +75,7 @@ type filterIn struct {
 }
 
 func (a *API) removeFilter(ctx context.Context, in *filterIn) (*removal, error) {
-	if err := failure(a.core.DropFilter(ctx, &rpc.RemoveFilter{Name: in.Set})); err != nil {
+	if err := service.RemoveFilter(ctx, a.core, in.Set); err != nil {
 		return nil, err
 	}
 	a.await(ctx, rpc.Hearsay, func(st *rpc.ClusterStatusResponse) bool { return remote.SetOf(st.GetState(), in.Set) == nil })

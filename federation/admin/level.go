@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
@@ -28,7 +29,7 @@ type levelIn struct {
 }
 
 func (a *API) decideLevel(ctx context.Context, in *levelIn) (*clusterLevel, error) {
-	if err := failure(a.core.DecideLevel(ctx, &rpc.LevelDecision{Hold: in.Hold, Reason: in.Reason})); err != nil {
+	if err := service.PinLevel(ctx, a.core, in.Hold, in.Reason); err != nil {
 		return nil, err
 	}
 	return a.showLevel(ctx, nil)

@@ -2,9 +2,9 @@ package admin
 
 import (
 	"context"
-	"slices"
 
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -36,12 +36,12 @@ func (a *API) removeNode(ctx context.Context, in *nodeIn) (*removal, error) {
 		return nil, err
 	}
 	gone := func(st *rpc.ClusterStatusResponse) bool {
-		return !slices.ContainsFunc(st.GetState().GetNodes(), func(n *rpc.Node) bool { return n.GetId() == in.Node && !n.GetRemoved() })
+		return !service.IsMember(st.GetState(), in.Node)
 	}
 	if gone(st) {
 		return nil, notFound("%.80q is not a member of the cluster; GET /v1/nodes lists the ids", in.Node)
 	}
-	if err := failure(a.core.DropNode(ctx, &rpc.RemoveNode{Id: in.Node, Lost: in.Lost})); err != nil {
+	if err := service.RemoveNode(ctx, a.core, in.Node, in.Lost); err != nil {
 		return nil, err
 	}
 	a.await(ctx, rpc.Hearsay, gone)
@@ -99,8 +99,7 @@ type leadership struct {
 }
 
 func (a *API) transfer(ctx context.Context, in *transferIn) (*leadership, error) {
-	res, err := a.core.TransferLeader(ctx, &rpc.TransferLeaderRequest{Shard: in.Shard, Node: in.Node})
-	if err := failure(res, err); err != nil {
+	if err := service.TransferLeader(ctx, a.core, in.Shard, in.Node); err != nil {
 		return nil, err
 	}
 	out := &leadership{Shard: in.Shard}

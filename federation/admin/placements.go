@@ -72,12 +72,12 @@ func (a *API) addPlacement(ctx context.Context, in *changePlacementIn) (*placeme
 	if err != nil {
 		return nil, err
 	}
-	if rpc.FindPlacement(st.GetState(), in.Placement) != nil {
-		return nil, &Problem{Status: http.StatusConflict, Code: "conflict", Message: "there is already a placement " + in.Placement, Hint: "change it, or choose another name"}
-	}
 	c := in.wire()
-	c.Create = true
-	return a.setPlacement(ctx, c)
+	plan, err := service.AddPlacement(ctx, a.core, st.GetState(), c)
+	if err != nil {
+		return nil, err
+	}
+	return a.placementsAfter(ctx, c, plan)
 }
 
 func (a *API) changePlacement(ctx context.Context, in *changePlacementIn) (*placementList, error) {
@@ -97,15 +97,20 @@ func (a *API) removePlacement(ctx context.Context, in *placementIn) (*placementL
 }
 
 func (a *API) setPlacement(ctx context.Context, c *rpc.ChangePlacement) (*placementList, error) {
-	res, err := service.SetPlacement(ctx, a.core, c)
-	if err := plannedFailure(res, err); err != nil {
+	plan, err := service.SetPlacement(ctx, a.core, c)
+	if err != nil {
 		return nil, err
 	}
+	return a.placementsAfter(ctx, c, plan)
+}
+
+// placementsAfter returns the placements once they show a change.
+func (a *API) placementsAfter(ctx context.Context, c *rpc.ChangePlacement, plan *rpc.PolicyPlan) (*placementList, error) {
 	list, err := a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return c.GetDryRun() || service.HasChange(s, c) })
 	if err != nil {
 		return nil, err
 	}
-	list.Plan = service.OfPlan(res.GetPlan())
+	list.Plan = service.OfPlan(plan)
 	return list, nil
 }
 
@@ -118,18 +123,15 @@ func (a *API) splitShard(ctx context.Context, in *splitIn) (*placementList, erro
 	if err != nil {
 		return nil, err
 	}
-	before, _ := service.Splits(st.GetState(), in.Shard)
-	if err := failure(a.core.RequestSplit(ctx, &rpc.SplitShard{Shard: in.Shard})); err != nil {
+	visible, err := service.SplitShard(ctx, a.core, st.GetState(), in.Shard)
+	if err != nil {
 		return nil, err
 	}
-	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool {
-		done, pending := service.Splits(s, in.Shard)
-		return pending || done > before
-	})
+	return a.placementsWhen(ctx, visible)
 }
 
 func (a *API) cancelSplit(ctx context.Context, in *splitIn) (*placementList, error) {
-	if err := failure(a.core.RequestSplit(ctx, &rpc.SplitShard{Shard: in.Shard, Cancel: true})); err != nil {
+	if err := service.CancelSplit(ctx, a.core, in.Shard); err != nil {
 		return nil, err
 	}
 	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return !slices.Contains(s.GetLayout().GetSplits(), in.Shard) })
@@ -143,7 +145,7 @@ func (a *API) pauseMoves(ctx context.Context, in *pauseMovesIn) (*placementList,
 	if in.Paused == nil {
 		return nil, rest.Invalid("set paused to true or false")
 	}
-	if err := failure(a.core.SetLayoutPaused(ctx, &rpc.PauseLayout{Paused: *in.Paused})); err != nil {
+	if err := service.PauseMoves(ctx, a.core, *in.Paused); err != nil {
 		return nil, err
 	}
 	return a.placementsWhen(ctx, func(s *rpc.ControlState) bool { return s.GetLayout().GetPaused() == *in.Paused })

@@ -39,41 +39,24 @@ type policyChange struct {
 	Plan       *service.PolicyPlan `json:"plan,omitempty" doc:"in a response: what the change does to rooms. It has no meaning in a request"`
 }
 
-func (in *policyChange) wire() *rpc.PutPolicies {
-	put := &rpc.PutPolicies{Expect: in.Version, AcceptLoss: in.AcceptLoss}
-	for i := range in.Policies {
-		put.Policies = append(put.Policies, in.Policies[i].Wire())
-	}
-	return put
-}
-
 func (a *API) setPolicies(ctx context.Context, in *policyChange) (*policyChange, error) {
-	put := in.wire()
-	res, err := service.SetPolicies(ctx, a.core, put)
-	if err := plannedFailure(res, err); err != nil {
+	res, err := service.SetPolicies(ctx, a.core, service.PolicyChange{Policies: in.Policies, Version: &in.Version, AcceptLoss: in.AcceptLoss})
+	if err != nil {
 		return nil, err
 	}
-	stored := tableOf(&rpc.Policies{Policies: put.GetPolicies()})
-	return &policyChange{Version: res.GetVersion(), Policies: stored.Policies, Plan: service.OfPlan(res.GetPlan())}, nil
-}
-
-// plannedFailure is failure for a change that may need a confirmation.
-func plannedFailure(res *rpc.ControlResult, err error) error {
-	if res.GetCode() != 0 && res.GetPlan() != nil {
-		return conflict("confirmation_required", "POST /v1/policies/plan, or dry_run for a placement, returns the whole plan", "%s", res.GetMessage())
-	}
-	return failure(res, err)
+	stored := tableOf(res.Table)
+	return &policyChange{Version: stored.Version, Policies: stored.Policies, Plan: service.OfPlan(res.Plan)}, nil
 }
 
 func (a *API) planPolicies(ctx context.Context, in *policyChange) (*service.PolicyPlan, error) {
-	plan, err := a.core.PlanPolicies(ctx, in.wire())
-	if err := failure(plan.GetResult(), err); err != nil {
+	res, err := service.SetPolicies(ctx, a.core, service.PolicyChange{Policies: in.Policies, Version: &in.Version, AcceptLoss: in.AcceptLoss, DryRun: true})
+	if err != nil {
 		return nil, err
 	}
-	if plan.GetImpact() == nil {
+	if res.Plan.GetImpact() == nil {
 		return nil, coreTooOld()
 	}
-	return service.OfPlan(plan), nil
+	return service.OfPlan(res.Plan), nil
 }
 
 func (a *API) policyHistory(ctx context.Context, _ *nothing) (*service.PolicyHistory, error) {

@@ -10,9 +10,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -41,10 +43,6 @@ func notFound(format string, args ...any) *Problem {
 	return &Problem{Status: http.StatusNotFound, Code: "not_found", Message: fmt.Sprintf(format, args...)}
 }
 
-func conflict(code, hint, format string, args ...any) *Problem {
-	return &Problem{Status: http.StatusConflict, Code: code, Message: fmt.Sprintf(format, args...), Hint: hint}
-}
-
 func coreTooOld() *Problem {
 	return &Problem{
 		Status: http.StatusServiceUnavailable, Code: "core_too_old", Message: "the core node runs an older version, which does not offer this to the admin API",
@@ -68,29 +66,16 @@ var hints = map[protocol.Code]string{
 	protocol.Unavailable:  "try again; GET /v1/regions shows which core nodes cannot be reached",
 }
 
-// refused turns the code of core's answer into an error; nil if the code is OK.
-func refused(code uint32, message string) error {
-	if code == uint32(protocol.OK) {
-		return nil
-	}
-	if message == "" {
-		message = "core refused this: " + protocol.Code(code).Name()
-	}
-	return &protocol.Error{Code: protocol.Code(code), Message: message}
-}
-
-// A result is core's answer to a change.
-type result interface {
-	GetCode() uint32
-	GetMessage() string
-}
-
-// failure returns the error of a call to core or, if core has answered, its refusal.
-func failure(res result, err error) error {
-	if err != nil {
-		return err
-	}
-	return refused(res.GetCode(), res.GetMessage())
+// conflictHints say how a caller of the API resolves a conflict.
+var conflictHints = map[service.Conflict]string{
+	service.RegionNotActive:  "return it to service first, then drain it again",
+	service.DrainObstacles:   `clear them, or set "force": true`,
+	service.PlacementExists:  "change it, or choose another name",
+	service.Unconfirmed:      "POST /v1/policies/plan, or dry_run for a placement, returns the whole plan",
+	service.DrillRunning:     "wait until it has ended; see GET /v1/drill",
+	service.NodesDown:        "see GET /v1/replicas",
+	service.OldFilterVersion: "compile the lists again with a higher --version",
+	service.LevelTooLow:      "upgrade all core nodes, then see barrage core level",
 }
 
 // problemOf turns any error into the answer for the caller.
@@ -108,6 +93,12 @@ func problemOf(err error) *Problem {
 			at = http.StatusBadRequest
 		}
 		return &Problem{Status: at, Code: e.Code.Name(), Message: e.Message, Hint: hints[e.Code]}
+	}
+	if e, ok := errors.AsType[*ops.UsageError](err); ok { // without a code of its own
+		return rest.Invalid("%v", e)
+	}
+	if e, ok := errors.AsType[*service.ConflictError](err); ok {
+		return &Problem{Status: http.StatusConflict, Code: string(e.Reason), Message: e.Message, Hint: conflictHints[e.Reason]}
 	}
 	p := &Problem{
 		Status: http.StatusServiceUnavailable, Code: "unavailable", Message: "no core node answers: " + rpc.Detail(err),

@@ -1,10 +1,9 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 
-	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -18,12 +17,5 @@ type recoverIn struct {
 }
 
 func (r shardRecovery) recover(ctx context.Context, in *recoverIn) (*rpc.ShardRecovery, error) {
-	req := &rpc.RecoveryRequest{Shard: in.Shard, Source: cmp.Or(in.Source, rpc.FromReplica), Node: in.Confirm}
-	switch {
-	case req.Source == rpc.FromBackup:
-		return nil, protocol.Errorf(protocol.BadArgument, "this process has no access to your backups and their keys: use barrage core recover --from")
-	case in.Confirm == "":
-		return rpc.DescribeRecovery(r.core.Plan(ctx, req))
-	}
-	return rpc.DescribeRecovery(rpc.Recover(ctx, r.core, req, nil))
+	return service.RecoverShard(ctx, r.core, in.Shard, in.Source, in.Confirm)
 }

@@ -5,14 +5,13 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // discoveryCache allows clients and proxies to cache endpoints for 5 s. The status of
@@ -79,14 +78,8 @@ func find(s cluster.Status, name string) (*region.Region, error) {
 	if s.View == nil {
 		return nil, noStatus(s)
 	}
-	if r := s.View.Region(name); r != nil {
-		return r, nil
-	}
-	var names []string
-	for _, r := range s.View.Regions {
-		names = append(names, r.Name)
-	}
-	return nil, notFound("unknown region %.80q; known regions: %s", name, strings.Join(names, ", "))
+	r, err := service.FindRegion(s.View, s.State, name)
+	return r.Region, err
 }
 
 type drainIn struct {
@@ -96,18 +89,8 @@ type drainIn struct {
 }
 
 func (a *API) drain(ctx context.Context, in *drainIn) (*region.Region, error) {
-	return a.put(ctx, in.Region, rpc.RegionDraining, in.Reason, func(r *region.Region) error {
-		switch {
-		case r.State != rpc.RegionActive && r.State != rpc.RegionDraining:
-			return conflict("not_active", "return it to service first, then drain it again", "region %s is %s", r.Name, r.State)
-		case len(r.Obstacles) == 0 || in.Force || r.State == rpc.RegionDraining:
-			return nil
-		}
-		var why []string
-		for _, o := range r.Obstacles {
-			why = append(why, o.Message)
-		}
-		return conflict("obstacles", `clear them, or set "force": true`, "region %s should not be drained: %s", r.Name, strings.Join(why, "; "))
+	return a.changeRegion(ctx, in.Region, func(r service.Region) (*rpc.Region, error) {
+		return r.Drain(ctx, a.core, service.DrainOptions{Reason: in.Reason, Force: in.Force})
 	})
 }
 
@@ -117,7 +100,9 @@ type returnIn struct {
 }
 
 func (a *API) returnRegion(ctx context.Context, in *returnIn) (*region.Region, error) {
-	return a.put(ctx, in.Region, rpc.RegionActive, in.Reason, nil)
+	return a.changeRegion(ctx, in.Region, func(r service.Region) (*rpc.Region, error) {
+		return r.Return(ctx, a.core, in.Reason)
+	})
 }
 
 type loseIn struct {
@@ -126,32 +111,23 @@ type loseIn struct {
 }
 
 func (a *API) lose(ctx context.Context, in *loseIn) (*region.Region, error) {
-	return a.put(ctx, in.Region, rpc.RegionLost, in.Reason, nil)
+	return a.changeRegion(ctx, in.Region, func(r service.Region) (*rpc.Region, error) {
+		return r.MarkLost(ctx, a.core, in.Reason)
+	})
 }
 
-// put changes a region's state, unless another user has changed it since it was read.
-// It returns the region after the change.
-func (a *API) put(ctx context.Context, name, state, reason string, check func(*region.Region) error) (*region.Region, error) {
+// changeRegion reads a region, calls change, and returns the region after the change.
+func (a *API) changeRegion(ctx context.Context, name string, change func(service.Region) (*rpc.Region, error)) (*region.Region, error) {
 	s := a.cluster.Refresh(ctx)
 	if s.Err != nil {
 		return nil, noStatus(s)
 	}
-	r, err := find(s, name)
+	r, err := service.FindRegion(s.View, s.State, name)
 	if err != nil {
 		return nil, err
 	}
-	if check != nil {
-		if err := check(r); err != nil {
-			return nil, err
-		}
-	}
-	return a.change(ctx, r.State, &rpc.Region{Name: name, State: state, Reason: reason, Endpoints: rpc.RegionOf(s.State, name).GetEndpoints()})
-}
-
-// change stores a region if its state is still expect.
-func (a *API) change(ctx context.Context, expect string, to *rpc.Region) (*region.Region, error) {
-	res, err := a.core.SetRegion(ctx, &rpc.PutRegion{Region: to, Expect: expect})
-	if err := failure(res, err); err != nil {
+	to, err := change(r)
+	if err != nil {
 		return nil, err
 	}
 	return a.changed(ctx, to.GetName(), func(now *rpc.Region) bool {
@@ -187,20 +163,13 @@ type setEndpointsIn struct {
 }
 
 func (a *API) setEndpoints(ctx context.Context, in *setEndpointsIn) (*region.Region, error) {
-	for _, e := range in.Endpoints {
-		if err := transport.CheckURL(e); err != nil {
-			return nil, rest.Invalid("endpoint %v", err)
-		}
-	}
-	s := a.cluster.Refresh(ctx)
-	if s.Err != nil {
-		return nil, noStatus(s)
-	}
-	r, err := find(s, in.Region)
+	endpoints, err := service.ParseEndpoints(in.Endpoints)
 	if err != nil {
 		return nil, err
 	}
-	return a.change(ctx, r.State, &rpc.Region{Name: r.Name, State: r.State, Reason: r.Reason, Endpoints: in.Endpoints})
+	return a.changeRegion(ctx, in.Region, func(r service.Region) (*rpc.Region, error) {
+		return r.SetEndpoints(ctx, a.core, endpoints)
+	})
 }
 
 type setRebalancingIn struct {
@@ -213,8 +182,7 @@ func (a *API) setRebalancing(ctx context.Context, in *setRebalancingIn) (*region
 	if in.Paused == nil {
 		return nil, rest.Invalid("set paused to true or false")
 	}
-	res, err := a.core.SetRebalancing(ctx, &rpc.PauseRebalancing{Region: in.Region, Paused: *in.Paused, Reason: in.Reason})
-	if err := failure(res, err); err != nil {
+	if err := service.PauseRebalancing(ctx, a.core, in.Region, *in.Paused, in.Reason); err != nil {
 		return nil, err
 	}
 	return a.changed(ctx, in.Region, func(now *rpc.Region) bool { return now.GetRebalancingPaused() == *in.Paused })

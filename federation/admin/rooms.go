@@ -27,21 +27,13 @@ type roomsIn struct {
 	Limit   uint32 `query:"limit" doc:"100 unless given, 500 at most"`
 }
 
-type roomPage struct {
-	Rooms  []service.Room `json:"rooms"`
-	Cursor string         `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
-}
-
-func (a *API) listRooms(ctx context.Context, in *roomsIn) (*roomPage, error) {
-	res, err := a.core.ListRooms(ctx, &rpc.ListRoomsRequest{Pattern: in.Pattern, Cursor: in.Cursor, Limit: page(in.Limit)})
+func (a *API) listRooms(ctx context.Context, in *roomsIn) (*service.RoomPage, error) {
+	out, err := service.ListRooms(ctx, a.core, in.Pattern, in.Cursor, page(in.Limit))
 	if err != nil {
 		return nil, err
 	}
-	out := &roomPage{Rooms: []service.Room{}, Cursor: res.GetCursor()}
-	for _, r := range res.GetRooms() {
-		v := service.OfRoom(r)
-		v.Policy = nil // it would make a page of rooms much longer
-		out.Rooms = append(out.Rooms, v)
+	for i := range out.Rooms {
+		out.Rooms[i].Policy = nil // it would make a page of rooms much longer
 	}
 	return out, nil
 }
@@ -51,20 +43,17 @@ type roomIn struct {
 }
 
 func (a *API) showRoom(ctx context.Context, in *roomIn) (*service.Room, error) {
-	res, err := a.core.ShowRoom(ctx, &rpc.HeadRequest{Room: in.Room})
-	if err != nil {
-		return nil, err
-	}
-	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
-		return nil, err
-	}
-	v := service.OfRoom(res)
-	return &v, nil
+	room, err := service.ReadRoom(ctx, a.core, in.Room)
+	return room, explainRead(in.Room, err)
 }
 
-// roomRefusal turns core's refusals to read a room into errors.
-func roomRefusal(room string, code uint32) error {
-	switch protocol.Code(code) { //nolint:exhaustive // the other codes need no explanation
+// explainRead words core's refusals to read a room for callers of the API. It returns other errors unchanged.
+func explainRead(room string, err error) error {
+	refusal, ok := errors.AsType[*protocol.Error](err)
+	if !ok {
+		return err
+	}
+	switch refusal.Code { //nolint:exhaustive // the other codes need no explanation
 	case protocol.NotFound:
 		return notFound("there is no room %.200q now: a room is created when the first user joins", room)
 	case protocol.Trimmed:
@@ -73,8 +62,10 @@ func roomRefusal(room string, code uint32) error {
 		return notFound("the room has no such message yet; see head of GET /v1/rooms/{room}")
 	case protocol.BadRoom:
 		return rest.Invalid("%.200q cannot be a room's name", room)
+	case protocol.Corrupt, protocol.Unsupported:
+		return err
 	}
-	return refused(code, "")
+	return protocol.Errorf(refusal.Code, "core refused this: %s", refusal.Code.Name())
 }
 
 type membersIn struct {
@@ -83,34 +74,9 @@ type membersIn struct {
 	Limit  uint32 `query:"limit" doc:"100 unless given, 500 at most"`
 }
 
-type memberPage struct {
-	Members []member `json:"members"`
-	Total   uint64   `json:"total"`
-	Cursor  string   `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
-	Counted bool     `json:"counted,omitempty" doc:"the room has more members than its roster limit, so they are only counted"`
-}
-
-type member struct {
-	User     string `json:"user"`
-	Name     string `json:"name,omitempty"`
-	Sessions uint32 `json:"sessions"`
-
-	Profile *roomjson.Profile `json:"profile,omitempty"`
-}
-
-func (a *API) members(ctx context.Context, in *membersIn) (*memberPage, error) {
-	res, err := a.core.RoomMembers(ctx, &rpc.MembersRequest{Room: in.Room, Cursor: in.Cursor, Limit: page(in.Limit)})
-	if err != nil {
-		return nil, err
-	}
-	if err := roomRefusal(in.Room, res.GetCode()); err != nil {
-		return nil, err
-	}
-	out := &memberPage{Members: []member{}, Total: res.GetTotal(), Cursor: res.GetCursor(), Counted: res.GetCountsOnly()}
-	for _, u := range res.GetUsers() {
-		out.Members = append(out.Members, member{u.GetUser(), u.GetName(), u.GetSessions(), service.ProfileOf(u.GetProfile())})
-	}
-	return out, nil
+func (a *API) members(ctx context.Context, in *membersIn) (*service.MemberPage, error) {
+	members, err := service.ListMembers(ctx, a.core, in.Room, in.Cursor, page(in.Limit))
+	return members, explainRead(in.Room, err)
 }
 
 type historyIn struct {
@@ -128,13 +94,7 @@ func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) 
 		return nil, rest.Invalid("give either from or time_ms, not both")
 	}
 	history, err := service.ReadHistory(ctx, a.core, in.Room, in.From, in.TimeMS, page(in.Limit))
-	if refusal, ok := errors.AsType[*protocol.Error](err); ok && refusal.Code != protocol.Corrupt {
-		if refusal.Code == protocol.Unsupported {
-			return nil, refused(uint32(refusal.Code), refusal.Message)
-		}
-		return nil, roomRefusal(in.Room, uint32(refusal.Code))
-	}
-	return (*historyPage)(history), err
+	return (*historyPage)(history), explainRead(in.Room, err)
 }
 
 type moderationIn struct {
@@ -147,11 +107,7 @@ func (a *API) moderation(ctx context.Context, in *moderationIn) (*service.Modera
 	if in.Limit == 0 {
 		return service.ReadModeration(ctx, a.core, in.Room, in.Cursor)
 	}
-	res, err := a.core.RoomModeration(ctx, &rpc.HeadRequest{Room: in.Room, Cursor: in.Cursor, Limit: page(in.Limit)})
-	if err != nil {
-		return nil, err
-	}
-	return new(service.OfModeration(in.Room, res)), nil
+	return service.ReadModerationPage(ctx, a.core, in.Room, in.Cursor, page(in.Limit))
 }
 
 type moderateIn struct {
@@ -177,12 +133,13 @@ func (a *API) moderate(ctx context.Context, in *moderateIn) (*moderated, error) 
 	m := &rpc.Moderate{
 		Room: in.Room, Action: in.Action, User: in.User, Seq: in.Seq, DurationMs: in.DurationMS, Reason: in.Reason, Purge: in.Purge, Item: in.Item,
 	}
-	if err := service.CheckModerate(m); err != nil {
-		return nil, err
-	}
 	res, err := service.Moderate(ctx, a.core, m)
 	if err != nil {
 		return nil, err
 	}
 	return &moderated{res.GetSeq(), time.UnixMilli(res.GetTimeMs()).UTC(), service.NoteOn(in.Room, res), roomjson.ReviewItemOf(res.GetItem())}, nil
+}
+
+func (a *API) deleteRoom(ctx context.Context, in *roomjson.DeleteRoom) (*roomjson.DeletedRoom, error) {
+	return service.DeleteRoom(ctx, a.core, service.Deletion{Room: in.Room, Reason: in.Reason})
 }

@@ -1,13 +1,10 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/barrage-im/barrage/federation/service"
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func (a *API) settings(ctx context.Context, in *roomIn) (*roomjson.Settings, error) {
@@ -35,6 +32,5 @@ type reviewIn struct {
 }
 
 func (a *API) review(ctx context.Context, in *reviewIn) (*roomjson.ReviewPage, error) {
-	limit := min(cmp.Or(in.Limit, protocol.MaxReviewPage), protocol.MaxReviewPage)
-	return service.ReadReview(ctx, a.core, &rpc.RoomRequest{Room: in.Room, State: in.State, Cursor: in.Cursor, Limit: limit})
+	return service.ReadReview(ctx, a.core, in.Room, in.State, in.Cursor, in.Limit)
 }

@@ -2,16 +2,10 @@ package admin
 
 import (
 	"context"
-	"time"
 
-	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
-
-// issuerLeeway is how far the clock of the token issuer may be behind. It is the default
-// of the edges' auth.leeway.
-const issuerLeeway = 30 * time.Second
 
 type disconnectIn struct {
 	User     string `path:"user"`
@@ -29,13 +23,8 @@ func (a *API) disconnect(ctx context.Context, in *disconnectIn) (*disconnected, 
 	if err := rest.CheckMilliseconds("before_ms", in.BeforeMS); err != nil {
 		return nil, err
 	}
-	if protocol.CheckUser(in.User) != nil {
-		return nil, protocol.Errorf(protocol.BadArgument, "%.80q is not a user id, as in the claim sub of a token", in.User)
-	}
-	res, err := a.core.DropUser(ctx, &rpc.DisconnectUser{
-		User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMs: in.BeforeMS, LeewayMs: uint32(issuerLeeway.Milliseconds()),
-	})
-	if err := failure(res, err); err != nil {
+	d := service.Disconnection{User: in.User, Reason: in.Reason, Revoke: in.Revoke, BeforeMS: in.BeforeMS}
+	if err := service.DisconnectUser(ctx, a.core, d); err != nil {
 		return nil, err
 	}
 	return &disconnected{in.User, in.Revoke}, nil

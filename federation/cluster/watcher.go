@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -171,19 +172,20 @@ func (w *Watcher) markDrained(ctx context.Context, s Status) {
 		if !r.Emptied {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-		stored := rpc.RegionOf(s.State, r.Name)
-		res, err := w.core.SetRegion(ctx, &rpc.PutRegion{Expect: rpc.RegionDraining, Region: &rpc.Region{
-			Name: r.Name, State: rpc.RegionDrained, Endpoints: stored.GetEndpoints(), Reason: stored.GetReason(),
-		}})
-		cancel()
-		switch code := protocol.Code(res.GetCode()); {
-		case err != nil:
-			w.log.Warn("could not mark an empty region as drained; retrying", "region", r.Name, "error", err)
-		case code == protocol.OK:
+		emptied, err := service.FindRegion(s.View, s.State, r.Name)
+		if err == nil {
+			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+			_, err = emptied.MarkDrained(ctx, w.core)
+			cancel()
+		}
+		refusal, refused := errors.AsType[*protocol.Error](err)
+		switch {
+		case err == nil:
 			w.log.Info("a region is drained", "region", r.Name)
-		case code != protocol.EpochChanged:
-			w.log.Warn("core refused to mark an empty region as drained", "region", r.Name, "code", code.Name(), "reason", res.GetMessage())
+		case !refused:
+			w.log.Warn("could not mark an empty region as drained; retrying", "region", r.Name, "error", err)
+		case refusal.Code != protocol.EpochChanged:
+			w.log.Warn("core refused to mark an empty region as drained", "region", r.Name, "code", refusal.Code.Name(), "reason", refusal.Message)
 		}
 	}
 }

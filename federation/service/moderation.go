@@ -3,12 +3,17 @@ package service
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
+	"time"
+	"unicode/utf8"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/action"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -31,9 +36,44 @@ func ReadModeration(ctx context.Context, core rpc.OperatorClient, room, cursor s
 	}
 }
 
-// CheckModerate checks an operator's action other than a change of settings.
-func CheckModerate(m *rpc.Moderate) error {
-	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil && !rpc.IsPattern(m.GetRoom()) {
+// ReadModerationPage reads one page of a room's sanctions.
+func ReadModerationPage(ctx context.Context, core rpc.OperatorClient, room, cursor string, limit uint32) (*Moderation, error) {
+	page, err := core.RoomModeration(ctx, &rpc.HeadRequest{Room: room, Cursor: cursor, Limit: limit})
+	if err != nil {
+		return nil, err
+	}
+	return new(OfModeration(room, page)), nil
+}
+
+// LacksSanction reports whether a user is known to have no such sanction in a room.
+func LacksSanction(ctx context.Context, core rpc.OperatorClient, room, user, kind string) bool {
+	const pageSize = 1000
+	_, last := utf8.DecodeLastRuneInString(user)
+	for cursor := user[:len(user)-last]; ; { // sanctions are sorted by user, so this skips most of them
+		page, err := core.RoomModeration(ctx, &rpc.HeadRequest{Room: room, Cursor: cursor, Limit: pageSize})
+		if err != nil || slices.ContainsFunc(page.GetSanctions(), func(x *rpc.Sanction) bool { return x.GetUser() == user && x.GetAction() == kind }) {
+			return false
+		}
+		if cursor = page.GetCursor(); cursor == "" || cursor >= user {
+			return true
+		}
+	}
+}
+
+// Moderate carries out one of rpc.Actions, with the rank of an operator. The refusal protocol.Decided has the item.
+func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*rpc.Result, error) {
+	if err := checkModerate(m); err != nil {
+		return nil, &ops.UsageError{Err: err}
+	}
+	return sendModerate(ctx, core, m)
+}
+
+func checkModerate(m *rpc.Moderate) error {
+	if rpc.IsPattern(m.GetRoom()) {
+		if err := rpc.CheckModerate(m); err != nil {
+			return err
+		}
+	} else if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil {
 		return err
 	}
 	a, _ := rpc.ActionOf(m.GetAction())
@@ -48,8 +88,7 @@ func CheckModerate(m *rpc.Moderate) error {
 	})
 }
 
-// Moderate sends one action, with the rank of an operator. The refusal protocol.Decided has the item.
-func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*rpc.Result, error) {
+func sendModerate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*rpc.Result, error) {
 	res, err := core.ModerateRoom(ctx, m)
 	if err != nil {
 		return nil, err
@@ -64,4 +103,53 @@ func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*r
 		return nil, &protocol.Error{Code: code, Message: cmp.Or(res.GetMessage(), "core refused this: "+code.Name()), Item: res.GetResult().GetItem()}
 	}
 	return res.GetResult(), nil
+}
+
+// Moderation is a room's slow mode and its sanctions.
+type Moderation struct {
+	Room       string     `json:"room"`
+	SlowModeMS uint32     `json:"slow_mode_ms" doc:"0: the value of the room's policy"`
+	Sanctions  []Sanction `json:"sanctions"`
+	Cursor     string     `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
+}
+
+// Sanction is a mute or a ban of a user in a room.
+type Sanction struct {
+	User   string     `json:"user"`
+	Action string     `json:"action" enum:"sanction" doc:"mute or ban"`
+	Until  *time.Time `json:"until,omitempty" doc:"absent: until it is lifted"`
+	By     string     `json:"by"`
+	Rank   string     `json:"rank" doc:"rank of the user who imposed it"`
+	Reason string     `json:"reason,omitempty"`
+	Rooms  string     `json:"rooms,omitempty" doc:"pattern of the rooms where it applies; absent: only this one"`
+}
+
+// OfModeration converts a core node's moderation of a room.
+func OfModeration(room string, m *rpc.Moderation) Moderation {
+	v := Moderation{Room: room, SlowModeMS: m.GetSlowModeMs(), Sanctions: []Sanction{}, Cursor: m.GetCursor()}
+	for _, s := range m.GetSanctions() {
+		one := Sanction{User: s.GetUser(), Action: s.GetAction(), By: s.GetActor(), Rank: rankName(s.GetRank()), Reason: s.GetReason(), Rooms: s.GetRooms()}
+		if s.GetUntilMs() != 0 {
+			one.Until = new(time.UnixMilli(s.GetUntilMs()).UTC())
+		}
+		v.Sanctions = append(v.Sanctions, one)
+	}
+	return v
+}
+
+// NoteOn returns a remark on a moderation of a room that does not exist, or "". Such a
+// moderation works, but the room's name may be mistyped.
+func NoteOn(room string, res *rpc.Result) string {
+	if rpc.IsPattern(room) || res.GetEpoch() != 0 || res.GetItem() != nil {
+		return ""
+	}
+	return fmt.Sprintf("there is no room %s at the moment; the change applies when it is created", room)
+}
+
+func rankName(rank uint32) string {
+	names := map[rpc.Rank]string{
+		rpc.Rank_MEMBER: protocol.RoleMember, rpc.Rank_MODERATOR: protocol.RoleModerator, rpc.Rank_OWNER: protocol.RoleOwner, rpc.Rank_OPERATOR: "operator",
+		rpc.Rank_BACK_END: "back end",
+	}
+	return cmp.Or(names[rpc.Rank(rank)], fmt.Sprint("rank ", rank))
 }

@@ -1,12 +1,58 @@
 package service
 
 import (
-	"cmp"
+	"context"
 	"slices"
 
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
+
+// AddPlacement is SetPlacement for a placement that state does not have yet. It sets change.Create.
+func AddPlacement(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, change *rpc.ChangePlacement) (*rpc.PolicyPlan, error) {
+	if rpc.FindPlacement(state, change.GetName()) != nil {
+		return nil, conflictf(PlacementExists, "there is already a placement %s", change.GetName())
+	}
+	change.Create = true
+	return SetPlacement(ctx, core, change)
+}
+
+// SetPlacement changes a placement. If the change has room patterns, it returns their effect, also
+// with the conflict Unconfirmed.
+func SetPlacement(ctx context.Context, core rpc.OperatorClient, change *rpc.ChangePlacement) (*rpc.PolicyPlan, error) {
+	if change.GetRooms() != nil { // older core nodes would ignore them
+		st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
+		if err != nil {
+			return nil, err
+		}
+		if err := rpc.PlacementRoomsAllowed(st.GetState().GetLevel(), change); err != nil {
+			return nil, err
+		}
+	}
+	res, err := core.SetPlacement(ctx, change)
+	return res.GetPlan(), planError(res, err)
+}
+
+// SplitShard requests a split. state is from before the request, and visible reports whether a later one has it.
+func SplitShard(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, shard uint32) (visible func(*rpc.ControlState) bool, err error) {
+	if err := callError(core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard})); err != nil {
+		return nil, err
+	}
+	before, _ := Splits(state, shard)
+	return func(later *rpc.ControlState) bool {
+		done, pending := Splits(later, shard)
+		return pending || done > before
+	}, nil
+}
+
+// CancelSplit cancels a split that is not done yet.
+func CancelSplit(ctx context.Context, core rpc.OperatorClient, shard uint32) error {
+	return callError(core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard, Cancel: true}))
+}
+
+// PauseMoves pauses or resumes the splits of shards and the moves of replicas, in all placements.
+func PauseMoves(ctx context.Context, core rpc.OperatorClient, paused bool) error {
+	return callError(core.SetLayoutPaused(ctx, &rpc.PauseLayout{Paused: paused}))
+}
 
 // HasChange reports whether a state has all that a change asks for. The node that answers may be behind control's leader.
 func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
@@ -31,22 +77,4 @@ func Splits(state *rpc.ControlState, shard uint32) (done int, pending bool) {
 		}
 	}
 	return done, slices.Contains(state.GetLayout().GetSplits(), shard) || halves(state.GetLayout().GetPlanned().GetCut())
-}
-
-// MovesRooms reports whether new policies may give a room another placement than the old ones.
-func MovesRooms(old, now []*rpc.Policy) bool { return !slices.Equal(choices(old), choices(now)) }
-
-// choices returns the patterns with their placements, without the last ones, which choose what applies anyway.
-func choices(policies []*rpc.Policy) (all [][2]string) {
-	end := 0
-	for _, p := range policies {
-		if protocol.IsFeed(p.GetPattern()) {
-			continue
-		}
-		name := cmp.Or(p.GetPlacement(), rpc.DefaultPlacement)
-		if all = append(all, [2]string{p.GetPattern(), name}); name != rpc.DefaultPlacement {
-			end = len(all)
-		}
-	}
-	return all[:end]
 }

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"reflect"
@@ -38,21 +37,6 @@ func (s *Size) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, (*uint64
 
 // SpamRule is a rule of a policy against spam. Zero means the rule's default.
 type SpamRule = roomjson.SpamRule
-
-// SetPolicies replaces the table of policies. It checks the cluster's level itself, because older
-// core nodes would store the fields that they do not know, and ignore them.
-func SetPolicies(ctx context.Context, core rpc.OperatorClient, put *rpc.PutPolicies) (*rpc.ControlResult, error) {
-	if rpc.PoliciesAllowed(0, put.GetPolicies()) != nil {
-		status, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
-		if err != nil {
-			return nil, err
-		}
-		if err := rpc.PoliciesAllowed(rpc.AsLevel(status.GetState().GetLevel()), put.GetPolicies()); err != nil {
-			return nil, err
-		}
-	}
-	return core.SetPolicies(ctx, put)
-}
 
 // OfPolicy returns a policy as it is shown.
 func OfPolicy(p *rpc.Policy) *Policy {

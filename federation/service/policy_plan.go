@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -70,16 +69,10 @@ func OfPlan(plan *rpc.PolicyPlan) *PolicyPlan {
 	return v
 }
 
-// SetPlacement changes a placement. It checks the cluster's level itself, because older core nodes would ignore room patterns.
-func SetPlacement(ctx context.Context, core rpc.OperatorClient, change *rpc.ChangePlacement) (*rpc.ControlResult, error) {
-	if change.GetRooms() != nil {
-		status, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
-		if err != nil {
-			return nil, err
-		}
-		if err := rpc.PlacementRoomsAllowed(status.GetState().GetLevel(), change); err != nil {
-			return nil, err
-		}
+// planError is callError for a change that core rejects, with its plan, unless the loss is accepted.
+func planError(res *rpc.ControlResult, err error) error {
+	if res.GetCode() != 0 && res.GetPlan() != nil {
+		return &ConflictError{Unconfirmed, res.GetMessage()}
 	}
-	return core.SetPlacement(ctx, change)
+	return callError(res, err)
 }

@@ -1,13 +1,13 @@
-// Package service has the JSON with which operators see rooms. The "-o json" output of
-// the commands and the admin API share it.
 package service
 
 import (
 	"cmp"
-	"fmt"
+	"context"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -51,51 +51,95 @@ func OfRoom(r *rpc.RoomDetail) Room {
 // Survives returns the loss that the room survives: region, zone or nothing.
 func (r *Room) Survives() string { return rpc.SurvivesWith(r.Survive, int(r.Voters)) }
 
-// Moderation is a room's slow mode and its sanctions.
-type Moderation struct {
-	Room       string     `json:"room"`
-	SlowModeMS uint32     `json:"slow_mode_ms" doc:"0: the value of the room's policy"`
-	Sanctions  []Sanction `json:"sanctions"`
-	Cursor     string     `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
+// RoomPage is a page of rooms.
+type RoomPage struct {
+	Rooms  []Room `json:"rooms"`
+	Cursor string `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
 }
 
-// Sanction is a mute or a ban of a user in a room.
-type Sanction struct {
-	User   string     `json:"user"`
-	Action string     `json:"action" enum:"sanction" doc:"mute or ban"`
-	Until  *time.Time `json:"until,omitempty" doc:"absent: until it is lifted"`
-	By     string     `json:"by"`
-	Rank   string     `json:"rank" doc:"rank of the user who imposed it"`
-	Reason string     `json:"reason,omitempty"`
-	Rooms  string     `json:"rooms,omitempty" doc:"pattern of the rooms where it applies; absent: only this one"`
+// MemberPage is a page of a room's members.
+type MemberPage struct {
+	Members []Member `json:"members"`
+	Total   uint64   `json:"total"`
+	Cursor  string   `json:"cursor,omitempty" doc:"there are more: pass this cursor to get them"`
+	Counted bool     `json:"counted,omitempty" doc:"the room has more members than its roster limit, so they are only counted"`
 }
 
-// OfModeration converts a core node's moderation of a room.
-func OfModeration(room string, m *rpc.Moderation) Moderation {
-	v := Moderation{Room: room, SlowModeMS: m.GetSlowModeMs(), Sanctions: []Sanction{}, Cursor: m.GetCursor()}
-	for _, s := range m.GetSanctions() {
-		one := Sanction{User: s.GetUser(), Action: s.GetAction(), By: s.GetActor(), Rank: rankName(s.GetRank()), Reason: s.GetReason(), Rooms: s.GetRooms()}
-		if s.GetUntilMs() != 0 {
-			one.Until = new(time.UnixMilli(s.GetUntilMs()).UTC())
-		}
-		v.Sanctions = append(v.Sanctions, one)
+// Member is a user in a room.
+type Member struct {
+	User     string `json:"user"`
+	Name     string `json:"name,omitempty"`
+	Sessions uint32 `json:"sessions"`
+
+	Profile *roomjson.Profile `json:"profile,omitempty"`
+}
+
+// ListRooms reads a page of the rooms that match a pattern.
+func ListRooms(ctx context.Context, core rpc.OperatorClient, pattern, cursor string, limit uint32) (*RoomPage, error) {
+	res, err := core.ListRooms(ctx, &rpc.ListRoomsRequest{Pattern: pattern, Cursor: cursor, Limit: limit})
+	if err != nil {
+		return nil, err
 	}
-	return v
+	page := &RoomPage{Rooms: []Room{}, Cursor: res.GetCursor()}
+	for _, r := range res.GetRooms() {
+		page.Rooms = append(page.Rooms, OfRoom(r))
+	}
+	return page, nil
 }
 
-// NoteOn returns a remark on a moderation of a room that does not exist, or "". Such a
-// moderation works, but the room's name may be mistyped.
-func NoteOn(room string, res *rpc.Result) string {
-	if rpc.IsPattern(room) || res.GetEpoch() != 0 || res.GetItem() != nil {
-		return ""
+// ReadRoom reads one room.
+func ReadRoom(ctx context.Context, core rpc.OperatorClient, room string) (*Room, error) {
+	res, err := core.ShowRoom(ctx, &rpc.HeadRequest{Room: room})
+	if err := cmp.Or(err, refusalError(res.GetCode(), "")); err != nil {
+		return nil, err
 	}
-	return fmt.Sprintf("there is no room %s at the moment; the change applies when it is created", room)
+	return new(OfRoom(res)), nil
 }
 
-func rankName(rank uint32) string {
-	names := map[rpc.Rank]string{
-		rpc.Rank_MEMBER: protocol.RoleMember, rpc.Rank_MODERATOR: protocol.RoleModerator, rpc.Rank_OWNER: protocol.RoleOwner, rpc.Rank_OPERATOR: "operator",
-		rpc.Rank_BACK_END: "back end",
+// ListMembers reads a page of a room's members.
+func ListMembers(ctx context.Context, core rpc.OperatorClient, room, cursor string, limit uint32) (*MemberPage, error) {
+	res, err := core.RoomMembers(ctx, &rpc.MembersRequest{Room: room, Cursor: cursor, Limit: limit})
+	if err := cmp.Or(err, refusalError(res.GetCode(), "")); err != nil {
+		return nil, err
 	}
-	return cmp.Or(names[rpc.Rank(rank)], fmt.Sprint("rank ", rank))
+	page := &MemberPage{Members: []Member{}, Total: res.GetTotal(), Cursor: res.GetCursor(), Counted: res.GetCountsOnly()}
+	for _, u := range res.GetUsers() {
+		page.Members = append(page.Members, Member{u.GetUser(), u.GetName(), u.GetSessions(), ProfileOf(u.GetProfile())})
+	}
+	return page, nil
+}
+
+// A Deletion is the argument of DeleteRoom.
+type Deletion struct {
+	Room, Reason string
+	// MustExist makes it an error if nothing is stored under the name. The command sets it to catch
+	// typos. The admin API does not, so that a request can be repeated.
+	MustExist bool
+}
+
+func (d Deletion) request() *rpc.DeleteRoomRequest {
+	return &rpc.DeleteRoomRequest{Room: d.Room, Reason: d.Reason}
+}
+
+// Check validates the arguments, as DeleteRoom does.
+func (d Deletion) Check() error {
+	if err := d.request().Check(); err != nil {
+		return &ops.UsageError{Err: err}
+	}
+	return nil
+}
+
+// DeleteRoom deletes a room or a track.
+func DeleteRoom(ctx context.Context, core rpc.OperatorClient, d Deletion) (*roomjson.DeletedRoom, error) {
+	if err := d.Check(); err != nil {
+		return nil, err
+	}
+	res, err := core.DeleteRoom(ctx, d.request())
+	if err := callError(res, err); err != nil {
+		return nil, err
+	}
+	if d.MustExist && !res.GetFound() {
+		return nil, protocol.Errorf(protocol.NotFound, "nothing is stored under the name %s; check it with barrage room list", d.Room)
+	}
+	return &roomjson.DeletedRoom{Room: d.Room, Found: res.GetFound(), Messages: res.GetMessages()}, nil
 }

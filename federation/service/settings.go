@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/grpc/codes"
@@ -12,9 +13,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// ReadSettings reads a room's own settings. Here and below, a refusal of core is a *protocol.Error.
+// ReadSettings reads a room's own settings.
 func ReadSettings(ctx context.Context, core rpc.OperatorClient, room string) (*roomjson.Settings, error) {
-	if _, err := protocol.CanonicalRoom(room); err != nil {
+	if err := checkRoom(room); err != nil {
 		return nil, err
 	}
 	res, err := core.ReadSettings(ctx, &rpc.RoomRequest{Room: room})
@@ -26,30 +27,32 @@ func ReadSettings(ctx context.Context, core rpc.OperatorClient, room string) (*r
 
 // Configure changes a room's settings as an operator, and returns all of them.
 func Configure(ctx context.Context, core rpc.OperatorClient, change *wire.Configure) (*roomjson.Settings, error) {
-	if _, err := protocol.CanonicalRoom(change.GetRoom()); err != nil {
+	if err := checkRoom(change.GetRoom()); err != nil {
 		return nil, err
 	}
-	res, err := Moderate(ctx, core, &rpc.Moderate{Room: change.GetRoom(), Action: rpc.ActionConfigure, Configure: change})
+	res, err := sendModerate(ctx, core, &rpc.Moderate{Room: change.GetRoom(), Action: rpc.ActionConfigure, Configure: change})
 	if err != nil {
 		return nil, err
 	}
 	return roomjson.SettingsOf(res.GetSettings().Whole(res.GetSlowModeMs())), nil
 }
 
-// ReadReview reads a page of a room's review queue.
-func ReadReview(ctx context.Context, core rpc.OperatorClient, req *rpc.RoomRequest) (*roomjson.ReviewPage, error) {
-	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
+// ReadReview reads a page of a room's review queue. A limit of 0 or above protocol.MaxReviewPage
+// means that maximum, whereas the edges' server API rejects a larger one.
+func ReadReview(ctx context.Context, core rpc.OperatorClient, room, state, cursor string, limit uint32) (*roomjson.ReviewPage, error) {
+	if err := checkRoom(room); err != nil {
 		return nil, err
 	}
-	if state := req.GetState(); state != "" && state != protocol.StateWaiting && state != protocol.StateDecided {
+	if state != "" && state != protocol.StateWaiting && state != protocol.StateDecided {
 		return nil, protocol.Errorf(protocol.BadArgument, "state %.40q: use waiting or decided", state)
 	}
-	res, err := core.ReadReview(ctx, req)
+	limit = min(cmp.Or(limit, protocol.MaxReviewPage), protocol.MaxReviewPage)
+	res, err := core.ReadReview(ctx, &rpc.RoomRequest{Room: room, State: state, Cursor: cursor, Limit: limit})
 	if err := readFailure(res.GetRefusal(), err); err != nil {
 		return nil, err
 	}
 	page := roomjson.ReviewPageOf(res.GetPage())
-	page.Room = req.GetRoom()
+	page.Room = room
 	return page, nil
 }
 

@@ -3,7 +3,6 @@
 package placement
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -193,14 +192,18 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 		return err
 	}
 	old := rpc.FindPlacement(st.GetState(), w.GetName())
-	if old != nil && !mayExist {
-		return fmt.Errorf("there is already a placement %s; change it with barrage placement set", old.GetName())
+	var plan *rpc.PolicyPlan
+	if mayExist {
+		w.Create = create
+		plan, err = service.SetPlacement(ctx, c.Core, w)
+	} else {
+		plan, err = service.AddPlacement(ctx, c.Core, st.GetState(), w)
 	}
-	w.Create = create
-	res, err := service.SetPlacement(ctx, c.Core, w)
-	plan := res.GetPlan()
+	if service.IsConflict(err, service.PlacementExists) {
+		return fmt.Errorf("%w; change it with barrage placement set", err)
+	}
 	plantext.Warn(c, plan)
-	if err := cmp.Or(err, plantext.Unconfirmed(c, res), res.Err()); err != nil {
+	if err := plantext.Explain(c, plan, err); err != nil {
 		return err
 	}
 	if has := len(old.GetShards()); o.Shards > 0 && int(o.Shards) < has {
@@ -222,8 +225,7 @@ func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExi
 }
 
 func remove(ctx context.Context, c operator.Call, _ *operator.Options) error {
-	res, err := c.Core.SetPlacement(ctx, &rpc.ChangePlacement{Name: c.Args[0], Remove: true})
-	if err := cmp.Or(err, res.Err()); err != nil {
+	if _, err := service.SetPlacement(ctx, c.Core, &rpc.ChangePlacement{Name: c.Args[0], Remove: true}); err != nil {
 		return err
 	}
 	return c.Printf(map[string]string{"removed": c.Args[0]}, "the placement %s is removed", operator.Printable(c.Args[0]))
@@ -245,25 +247,23 @@ func split(ctx context.Context, c operator.Call, o *splitOptions) error {
 		return err
 	}
 	shard := uint32(n)
-	before, _ := service.Splits(st.GetState(), shard)
-	res, err := c.Core.RequestSplit(ctx, &rpc.SplitShard{Shard: shard, Cancel: o.Cancel})
-	if err := cmp.Or(err, res.Err()); err != nil {
-		return err
-	}
 	if o.Cancel {
+		if err := service.CancelSplit(ctx, c.Core, shard); err != nil {
+			return err
+		}
 		return c.Printf(map[string]uint32{"cancelled": shard}, "the split of shard %d is cancelled, unless the shard has just carried it out", shard)
 	}
+	visible, err := service.SplitShard(ctx, c.Core, st.GetState(), shard)
+	if err != nil {
+		return err
+	}
 	cancel := fmt.Sprintf("barrage placement split %d --cancel", shard)
-	return follow(ctx, c, change{placement: rpc.PlacementOf(st.GetState(), shard).GetName(), shard: shard, undo: cancel, arrived: func(s *rpc.ControlState) bool {
-		done, pending := service.Splits(s, shard)
-		return done > before || pending
-	}}, o.NoWait)
+	return follow(ctx, c, change{placement: rpc.PlacementOf(st.GetState(), shard).GetName(), shard: shard, undo: cancel, arrived: visible}, o.NoWait)
 }
 
 func pause(paused bool) func(context.Context, operator.Call, *operator.Options) error {
 	return func(ctx context.Context, c operator.Call, _ *operator.Options) error {
-		res, err := c.Core.SetLayoutPaused(ctx, &rpc.PauseLayout{Paused: paused})
-		if err := cmp.Or(err, res.Err()); err != nil {
+		if err := service.PauseMoves(ctx, c.Core, paused); err != nil {
 			return err
 		}
 		text := "splits and moves continue; barrage placement list shows their progress"

@@ -61,12 +61,13 @@ func Lines(plan *rpc.PolicyPlan, applied bool) string {
 	return b.String()
 }
 
-// Unconfirmed returns an error, after printing the plan, if core has rejected a change that lacks a confirmation.
-func Unconfirmed(c operator.Call, res *rpc.ControlResult) error {
-	if res.GetCode() == 0 || res.GetPlan() == nil {
-		return nil
+// Explain prints the plan and names the flag to add, if err says that a change lacks a confirmation.
+// Otherwise it returns err.
+func Explain(c operator.Call, plan *rpc.PolicyPlan, err error) error {
+	if !service.IsConflict(err, service.Unconfirmed) {
+		return err
 	}
-	if err := c.Printf(map[string]any{"plan": service.OfPlan(res.GetPlan())}, "%s", strings.TrimSpace(Lines(res.GetPlan(), false))); err != nil {
+	if err := c.Printf(map[string]any{"plan": service.OfPlan(plan)}, "%s", strings.TrimSpace(Lines(plan, false))); err != nil {
 		return err
 	}
 	return errors.New("nothing was changed, because rooms could lose messages or confinement. Check the plan; if you mean it, add --accept-loss")

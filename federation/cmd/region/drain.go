@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	regions "github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -37,10 +38,6 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 		return err
 	}
 	name, began := v.Region, time.Now()
-	if v.State == rpc.RegionDrained {
-		c.Ignoref([]string{"reason"}, "on a region that is already drained")
-		return say(ctx, c, "%s is already drained", name)
-	}
 	if !c.JSON {
 		for _, obstacle := range v.Obstacles {
 			if _, err := fmt.Fprintf(c.Out, "note: %s\n", operator.Printable(obstacle.Message)); err != nil {
@@ -48,10 +45,12 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 			}
 		}
 	}
-	if v.State != rpc.RegionDraining || o.Reason != "" { // otherwise another user has started the drain, and we only wait for its end
-		if err := put(ctx, c, v, rpc.RegionDraining, o.Reason, v.Endpoints); err != nil {
-			return err
-		}
+	if _, err := v.source.Drain(ctx, c.Core, service.DrainOptions{Reason: o.Reason, Force: true, AllowLost: true, Resume: true}); err != nil {
+		return err
+	}
+	if v.State == rpc.RegionDrained {
+		c.Ignoref([]string{"reason"}, "on a region that is already drained")
+		return say(ctx, c, "%s is already drained", name)
 	}
 	if o.NoWait {
 		return say(ctx, c, "%s is being drained; barrage region show %s shows the progress, and barrage region drain %s waits until it is empty", name, name, name)
@@ -60,7 +59,7 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 		return err
 	}
 	if v.State == rpc.RegionDraining {
-		err = put(ctx, c, v, rpc.RegionDrained, v.Reason, v.Endpoints)
+		_, err = v.source.MarkDrained(ctx, c.Core)
 		if errors.Is(err, &protocol.Error{Code: protocol.EpochChanged}) { // the next check shows who has changed it
 			_, err = waitEmpty(ctx, c, o, v, began)
 		}

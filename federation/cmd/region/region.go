@@ -6,15 +6,14 @@ package region
 import (
 	"context"
 	"io"
-	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol"
+	regions "github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
-	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // Command returns the command "barrage region".
@@ -92,15 +91,14 @@ func find(ctx context.Context, c operator.Call, name string) (regionView, error)
 	if err != nil {
 		return regionView{}, err
 	}
-	views := viewRegions(st)
-	names := make([]string, 0, len(views))
-	for _, v := range views {
-		if v.Region == name {
-			return v, nil
-		}
-		names = append(names, v.Region)
+	now := regions.NewView(st.GetState(), st.GetNodes())
+	r, err := service.FindRegion(now, st.GetState(), name)
+	if err != nil {
+		return regionView{}, err
 	}
-	return regionView{}, protocol.Errorf(protocol.NotFound, "unknown region %q; known regions: %s", name, strings.Join(names, " "))
+	v := viewRegion(now, st.GetState(), r.Region)
+	v.source = r
+	return v, nil
 }
 
 func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
@@ -109,17 +107,6 @@ func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
 		return err
 	}
 	return c.Print(v, func(w io.Writer) error { return writeRegion(w, v) })
-}
-
-// put changes a region, unless another user has changed it in the meantime.
-func put(ctx context.Context, c operator.Call, was regionView, state, reason string, endpoints []string) error {
-	res, err := c.Core.SetRegion(ctx, &rpc.PutRegion{
-		Region: &rpc.Region{Name: was.Region, State: state, Reason: reason, Endpoints: endpoints}, Expect: was.State,
-	})
-	if err != nil {
-		return err
-	}
-	return res.Err()
 }
 
 // say prints the result of a change: the region's new state as JSON, or a sentence.
@@ -135,7 +122,7 @@ func returnToService(ctx context.Context, c operator.Call, _ *operator.Options) 
 	if err != nil {
 		return err
 	}
-	if err := put(ctx, c, v, rpc.RegionActive, "", v.Endpoints); err != nil {
+	if _, err := v.source.Return(ctx, c.Core, ""); err != nil {
 		return err
 	}
 	return say(ctx, c, "%s is active and accepts clients; those that have moved to other regions return within ten minutes", v.Region)
@@ -146,7 +133,7 @@ func lose(ctx context.Context, c operator.Call, o *reasonOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := put(ctx, c, v, rpc.RegionLost, o.Reason, v.Endpoints); err != nil {
+	if _, err := v.source.MarkLost(ctx, c.Core, o.Reason); err != nil {
 		return err
 	}
 	said := "%s is marked as lost: no clients and no leaders are moved there"
@@ -157,17 +144,15 @@ func lose(ctx context.Context, c operator.Call, o *reasonOptions) error {
 }
 
 func endpoints(ctx context.Context, c operator.Call, _ *operator.Options) error {
-	urls := c.Args[1:]
-	for _, raw := range urls {
-		if err := transport.CheckURL(raw); err != nil {
-			return ops.Usagef("endpoint %w", err)
-		}
+	urls, err := service.ParseEndpoints(c.Args[1:])
+	if err != nil {
+		return err
 	}
 	v, err := find(ctx, c, c.Args[0])
 	if err != nil {
 		return err
 	}
-	if err := put(ctx, c, v, v.State, v.Reason, urls); err != nil {
+	if _, err := v.source.SetEndpoints(ctx, c.Core, urls); err != nil {
 		return err
 	}
 	if len(urls) == 0 {
@@ -181,11 +166,7 @@ func rebalance(ctx context.Context, c operator.Call, o *reasonOptions) error {
 	if !ok {
 		return ops.Usagef("unknown action %q: use pause or resume, after the region", c.Args[1])
 	}
-	res, err := c.Core.SetRebalancing(ctx, &rpc.PauseRebalancing{Region: c.Args[0], Paused: state == "paused", Reason: o.Reason})
-	if err != nil {
-		return err
-	}
-	if err := res.Err(); err != nil {
+	if err := service.PauseRebalancing(ctx, c.Core, c.Args[0], state == "paused", o.Reason); err != nil {
 		return err
 	}
 	return c.Printf(map[string]string{"region": c.Args[0], "rebalancing": state}, "rebalancing in %s is %s", c.Args[0], state)

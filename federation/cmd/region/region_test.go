@@ -269,7 +269,7 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}
-	if _, err := run(t, flags, "drain", "ue"); !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) || !strings.Contains(err.Error(), "known regions: ap eu us") {
+	if _, err := run(t, flags, "drain", "ue"); !errors.Is(err, &protocol.Error{Code: protocol.NotFound}) || !strings.Contains(err.Error(), "known regions: ap, eu, us") {
 		t.Errorf("a typo: %v", err)
 	}
 	if len(f.put) > 0 {

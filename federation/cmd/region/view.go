@@ -10,6 +10,7 @@ import (
 	"time"
 
 	regions "github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -31,8 +32,9 @@ type regionView struct {
 	Rebalancing string             `json:"rebalancing"`
 	Obstacles   []regions.Obstacle `json:"obstacles"` // reasons not to drain it
 
-	emptied    bool // it is draining, and nothing is left
-	leaderless int  // shards of the cluster without a known leader, which may be here
+	source     service.Region // for changes; set by find
+	emptied    bool           // it is draining, and nothing is left
+	leaderless int            // shards of the cluster without a known leader, which may be here
 }
 
 type nodeView struct {
@@ -54,39 +56,43 @@ func viewRegions(st *rpc.ClusterStatusResponse) []regionView {
 	state, now := st.GetState(), regions.NewView(st.GetState(), st.GetNodes())
 	views := make([]regionView, 0, len(now.Regions))
 	for _, r := range now.Regions {
-		leaderless := 0
-		for _, s := range now.Shards {
-			if s.Leader == "" && r.MayLead(s) {
-				leaderless++
-			}
-		}
-		v := regionView{
-			Region: r.Name, State: r.State, Since: r.Since, Reason: r.Reason, Sessions: uint32(r.Sessions),
-			Endpoints: append([]string{}, rpc.RegionOf(state, r.Name).GetEndpoints()...),
-			Leads:     []uint32{}, Bound: []uint32{}, Nodes: []nodeView{}, Edges: []edgeView{},
-			Rebalancing: r.Rebalancing, Obstacles: r.Obstacles, emptied: r.Emptied, leaderless: leaderless,
-		}
-		for _, n := range r.Nodes {
-			node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}}
-			for _, s := range now.Shards {
-				if s.Leader != n.ID {
-					continue
-				}
-				node.Leads = append(node.Leads, s.Shard)
-				if !votesElsewhere(state, s.Voters, r.Name) {
-					v.Bound = append(v.Bound, s.Shard)
-				}
-			}
-			v.Nodes, v.Leads = append(v.Nodes, node), append(v.Leads, node.Leads...)
-		}
-		for _, e := range r.Edges {
-			v.Edges = append(v.Edges, edgeView{Edge: e.Name, Sessions: uint32(e.Sessions), Draining: e.Draining, Rebalancing: e.Rebalancing})
-		}
-		slices.Sort(v.Leads)
-		slices.Sort(v.Bound)
-		views = append(views, v)
+		views = append(views, viewRegion(now, state, &r))
 	}
 	return views
+}
+
+func viewRegion(now *regions.View, state *rpc.ControlState, r *regions.Region) regionView {
+	leaderless := 0
+	for _, s := range now.Shards {
+		if s.Leader == "" && r.MayLead(s) {
+			leaderless++
+		}
+	}
+	v := regionView{
+		Region: r.Name, State: r.State, Since: r.Since, Reason: r.Reason, Sessions: uint32(r.Sessions),
+		Endpoints: append([]string{}, rpc.RegionOf(state, r.Name).GetEndpoints()...),
+		Leads:     []uint32{}, Bound: []uint32{}, Nodes: []nodeView{}, Edges: []edgeView{},
+		Rebalancing: r.Rebalancing, Obstacles: r.Obstacles, emptied: r.Emptied, leaderless: leaderless,
+	}
+	for _, n := range r.Nodes {
+		node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}}
+		for _, s := range now.Shards {
+			if s.Leader != n.ID {
+				continue
+			}
+			node.Leads = append(node.Leads, s.Shard)
+			if !votesElsewhere(state, s.Voters, r.Name) {
+				v.Bound = append(v.Bound, s.Shard)
+			}
+		}
+		v.Nodes, v.Leads = append(v.Nodes, node), append(v.Leads, node.Leads...)
+	}
+	for _, e := range r.Edges {
+		v.Edges = append(v.Edges, edgeView{Edge: e.Name, Sessions: uint32(e.Sessions), Draining: e.Draining, Rebalancing: e.Rebalancing})
+	}
+	slices.Sort(v.Leads)
+	slices.Sort(v.Bound)
+	return v
 }
 
 // votesElsewhere reports whether one of the voters is in another active region.

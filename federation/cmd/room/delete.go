@@ -4,9 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
-	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -22,9 +21,9 @@ type deleteOptions struct {
 
 // deleteRoom is "barrage room delete".
 func deleteRoom(ctx context.Context, c *cli.Call, o *deleteOptions) error {
-	req := &rpc.DeleteRoomRequest{Room: protocol.Canonical(c.Args[0]), Reason: o.Reason}
+	req := service.Deletion{Room: protocol.Canonical(c.Args[0]), Reason: o.Reason, MustExist: true}
 	if err := req.Check(); err != nil {
-		return &ops.UsageError{Err: err}
+		return err
 	}
 	if !o.Yes {
 		if err := c.Confirm(ctx, fmt.Sprintf("Delete %s with all its messages and settings? This cannot be undone.", req.Room)); err != nil {
@@ -34,16 +33,10 @@ func deleteRoom(ctx context.Context, c *cli.Call, o *deleteOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
-		res, err := core.DeleteRoom(ctx, req)
-		switch code := protocol.Code(res.GetCode()); {
-		case err != nil:
+		deleted, err := service.DeleteRoom(ctx, core, req)
+		if err != nil {
 			return err
-		case code != protocol.OK:
-			return &protocol.Error{Code: code, Message: res.GetMessage()}
-		case !res.GetFound():
-			return protocol.Errorf(protocol.NotFound, "nothing is stored under the name %s; check it with barrage room list", req.Room)
 		}
-		return c.Printf(roomjson.DeletedRoom{Room: req.Room, Found: true, Messages: res.GetMessages()},
-			"deleted %s with %s", req.Room, human.Count(res.GetMessages(), "message", "messages"))
+		return c.Printf(deleted, "deleted %s with %s", req.Room, human.Count(deleted.Messages, "message", "messages"))
 	})
 }

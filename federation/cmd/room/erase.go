@@ -1,13 +1,11 @@
 package room
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
-	"github.com/barrage-im/barrage/protocol"
-	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -16,30 +14,28 @@ import (
 
 // erase purges what a user has written in all rooms, or in those that match a pattern.
 func erase(ctx context.Context, c *cli.Call, o *reasonOptions) error {
-	req := &rpc.EraseUserRequest{User: c.Args[0], Reason: o.Reason, Rooms: "*"}
+	req := service.Erasure{User: c.Args[0], Reason: o.Reason, Rooms: "*"}
 	if len(c.Args) == 2 {
 		req.Rooms = c.Args[1]
 	}
-	if err := protocol.CheckModerate(protocol.Purge, req.User, 0, 0, req.Reason); err != nil {
-		return &ops.UsageError{Err: err}
+	if err := req.Check(); err != nil {
+		return err
 	}
 	rooms, searched := []string{}, uint64(0)
 	err := o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
 		for {
 			c.Progressf("searched %s, and removed messages from %d", roomCount(searched), len(rooms))
-			asking, cancel := context.WithTimeout(ctx, o.Timeout)
-			page, err := core.EraseUser(asking, req)
+			pageCtx, cancel := context.WithTimeout(ctx, o.Timeout)
+			page, err := service.EraseUser(pageCtx, core, req)
 			cancel()
+			rooms, searched = append(rooms, page.Rooms...), searched+page.Searched
 			if err != nil {
 				return err
 			}
-			rooms, searched = append(rooms, page.GetRooms()...), searched+page.GetSearched()
-			if code := protocol.Code(page.GetCode()); code != protocol.OK {
-				return &protocol.Error{Code: code, Message: cmp.Or(page.GetMessage(), "core refused the request")}
-			}
-			if req.Cursor = page.GetCursor(); req.Cursor == "" {
-				if note := page.GetMessage(); note != "" {
-					c.Warnf("%s", operator.Printable(note))
+			req.Cursor = page.Cursor
+			if req.Cursor == "" {
+				if page.Note != "" {
+					c.Warnf("%s", operator.Printable(page.Note))
 				}
 				return nil
 			}

@@ -4,12 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
-	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode/utf8"
 
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol"
@@ -59,29 +56,15 @@ func ban(ctx context.Context, c operator.Call, o *banOptions) error {
 // lift returns unmute or unban.
 func lift(action, effect string) func(context.Context, operator.Call, *operator.Options) error {
 	return func(ctx context.Context, c operator.Call, _ *operator.Options) error {
-		room, user, kind := c.Args[0], c.Args[1], strings.TrimPrefix(action, "un")
+		a, _ := rpc.ActionOf(action)
+		room, user, kind := c.Args[0], c.Args[1], a.Lifts
 		// Core accepts lifting a sanction that does not exist, unless it is for a pattern.
-		missing := !rpc.IsPattern(room) && lacksSanction(ctx, c.Core, room, user, kind)
+		missing := !rpc.IsPattern(room) && service.LacksSanction(ctx, c.Core, room, user, kind)
 		err := sanction(ctx, c, action, effect, banOptions{})
 		if err == nil && missing {
 			c.Warnf("found no %s of %s to lift; check the spelling with: barrage room sanctions %s", kind, operator.Printable(user), operator.Printable(room))
 		}
 		return err
-	}
-}
-
-// lacksSanction reports whether a user is known to have no such sanction in a room.
-func lacksSanction(ctx context.Context, core rpc.OperatorClient, room, user, kind string) bool {
-	const pageSize = 1000
-	_, last := utf8.DecodeLastRuneInString(user)
-	for cursor := user[:len(user)-last]; ; { // sanctions are sorted by user, so this skips most of them
-		page, err := core.RoomModeration(ctx, &rpc.HeadRequest{Room: room, Cursor: cursor, Limit: pageSize})
-		if err != nil || slices.ContainsFunc(page.GetSanctions(), func(x *rpc.Sanction) bool { return x.GetUser() == user && x.GetAction() == kind }) {
-			return false
-		}
-		if cursor = page.GetCursor(); cursor == "" || cursor >= user {
-			return true
-		}
 	}
 }
 
@@ -167,14 +150,6 @@ func slow(ctx context.Context, c operator.Call, _ *operator.Options) error {
 
 // moderate sends one action, with the rank of an operator.
 func moderate(ctx context.Context, c operator.Call, m *rpc.Moderate) (*rpc.Result, error) {
-	if rpc.IsPattern(m.GetRoom()) {
-		if err := rpc.CheckModerate(m); err != nil {
-			return nil, &ops.UsageError{Err: err}
-		}
-	}
-	if err := service.CheckModerate(m); err != nil {
-		return nil, &ops.UsageError{Err: err}
-	}
 	res, err := service.Moderate(ctx, c.Core, m)
 	if err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package room
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,46 +79,25 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	if file.Policies == nil { // the file is empty or incomplete
 		return ops.Usagef("%s has no policies, so nothing was changed. To remove all of them, write: policies: []", path)
 	}
-	put := &rpc.PutPolicies{Expect: file.Version, AcceptLoss: o.AcceptLoss}
-	for i := range file.Policies {
-		put.Policies = append(put.Policies, file.Policies[i].Wire())
+	change := service.PolicyChange{Policies: file.Policies, AcceptLoss: o.AcceptLoss, DryRun: o.DryRun, PlanMoves: true}
+	if file.Version != noVersion {
+		change.Version = &file.Version
 	}
-	old, err := c.Core.GetPolicies(ctx, &rpc.StatusRequest{})
-	if err != nil {
-		return err
-	}
-	if file.Version == noVersion {
-		put.Expect = old.GetVersion()
-	}
-	var plan *rpc.PolicyPlan
-	if o.DryRun || service.MovesRooms(old.GetPolicies(), put.GetPolicies()) {
-		plan, err = c.Core.PlanPolicies(ctx, put)
-	}
-	res := plan.GetResult()
-	switch outdated := status.Code(err) == codes.Unimplemented; {
-	case outdated && o.DryRun:
-		return errors.New("--dry-run works once the core nodes are upgraded; nothing was changed")
-	case (outdated || err == nil) && !o.DryRun:
-		res, err = service.SetPolicies(ctx, c.Core, put)
-	}
-	if err != nil {
-		return err
-	}
-	plan = cmp.Or(res.GetPlan(), plan)
+	res, err := service.SetPolicies(ctx, c.Core, change)
+	plan := res.Plan
 	plantext.Warn(c, plan)
-	if err := plantext.Unconfirmed(c, res); err != nil {
-		return err
+	refusal, refused := errors.AsType[*protocol.Error](err)
+	switch {
+	case o.DryRun && status.Code(err) == codes.Unimplemented:
+		return errors.New("--dry-run works once the core nodes are upgraded; nothing was changed")
+	case refused && refusal.Code == protocol.EpochChanged:
+		return fmt.Errorf("%s: another user has changed the policies, or the file is from another cluster: %s. To replace them anyway, remove its line \"version:\"", path, refusal.Message)
+	case refused && refusal.Code == protocol.BadArgument:
+		return ops.Usagef("%s: %s", path, refusal.Message)
+	case err != nil:
+		return plantext.Explain(c, plan, err)
 	}
-	switch protocol.Code(res.GetCode()) {
-	case protocol.OK:
-	case protocol.EpochChanged:
-		return fmt.Errorf("%s: another user has changed the policies, or the file is from another cluster: %s. To replace them anyway, remove its line \"version:\"", path, res.GetMessage())
-	case protocol.BadArgument:
-		return ops.Usagef("%s: %s", path, res.GetMessage())
-	default:
-		return res.Err()
-	}
-	result := map[string]any{"count": len(put.GetPolicies())}
+	result := map[string]any{"count": len(file.Policies)}
 	if shown := service.OfPlan(plan); shown != nil {
 		result["plan"] = shown
 	} else {
@@ -131,12 +109,12 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	if o.DryRun {
 		return c.Printf(result, "the policies are valid; nothing was changed%s", plantext.Lines(plan, false))
 	}
-	result["version"] = res.GetVersion()
+	result["version"] = res.Table.GetVersion()
 	note := plantext.Lines(plan, true)
 	for _, name := range plan.GetPlacements() {
 		note += fmt.Sprintf("\nfollow the move with barrage placement show %s --wait", operator.Printable(name))
 	}
-	return c.Printf(result, "%s in force, version %d%s", human.Count(len(put.GetPolicies()), "policy is", "policies are"), res.GetVersion(), note)
+	return c.Printf(result, "%s in force, version %d%s", human.Count(len(file.Policies), "policy is", "policies are"), res.Table.GetVersion(), note)
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

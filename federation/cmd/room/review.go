@@ -26,23 +26,21 @@ type reviewOptions struct {
 }
 
 func review(ctx context.Context, c operator.Call, o *reviewOptions) error {
-	req := &rpc.RoomRequest{Room: c.Args[0], State: protocol.StateWaiting}
-	if _, err := protocol.CanonicalRoom(req.Room); err != nil {
-		return &ops.UsageError{Err: err}
-	}
+	state := protocol.StateWaiting
 	if o.Decided {
-		req.State = protocol.StateDecided
+		state = protocol.StateDecided
 	}
-	items := []*roomjson.ReviewItem{}
-	for more := true; more; more = req.Cursor != "" && len(items) < int(o.Limit) {
-		req.Limit = min(o.Limit-uint32(len(items)), protocol.MaxReviewPage)
-		page, err := service.ReadReview(ctx, c.Core, req)
+	items, cursor := []*roomjson.ReviewItem{}, ""
+	for {
+		page, err := service.ReadReview(ctx, c.Core, c.Args[0], state, cursor, o.Limit-uint32(len(items)))
 		if err != nil {
 			return err
 		}
-		items, req.Cursor = append(items, page.Items...), page.Cursor
+		items, cursor = append(items, page.Items...), page.Cursor
+		if cursor == "" || len(items) >= int(o.Limit) {
+			return writeList(c, items, cursor != "", writeReview)
+		}
 	}
-	return writeList(c, items, req.Cursor != "", writeReview)
 }
 
 func writeReview(w io.Writer, items []*roomjson.ReviewItem) error {

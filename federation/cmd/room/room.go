@@ -15,7 +15,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/httpapi/export"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -217,16 +216,12 @@ func list(ctx context.Context, c operator.Call, o *limitOptions) error {
 	rooms := []service.Room{} // an empty list is [] in JSON
 	cursor := ""
 	for len(rooms) < int(o.Limit) {
-		page, err := c.Core.ListRooms(ctx, &rpc.ListRoomsRequest{
-			Pattern: pattern, Cursor: cursor, Limit: min(o.Limit-uint32(len(rooms)), pageRooms),
-		})
+		page, err := service.ListRooms(ctx, c.Core, pattern, cursor, min(o.Limit-uint32(len(rooms)), pageRooms))
 		if err != nil {
 			return err
 		}
-		for _, r := range page.GetRooms() {
-			rooms = append(rooms, service.OfRoom(r))
-		}
-		if cursor = page.GetCursor(); cursor == "" || len(page.GetRooms()) == 0 {
+		rooms, cursor = append(rooms, page.Rooms...), page.Cursor
+		if cursor == "" || len(page.Rooms) == 0 {
 			break
 		}
 	}
@@ -238,18 +233,17 @@ func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	if err != nil {
 		return &ops.UsageError{Err: err}
 	}
-	detail, err := c.Core.ShowRoom(ctx, &rpc.HeadRequest{Room: room})
+	shown, err := service.ReadRoom(ctx, c.Core, room)
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok {
+		return protocol.Errorf(refusal.Code, "there is no room %s; see barrage room list", room)
+	}
 	if err != nil {
 		return err
 	}
-	if code := protocol.Code(detail.GetCode()); code != protocol.OK {
-		return protocol.Errorf(code, "there is no room %s; see barrage room list", room)
-	}
-	shown := service.OfRoom(detail)
 	if c.JSON {
 		return ops.WriteJSON(c.Out, shown)
 	}
-	return writeRoom(c.Out, shown)
+	return writeRoom(c.Out, *shown)
 }
 
 func history(ctx context.Context, c operator.Call, o *historyOptions) error {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	corecmd "github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -320,14 +321,11 @@ func (d *drill) cut(ctx context.Context) error {
 	}
 	asking, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	res, err := d.rpc.StartDrill(asking, &rpc.PutDrill{Drill: &rpc.Drill{
-		Part: d.part, Name: d.name, Other: d.other, ForMs: uint32(d.For.Milliseconds()), DelayMs: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
-	}})
+	err := service.StartDrill(asking, d.rpc, service.Drill{
+		Part: d.part, Name: d.name, Other: d.other, ForMS: uint32(d.For.Milliseconds()), DelayMS: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
+	})
 	if err != nil {
 		return fmt.Errorf("begin the drill: %w", err)
-	}
-	if err := res.Err(); err != nil {
-		return err
 	}
 	switch name, other := operator.Printable(d.name), operator.Printable(d.other); d.part {
 	case rpc.PartPartition:

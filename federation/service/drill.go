@@ -1,0 +1,78 @@
+package service
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/survey"
+)
+
+// DrillParts are what a drill can disrupt.
+var DrillParts = []string{rpc.PartRegion, rpc.PartCore, rpc.PartEdge, rpc.PartPartition, rpc.PartSlow}
+
+// A Drill is a deliberate outage that ends by itself.
+type Drill struct {
+	Part    string `json:"part" enum:"part" doc:"region, core or edge: take it off the network; partition or slow: cut or delay the link between two regions"`
+	Name    string `json:"name" doc:"of the region, core node or edge"`
+	Other   string `json:"other,omitempty" doc:"for a link: its second region"`
+	ForMS   uint32 `json:"for_ms" doc:"1000 to 120000"`
+	DelayMS uint32 `json:"delay_ms,omitempty" doc:"for slow: added to each round trip, 1 to 2000"`
+	Reason  string `json:"reason,omitempty" doc:"why, for people"`
+}
+
+func (d Drill) wire() *rpc.Drill {
+	return &rpc.Drill{Part: d.Part, Name: d.Name, Other: d.Other, ForMs: d.ForMS, DelayMs: d.DelayMS, Reason: d.Reason}
+}
+
+// Check validates the arguments, as StartDrill does.
+func (d Drill) Check() error {
+	switch length := time.Duration(d.ForMS) * time.Millisecond; {
+	case !slices.Contains(DrillParts, d.Part):
+		return ops.Usagef("part %.80q: use one of %s", d.Part, strings.Join(DrillParts, ", "))
+	case length < rpc.MinDrill || length > rpc.MaxDrill:
+		return ops.Usagef("for_ms: use %d to %d", rpc.MinDrill.Milliseconds(), rpc.MaxDrill.Milliseconds())
+	case rpc.IsLinkDrill(d.wire()) != (d.Other != ""):
+		return ops.Usagef("other: partition and slow need a second region, and the other parts have none")
+	case (d.Part == rpc.PartSlow) != (d.DelayMS > 0):
+		return ops.Usagef("delay_ms: slow needs a delay, and the other parts have none")
+	}
+	return nil
+}
+
+// CheckDrillReady returns a conflict while another drill runs or core nodes are down.
+func CheckDrillReady(st *rpc.ClusterStatusResponse) error {
+	if left := time.Duration(st.GetDrillLeftMs()) * time.Millisecond; left > 0 {
+		return conflictf(DrillRunning, "another drill still runs for %s", human.Duration(left))
+	}
+	if err := survey.FitForDrill(st); err != nil {
+		return conflictf(NodesDown, "%v", err)
+	}
+	return nil
+}
+
+// StartDrill starts the outage. The caller has checked that the cluster is ready for it.
+func StartDrill(ctx context.Context, core rpc.OperatorClient, d Drill) error {
+	if err := d.Check(); err != nil {
+		return err
+	}
+	return callError(core.StartDrill(ctx, &rpc.PutDrill{Drill: d.wire()}))
+}
+
+// EndDrill ends a partition or a slow link early. It is not an error if the drill has just ended.
+func EndDrill(ctx context.Context, core rpc.OperatorClient, d Drill) error {
+	end := &rpc.Drill{Part: d.Part, Name: d.Name, Other: d.Other} // without a duration
+	if !rpc.IsLinkDrill(end) {
+		return conflictf(DrillIsolated, "%s %s is off the network, so it cannot be told to return", d.Part, d.Name)
+	}
+	res, err := core.StartDrill(ctx, &rpc.PutDrill{Drill: end})
+	if protocol.Code(res.GetCode()) == protocol.NotFound {
+		return nil
+	}
+	return callError(res, err)
+}

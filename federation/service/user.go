@@ -1,0 +1,65 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// An Erasure is the argument of EraseUser.
+type Erasure struct {
+	User, Reason string
+	Rooms        string // a pattern; empty: all rooms
+	Cursor       string // of the previous page
+}
+
+// Check validates the arguments, as EraseUser does.
+func (e Erasure) Check() error {
+	if err := protocol.CheckModerate(protocol.Purge, e.User, 0, 0, e.Reason); err != nil {
+		return &ops.UsageError{Err: err}
+	}
+	return nil
+}
+
+// Erased is the outcome of an erasure in one page of rooms.
+type Erased struct {
+	Rooms    []string `json:"rooms" doc:"rooms where the user had written something"`
+	Searched uint64   `json:"searched" doc:"number of rooms that were searched"`
+	Cursor   string   `json:"cursor,omitempty" doc:"there are more rooms: send the request again with this cursor"`
+	Note     string   `json:"note,omitempty" doc:"what could not be erased, and why"`
+}
+
+// EraseUser purges what a user has written in one page of rooms. After an error, the result has
+// the rooms that are known to be done.
+func EraseUser(ctx context.Context, core rpc.OperatorClient, e Erasure) (Erased, error) {
+	if err := e.Check(); err != nil {
+		return Erased{}, err
+	}
+	res, err := core.EraseUser(ctx, &rpc.EraseUserRequest{User: e.User, Rooms: e.Rooms, Reason: e.Reason, Cursor: e.Cursor})
+	page := Erased{Rooms: append([]string{}, res.GetRooms()...), Searched: res.GetSearched(), Cursor: res.GetCursor(), Note: res.GetMessage()}
+	return page, callError(res, err)
+}
+
+// issuerLeeway is how far the clock of the token issuer may be behind. It is the default
+// of the edges' auth.leeway.
+const issuerLeeway = 30 * time.Second
+
+// A Disconnection is the argument of DisconnectUser.
+type Disconnection struct {
+	User, Reason string
+	Revoke       bool  // also refuse the user's tokens
+	BeforeMS     int64 // with Revoke: those issued before this time; 0: issuerLeeway ago
+}
+
+// DisconnectUser ends a user's connections to all edges.
+func DisconnectUser(ctx context.Context, core rpc.OperatorClient, d Disconnection) error {
+	if protocol.CheckUser(d.User) != nil {
+		return &ops.UsageError{Err: protocol.Errorf(protocol.BadArgument, "%.80q is not a user id, as in the claim sub of a token", d.User)}
+	}
+	return callError(core.DropUser(ctx, &rpc.DisconnectUser{
+		User: d.User, Reason: d.Reason, Revoke: d.Revoke, BeforeMs: d.BeforeMS, LeewayMs: uint32(issuerLeeway.Milliseconds()),
+	}))
+}
