@@ -24,7 +24,7 @@
 //	heartbeat          learns how long networks keep idle connections; pure
 //	heartbeat/monitor  sends heartbeats, and shares what was learnt with other edges
 //	limit              token buckets and counters with bounded memory
-//	coretest           a fake core for tests
+//	coretest           core's state machine in memory, with fault injection, for tests
 //
 // Package protocol/transport has the sockets, and the table of transports.
 //

@@ -308,7 +308,7 @@ func TestLostLeaseRestatesMembers(t *testing.T) {
 		enter(t, e, "tcp", fmt.Sprint("user-", i)).join("lobby")
 	}
 	await.True(t, "three members", func() bool { n, _ := core.Members("lobby"); return n == 3 })
-	core.Forget()
+	core.ExpireLeases()
 	promptly(t, "three members again", func() bool { n, _ := core.Members("lobby"); return n == 3 })
 	c := enter(t, e, "tcp", "reader")
 	f := c.call(listing("lobby"))

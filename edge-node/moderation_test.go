@@ -225,7 +225,7 @@ func TestRetractionReachesWhoIsHereAndWhoComesLater(t *testing.T) {
 		if got := short(back.call(reading("lobby")).GetMessages().GetMessages()); !slices.Equal(got, want) {
 			t.Errorf("%s: history is %q", format, got)
 		}
-		refused(t, mia.call(moderate(protocol.Retract, seq(99))), protocol.Trimmed)
+		refused(t, mia.call(moderate(protocol.Retract, seq(99))), protocol.Future)
 	}
 }
 

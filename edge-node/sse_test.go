@@ -121,7 +121,7 @@ func TestARoomIsReadAsEvents(t *testing.T) {
 		wanted(t, again, "", `"text":"four"`)
 	}
 
-	core.Moderate(&rpc.Moderate{Room: "lobby", Action: "retract", Seq: 4, Actor: "mod"})
+	core.Moderate(&rpc.Moderate{Room: "lobby", Action: "retract", Seq: 4, Actor: "mod", Rank: uint32(rpc.Rank_MODERATOR)})
 	wanted(t, next, "retract", `"retracts":4`)
 }
 

@@ -1,6 +1,6 @@
-// Package coretest is a fake core for the edge's tests. It runs in one process without a
-// log or a disk, but offers the same service, with lanes, generations, epochs and cursors
-// as in protocol/rpc. Tests can make it misbehave.
+// Package coretest is a core for the edge's tests. It runs the real state machine, room.Shard, in memory and without
+// Raft. This package adds only the gRPC service, a control state that tests edit, and fault injection. It has no room
+// rules of its own. Nothing proposes ticks, so leases and sanctions expire with a shard's next entry.
 package coretest
 
 import (
@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -22,37 +23,36 @@ import (
 type Core struct {
 	rpc.UnimplementedCoreServer
 
-	mu            sync.Mutex // guards everything below
-	changed       chan struct{}
-	state         *rpc.ControlState
-	policy        *rpc.Policy
-	policyVersion int // counts the changes of policy
-	rooms         map[string]*room
-	lanes         map[laneKey]*lane
-	epochs        uint64
-	cuts          []*rpc.Cut // that shards have carried out
-	attach        []*attachment
-	refuse        func(*rpc.Publish) protocol.Code
-	beat          time.Duration
-	node          string
-	health        *rpc.Health
-	silent        bool
-	headless      bool
-	deaf          bool
-	reset         map[laneKey]uint64 // generations that were reset because there was no leader
-	gone          bool               // see Vanish
-	lagging       bool
-	edges         map[uint64]*rpc.Edge
-	bundles       map[string][]byte // by digest
-	disconnects   []*rpc.Disconnect
-	reads         int
-	reading       func()
-	heads         int
-	publishes     int
-	faults        []string
-	broken        int // streams that ended with an error
+	mu          sync.Mutex // guards everything below
+	changed     chan struct{}
+	state       *rpc.ControlState
+	policy      *rpc.Policy // of the shards
+	shards      map[uint32]*shard
+	index       uint64             // of the last entry of any shard
+	generations map[laneKey]uint64 // the last accepted ones, until a reshard ends them
+	reshards    []*rpc.Cut         // that shards have carried out
+	presences   map[string]int     // number of presence commands, by room
+	attach      []*attachment
+	refuse      func(*rpc.Publish) protocol.Code
+	beat        time.Duration
+	node        string
+	health      *rpc.Health
+	silent      bool
+	headless    bool
+	deaf        bool
+	reset       map[laneKey]uint64 // generations that were reset
+	gone        bool               // see Vanish
+	lagging     bool
+	edges       map[uint64]*rpc.Edge
+	bundles     map[string][]byte // by digest
+	disconnects []*rpc.Disconnect
+	reads       int
+	reading     func()
+	heads       int
+	publishes   int
+	faults      []string
+	broken      int // streams that ended with an error
 
-	moderations    map[string]*rpc.Moderation // by room's name
 	moderated      []*rpc.Moderate
 	refuseModerate func(*rpc.Moderate) protocol.Code
 
@@ -66,31 +66,16 @@ type laneKey struct {
 	shard uint32
 }
 
-type lane struct {
-	generation, next uint64
-	leased           bool
-	cut              bool   // a cut has ended the generation
-	reacted          uint64 // see rpc.React
-	held             map[string]bool
-}
-
-type room struct {
-	epoch, first, head uint64
-	records            [][]byte // of first…head
-	keys               map[string]*rpc.Result
-	bodies             map[uint64]uint64 // protocol.BodyHash of what was published, by seq
-	users              map[string]*rpc.UserPresence
-	sessions           uint32
-	statements         int
-	reactions          []*rpc.ReactionCount // replaced, never changed
-}
-
-// New returns a core with two shards.
+// New returns a core with two shards. Its policy has the highest rates and the largest history.
 func New() *Core {
-	policy := &rpc.Policy{Pattern: "*", MessageBytes: 4096, UserRate: 1e6, UserBurst: 1e6, RosterLimit: 500}
-	return &Core{
-		changed: make(chan struct{}), rooms: map[string]*room{}, lanes: map[laneKey]*lane{}, reset: map[laneKey]uint64{}, edges: map[uint64]*rpc.Edge{},
-		moderations: map[string]*rpc.Moderation{}, bundles: map[string][]byte{},
+	policy := &rpc.Policy{
+		Pattern: "*", MessageBytes: 4096, RosterLimit: 500, RetainMessages: rpc.MaxRetainMessages, RetainBytes: rpc.MaxRetainBytes,
+		UserRate: rpc.MaxPublishRate, UserBurst: rpc.MaxPublishRate, PublishRate: rpc.MaxPublishRate, PublishBurst: rpc.MaxPublishRate,
+	}
+	c := &Core{
+		changed: make(chan struct{}), generations: map[laneKey]uint64{}, reset: map[laneKey]uint64{}, edges: map[uint64]*rpc.Edge{},
+		presences: map[string]int{}, bundles: map[string][]byte{},
+		shards: map[uint32]*shard{1: loadShard(1, &machinetest.Memory{}), 2: loadShard(2, &machinetest.Memory{})},
 		state: &rpc.ControlState{
 			Cluster: "test", Version: 1, Level: rpc.Level,
 			Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1, 2}}},
@@ -98,6 +83,8 @@ func New() *Core {
 		},
 		node: "fake", policy: policy, beat: 10 * time.Second,
 	}
+	c.setPolicies(policy)
+	return c
 }
 
 // Start serves on loopback. After Stop it uses the same address again.
@@ -150,10 +137,10 @@ func (c *Core) Address() string { return c.address }
 // change runs f and wakes all waiting goroutines.
 func (c *Core) change(f func()) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	f()
 	close(c.changed)
 	c.changed = make(chan struct{})
-	c.mu.Unlock()
 }
 
 // Policy changes the policy of all rooms.
@@ -161,7 +148,7 @@ func (c *Core) Policy(change func(*rpc.Policy)) {
 	c.editState(func(s *rpc.ControlState) {
 		c.policy = proto.CloneOf(c.policy)
 		change(c.policy)
-		c.policyVersion++
+		c.setPolicies(c.policy)
 		s.Policies = &rpc.Policies{Version: s.GetPolicies().GetVersion() + 1, Policies: []*rpc.Policy{c.policy}}
 	})
 }
@@ -188,8 +175,8 @@ func (c *Core) editState(edit func(*rpc.ControlState)) {
 	})
 }
 
-// Refuse sets a function that decides about each publish before it is stored; with OK the
-// publish is stored.
+// Refuse sets a function that sees each publish before the shard does. A code other than OK makes the publish fail with
+// that code, unless it is a retry of a stored message.
 func (c *Core) Refuse(f func(*rpc.Publish) protocol.Code) { c.change(func() { c.refuse = f }) }
 
 // Vanish simulates a power failure: connections stay open, but nothing is sent any more.
@@ -242,79 +229,37 @@ func (c *Core) Lag(lag bool) { c.change(func() { c.lagging = lag }) }
 func (c *Core) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.resetLanes(protocol.NoLeader)
+}
+
+// resetLanes resets the generations that the edges have last used. Caller holds mu.
+func (c *Core) resetLanes(code protocol.Code) {
 	for _, a := range c.attach {
-		for key, l := range c.lanes {
-			if key.edge == a.edge {
-				a.reset(key.shard, l.generation, protocol.NoLeader, 20)
-			}
+		for shard, generation := range a.generations {
+			a.reset(shard, generation, code)
 		}
 	}
 }
 
-// Forget removes every lane and its members, as if the leases had expired.
-func (c *Core) Forget() {
+// ExpireLeases lets the lease of every lane expire, which removes its members.
+func (c *Core) ExpireLeases() {
+	const ttlMS = 1000 // the shortest lease; the shards' clocks jump ahead by this much
 	c.change(func() {
-		c.lanes = map[laneKey]*lane{}
-		for _, r := range c.rooms {
-			r.users, r.sessions = map[string]*rpc.UserPresence{}, 0
+		for key, generation := range c.generations {
+			s := c.shards[key.shard]
+			c.apply(s, key.edge, generation+1, 1, encode(s.lease(ttlMS)))
+			s.minTime = s.Time() + ttlMS + 1
+			c.applyAsLeader(s, &rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}})
 		}
-	})
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, a := range c.attach {
-		for _, shard := range c.state.GetPlacements()[0].GetShards() {
-			for g := range uint64(64) {
-				a.reset(shard, g+1, protocol.LaneUnknown, 10)
-			}
-		}
-	}
-}
-
-// Append adds messages to a room, as if they were published on another edge.
-func (c *Core) Append(name string, texts ...string) (head uint64) {
-	c.change(func() {
-		r := c.room(name)
-		for _, text := range texts {
-			r.put(protocol.RecordMark{}, protocol.AppendBody(nil, "core", "", "", text, nil))
-		}
-		head = r.head
-	})
-	return head
-}
-
-// Trim removes all messages before first.
-func (c *Core) Trim(name string, first uint64) {
-	c.change(func() {
-		r := c.room(name)
-		r.records = r.records[first-r.first:]
-		r.first = first
+		clear(c.generations)
+		c.resetLanes(protocol.LaneUnknown)
 	})
 }
 
-// Renew deletes a room and creates it again, under another epoch.
-func (c *Core) Renew(name string) {
-	c.change(func() {
-		delete(c.rooms, name)
-		c.room(name)
-	})
-}
-
-// Texts returns the texts of a room's messages, oldest first.
-func (c *Core) Texts(name string) (texts []string) {
-	for _, m := range c.Messages(name) {
-		texts = append(texts, m.GetText())
-	}
-	return texts
-}
-
-// Members returns the number of sessions in a room, and of presence commands for it.
-func (c *Core) Members(name string) (sessions uint32, statements int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if r := c.rooms[name]; r != nil {
-		return r.sessions, r.statements
-	}
-	return 0, 0
+// Level sets the level of the cluster. A shard adopts it with its next message, reaction or moderation. A shard's level
+// never falls, so after that a lower level affects only the edges.
+func (c *Core) Level(level uint32) {
+	c.editState(func(s *rpc.ControlState) { s.Level = level })
 }
 
 // WhileReading sets a function that runs during every read of a history page.
@@ -367,25 +312,4 @@ func (c *Core) Endpoints() (urls []string) {
 		urls = append(urls, e.GetEndpoints()...)
 	}
 	return urls
-}
-
-// room returns a room, and creates it if necessary. Caller holds mu.
-func (c *Core) room(name string) *room {
-	r := c.rooms[name]
-	if r == nil {
-		c.epochs++
-		r = &room{epoch: 1000 + c.epochs, first: 1, keys: map[string]*rpc.Result{}, bodies: map[uint64]uint64{}, users: map[string]*rpc.UserPresence{}}
-		c.rooms[name] = r
-	}
-	return r
-}
-
-// after returns the records after seq: at most limit, and not much more than size bytes.
-func (r *room) after(seq uint64, limit, size int) (first uint64, count int, records []byte) {
-	first = max(seq+1, r.first)
-	for s := first; s <= r.head && count < limit && (count == 0 || len(records) < size); s++ {
-		records = append(records, r.records[s-r.first]...)
-		count++
-	}
-	return first, count, records
 }

@@ -1,15 +1,15 @@
 package coretest
 
 import (
-	"context"
+	"cmp"
 	"io"
-	"maps"
 	"slices"
 	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -19,21 +19,17 @@ const blockRecords = 64
 
 // A subscription is one room's cursor in a feed.
 type subscription struct {
-	started       bool
-	epoch         uint64
-	at            uint64
-	ask           *rpc.Subscribe
-	members       uint64
-	policyVersion int
-	moderation    *rpc.Moderation
-	reactions     []*rpc.ReactionCount
+	request *rpc.Subscribe
+	epoch   uint64 // 0: nothing was sent yet
+	at      uint64
+	sent    *rpc.RoomUpdate // all values that the edge has
 }
 
 // Feed implements rpc.CoreServer.
 func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedResponse]) error {
 	var mu sync.Mutex // guards subs
 	subs := map[string]*subscription{}
-	asked := make(chan struct{}, 1)
+	requested := make(chan struct{}, 1)
 	broken := make(chan error, 1)
 	go func() {
 		for {
@@ -44,14 +40,14 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 			}
 			mu.Lock()
 			if s := m.GetSubscribe(); s != nil {
-				subs[s.GetRoom()] = &subscription{ask: s}
+				subs[s.GetRoom()] = &subscription{request: s}
 			}
 			if u := m.GetUnsubscribe(); u != nil {
 				delete(subs, u.GetRoom())
 			}
 			mu.Unlock()
 			select {
-			case asked <- struct{}{}:
+			case requested <- struct{}{}:
 			default:
 			}
 		}
@@ -62,8 +58,8 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 		var out []*rpc.FeedResponse
 		mu.Lock()
 		for name, s := range subs {
-			if r := c.rooms[name]; r != nil && !c.lagging {
-				out = append(out, c.feed(name, r, s)...)
+			if !c.lagging {
+				out = append(out, s.next(c.shardOf(name))...)
 			}
 		}
 		mu.Unlock()
@@ -78,7 +74,7 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 		}
 		select {
 		case <-changed:
-		case <-asked:
+		case <-requested:
 		case err := <-broken:
 			if err == io.EOF { //nolint:errorlint // Recv returns it bare
 				return nil
@@ -88,115 +84,80 @@ func (c *Core) Feed(stream grpc.BidiStreamingServer[rpc.FeedRequest, rpc.FeedRes
 	}
 }
 
-// feed returns the events that a subscription has not been sent yet. Caller holds mu.
-func (c *Core) feed(name string, r *room, s *subscription) (out []*rpc.FeedResponse) {
-	if !s.started || s.epoch != r.epoch {
-		again := !s.started && s.ask.GetEpoch() == r.epoch
-		s.started, s.epoch = true, r.epoch
-		s.at = r.head - min(r.head, uint64(s.ask.GetRecent()))
-		if again {
-			s.at = s.ask.GetAfter()
+// next returns the events that a subscription has not been sent yet.
+func (s *subscription) next(from *shard) (out []*rpc.FeedResponse) {
+	name := s.request.GetRoom()
+	info, ok := from.Info(name)
+	if !ok {
+		return nil
+	}
+	now := from.snapshot(info)
+	if s.epoch != info.Epoch {
+		s.at = info.Head - min(info.Head, uint64(s.request.GetRecent()))
+		if s.epoch == 0 && s.request.GetEpoch() == info.Epoch {
+			s.at = s.request.GetAfter()
 		}
-		s.at = max(s.at, r.first-1)
-		s.members, s.policyVersion, s.moderation = uint64(r.sessions), c.policyVersion, c.moderations[name]
+		s.epoch, s.at, s.sent = info.Epoch, max(s.at, info.First-1), now
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: &rpc.Subscribed{
-			Room: name, Epoch: r.epoch, First: r.first, Head: r.head, Members: s.members, Policy: c.policyOf(name), Survive: "zone", Start: s.at,
-			Moderation: s.moderation, Reactions: r.reactions,
+			Room: name, Epoch: info.Epoch, First: info.First, Head: info.Head, Survive: "zone", Start: s.at,
+			Members: now.Members, CountsOnly: now.CountsOnly, Policy: now.Policy, Moderation: now.Moderation, Reactions: now.Reactions,
+			Settings: now.Settings, Review: now.Review,
 		}}})
 	}
-	if s.at+1 < r.first {
+	if s.at+1 < info.First {
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{
-			Room: name, Epoch: r.epoch, First: s.at + 1, Last: r.first - 1, Reason: "trimmed",
+			Room: name, Epoch: info.Epoch, First: s.at + 1, Last: info.First - 1, Reason: "trimmed",
 		}}})
-		s.at = r.first - 1
+		s.at = info.First - 1
 	}
-	if first, count, records := r.after(s.at, blockRecords, 64<<10); count > 0 {
-		s.at = first + uint64(count) - 1
+	if s.at < info.Head {
+		page := from.history(&rpc.HistoryRequest{Room: name, From: s.at + 1, Limit: blockRecords, MaxBytes: 64 << 10})
+		mustSucceed(page)
+		s.at += uint64(page.Count)
 		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Block{Block: &rpc.Block{
-			Room: name, Epoch: r.epoch, First: first, Count: uint32(count), Records: records, Crc: protocol.CRC(records),
+			Room: name, Epoch: info.Epoch, First: page.Start, Count: page.Count, Records: page.Records, Crc: page.Crc,
 		}}})
 	}
-	if !slices.Equal(s.reactions, r.reactions) {
-		s.reactions = r.reactions
-		update := &rpc.RoomUpdate{Room: name, Epoch: r.epoch, Members: s.members, Reactions: r.reactions}
-		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: update}})
-	}
-	if s.members != uint64(r.sessions) || s.policyVersion != c.policyVersion || s.moderation != c.moderations[name] {
-		update := &rpc.RoomUpdate{Room: name, Epoch: r.epoch, Members: uint64(r.sessions)}
-		if s.policyVersion != c.policyVersion {
-			update.Policy = c.policyOf(name)
-		}
-		if s.moderation != c.moderations[name] {
-			s.moderation = c.moderations[name]
-			update.Moderation = s.moderation
-		}
-		s.members, s.policyVersion = uint64(r.sessions), c.policyVersion
-		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: update}})
+	if !proto.Equal(s.sent, now) {
+		out = append(out, &rpc.FeedResponse{Frame: &rpc.FeedResponse_Update{Update: changes(s.sent, now)}})
+		s.sent = now
 	}
 	return out
 }
 
-// ReadHistory implements rpc.CoreServer. It can only read forward.
-func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
-	c.mu.Lock()
-	meanwhile := c.reading
-	c.mu.Unlock()
-	if meanwhile != nil {
-		meanwhile()
+// snapshot returns an update that has all of a room's values.
+func (s *shard) snapshot(info room.Info) *rpc.RoomUpdate {
+	u := &rpc.RoomUpdate{
+		Room: info.Room, Epoch: info.Epoch, Members: info.Members, CountsOnly: info.CountsOnly, Policy: info.Policy, Reactions: info.Reactions,
+		Moderation: cmp.Or(info.Moderation.Whole(), &rpc.Moderation{}), Settings: s.settings[info.Room],
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.reads++
-	r := c.rooms[req.GetRoom()]
-	if r == nil {
-		return &rpc.HistoryPage{Code: uint32(protocol.NotFound)}, nil
+	if u.Settings == nil {
+		u.Settings = s.storedSettings(info.Room)
 	}
-	if code := c.barred(req.GetRoom(), req.GetUser(), req.GetRank(), protocol.Ban); code != protocol.OK {
-		return &rpc.HistoryPage{Code: uint32(code)}, nil
+	if info.Reviewed {
+		var err error
+		u.Review, err = room.ReadReviewState(s.store, info.Room)
+		must(err)
 	}
-	page := &rpc.HistoryPage{Epoch: r.epoch, First: r.first, Head: r.head}
-	from := max(req.GetFrom(), 1)
-	switch {
-	case req.GetEpoch() != 0 && req.GetEpoch() != r.epoch:
-		page.Code = uint32(protocol.EpochChanged)
-	case from < r.first && req.GetFrom() > 0:
-		page.Code = uint32(protocol.Trimmed)
-	case from > r.head:
-		page.Code = uint32(protocol.Future)
-	default:
-		first, count, records := r.after(from-1, int(req.GetLimit()), int(req.GetMaxBytes()))
-		page.Start, page.Count, page.Records, page.Crc = first, uint32(count), records, protocol.CRC(records)
-		page.More = first+uint64(count) <= r.head
-	}
-	return page, nil
+	return u
 }
 
-// ListMembers implements rpc.CoreServer. All members are on one page.
-func (c *Core) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := c.rooms[req.GetRoom()]
-	if r == nil {
-		return &rpc.MembersResponse{Code: uint32(protocol.NotFound)}, nil
+// changes returns the update between two snapshots.
+func changes(was, now *rpc.RoomUpdate) *rpc.RoomUpdate {
+	u := &rpc.RoomUpdate{
+		Room: now.Room, Epoch: now.Epoch, Members: now.Members, CountsOnly: now.CountsOnly,
+		Policy: ifChanged(was.Policy, now.Policy), Moderation: ifChanged(was.Moderation, now.Moderation),
+		Settings: ifChanged(was.Settings, now.Settings), Review: ifChanged(was.Review, now.Review),
 	}
-	if code := c.barred(req.GetRoom(), req.GetUser(), req.GetRank(), protocol.Ban); code != protocol.OK {
-		return &rpc.MembersResponse{Code: uint32(code)}, nil
+	if !slices.Equal(was.Reactions, now.Reactions) {
+		u.Reactions = now.Reactions
 	}
-	page := &rpc.MembersResponse{Epoch: r.epoch, Total: uint64(r.sessions)}
-	for _, user := range slices.Sorted(maps.Keys(r.users)) {
-		page.Users = append(page.Users, r.users[user])
-	}
-	return page, nil
+	return u
 }
 
-// Head implements rpc.CoreServer.
-func (c *Core) Head(_ context.Context, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.heads++
-	r := c.rooms[req.GetRoom()]
-	if r == nil {
-		return &rpc.HeadResponse{Code: uint32(protocol.NotFound)}, nil
+func ifChanged[T proto.Message](was, now T) (changed T) {
+	if !proto.Equal(was, now) {
+		changed = now
 	}
-	return &rpc.HeadResponse{Epoch: r.epoch, Head: r.head, First: r.first}, nil
+	return changed
 }

@@ -7,11 +7,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // chunkBytes is the size of the chunks in which a bundle is sent.
@@ -43,22 +40,4 @@ func (c *Core) FetchFilter(req *rpc.FetchFilterRequest, stream grpc.ServerStream
 		}
 	}
 	return nil
-}
-
-// Messages returns the stored messages of a room, oldest first.
-func (c *Core) Messages(name string) (list []*wire.Message) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := c.rooms[name]
-	if r == nil {
-		return nil
-	}
-	for _, record := range r.records {
-		m := &wire.Message{}
-		if _, b, _, ok := protocol.NextRecord(record); !ok || proto.Unmarshal(b, m) != nil {
-			m.Text = "(damaged)"
-		}
-		list = append(list, m)
-	}
-	return list
 }

@@ -50,6 +50,7 @@ func TestCommandsFollowCuts(t *testing.T) {
 			}
 			t.Cleanup(c.Close)
 			await.True(t, "the edge is connected", c.Connected)
+			core.Deaf(!test.stored) // a shard hands over only rooms that do not exist
 			var rooms []string
 			for i := range 24 {
 				rooms = append(rooms, fmt.Sprint("room-", i))
@@ -73,10 +74,11 @@ func TestCommandsFollowCuts(t *testing.T) {
 					}
 				}
 			}
-			everywhere("two members", members(2))
+			if test.stored {
+				everywhere("two members", members(2))
+			}
 
 			core.Silence(test.stored)
-			core.Deaf(!test.stored)
 			act("before")
 			for _, room := range rooms {
 				c.Exit(room, "ben")
@@ -87,7 +89,7 @@ func TestCommandsFollowCuts(t *testing.T) {
 				await.True(t, "the sums of reactions are in the lanes", func() bool { return upstream.ReactionsQueued(c) == len(rooms) })
 			}
 			for _, cut := range test.cuts {
-				core.CutShard(cut)
+				core.Reshard(cut)
 			}
 			act("fenced")
 			if test.welcome {
@@ -114,7 +116,7 @@ func TestCommandsFollowCuts(t *testing.T) {
 				t.Error(faults)
 			}
 
-			core.CutShard(&rpc.Cut{Id: 9, From: 2, To: 9, Split: true, Share: 1 << 31})
+			core.Reshard(&rpc.Cut{Id: 9, From: 2, To: 9, Split: true, Share: 1 << 31})
 			core.Route()
 			await.True(t, "an idle edge has leased the new shard", func() bool { return core.Generation(c.Incarnation(), 9) > 0 })
 		})

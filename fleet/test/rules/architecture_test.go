@@ -70,6 +70,13 @@ var below = map[string][]string{
 	"fleet":      {"protocol", "filter", "core", "federation", "predictor", "edge-node"},
 }
 
+// coretest is the only exception to below: it runs core's state machine for the edge's tests. Only tests may import it.
+const coretest = "edge-node/coretest"
+
+func isStateMachine(folder string) bool {
+	return within(folder, "core/room") || within(folder, "core/machine")
+}
+
 // light are the packages that applications import. Each lists all that it may import of ours.
 var light = map[string][]string{
 	"protocol":           {"protocol/action", "protocol/wire"},
@@ -126,6 +133,9 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 			t.Errorf("%s is in no part of the architecture", p.folder())
 		}
 		for _, path := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
+			if p.folder() == coretest && isStateMachine(folderOf(path)) {
+				continue
+			}
 			if to := top(folderOf(path)); ours(path) && to != part && !slices.Contains(may, to) {
 				t.Errorf("%s imports %s; %s may import only %v", p.folder(), folderOf(path), part, may)
 			}
@@ -133,6 +143,9 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 		for _, path := range p.Imports {
 			if may, is := light[p.folder()]; is && ours(path) && !slices.Contains(may, folderOf(path)) {
 				t.Errorf("%s imports %s, so every application that uses it would too", p.folder(), folderOf(path))
+			}
+			if folderOf(path) == coretest {
+				t.Errorf("%s imports %s, which is only for tests", p.folder(), coretest)
 			}
 			if within(folderOf(path), "fleet/test/rig") && !within(p.folder(), "fleet/test") && p.folder() != "fleet/bench/suite" {
 				t.Errorf("%s imports %s, which is only for tests and benchmarks", p.folder(), folderOf(path))

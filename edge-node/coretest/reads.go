@@ -1,0 +1,163 @@
+package coretest
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A readRequest names a room and its reader.
+type readRequest interface {
+	GetRoom() string
+	GetUser() string
+	GetRank() uint32
+}
+
+// ban returns the room's own ban of a reader, or nil.
+func (s *shard) ban(req readRequest) *rpc.Sanction {
+	x := room.Sanctioned(s.Moderation(req.GetRoom()), req.GetUser(), req.GetRank(), time.Now().UnixMilli())
+	if room.Refusal(x) != protocol.Banned {
+		return nil
+	}
+	return x
+}
+
+// ReadHistory implements rpc.CoreServer. It ignores time_ms, as an older core does.
+func (c *Core) ReadHistory(_ context.Context, req *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
+	c.mu.Lock()
+	meanwhile := c.reading
+	c.mu.Unlock()
+	if meanwhile != nil {
+		meanwhile()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reads++
+	return c.shardOf(req.GetRoom()).history(req), nil
+}
+
+func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
+	info, ok := s.Info(req.GetRoom())
+	if !ok {
+		return &rpc.HistoryPage{Code: uint32(protocol.NotFound)}
+	}
+	if ban := s.ban(req); ban != nil {
+		return &rpc.HistoryPage{Code: uint32(protocol.Banned), Ban: ban}
+	}
+	out := &rpc.HistoryPage{Epoch: info.Epoch, First: info.First, Head: info.Head}
+	if req.GetEpoch() != 0 && req.GetEpoch() != info.Epoch {
+		out.Code = uint32(protocol.EpochChanged)
+		return out
+	}
+	page, err := room.History(s.store, info, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
+	if err != nil {
+		out.Code = uint32(err.Code)
+		return out
+	}
+	out.Start, out.Count, out.Records, out.Crc, out.More = page.Start, page.Count, page.Records, page.CRC, page.More
+	return out
+}
+
+// ListMembers implements rpc.CoreServer.
+func (c *Core) ListMembers(_ context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.shardOf(req.GetRoom())
+	if ban := s.ban(req); ban != nil {
+		return &rpc.MembersResponse{Code: uint32(protocol.Banned), Ban: ban}, nil
+	}
+	info, ok := s.Info(req.GetRoom())
+	if !ok {
+		return &rpc.MembersResponse{Code: uint32(protocol.NotFound)}, nil
+	}
+	out := &rpc.MembersResponse{Epoch: info.Epoch}
+	out.Users, out.Cursor, out.Total, out.CountsOnly, _ = s.Members(req.GetRoom(), req.GetCursor(), cmp.Or(int(req.GetLimit()), protocol.MaxMembers))
+	return out, nil
+}
+
+// Head implements rpc.CoreServer.
+func (c *Core) Head(_ context.Context, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.heads++
+	info, ok := c.shardOf(req.GetRoom()).Info(req.GetRoom())
+	if !ok {
+		return &rpc.HeadResponse{Code: uint32(protocol.NotFound)}, nil
+	}
+	return &rpc.HeadResponse{Epoch: info.Epoch, Head: info.Head, First: info.First}, nil
+}
+
+// FindKeys implements rpc.CoreServer.
+func (c *Core) FindKeys(_ context.Context, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.shardOf(req.GetRoom())
+	info, ok := s.Info(req.GetRoom())
+	if !ok {
+		return &rpc.FindKeysResponse{Code: uint32(protocol.NotFound)}, nil
+	}
+	var sought []room.SoughtKey
+	for _, k := range req.GetKeys() {
+		sought = append(sought, room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()})
+	}
+	found, err := room.FindKeys(s.store, info, sought)
+	if err != nil {
+		return &rpc.FindKeysResponse{Code: uint32(err.Code)}, nil
+	}
+	out := &rpc.FindKeysResponse{Epoch: info.Epoch}
+	for _, f := range found {
+		out.Keys = append(out.Keys, &rpc.FoundKey{Seq: f.Seq, TimeMs: f.TimeMS, Body: f.Body, Lost: f.Lost, Masked: f.Masked})
+	}
+	return out, nil
+}
+
+// LookAtRooms implements rpc.CoreServer.
+func (c *Core) LookAtRooms(_ context.Context, req *rpc.LookAtRoomsRequest) (*rpc.LookAtRoomsResponse, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	out := &rpc.LookAtRoomsResponse{}
+	for _, name := range req.GetRooms() {
+		summary := &rpc.RoomGlance{Code: uint32(protocol.NotFound)}
+		if info, ok := c.shardOf(name).Info(name); ok {
+			summary = &rpc.RoomGlance{Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members}
+		}
+		out.Rooms = append(out.Rooms, summary)
+	}
+	return out, nil
+}
+
+// ReadSettings implements rpc.CoreServer.
+func (c *Core) ReadSettings(_ context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.shardOf(req.GetRoom())
+	if ban := s.ban(req); ban != nil {
+		return &rpc.SettingsResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
+	}
+	return &rpc.SettingsResponse{Settings: s.storedSettings(req.GetRoom()), SlowModeMs: s.Moderation(req.GetRoom()).SlowModeMs()}, nil
+}
+
+func (s *shard) storedSettings(name string) *rpc.RoomSettings {
+	stored, err := room.ReadSettings(s.store, name)
+	must(err)
+	return stored
+}
+
+// ReadReview implements rpc.CoreServer.
+func (c *Core) ReadReview(_ context.Context, req *rpc.RoomRequest) (*rpc.ReviewResponse, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.shardOf(req.GetRoom())
+	if ban := s.ban(req); ban != nil {
+		return &rpc.ReviewResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
+	}
+	page, err := room.ReadReview(s.store, req)
+	if err != nil {
+		return &rpc.ReviewResponse{Refusal: &rpc.Refusal{Code: uint32(err.Code), Message: err.Message}}, nil
+	}
+	return &rpc.ReviewResponse{Page: page}, nil
+}
