@@ -67,7 +67,7 @@ linters:
             - pkg: github.com/hashicorp/raft-wal
               desc: its door is core/replica
             - pkg: github.com/cockroachdb/pebble
-              desc: its door is core/replica
+              desc: its door is core/replica/store
         websocket:
           list-mode: lax
           files: ["!**/protocol/transport/**"]

@@ -14,7 +14,7 @@
 //	machine   the interface between a log and a state machine
 //	room      the state machine of rooms: order, history, message keys, presence, moderation, settings, review and event queues
 //	control   the state machine of the cluster
-//	replica   Raft, the log, the store and snapshots; the only package that imports Raft and Pebble
+//	replica   Raft, snapshots and splits, on top of its packages raftlog, store (Pebble) and raftnet
 //
 // Everything else in a node lives in memory. When a node stops, its edges attach to another one, send their unanswered
 // commands again, and subscribe from the last message that they have.

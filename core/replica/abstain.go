@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
 // A replica whose log may have lost confirmed entries abstains: its vote could elect a leader that lacks them
@@ -26,7 +28,7 @@ type abstention struct {
 	upTo atomic.Uint64 // an earlier life of this replica may have had the entries up to this index
 
 	heard sync.Mutex // guards the field below
-	ends  map[string]logEnd
+	ends  map[string]raftlog.EntryID
 }
 
 // Abstains returns the reason why this replica gives no vote, or "".
@@ -70,7 +72,7 @@ func (s *Shard) endAbstention() {
 }
 
 // mayElect reports whether this replica may help to elect a candidate, which may be itself.
-func (s *Shard) mayElect(candidate []byte, end logEnd) bool {
+func (s *Shard) mayElect(candidate []byte, end raftlog.EntryID) bool {
 	a := &s.abstention
 	if !a.isSet() {
 		return true
@@ -83,7 +85,7 @@ func (s *Shard) mayElect(candidate []byte, end logEnd) bool {
 		if p.ID == string(candidate) {
 			a.ends[p.ID] = end
 		}
-		if other, heard := a.ends[p.ID]; p.Voter && p.ID != s.node.cfg.Node && (!heard || end.before(other)) {
+		if other, heard := a.ends[p.ID]; p.Voter && p.ID != s.node.cfg.Node && (!heard || end.Before(other)) {
 			complete = false
 		}
 	}
@@ -114,14 +116,14 @@ func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse 
 
 // RequestPreVote is sent even by a replica that abstains, because it tells the others where its log ends.
 func (t shardTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	err := t.transport.RequestPreVote(id, target, args, resp)
-	resp.Granted = resp.Granted && t.shard.mayElect(args.ID, logEnd{args.LastLogTerm, args.LastLogIndex})
+	err := t.Transport.RequestPreVote(id, target, args, resp)
+	resp.Granted = resp.Granted && t.shard.mayElect(args.ID, raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex})
 	return err
 }
 
 func (t shardTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if !t.shard.mayElect(args.ID, logEnd{args.LastLogTerm, args.LastLogIndex}) {
+	if !t.shard.mayElect(args.ID, raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errAbstains
 	}
-	return t.transport.RequestVote(id, target, args, resp)
+	return t.Transport.RequestVote(id, target, args, resp)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -20,9 +21,9 @@ const (
 	childDistance = 1 << 41
 )
 
-func firstPosition() position {
+func firstPosition() store.Position {
 	index := minStart + rand.Uint64N(maxStart-minStart)
-	return position{index: index, term: 1, restored: index}
+	return store.Position{Index: index, Term: 1, Restored: index}
 }
 
 // bootstrap makes peers the members of a shard that has none. The shard gets an empty state at a random index, as if
@@ -33,17 +34,17 @@ func (s *Shard) bootstrap(peers []Peer) error {
 	if err != nil || has {
 		return err
 	}
-	at, err := s.node.store.position(s.id)
+	at, err := s.node.store.Position(s.id)
 	if err != nil {
 		return err
 	}
-	if at.index == 0 {
+	if at.Index == 0 {
 		at = firstPosition()
-		if err := s.node.store.switchTo(s.id, at); err != nil {
+		if err := s.node.store.SwitchTo(s.id, at); err != nil {
 			return err
 		}
 	}
-	meta := raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: "first", Index: at.index, Term: at.term, ConfigurationIndex: at.index}
+	meta := raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: "first", Index: at.Index, Term: at.Term, ConfigurationIndex: at.Index}
 	for _, p := range peers {
 		meta.Configuration.Servers = append(meta.Configuration.Servers, p.server())
 	}

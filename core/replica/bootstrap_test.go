@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // Two clusters have no log index in common, and members that join use the same indexes as the first node.
@@ -38,14 +40,14 @@ func TestAnInterruptedBootstrapIsRepeated(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, nil)
 	m := c.must(c.open("a", "", nil))
-	at := position{index: minStart + 5, term: 1, restored: minStart + 5}
-	if err := m.store.switchTo(1, at); err != nil {
+	at := store.Position{Index: minStart + 5, Term: 1, Restored: minStart + 5}
+	if err := m.store.SwitchTo(1, at); err != nil {
 		t.Fatal(err)
 	}
 	m = c.bootstrap(m, []Peer{{ID: "a", Address: m.cfg.Address, Voter: true}})
 	c.put(1, "x")
-	if first, err := m.Shard(1).logs.FirstIndex(); err != nil || first != at.index+1 {
-		t.Errorf("the log begins at %d, %v; the state was made for %d", first, err, at.index)
+	if first, err := m.Shard(1).logs.FirstIndex(); err != nil || first != at.Index+1 {
+		t.Errorf("the log begins at %d, %v; the state was made for %d", first, err, at.Index)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"sync/atomic"
+
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // checksumEntry is the payload of the entry at which every replica calculates a checksum of its state. Machines never
@@ -48,22 +50,22 @@ func (s *Shard) Checksum() Checksum {
 }
 
 // calculateChecksum begins to read the state as it is now, and ends an earlier calculation. view is held to write.
-func (s *Shard) calculateChecksum(at position) error {
+func (s *Shard) calculateChecksum(at store.Position) error {
 	if err := s.storeUpTo(at); err != nil {
 		return err
 	}
-	snap := s.node.store.db.NewSnapshot()
-	s.wanted.Store(at.index)
+	snap := s.node.store.Snapshot()
+	s.wanted.Store(at.Index)
 	started := s.run(func(ctx context.Context) {
-		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.index }
+		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.Index }
 		hash := sha256.New()
-		_, err := writeStream(writerWhile{wanted, hash}, streamHeader{shard: s.id}, snap, prefix(s.id, at.generation))
+		_, err := store.WriteStream(writerWhile{wanted, hash}, store.StreamHeader{Shard: s.id}, snap.Reader(s.space(at.Generation)))
 		switch err = errors.Join(err, snap.Close()); {
 		case !wanted():
 		case err != nil:
 			s.log.Error("could not calculate the checksum of the state", "shard", s.id, "error", err)
 		default:
-			s.newest.Store(&Checksum{at.index, [sha256.Size]byte(hash.Sum(nil))})
+			s.newest.Store(&Checksum{at.Index, [sha256.Size]byte(hash.Sum(nil))})
 		}
 	})
 	if !started {

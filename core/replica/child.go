@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -35,7 +36,7 @@ type newborn struct {
 func (n *Node) expectChild(id uint32) (bool, error) {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
-	_, stored, err := get(n.store.db, metaKey(id, keyPosition))
+	stored, err := n.store.Has(id)
 	if _, missing := os.Stat(shardDir(n.cfg.Dir, id)); err != nil || stored || missing == nil || wasDeleted(n.cfg.Dir, id) {
 		return false, err
 	}
@@ -51,7 +52,7 @@ func (n *Node) abandonChild(id uint32) error {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
 	delete(n.children.byID, id)
-	return n.discard(keyRange{prefix(id, 0), prefix(id+1, 0)})
+	return n.discard(store.ShardRange(id))
 }
 
 func (n *Node) bearChild(id uint32, child *newborn) {
@@ -83,7 +84,7 @@ func (s *Shard) inheritClock(parent *Shard) {
 // markBirth gives a shard that a split has made its first members, as if it had installed a snapshot. child is nil
 // if the split was before a restart.
 func (s *Shard) markBirth(child *newborn) error {
-	stored, born, err := get(s.node.store.db, metaKey(s.id, keyBirth))
+	stored, born, err := s.node.store.Origin(s.id)
 	if err != nil || !born {
 		return err
 	}
@@ -91,7 +92,7 @@ func (s *Shard) markBirth(child *newborn) error {
 	if proto.Unmarshal(stored, cmd) != nil {
 		return fmt.Errorf("first members: %w", ErrCorrupt)
 	}
-	if at, err := s.node.store.position(s.id); err != nil || at.index != cmd.GetFirstIndex() {
+	if at, err := s.node.store.Position(s.id); err != nil || at.Index != cmd.GetFirstIndex() {
 		return err
 	}
 	if s.snaps.index() == 0 && (child == nil || child.repeated) {
@@ -167,7 +168,7 @@ func (s *Shard) campaign(ctx context.Context) {
 func (s *Shard) awaitPreVote(ctx context.Context, p Peer, ask *raft.RequestPreVoteRequest) bool {
 	for {
 		var answer raft.RequestPreVoteResponse
-		if s.trans.RequestPreVote(p.server().ID, p.server().Address, ask, &answer) == nil {
+		if s.trans.NetworkTransport.RequestPreVote(p.server().ID, p.server().Address, ask, &answer) == nil {
 			return answer.Granted
 		}
 		select {

@@ -20,6 +20,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/internal/integrity"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
@@ -63,7 +65,7 @@ func (t *tally) Apply(index uint64, payload []byte, b machine.Batch) (any, error
 		body := rest[4 : 4+n]
 		rest = rest[4+n:]
 		t.count++
-		t.sum = crc32.Update(t.sum, castagnoli, body)
+		t.sum = crc32.Update(t.sum, integrity.Castagnoli, body)
 		out.n++
 		if t.wide {
 			b.Set(binary.BigEndian.AppendUint64([]byte("s/"), t.count), body)
@@ -485,4 +487,11 @@ func removeAll(t testing.TB, path string) {
 	if err := os.RemoveAll(path); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// setKey writes directly to generation 0 of a shard in a node's store.
+func setKey(m *member, shard uint32, key, value []byte) error {
+	b := m.store.NewBatch()
+	b.Writer(store.Space{Shard: shard}).Set(key, value)
+	return b.Commit()
 }

@@ -69,14 +69,14 @@ func (s *Shard) sendCommitIndex(peer raft.Server) (took bool, err error) {
 	s.view.RLock()
 	at := s.position
 	s.view.RUnlock()
-	if at.term != s.raft.CurrentTerm() || !s.elected.Load() {
+	if at.Term != s.raft.CurrentTerm() || !s.elected.Load() {
 		return false, ErrNotLeader
 	}
 	s.metrics.notified.Inc()
 	var answer raft.AppendEntriesResponse
-	err = s.trans.AppendEntries(peer.ID, peer.Address, &raft.AppendEntriesRequest{
+	err = s.trans.NetworkTransport.AppendEntries(peer.ID, peer.Address, &raft.AppendEntriesRequest{
 		RPCHeader: s.header(),
-		Term:      at.term, PrevLogEntry: at.index, PrevLogTerm: at.term, LeaderCommitIndex: at.index,
+		Term:      at.Term, PrevLogEntry: at.Index, PrevLogTerm: at.Term, LeaderCommitIndex: at.Index,
 	}, &answer)
 	return answer.Success, err
 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -10,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/segment"
 
+	"github.com/barrage-im/barrage/core/replica/raftlog"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -33,7 +34,7 @@ func (c *cluster) crash(m *member) {
 func (c *cluster) losePower(m *member) {
 	c.t.Helper()
 	c.crash(m)
-	removeAll(c.t, filepath.Join(m.cfg.Dir, "shard-1", progressFile))
+	removeAll(c.t, filepath.Join(m.cfg.Dir, "shard-1", raftlog.ProgressFile))
 }
 
 // written returns the length of a log file without its unused end.
@@ -47,50 +48,16 @@ func damageLastWrite(t *testing.T, m *member) {
 
 func has(m *member, text string) bool { return bytes.Contains(dump(m, 1), []byte(text)) }
 
-func TestNoChangedByteInTheLastFileGoesUnnoticed(t *testing.T) {
-	t.Parallel()
-	const entries = 4
-	dir, lastWrite := t.TempDir(), 0
-	for i := range uint64(entries) {
-		withLog(t, dir, func(w *wal.WAL) error { return w.StoreLog(&raft.Log{Index: i + 1, Data: []byte("some text")}) })
-	}
-	files, err := filepath.Glob(filepath.Join(dir, "*.wal"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	whole, err := os.ReadFile(files[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range entries - 1 {
-		lastWrite, _, _ = readWrite(whole, lastWrite)
-	}
-	errTorn := errors.New("torn")
-	for at := range written(whole) {
-		changed := bytes.Clone(whole)
-		changed[at] ^= 1 << (at % 8)
-		if err := os.WriteFile(files[0], changed, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		for _, synced := range []uint64{0, entries} {
-			want := ErrCorrupt
-			if synced == 0 && at >= lastWrite {
-				want = errTorn // nothing says that the last write was complete
-			}
-			check := tailCheck{synced: synced, cutting: func(string) error { return errTorn }}
-			if err := check.run(files[0], 1); !errors.Is(err, want) {
-				t.Fatalf("byte %d, synced %d: got %v, want %v", at, synced, err, want)
-			}
-		}
-	}
-}
-
 func TestALogThatHasLostItsEndIsDamaged(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(t *testing.T, m *member){
 		"zeroes from the start of a write": func(t *testing.T, m *member) {
 			edit(t, segments(t, m)[0], "", func(b []byte, _ int) []byte {
-				second, _, _ := readWrite(b, 0)
+				second := 32 // after the file's header, frames are aligned to 8 bytes
+				for b[second] != segment.FrameCommit {
+					second += 8 + (int(binary.LittleEndian.Uint32(b[second+4:]))+7)&^7
+				}
+				second += 8
 				clear(b[second:])
 				return b
 			})

@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
@@ -101,12 +99,11 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
 		return lastTerm, true, nil
 	}
-	db := n.store.db
 	err = n.watched(func() error {
 		return errors.Join(
 			n.discardShard(id),
-			db.DeleteRange(metaKey(id, 0), metaKey(id+1, 0), pebble.NoSync),
-			db.Flush())
+			n.store.DeleteMetadata(id),
+			n.store.Flush())
 	})
 	if err == nil {
 		err = errors.Join(os.RemoveAll(dir), durable.SyncDir(filepath.Dir(dir)))
@@ -119,7 +116,7 @@ func (s *Shard) comeBack(lastTerm uint64) error {
 	if plantedForgottenVotes {
 		return os.Remove(deletedFile(s.node.cfg.Dir, s.id))
 	}
-	if err := s.logs.SetUint64([]byte(keyCurrentTerm), lastTerm); err != nil {
+	if err := s.logs.SetTerm(lastTerm); err != nil {
 		return err
 	}
 	return errors.Join(os.Remove(deletedFile(s.node.cfg.Dir, s.id)), durable.SyncDir(s.node.cfg.Dir))

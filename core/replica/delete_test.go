@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
 func TestAReplicaIsDeletedAndComesBack(t *testing.T) {
@@ -44,7 +46,7 @@ func TestAReplicaIsDeletedAndComesBack(t *testing.T) {
 	if s.AppliedIndex() != 0 || len(s.Peers()) != 0 || s.raft.CurrentTerm() < term {
 		t.Fatalf("it came back at %d in term %d with members %v; want it empty, in term %d", s.AppliedIndex(), s.raft.CurrentTerm(), s.Peers(), term)
 	}
-	if s.mayElect([]byte("stale"), logEnd{term + 1, 1}) {
+	if s.mayElect([]byte("stale"), raftlog.EntryID{Term: term + 1, Index: 1}) {
 		t.Error("the empty replica would vote for a peer that has missed its removal")
 	}
 	c.addPeer(c.leader(1), self)

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -67,10 +67,10 @@ func TestReclaimWritesOnlyWhatFits(t *testing.T) {
 	var free atomic.Uint64
 	free.Store(100 << 20)
 	_, m := one(t, func(cfg *Config) { cfg.Disk.Measure = func() (uint64, uint64) { return free.Load(), 100 << 20 } })
-	db, value := m.store.db, make([]byte, 1<<20)
+	value := make([]byte, 1<<20)
 	for i := range 8 {
 		_, _ = rand.Read(value)
-		if err := db.Set(append(prefix(9, 0), byte(i)), value, pebble.NoSync); err != nil {
+		if err := setKey(m, 9, []byte{byte(i)}, value); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -79,14 +79,14 @@ func TestReclaimWritesOnlyWhatFits(t *testing.T) {
 		if err := m.reclaim(t.Context()); !errors.Is(err, ErrDiskFull) {
 			t.Errorf("with 8 MiB in %s: %v", where, err)
 		}
-		if err := db.Flush(); err != nil {
+		if err := m.store.Flush(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := errors.Join(m.store.deleteRange(keyRange{prefix(9, 0), append(prefix(9, 0), 7)}), m.reclaim(t.Context())); err != nil {
+	if err := errors.Join(m.store.DeleteRange(store.Space{Shard: 9}.Before([]byte{7})), m.reclaim(t.Context())); err != nil {
 		t.Fatalf("after most has expired: %v", err)
 	}
-	if size := db.Metrics().Total().TablesSize; size > 2<<20 {
-		t.Errorf("the tables still have %d bytes", size)
+	if size, err := m.store.DiskUsage(store.All()); err != nil || size > 2<<20 {
+		t.Errorf("the tables still have %d bytes (%v)", size, err)
 	}
 }

@@ -11,7 +11,7 @@ func TestAVoteIsNotLostOnAConnectionFromBeforeARestart(t *testing.T) {
 	c := three(t, steadyLeader, 1)
 	followers := c.followers(1)
 	candidate, voter := followers[0].Shard(1), followers[1]
-	over := transport{NetworkTransport: candidate.trans}
+	over := candidate.trans
 	id, address := raft.ServerID(voter.cfg.Node), raft.ServerAddress(voter.cfg.Address)
 	for name, ask := range map[string]func() error{
 		"pre-vote": func() error {

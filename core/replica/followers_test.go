@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"github.com/barrage-im/barrage/core/replica/raftlog"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -78,8 +79,8 @@ func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
 	c.equal(1)
 	c.setCut(away.cfg.Node, true)
 	term := s.raft.CurrentTerm()
-	eventually(t, "a heartbeat to fail", func() bool { return s.followers.get(term, away.cfg.Node).silent })
-	trans := shardTransport{transport: transport{s.trans, s.node, s.proposer.far, s.logs, s.beats, &s.followers}, shard: s}
+	eventually(t, "a heartbeat to fail", func() bool { return s.followers.Get(term, away.cfg.Node).Unreachable })
+	trans := shardTransport{Transport: s.trans, shard: s}
 	ended := make(chan error, 1)
 	go func() {
 		request := &raft.AppendEntriesRequest{RPCHeader: s.header(), Term: term, PrevLogEntry: away.Shard(1).LastIndex(), PrevLogTerm: term}
@@ -98,7 +99,13 @@ func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
 
 func TestWhichFilesOfTheLogAreKept(t *testing.T) {
 	t.Parallel()
-	files := []logFile{{400, 10, 0}, {300, 10, time.Minute}, {200, 10, 2 * time.Hour}, {100, 10, 3 * time.Hour}, {1, 10, maxLogAge}}
+	files := []raftlog.File{
+		{First: 400, Bytes: 10, Age: 0},
+		{First: 300, Bytes: 10, Age: time.Minute},
+		{First: 200, Bytes: 10, Age: 2 * time.Hour},
+		{First: 100, Bytes: 10, Age: 3 * time.Hour},
+		{First: 1, Bytes: 10, Age: maxLogAge},
+	}
 	const nobody = math.MaxUint64
 	for name, k := range map[string]struct {
 		need   uint64
@@ -160,7 +167,7 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 				c.put(1, "both have it")
 				c.equal(1)
 				eventually(t, "the leader to know that", func() bool {
-					return a.Shard(1).followers.get(a.Shard(1).raft.CurrentTerm(), "b").has == a.Shard(1).LastIndex()
+					return a.Shard(1).followers.Get(a.Shard(1).raft.CurrentTerm(), "b").Match == a.Shard(1).LastIndex()
 				})
 				c.stop("b")
 			}
@@ -321,7 +328,7 @@ func TestALeaderWithAWrongAddressHandsOver(t *testing.T) {
 			return true
 		}
 		if s := c.leader(1).Shard(1); s != wrong && wrong.raft.State() == raft.Follower {
-			_ = s.trans.TimeoutNow(raft.ServerID(id), raft.ServerAddress(old.cfg.Address), &raft.TimeoutNowRequest{RPCHeader: s.header()}, &raft.TimeoutNowResponse{})
+			_ = s.trans.NetworkTransport.TimeoutNow(raft.ServerID(id), raft.ServerAddress(old.cfg.Address), &raft.TimeoutNowRequest{RPCHeader: s.header()}, &raft.TimeoutNowResponse{})
 		}
 		return false
 	})

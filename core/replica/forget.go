@@ -3,16 +3,12 @@ package replica
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/hashicorp/raft"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // Data that has left a node is still in its files: in the log until that is truncated, and in the store until it merges
@@ -34,7 +30,7 @@ const (
 func (s *Shard) Forget(ctx context.Context) error {
 	for {
 		s.view.RLock()
-		cut, index := s.lastCut(), s.position.index
+		cut, index := s.lastCut(), s.position.Index
 		s.view.RUnlock()
 		id := strconv.FormatUint(cut, 10)
 		if done := s.forgotten.why.Load(); cut == 0 || done != nil && *done == id {
@@ -57,19 +53,19 @@ func (s *Shard) Forget(ctx context.Context) error {
 
 // forgetLog deletes the log's files that have entries up to an index.
 func (s *Shard) forgetLog(ctx context.Context, index uint64) error {
-	s.logs.sealing.Store(true) // only whole files are deleted
+	s.logs.Rotate() // only whole files are deleted
 	return s.forgetting.poll(ctx, "truncating the log", func() (bool, error) {
 		end, err := s.logs.LastIndex()
-		files, errList := listLog(s.logs.dir, time.Now())
-		if err = errors.Join(err, errList); err != nil || len(files) == 0 || files[len(files)-1].first > index {
+		files, errList := s.logs.Files(time.Now())
+		if err = errors.Join(err, errList); err != nil || len(files) == 0 || files[len(files)-1].First > index {
 			return true, err
 		}
 		if end == 0 { // an empty log has one file; the others are about to be deleted
 			return len(files) == 1, nil
 		}
 		for _, f := range files {
-			if f.first > index {
-				end = min(end, f.first-1)
+			if f.First > index {
+				end = min(end, f.First-1)
 			}
 		}
 		if s.raft.AppliedIndex() < end || s.followerNeeds(end) {
@@ -80,27 +76,15 @@ func (s *Shard) forgetLog(ctx context.Context, index uint64) error {
 				return false, err
 			}
 		}
-		return false, s.logs.deleteUpTo(end)
+		return false, s.logs.DeleteUpTo(end)
 	})
 }
 
 // followerNeeds reports whether this node leads, and a follower that answers still lacks an entry.
 func (s *Shard) followerNeeds(index uint64) bool {
 	return s.IsLeader() && slices.ContainsFunc(s.Peers(), func(p Peer) bool {
-		return p.ID != s.node.cfg.Node && s.layer.answers(p.Address) && s.followers.get(s.raft.CurrentTerm(), p.ID).has < index
+		return p.ID != s.node.cfg.Node && s.trans.Responds(p.Address) && s.followers.Get(s.raft.CurrentTerm(), p.ID).Match < index
 	})
-}
-
-// deleteUpTo removes the start of the log, whatever the retention. The snapshot mark must have reached index.
-func (g *guardedLog) deleteUpTo(index uint64) error {
-	var l raft.Log
-	if err := g.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	g.preceding.Store(&logEnd{l.Term, l.Index})
-	return g.write("truncate log", &g.writing, func() error { return g.WAL.DeleteRange(0, index) })
 }
 
 func (s *Shard) forgetState(ctx context.Context) error {
@@ -108,11 +92,11 @@ func (s *Shard) forgetState(ctx context.Context) error {
 		return err
 	}
 	s.view.RLock()
-	old := keyRange{prefix(s.id, 0), prefix(s.id, s.position.generation)}
+	old := store.Between(s.space(0), s.space(s.position.Generation))
 	s.view.RUnlock()
-	return s.node.wipe(ctx, &s.forgetting, func() ([]keyRange, error) {
+	return s.node.wipe(ctx, &s.forgetting, func() ([]store.Range, error) {
 		// A handover leaves deleted records in the current generation.
-		return []keyRange{{old.lo, prefix(s.id+1, 0)}}, s.node.store.deleteRange(old)
+		return []store.Range{store.ShardRange(s.id)}, s.node.store.DeleteRange(old)
 	})
 }
 
@@ -121,10 +105,10 @@ func (n *Node) Scrub(ctx context.Context) error {
 	for n.leftovers.isSet() {
 		err := n.scrubbing.await(ctx, n.run, func(ctx context.Context) error {
 			before := n.leftovers.why.Load()
-			err := n.wipe(ctx, &n.scrubbing, func() (unused []keyRange, err error) {
-				err = n.eachUnused(func(r keyRange) error {
+			err := n.wipe(ctx, &n.scrubbing, func() (unused []store.Range, err error) {
+				err = n.eachUnused(func(r store.Range) error {
 					unused = append(unused, r)
-					return n.store.deleteRange(r)
+					return n.store.DeleteRange(r)
 				})
 				return unused, err
 			})
@@ -142,43 +126,33 @@ func (n *Node) Scrub(ctx context.Context) error {
 	return nil
 }
 
-// A keyRange has the store's keys from lo up to, and without, hi.
-type keyRange struct{ lo, hi []byte }
-
-func (s *store) deleteRange(r keyRange) error {
-	if slices.Equal(r.lo, r.hi) {
-		return nil
-	}
-	return s.db.DeleteRange(r.lo, r.hi, pebble.NoSync)
-}
-
 // discard deletes the pairs of shards that this node does not have, and leaves the rest to Scrub. children.mu is held.
-func (n *Node) discard(r keyRange) error {
+func (n *Node) discard(r store.Range) error {
 	if err := n.leftovers.set("the store's files may have deleted shards"); err != nil {
 		return err
 	}
-	return n.store.deleteRange(r)
+	return n.store.DeleteRange(r)
 }
 
 // discardShard is discard for a replica that is being deleted.
 func (n *Node) discardShard(id uint32) error {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
-	return n.discard(keyRange{prefix(id, 0), prefix(id+1, 0)})
+	return n.discard(store.ShardRange(id))
 }
 
 // discardOrphans deletes the children of splits that a crash has interrupted.
 func (n *Node) discardOrphans() error {
-	return n.eachUnused(func(r keyRange) error {
-		if empty, err := n.store.empty(r.lo, r.hi); err != nil || empty {
-			return storeError(err)
+	return n.eachUnused(func(r store.Range) error {
+		if empty, err := n.store.Empty(r); err != nil || empty {
+			return store.WrapCorruption(err)
 		}
 		return n.discard(r)
 	})
 }
 
 // eachUnused visits the ranges between the shards that this node has or expects. None is added meanwhile.
-func (n *Node) eachUnused(visit func(keyRange) error) error {
+func (n *Node) eachUnused(visit func(store.Range) error) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	used, err := n.stored()
@@ -194,7 +168,7 @@ func (n *Node) eachUnused(visit func(keyRange) error) error {
 	from := uint32(0)
 	for _, id := range append(used, maxShard) {
 		if from < id && err == nil {
-			err = visit(keyRange{prefix(from, 0), prefix(id, 0)})
+			err = visit(store.Between(store.Space{Shard: from}, store.Space{Shard: id}))
 		}
 		from = id + 1
 	}
@@ -203,16 +177,13 @@ func (n *Node) eachUnused(visit func(keyRange) error) error {
 
 // wipe removes from the disk what has been deleted in some ranges. ranges returns them. It should delete them once more:
 // the store rewrites a table of its lowest level only if something newer overlaps it.
-func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]keyRange, error)) error {
-	db := n.store.db
-	b := db.NewBatch()
-	if err := errors.Join(b.Delete(metaKey(maxShard, 0), nil), b.Commit(pebble.NoSync)); err != nil { // no such key exists
+func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]store.Range, error)) error {
+	readersClosed, err := n.store.WatchSnapshots()
+	if err != nil {
 		return err
 	}
-	now := b.SeqNum()
-	err := c.poll(ctx, "waiting for a backup or another long read to end", func() (bool, error) {
-		open := db.Metrics().Snapshots
-		return open.Count == 0 || open.EarliestSeqNum > now, nil
+	err = c.poll(ctx, "waiting for a backup or another long read to end", func() (bool, error) {
+		return readersClosed(), nil
 	})
 	if err != nil {
 		return err
@@ -227,23 +198,11 @@ func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]keyRange, er
 	if err != nil {
 		return err
 	}
-	// The replaced tables are deleted in the background, and only when nobody reads them.
-	replaced, err := filepath.Glob(filepath.Join(n.cfg.Dir, "state", "*.sst"))
+	deleted, err := n.store.WatchObsoleteTables()
 	if err != nil {
 		return err
 	}
-	return c.poll(ctx, "deleting the store's old files", func() (bool, error) {
-		levels, err := db.SSTables()
-		live := map[string]bool{}
-		for _, table := range slices.Concat(levels...) {
-			live[fmt.Sprintf("%s.sst", table.BackingSSTNum)] = true
-		}
-		replaced = slices.DeleteFunc(replaced, func(path string) bool {
-			_, gone := os.Stat(path)
-			return live[filepath.Base(path)] || gone != nil
-		})
-		return len(replaced) == 0, err
-	})
+	return c.poll(ctx, "deleting the store's old files", deleted)
 }
 
 // A chore is work that takes longer than its callers wait. One runs at a time.

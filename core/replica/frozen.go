@@ -33,7 +33,7 @@ func (s *Shard) Freeze(ctx context.Context) *Frozen {
 	s.view.RLock()
 	defer s.view.RUnlock()
 	r, closer := s.readerLocked()
-	return &Frozen{Reader: r, Closer: closer, Index: s.position.index, Term: s.position.term, shard: s, stop: ctx.Done()}
+	return &Frozen{Reader: r, Closer: closer, Index: s.position.Index, Term: s.position.Term, shard: s, stop: ctx.Done()}
 }
 
 // Verify checks that the parts of the state fit together, unless this node has done so since it started.

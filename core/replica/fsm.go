@@ -6,10 +6,11 @@ import (
 	"io"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // fsm is a thin adapter between Raft's apply goroutine and the state machine.
@@ -41,7 +42,7 @@ func (f fsm) ApplyBatch(logs []*raft.Log) []any {
 	if len(logs) > 0 {
 		// A former leader may learn of a commit while it still writes the entry. The state must not get ahead of the
 		// log. If the write has failed, the entries are still committed, and this node stops.
-		_ = f.logs.await(logs[len(logs)-1].Index)
+		_ = f.logs.Await(logs[len(logs)-1].Index)
 	}
 	return f.applyBatch(logs)
 }
@@ -66,7 +67,7 @@ func (s *Shard) applyBatch(logs []*raft.Log) []any {
 		s.node.fatal(err)
 		return out
 	}
-	if err := s.progress.applied(s.AppliedIndex()); err != nil {
+	if err := s.logs.SetApplied(s.AppliedIndex()); err != nil {
 		s.node.fatal(fmt.Errorf("shard %d: %w", s.id, err))
 	}
 	s.metrics.apply.Observe(time.Since(start).Seconds())
@@ -106,14 +107,14 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 	before := s.position
 	pos := before
 	for i, l := range logs {
-		if l.Index <= pos.index {
+		if l.Index <= pos.Index {
 			s.metrics.skipped.Inc()
 			continue // already in the state: replayed after a restart, or newer than the snapshot's mark
 		}
-		if err := verifySeal(l); err != nil {
+		if err := raftlog.Verify(l); err != nil {
 			return nil, fmt.Errorf("shard %d: %w", s.id, err)
 		}
-		pos.index, pos.term = l.Index, l.Term
+		pos.Index, pos.Term = l.Index, l.Term
 		switch {
 		case l.Type != raft.LogCommand:
 		case string(l.Data) == checksumEntry:
@@ -170,7 +171,7 @@ func (o ownSnapshot) Persist(k raft.SnapshotSink) error {
 	if err := o.storeApplied(); err != nil {
 		return err
 	}
-	if err := o.node.store.allowTruncation(o.id, s.meta.Index); err != nil {
+	if err := o.node.store.AllowTruncation(o.id, s.meta.Index); err != nil {
 		err = fmt.Errorf("shard %d: sync state: %w", o.id, err)
 		o.node.fatal(err)
 		return err
@@ -207,43 +208,38 @@ func (f fsm) Restore(src io.ReadCloser) error {
 }
 
 func (s *Shard) restore(src io.Reader) error {
-	var head [headerLen]byte
-	if _, err := io.ReadFull(src, head[:]); err != nil {
-		return cut(err)
-	}
-	h, err := parseStreamHeader(head[:])
+	h, err := store.ReadStreamHeader(src)
 	if err != nil {
 		return err
 	}
-	if h.shard != s.id {
-		return fmt.Errorf("the snapshot is of shard %d, not %d: %w", h.shard, s.id, ErrCorrupt)
+	if h.Shard != s.id {
+		return fmt.Errorf("the snapshot is of shard %d, not %d: %w", h.Shard, s.id, ErrCorrupt)
 	}
 	if err := s.storeApplied(); err != nil {
 		return err
 	}
 	old := s.position
-	if old.index >= h.applied {
+	if old.Index >= h.Applied {
 		// The process has crashed after it switched the state and before it marked it. So Raft installs a snapshot
 		// that the state already contains.
 		if err := s.stopped(); err != nil {
 			return err
 		}
-		if err := s.node.store.allowTruncation(s.id, old.index); err != nil {
+		if err := s.node.store.AllowTruncation(s.id, old.Index); err != nil {
 			return err
 		}
 		return s.snaps.installed()
 	}
-	next := position{generation: old.generation + 1, index: h.applied, term: h.term, restored: h.applied}
-	db := s.node.store.db
+	next := store.Position{Generation: old.Generation + 1, Index: h.Applied, Term: h.Term, Restored: h.Applied}
 	// A failed restore may have left pairs there.
-	if err := db.DeleteRange(prefix(s.id, next.generation), prefix(s.id, next.generation+1), pebble.NoSync); err != nil {
+	if err := s.node.store.DeleteRange(s.space(next.Generation).Range()); err != nil {
 		return err
 	}
-	if err := s.loadAside(src, next.generation); err != nil {
-		return errors.Join(err, s.node.store.purge(s.id, old.generation))
+	if err := s.loadAside(src, next.Generation); err != nil {
+		return errors.Join(err, s.node.store.Purge(s.id, old.Generation))
 	}
-	if err := s.verify(reader{db, prefix(s.id, next.generation)}); err != nil {
-		return errors.Join(fmt.Errorf("verify snapshot: %w", err), s.node.store.purge(s.id, old.generation))
+	if err := s.verify(s.node.store.Reader(s.space(next.Generation))); err != nil {
+		return errors.Join(fmt.Errorf("verify snapshot: %w", err), s.node.store.Purge(s.id, old.Generation))
 	}
 	if err := s.node.cfg.hooks.at("loaded"); err != nil {
 		return err
@@ -254,9 +250,9 @@ func (s *Shard) restore(src io.Reader) error {
 	if s.broken != nil {
 		return s.broken
 	}
-	if err := s.machine.Load(reader{db, prefix(s.id, next.generation)}); err != nil {
+	if err := s.machine.Load(s.node.store.Reader(s.space(next.Generation))); err != nil {
 		err = fmt.Errorf("load snapshot: %w", err)
-		if back := s.machine.Load(reader{db, prefix(s.id, old.generation)}); back != nil {
+		if back := s.machine.Load(s.node.store.Reader(s.space(old.Generation))); back != nil {
 			s.broken = errors.Join(err, back)
 			s.node.fatal(s.broken)
 		}
@@ -271,8 +267,8 @@ func (s *Shard) restore(src io.Reader) error {
 }
 
 // switchTo makes next the current state. The machine has already loaded it.
-func (s *Shard) switchTo(next position) error {
-	if err := s.node.store.switchTo(s.id, next); err != nil {
+func (s *Shard) switchTo(next store.Position) error {
+	if err := s.node.store.SwitchTo(s.id, next); err != nil {
 		return err
 	}
 	s.setPosition(next)
@@ -286,29 +282,28 @@ func (s *Shard) switchTo(next position) error {
 	if err := s.node.cfg.hooks.at("marked"); err != nil {
 		return err
 	}
-	return s.node.store.purge(s.id, next.generation)
+	return s.node.store.Purge(s.id, next.Generation)
 }
 
 func (s *Shard) loadAside(src io.Reader, generation uint32) error {
-	b := s.node.store.db.NewBatch()
-	w := &batch{b: b, prefix: prefix(s.id, generation)}
+	b := s.node.store.NewBatch()
+	w := b.Writer(s.space(generation))
 	defer func() { _ = b.Close() }() // an abandoned batch has no resources to release
-	err := readStream(src, func(key, value []byte) error {
+	err := store.ReadStream(src, func(key, value []byte) error {
 		w.Set(key, value)
-		if w.err != nil || b.Len() < maxBatchBytes {
-			return w.err
+		if b.Err() != nil || b.Len() < maxBatchBytes {
+			return b.Err()
 		}
 		if !s.node.disk.admitsCopy(s) {
 			return fmt.Errorf("load snapshot: %w", ErrDiskFull)
 		}
-		if err := b.Commit(pebble.NoSync); err != nil {
+		if err := b.Commit(); err != nil {
 			return err
 		}
-		b.Reset()
 		return s.node.cfg.hooks.at("chunk")
 	})
 	if err != nil {
 		return err
 	}
-	return b.Commit(pebble.NoSync)
+	return b.Commit()
 }

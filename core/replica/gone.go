@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// flushTimeout bounds the wait for the state store when the node closes. It is enough to write several memTableBytes
+// flushTimeout bounds the wait for the state store when the node closes. It is enough to write several memtables
 // to a slow disk.
 const flushTimeout = 20 * time.Second
 
@@ -18,7 +18,7 @@ func (n *Node) closeStore() error {
 		for _, s := range n.Shards() {
 			_ = s.storeApplied() // its error was reported as fatal
 		}
-		done <- n.store.close()
+		done <- n.store.Close()
 	})
 	patience := time.NewTimer(flushTimeout)
 	defer patience.Stop()

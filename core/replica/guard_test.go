@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/core/machine"
@@ -113,44 +112,6 @@ func TestATornTailIsCutOff(t *testing.T) {
 	c.put(1, "more")
 }
 
-func TestADamagedRecordIsNeverSentOrStored(t *testing.T) {
-	t.Parallel()
-	c, m := one(t, nil)
-	c.put(1, "x")
-	s := m.Shard(1)
-	var l raft.Log
-	if err := s.logs.GetLog(s.AppliedIndex(), &l); err != nil {
-		t.Fatal(err)
-	}
-	for name, damage := range map[string]func(l *raft.Log){
-		"data":     func(l *raft.Log) { l.Data = append([]byte(nil), l.Data...); l.Data[0] ^= 1 },
-		"index":    func(l *raft.Log) { l.Index++ },
-		"term":     func(l *raft.Log) { l.Term++ },
-		"type":     func(l *raft.Log) { l.Type = raft.LogNoop },
-		"checksum": func(l *raft.Log) { l.Extensions = append([]byte(nil), l.Extensions...); l.Extensions[3] ^= 1 },
-		"cut":      func(l *raft.Log) { l.Extensions = l.Extensions[:2] },
-	} {
-		bad := l
-		damage(&bad)
-		if err := verifySeal(&bad); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v", name, err)
-		}
-	}
-	bad := l
-	bad.Extensions = []byte{sealSchema + 1, 0, 0, 0, 0, 0}
-	if err := verifySeal(&bad); !errors.Is(err, ErrNewerSchema) {
-		t.Errorf("newer: %v", err)
-	}
-	bad.Index++
-	bad.Extensions = []byte{sealSchema, 0, 0, 0, 0}
-	if err := s.logs.StoreLogs([]*raft.Log{&bad}); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("stored a damaged record: %v", err)
-	}
-	if err := <-m.fatal; !errors.Is(err, ErrCorrupt) {
-		t.Errorf("fatal: %v", err)
-	}
-}
-
 func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
@@ -182,6 +143,12 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 	hang := make(chan struct{})
 	var hanging, hangs atomic.Bool
 	_, m := one(t, func(cfg *Config) {
+		cfg.hooks.hung = func() time.Duration {
+			if hangs.Load() {
+				return time.Hour
+			}
+			return 0
+		}
 		cfg.hooks.store = func() error {
 			if hanging.Load() {
 				hangs.Store(true)
@@ -194,7 +161,6 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 	answered := make(chan answer, 1)
 	m.Shard(1).Submit(tallySection("x"), func(i int, e any, err error) { answered <- answer{i, e, err} })
 	eventually(t, "the write to hang", hangs.Load)
-	m.Shard(1).logs.storing.Add(-int64(m.cfg.WriteTimeout)) // as if it had begun that much earlier
 	eventually(t, "the hanging write to be noticed", func() bool { return len(m.fatal) > 0 })
 	if err := <-m.fatal; !strings.Contains(err.Error(), "hanging") {
 		t.Fatalf("fatal: %v", err)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // impostor is a Raft transport of a process that can reach the Raft port but is not a member of the shard.
@@ -26,7 +28,7 @@ func (i impostor) Dial(raft.ServerAddress, time.Duration) (net.Conn, error) {
 }
 func (i impostor) Accept() (net.Conn, error) { return nil, net.ErrClosed }
 func (i impostor) Close() error              { return nil }
-func (i impostor) Addr() net.Addr            { return address("impostor") }
+func (i impostor) Addr() net.Addr            { return &net.UnixAddr{Name: "impostor"} }
 
 // Valid requests with an old term, from a node that is not a member. The snapshot claims to have 1 TB and
 // is then held open. The shard must keep working.
@@ -78,7 +80,11 @@ func TestASnapshotThatIsCutLeavesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, _ := streamOf(t, 1000)
+	var buf bytes.Buffer
+	if _, err := store.WriteStream(&buf, store.StreamHeader{Shard: 1}, m.store.Reader(store.Space{Shard: 1})); err != nil {
+		t.Fatal(err)
+	}
+	stream := buf.Bytes()
 	if _, err := sink.Write(stream[:len(stream)/2]); err != nil {
 		t.Fatal(err)
 	}

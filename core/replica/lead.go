@@ -101,7 +101,7 @@ func (s *Shard) updateMetrics() {
 	}
 	if s.elected.Load() {
 		for _, p := range s.Peers() {
-			if p.ID != s.node.cfg.Node && !s.layer.answers(p.Address) {
+			if p.ID != s.node.cfg.Node && !s.trans.Responds(p.Address) {
 				unreachable++
 			}
 		}
@@ -215,7 +215,7 @@ func (s *Shard) majorityWithoutSelf() bool {
 			continue
 		}
 		voters++
-		if p.ID != s.node.cfg.Node && s.layer.answers(p.Address) {
+		if p.ID != s.node.cfg.Node && s.trans.Responds(p.Address) {
 			answer++
 		}
 	}
@@ -242,7 +242,7 @@ func (s *Shard) Verify(ctx context.Context) error {
 	if !s.leading.Load() {
 		return ErrNotLeader
 	}
-	defer s.beats.hurry()()
+	defer s.trans.HurryHeartbeats()()
 	term, began := s.raft.CurrentTerm(), time.Now()
 	err := s.await(ctx, s.raft.VerifyLeader())
 	if err == nil && slices.ContainsFunc(s.Peers(), func(p Peer) bool { return !p.Voter }) {

@@ -65,7 +65,7 @@ func (s *Shard) successor() (to Peer, ok bool) {
 	for i := range peers {
 		p := peers[(i+int(s.id))%len(peers)] // start at a different peer for each shard, to spread the leaders
 		priority := s.priority(p.ID)
-		if !p.Voter || priority <= best || !s.layer.answers(p.Address) || s.followers.get(s.raft.CurrentTerm(), p.ID).unfit {
+		if !p.Voter || priority <= best || !s.trans.Responds(p.Address) || s.followers.Get(s.raft.CurrentTerm(), p.ID).Unfit {
 			continue
 		}
 		if has, err := s.sendCommitIndex(p.server()); has && err == nil {

@@ -1,6 +1,11 @@
 package replica
 
-import "time"
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/core/replica/raftnet"
+	"github.com/barrage-im/barrage/core/replica/store"
+)
 
 // Limits, each with its unit and the reason for the number.
 const (
@@ -18,9 +23,6 @@ const (
 	// farInFlight bounds the requests in flight to a follower in another region: one for every entry in flight, one
 	// of Raft's own, and one that waits for an answer.
 	farInFlight = maxInFlight + 2
-	// nearInFlight is the same limit within a region. The follower syncs each request separately, so with one request
-	// per entry a busy shard would commit 1/6 less.
-	nearInFlight = 2
 	// batchDelayFar is when an entry that is not full is proposed although others are in flight. It is used where a
 	// commit takes at least farCommit: between regions, waiting for the previous entry would double the latency of a
 	// publish.
@@ -76,29 +78,17 @@ const (
 	// Snapshots are not included.
 	maxRequest = appendEntries * (entryBytes + MaxSection)
 	// rpcTimeout bounds the wait for a peer's answer.
-	rpcTimeout = 10 * time.Second
-	// headerTimeout bounds the wait for the header of a Raft connection.
-	headerTimeout = 5 * time.Second
-	// maxID bounds the node ID in that header, in bytes: a name of 63 bytes, a dot and a number.
-	maxID = 80
-	// maxConns bounds the Raft connections to one shard. A peer uses about five.
-	maxConns = 256
+	rpcTimeout = raftnet.RPCTimeout
 
 	// unstoredBytes bounds the writes of all room shards together that are not in the store yet. A shard applies no
 	// entry while they are being stored, which takes about 2 ms for each MiB.
 	unstoredBytes = 4 << 20
 
-	// snapshotChunk is the target size of a chunk in a snapshot stream, in bytes.
-	snapshotChunk = 256 << 10
-	// maxSnapshotChunk is the largest chunk that is accepted, in bytes.
-	maxSnapshotChunk = 64 << 20
-	// storeFlushDelay is how long a deletion may stay in memory. Its space is freed only after it is written.
-	storeFlushDelay = 2 * time.Minute
 	// spaceCheckEvery is the number of received bytes between two checks of the free disk space.
 	spaceCheckEvery = 4 << 20
 
-	// maxShard is one above the highest shard number: the store uses 0xffff itself.
-	maxShard = 0xffff
+	// maxShard is one above the highest shard number.
+	maxShard = store.MaxShard
 
 	minHeartbeat            = 100 * time.Millisecond
 	defaultHeartbeat        = time.Second
@@ -152,3 +142,6 @@ const (
 	// closeTimeout bounds the wait for a shard that was stopped by a fatal error.
 	closeTimeout = 2 * time.Second
 )
+
+// maxBatchBytes is the size of a write batch while a snapshot or a backup is loaded.
+const maxBatchBytes = 1 << 20

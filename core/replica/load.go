@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // loadShard opens the log and loads the state.
@@ -38,45 +40,21 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if s.codec.Frame == nil {
 		return nil, fmt.Errorf("shard %d has no codec", id)
 	}
-	s.abstention.ends = map[string]logEnd{}
+	s.abstention.ends = map[string]raftlog.EntryID{}
 	if err := errors.Join(s.abstention.open(filepath.Join(dir, abstainFile)), s.differs.open(filepath.Join(dir, differsFile))); err != nil {
 		return nil, err
 	}
 	if err := s.forgotten.open(filepath.Join(dir, forgottenFile)); err != nil {
 		return nil, err
 	}
-	progress, doubt, err := openProgress(filepath.Join(dir, progressFile))
-	if err != nil {
+	if s.logs, err = raftlog.Open(s.logOptions(walDir)); err != nil {
 		return nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, progress.f.Close())
+			err = errors.Join(err, s.logs.Abort())
 		}
 	}()
-	s.progress = progress
-	tail := tailCheck{synced: progress.get().Synced.Index, salvage: n.cfg.salvage, cutting: s.abstain}
-	if n.cfg.salvage {
-		tail.cutting = func(why string) error {
-			s.log.Warn("the end of the log is left out", "shard", id, "reason", why)
-			return nil
-		}
-	} else if doubt != "" {
-		if err := s.abstain(doubt); err != nil {
-			return nil, err
-		}
-	}
-	sealing := new(atomic.Bool)
-	w, err := openLog(walDir, n.cfg.SegmentBytes, n.cfg.SegmentAge, sealing, tail, hcLog{log: n.log, name: "log"})
-	if err != nil {
-		return nil, fmt.Errorf("shard %d: %w", id, err)
-	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, w.Close())
-		}
-	}()
-	s.logs = &guardedLog{WAL: w, shard: id, dir: walDir, sealing: sealing, of: s, hook: n.cfg.hooks.store, fatal: n.fatal, metrics: s.metrics}
 	if s.snaps, err = openSnapshots(filepath.Join(dir, "snapshots"), s); err != nil {
 		return nil, err
 	}
@@ -85,54 +63,24 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			return nil, fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
-	// A copy of a running node has its files from different moments, and abstains anyway.
-	if doubt == "" && !n.cfg.salvage {
-		if err := s.checkProgress(); err != nil {
-			return nil, fmt.Errorf("shard %d: %w", id, err)
-		}
+	if err := s.logs.CheckProgress(s.snaps.index()); err != nil {
+		return nil, fmt.Errorf("shard %d: %w", id, err)
 	}
 	if len(n.cfg.Bootstrap) > 0 && slices.Contains(n.cfg.Shards, id) && !deleted {
 		if err := s.bootstrap(n.cfg.Bootstrap); err != nil {
-			return nil, fmt.Errorf("bootstrap shard %d: %w", id, storeError(err))
+			return nil, fmt.Errorf("bootstrap shard %d: %w", id, store.WrapCorruption(err))
 		}
 	}
 	if err := s.markBirth(born); err != nil {
-		return nil, fmt.Errorf("shard %d: %w", id, storeError(err))
+		return nil, fmt.Errorf("shard %d: %w", id, store.WrapCorruption(err))
 	}
 	if plantedSecondGroup && !slices.Contains(n.cfg.Shards, id) {
 		_ = s.bootstrap([]Peer{{ID: n.cfg.Node, Address: n.cfg.Address, Voter: true}})
 	}
 	if err := s.loadState(born); err != nil {
-		return nil, storeError(err)
+		return nil, store.WrapCorruption(err)
 	}
 	return s, nil
-}
-
-// checkProgress returns ErrCorrupt if the log has lost something that was on the disk.
-func (s *Shard) checkProgress() error {
-	was := s.progress.get()
-	term, err := s.logs.GetUint64([]byte(keyCurrentTerm))
-	if err != nil {
-		return fmt.Errorf("read the term: %w: %w", err, ErrCorrupt)
-	}
-	if term < was.Term {
-		return fmt.Errorf("the stored term is %d, but this node was in term %d: %w", term, was.Term, ErrCorrupt)
-	}
-	last, err := s.logs.LastIndex()
-	if err != nil || max(last, s.snaps.index()) >= was.Synced.Index {
-		return err
-	}
-	// An older release may have replaced the end of the log meanwhile, for a leader of a later term.
-	var l raft.Log
-	if last > 0 {
-		if err := s.logs.GetLog(last, &l); err != nil {
-			return err
-		}
-	}
-	if l.Term > was.Synced.Term {
-		return nil
-	}
-	return fmt.Errorf("the log ends at %d, but entry %d was on the disk: %w", last, was.Synced.Index, ErrCorrupt)
 }
 
 // replay applies the entries of the log up to an index, before Raft has started. Without a leader, Raft would apply
@@ -142,7 +90,7 @@ func (s *Shard) replay(upTo uint64) error {
 	if err != nil {
 		return err
 	}
-	for i := max(s.position.index, s.snaps.index()) + 1; i <= min(upTo, last); i++ {
+	for i := max(s.position.Index, s.snaps.index()) + 1; i <= min(upTo, last); i++ {
 		l := &raft.Log{}
 		if err := s.logs.GetLog(i, l); err != nil {
 			return fmt.Errorf("shard %d: replay entry %d: %w", s.id, i, err)
@@ -164,12 +112,11 @@ func (s *Shard) replay(upTo uint64) error {
 // one of them may be behind the others, within the bounds that follow from the order of writes. Beyond these bounds,
 // data was lost or damaged.
 func (s *Shard) loadState(born *newborn) error {
-	store := s.node.store
-	pos, err := store.position(s.id)
+	pos, err := s.node.store.Position(s.id)
 	if err != nil {
 		return err
 	}
-	floor, err := store.truncatableIndex(s.id)
+	floor, err := s.node.store.TruncatableIndex(s.id)
 	if err != nil {
 		return err
 	}
@@ -184,10 +131,10 @@ func (s *Shard) loadState(born *newborn) error {
 	mark := s.snaps.index()
 	switch {
 	case mark > floor:
-		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.index, floor), mark, ErrCorrupt)
-	case pos.index > last && pos.index > pos.restored && pos.index > mark && !s.node.cfg.salvage:
+		return fmt.Errorf("shard %d: the state store ends at %d, the log was truncated up to %d: %w", s.id, max(pos.Index, floor), mark, ErrCorrupt)
+	case pos.Index > last && pos.Index > pos.Restored && pos.Index > mark && !s.node.cfg.salvage:
 		// Entries are durable in the log before they are applied.
-		return fmt.Errorf("shard %d: the log ends at %d, but %d was applied: %w", s.id, last, pos.index, ErrCorrupt)
+		return fmt.Errorf("shard %d: the log ends at %d, but %d was applied: %w", s.id, last, pos.Index, ErrCorrupt)
 	}
 	if last > 0 && mark > last {
 		// The process has crashed after it marked a peer's snapshot and before it cleared the log.
@@ -196,12 +143,12 @@ func (s *Shard) loadState(born *newborn) error {
 		}
 		last = 0
 	}
-	if err := store.purge(s.id, pos.generation); err != nil {
+	if err := s.node.store.Purge(s.id, pos.Generation); err != nil {
 		return err
 	}
 	if born != nil {
 		s.inheritClock(born.parent)
-	} else if err := s.machine.Load(reader{store.db, prefix(s.id, pos.generation)}); err != nil {
+	} else if err := s.machine.Load(s.node.store.Reader(s.space(pos.Generation))); err != nil {
 		return fmt.Errorf("load state of shard %d: %w", s.id, err)
 	}
 	s.setPosition(pos)

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/raftnet"
 )
 
 func (p Peer) server() raft.Server {
@@ -58,7 +60,7 @@ func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
 	if votes || !p.Voter {
 		return nil
 	}
-	if _, err := s.awaitCaughtUp(ctx, func(have Peer, _ follower) bool { return have.ID == p.ID }); err != nil {
+	if _, err := s.awaitCaughtUp(ctx, func(have Peer, _ raftnet.Follower) bool { return have.ID == p.ID }); err != nil {
 		return err
 	}
 	return s.change(ctx, s.raft.AddVoter(id, address, 0, rpcTimeout))
@@ -130,7 +132,7 @@ func (s *Shard) transferTarget(ctx context.Context, id string) (Peer, error) {
 	}
 	// If all disks are nearly full, no voter is fit. A shutdown or a removal must still be able to hand over.
 	anyone := s.NearlyFull() && !s.hasFitVoter()
-	return s.awaitCaughtUp(ctx, func(p Peer, f follower) bool { return named(p) && (anyone || !f.unfit) })
+	return s.awaitCaughtUp(ctx, func(p Peer, f raftnet.Follower) bool { return named(p) && (anyone || !f.Unfit) })
 }
 
 // Barrier waits until all earlier entries are committed. Leader only.
@@ -138,14 +140,14 @@ func (s *Shard) Barrier(ctx context.Context) error { return s.change(ctx, s.raft
 
 // Answers reports whether a member has answered this leader's latest heartbeat. This node always has.
 func (s *Shard) Answers(id string) bool {
-	f := s.followers.get(s.raft.CurrentTerm(), id)
-	return id == s.node.cfg.Node || !f.silent && !f.confirmed.IsZero()
+	f := s.followers.Get(s.raft.CurrentTerm(), id)
+	return id == s.node.cfg.Node || !f.Unreachable && !f.Confirmed.IsZero()
 }
 
 // AwaitCaughtUp waits a moment for a member to answer with all committed entries, or returns ErrNotCaughtUp. Leader only.
 func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
 	if id != s.node.cfg.Node {
-		_, err = s.awaitCaughtUp(ctx, func(p Peer, _ follower) bool { return p.ID == id })
+		_, err = s.awaitCaughtUp(ctx, func(p Peer, _ raftnet.Follower) bool { return p.ID == id })
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
+	"github.com/barrage-im/barrage/core/replica/raftnet"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
@@ -24,11 +27,11 @@ import (
 type Node struct {
 	// Set by Open, never changed.
 	cfg     Config
-	opened  time.Time
+	network *raftnet.Network
 	log     *slog.Logger
 	metrics *metrics
 	lock    *os.File
-	store   *store
+	store   *store.Store
 	disk    *diskGuard
 	counted map[uint32]int64 // see readClocks
 	ctx     context.Context  //nolint:containedctx // the node's lifetime, for callbacks of Raft that have no context
@@ -92,7 +95,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := cfg.defaults(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, opened: time.Now(), log: log, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, log: log, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.shards.Store(&[]*Shard{})
 	defer func() {
@@ -103,6 +106,11 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if n.metrics, err = newMetrics(reg); err != nil {
 		return nil, err
 	}
+	n.network = raftnet.New(n.ctx, raftnet.Config{
+		Node: cfg.Node, Address: cfg.Address, Heartbeat: cfg.Heartbeat, Dial: cfg.Dial, Go: n.run,
+		MaxRequest: cfg.hooks.requestBound(), MaxStall: cfg.hooks.requestStall(), MaxInFlight: farInFlight,
+		Refused: func(reason string) { n.metrics.conns.WithLabelValues(reason).Inc() },
+	})
 	cfg.Dir = filepath.Clean(cfg.Dir)
 	n.cfg.Dir = cfg.Dir
 	if err := makeDir(filepath.Dir(cfg.Dir), cfg.Dir); err != nil {
@@ -118,8 +126,12 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 		return nil, err
 	}
 	n.disk = newDiskGuard(n)
-	var opened *store
-	if err := n.watched(func() (err error) { opened, err = openStore(cfg, log, n.fatal); return err }); err != nil {
+	opts := store.Options{
+		Dir: filepath.Join(cfg.Dir, "state"), CacheBytes: cfg.CacheBytes, MemTableBytes: cfg.memTableBytes,
+		Salvage: cfg.salvage, Log: log, Fatal: n.fatal, OnWork: cfg.announceWork,
+	}
+	var opened *store.Store
+	if err := n.watched(func() (err error) { opened, err = store.Open(opts); return err }); err != nil {
 		return nil, err
 	}
 	n.store, n.counted = opened, n.readClocks()
@@ -203,7 +215,7 @@ func (n *Node) watched(f func() error) error {
 	go func() { done <- f() }()
 	select {
 	case err := <-done:
-		return cmp.Or(n.fatalErr(), storeError(err))
+		return cmp.Or(n.fatalErr(), store.WrapCorruption(err))
 	case <-n.dead:
 		return n.fatalErr()
 	}
@@ -293,7 +305,11 @@ func (n *Node) watch(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			for _, s := range n.Shards() {
-				if d := s.logs.hung(now); d > n.cfg.WriteTimeout {
+				d := s.logs.Hung(now)
+				if hook := n.cfg.hooks.hung; hook != nil && d > 0 {
+					d += hook()
+				}
+				if d > n.cfg.WriteTimeout {
 					n.fatal(fmt.Errorf("shard %d: a write to the log has been hanging for %s: check the disk", s.id, d.Round(time.Millisecond)))
 				}
 				s.reportProblem(now)
@@ -301,4 +317,26 @@ func (n *Node) watch(ctx context.Context) {
 			n.disk.check()
 		}
 	}
+}
+
+// Handoff takes an accepted and authenticated Raft connection. It reads the header, and passes
+// the connection to its shard or closes it.
+func (n *Node) Handoff(conn net.Conn) {
+	started := n.run(func(context.Context) {
+		if err := n.network.Accept(conn, n.transportOf); err != nil {
+			n.log.Debug("refused a Raft connection", "remote", conn.RemoteAddr().String(), "error", err)
+			_ = conn.Close()
+		}
+	})
+	if !started {
+		_ = conn.Close()
+	}
+}
+
+// transportOf returns the transport of a shard, or nil if this node has no replica of it.
+func (n *Node) transportOf(shard uint32) *raftnet.Transport {
+	if s := n.Shard(shard); s != nil {
+		return s.trans
+	}
+	return nil
 }

@@ -13,11 +13,11 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // offlineMemory is the size of an Offline's memory table. It reads and writes each pair once, in order.
@@ -104,7 +104,7 @@ func (o *Offline) replay(id uint32, upTo uint64) (*Replayed, error) {
 			err = s.replay(upTo)
 		}
 		if err == nil {
-			r.Reader, r.Index, r.Term, r.Differs = viewReader{s}.open(), s.position.index, s.position.term, s.differs.isSet()
+			r.Reader, r.Index, r.Term, r.Differs = viewReader{s}.open(), s.position.Index, s.position.Term, s.differs.isSet()
 			err = s.verify(r)
 		}
 		return errors.Join(err, s.logs.Close())
@@ -113,8 +113,9 @@ func (o *Offline) replay(id uint32, upTo uint64) (*Replayed, error) {
 
 // A Draft is the state of a new shard while it is filled. It is a machine.Store.
 type Draft struct {
-	reader
-	*batch
+	machine.Reader
+	machine.Batch
+	writes   *store.Batch
 	node     *Node
 	hasSpace func() bool // nil: no running shard shares the disk
 
@@ -134,9 +135,9 @@ func (o *Offline) NewShard(id uint32) (*Draft, error) {
 	})
 }
 
-func (n *Node) newDraft(id uint32, at position) *Draft {
-	db, under := n.store.db, prefix(id, at.generation)
-	return &Draft{reader: reader{db, under}, batch: &batch{b: db.NewBatch(), prefix: under}, node: n, Index: at.index}
+func (n *Node) newDraft(id uint32, at store.Position) *Draft {
+	b, space := n.store.NewBatch(), store.Space{Shard: id, Generation: at.Generation}
+	return &Draft{Reader: n.store.Reader(space), Batch: b.Writer(space), writes: b, node: n, Index: at.Index}
 }
 
 // Commit makes the writes visible.
@@ -144,15 +145,12 @@ func (d *Draft) Commit() error {
 	if d.hasSpace != nil && !d.hasSpace() {
 		return fmt.Errorf("%w: free space on %s for a copy of the shard", ErrDiskFull, d.node.cfg.Node)
 	}
-	return d.node.watched(func() error {
-		defer d.b.Reset()
-		return errors.Join(d.err, d.b.Commit(pebble.NoSync))
-	})
+	return d.node.watched(d.writes.Commit)
 }
 
 // Put is Set, and commits from time to time.
 func (d *Draft) Put(key, value []byte) error {
-	if d.Set(key, value); d.b.Len() < maxBatchBytes {
+	if d.Set(key, value); d.writes.Len() < maxBatchBytes {
 		return nil
 	}
 	return d.Commit()

@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/barrage-im/barrage/core/machine"
 )
 
@@ -49,7 +47,7 @@ func TestDamageInOneShardLeavesOthersReadable(t *testing.T) {
 	for i := range values {
 		values[i] = make([]byte, 1000)
 		_, _ = rand.Read(values[i])
-		if err := m.store.db.Set(fmt.Appendf(prefix(1, 0), "z%03d", i), values[i], pebble.NoSync); err != nil {
+		if err := setKey(m, 1, fmt.Appendf(nil, "z%03d", i), values[i]); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,13 +1,10 @@
 package replica
 
 import (
-	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -72,35 +69,6 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 			}
 			c.equal(1)
 		})
-	}
-}
-
-// Raft would take the answer as proof that it still leads, also for a consistent read.
-func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.T) {
-	t.Parallel()
-	for term, want := range map[uint64]error{1: nil, 2: errSuperseded} {
-		write := &overlappingWrite{first: 7, done: make(chan struct{})}
-		// With a heartbeat of 0, every wait counts as long, whenever the leader begins it.
-		leader := transport{NetworkTransport: listenForRaft(t), logs: &guardedLog{}, followers: &followers{}, beats: newBeats(time.Now(), 0, nil)}
-		leader.logs.overlapping.Store(write)
-		follower := listenForRaft(t)
-		ended := make(chan error, 1)
-		go func() {
-			request := &raft.AppendEntriesRequest{Term: 1, Entries: []*raft.Log{{Index: 7, Term: 1}}}
-			ended <- leader.AppendEntries("f", follower.LocalAddr(), request, &raft.AppendEntriesResponse{})
-		}()
-		call := <-follower.Consumer()
-		call.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
-		close(write.done)
-		select {
-		case err := <-ended:
-			t.Fatalf("Raft got the answer without a confirmation: %v", err)
-		case call = <-follower.Consumer():
-		}
-		call.Respond(&raft.AppendEntriesResponse{Term: term, Success: term == 1}, nil)
-		if err := <-ended; !errors.Is(err, want) {
-			t.Errorf("the follower has term %d: got %v, want %v", term, err, want)
-		}
 	}
 }
 

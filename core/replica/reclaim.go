@@ -1,12 +1,10 @@
 package replica
 
 import (
-	"bytes"
 	"context"
-	"slices"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 const (
@@ -45,7 +43,7 @@ func (n *Node) reclaim(ctx context.Context) error {
 			continue
 		}
 		if end := s.snaps.index(); !s.followerNeeds(end) {
-			if err := s.logs.deleteUpTo(end - 1); err != nil && s.ctx.Err() == nil {
+			if err := s.logs.DeleteUpTo(end - 1); err != nil && s.ctx.Err() == nil {
 				return err
 			}
 		}
@@ -55,55 +53,22 @@ func (n *Node) reclaim(ctx context.Context) error {
 
 // fitsFlush reports whether the store's memory tables can be written.
 func (d *diskGuard) fitsFlush() bool {
-	return d.fits(wholeStore, d.node.store.db.Metrics().MemTable.Size)
+	return d.fits(store.All(), d.node.store.MemTableSize())
 }
 
-// fitsCompaction reports whether a range can be compacted. That rewrites the tables that overlap it, and those that
-// overlap these.
-func (d *diskGuard) fitsCompaction(r keyRange) bool {
-	if !d.refusing() && d.lacks(d.node.store.db.Metrics().DiskSpaceUsage()) == 0 {
+// fitsCompaction reports whether the disk has space to compact a range.
+func (d *diskGuard) fitsCompaction(r store.Range) bool {
+	if !d.refusing() && d.lacks(d.node.store.Size()) == 0 {
 		return true
 	}
-	levels, err := d.node.store.db.SSTables()
-	if err != nil {
-		return false
-	}
-	var inputs uint64
-	for _, tables := range levels {
-		for before := -1; len(tables) != before; { // the tables of the top level overlap each other
-			before = len(tables)
-			tables = slices.DeleteFunc(tables, func(t pebble.SSTableInfo) bool {
-				lo, hi := t.Smallest.UserKey, t.Largest.UserKey
-				if bytes.Compare(lo, r.hi) > 0 || bytes.Compare(hi, r.lo) < 0 {
-					return false
-				}
-				r = keyRange{slices.MinFunc([][]byte{lo, r.lo}, bytes.Compare), slices.MaxFunc([][]byte{hi, r.hi}, bytes.Compare)}
-				inputs += t.Size
-				return true
-			})
-		}
-	}
-	return d.fits(r, inputs)
+	r, inputs, err := d.node.store.CompactionInputs(r)
+	return err == nil && d.fits(r, inputs)
 }
 
 // fits reports whether a range can be rewritten above the floor. The output is no larger than the inputs, nor than the
 // live data, which decides after most has expired.
-func (d *diskGuard) fits(r keyRange, inputs uint64) bool {
+func (d *diskGuard) fits(r store.Range, inputs uint64) bool {
 	free, total, err := d.statfs()
-	db, budget := d.node.store.db, free-min(free, d.node.cfg.Disk.floor(total))
-	if err != nil || inputs < budget {
-		return true
-	}
-	if db.Metrics().Snapshots.Count > 0 { // a reader keeps deleted data alive
-		return false
-	}
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: r.lo, UpperBound: append(slices.Clip(r.hi), 0)})
-	if err != nil {
-		return false
-	}
-	var live uint64
-	for ok := it.First(); ok && live < budget; ok = it.Next() {
-		live += uint64(len(it.Key()) + len(it.Value()))
-	}
-	return it.Close() == nil && live < budget
+	budget := free - min(free, d.node.cfg.Disk.floor(total))
+	return err != nil || inputs < budget || d.node.store.LiveDataFits(r, budget)
 }

@@ -1,6 +1,16 @@
 // Package replica replicates one machine.Machine per shard over several nodes. It packs sections into log entries,
-// has a majority store them, and applies them. It checks everything that it reads from the disk. It is the only
-// package that uses hashicorp/raft, raft-wal and Pebble, and it does not depend on what the machines do.
+// has a majority store them, and applies them. It checks everything that it reads from the disk. It does not depend on
+// what the machines do.
+//
+// A Node has a Shard for each Raft group. A Shard connects hashicorp/raft and its machine to three packages, which know
+// neither the Shard nor each other:
+//
+//	raftlog  the shard's log and votes on disk
+//	store    the state of all shards, in one Pebble database
+//	raftnet  connections to peers, and what a leader knows of its followers
+//
+// This package has the rules that span them: proposing, applying, snapshots, splits, membership, and when a replica may
+// vote or lead.
 package replica
 
 import (
@@ -12,6 +22,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/internal/integrity"
+	"github.com/barrage-im/barrage/core/replica/raftnet"
 )
 
 // Errors of Submit and the other methods.
@@ -31,11 +43,11 @@ var (
 	// ErrNotCaughtUp: a member was not made a voter or the leader.
 	ErrNotCaughtUp = errors.New("the node does not answer, has not caught up, or has a problem that barrage core status shows")
 	// ErrClosed: the node is shutting down.
-	ErrClosed = errors.New("the replica is closed")
+	ErrClosed = raftnet.ErrClosed
 	// ErrCorrupt: stored bytes differ from those that were written.
-	ErrCorrupt = errors.New("stored bytes are damaged")
+	ErrCorrupt = integrity.ErrCorrupt
 	// ErrNewerSchema: the bytes were written by a newer version.
-	ErrNewerSchema = errors.New("written by a newer version")
+	ErrNewerSchema = integrity.ErrNewerSchema
 	// ErrOtherCluster: the data directory belongs to another cluster.
 	ErrOtherCluster = errors.New("data directory belongs to another cluster")
 	// ErrOtherNode: the data directory belongs to another node.
@@ -157,11 +169,12 @@ type hooks struct {
 	failAt  func(step string) error // called at each step of installing a snapshot
 	term    func(uint64)            // called before a term is stored
 	request int64                   // replaces maxRequest
-	stall   time.Duration           // replaces maxStall
+	stall   time.Duration           // replaces rpcTimeout as the longest stall within a request
 	commit  time.Duration           // replaces commitTimeout in Raft
+	hung    func() time.Duration    // added to the duration of the current write
 }
 
-func (h *hooks) requestStall() time.Duration { return cmp.Or(h.stall, maxStall) }
+func (h *hooks) requestStall() time.Duration { return cmp.Or(h.stall, rpcTimeout) }
 func (h *hooks) requestBound() int64         { return cmp.Or(h.request, maxRequest) }
 func (h *hooks) commitEvery() time.Duration  { return cmp.Or(h.commit, commitTimeout) }
 
@@ -209,3 +222,10 @@ func (c *Config) defaults() error {
 }
 
 func setDefault[T comparable](v *T, def T) { *v = cmp.Or(*v, def) }
+
+func (c *Config) announceWork() {
+	select {
+	case c.Work <- struct{}{}:
+	default:
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
 // screen is the goroutine that passes requests on to Raft. It answers those that Raft would get wrong: requests for a
@@ -20,12 +22,12 @@ func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
 		}
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
-			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
+			if !s.mayElect(req.ID, raftlog.EntryID{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
 				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
 		case *raft.RequestVoteRequest:
-			if !s.mayElect(req.ID, logEnd{req.LastLogTerm, req.LastLogIndex}) {
+			if !s.mayElect(req.ID, raftlog.EntryID{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
 				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
@@ -100,9 +102,9 @@ func (s *Shard) skipTruncated(req *raft.AppendEntriesRequest) {
 	if first > 0 {
 		truncated = min(truncated, first-1)
 	}
-	skipped, rest := logEnd{req.PrevLogTerm, req.PrevLogEntry}, req.Entries
+	skipped, rest := raftlog.EntryID{Term: req.PrevLogTerm, Index: req.PrevLogEntry}, req.Entries
 	for len(rest) > 0 && rest[0].Index <= truncated {
-		skipped, rest = logEnd{rest[0].Term, rest[0].Index}, rest[1:]
+		skipped, rest = raftlog.EntryID{Term: rest[0].Term, Index: rest[0].Index}, rest[1:]
 	}
 	if skipped.Index == 0 || skipped.Index > truncated || skipped.Term > snapshots[0].Term { // a later term belongs to another history
 		return

@@ -23,7 +23,7 @@ func holdSnapshot(t *testing.T, leader *member) func(id string, to *member) (boo
 	}
 	return func(id string, to *member) (bool, error) {
 		var resp raft.InstallSnapshotResponse
-		trans := shardTransport{transport: transport{s.trans, s.node, s.proposer.far, s.logs, s.beats, &s.followers}, shard: s}
+		trans := shardTransport{Transport: s.trans, shard: s}
 		err := trans.InstallSnapshot(raft.ServerID(id), raft.ServerAddress(to.cfg.Address), &raft.InstallSnapshotRequest{
 			RPCHeader: s.header(), SnapshotVersion: meta.Version, Term: s.raft.CurrentTerm(), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 			Size: meta.Size, Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
@@ -81,7 +81,7 @@ func TestTheFirstEntriesAfterASnapshotCanBeRepeated(t *testing.T) {
 			t.Fatal(err)
 		}
 		var resp raft.AppendEntriesResponse
-		err := s.trans.AppendEntries("b", raft.ServerAddress(learner.cfg.Address), &raft.AppendEntriesRequest{
+		err := s.trans.NetworkTransport.AppendEntries("b", raft.ServerAddress(learner.cfg.Address), &raft.AppendEntriesRequest{
 			RPCHeader: s.header(), Term: entry.Term, PrevLogEntry: first - 1, PrevLogTerm: entry.Term + x.laterTerms, Entries: []*raft.Log{&entry},
 		}, &resp)
 		if err != nil || resp.Success != (x.laterTerms == 0) {

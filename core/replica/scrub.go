@@ -1,9 +1,10 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"time"
+
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // scrubDaily is the goroutine that removes deleted records from the store's files. Pebble does that only when it
@@ -24,8 +25,6 @@ func (n *Node) scrubDaily(ctx context.Context) {
 	}
 }
 
-var wholeStore = keyRange{[]byte{0}, metaKey(maxShard, 0)}
-
 // scrub merges all of the store into its lowest level.
 func (n *Node) scrub(ctx context.Context) error {
 	for _, s := range n.Shards() {
@@ -33,36 +32,28 @@ func (n *Node) scrub(ctx context.Context) error {
 			return err
 		}
 	}
-	return n.compact(ctx, wholeStore)
+	return n.compact(ctx, store.All())
 }
 
 // compact merges a range into the lowest level. It takes the range of one file of that level at a time, so that it needs
 // little free space and can stop soon. It skips the parts that do not fit, and then returns ErrDiskFull.
-func (n *Node) compact(ctx context.Context, r keyRange) (skipped error) {
+func (n *Node) compact(ctx context.Context, r store.Range) (skipped error) {
 	if !n.disk.fitsFlush() {
 		return ErrDiskFull
 	}
-	if err := n.watched(n.store.db.Flush); err != nil {
+	if err := n.watched(n.store.Flush); err != nil {
 		return err
 	}
-	levels, err := n.store.db.SSTables()
+	steps, err := n.store.CompactionSteps(r)
 	if err != nil {
 		return err
 	}
-	var ends [][]byte
-	for _, file := range levels[len(levels)-1] {
-		if key := file.Smallest.UserKey; bytes.Compare(r.lo, key) < 0 && bytes.Compare(key, r.hi) < 0 {
-			ends = append(ends, key)
-		}
-	}
-	from := r.lo
-	for _, to := range append(ends, r.hi) {
-		if !n.disk.fitsCompaction(keyRange{from, to}) {
+	for _, step := range steps {
+		if !n.disk.fitsCompaction(step) {
 			skipped = ErrDiskFull
-		} else if err := n.store.db.Compact(ctx, from, to, false); err != nil {
+		} else if err := n.store.Compact(ctx, step); err != nil {
 			return err
 		}
-		from = to
 	}
 	return skipped
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/cockroachdb/pebble/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -17,10 +16,10 @@ func (n *Node) SeedShard(id uint32, fill func(*Draft) error) error {
 		return errors.Join(fmt.Errorf("this node has had a shard %d before", id), err)
 	}
 	at := firstPosition()
-	at.generation = childGeneration
+	at.Generation = childGeneration
 	d := n.newDraft(id, at)
 	d.hasSpace = func() bool { return n.disk.admitsCopy(nil) }
-	members, err := proto.Marshal(&rpc.CutShard{FirstIndex: at.index, Members: []*rpc.ShardMember{{Id: n.cfg.Node, Address: n.cfg.Address, Voter: true}}})
+	members, err := proto.Marshal(&rpc.CutShard{FirstIndex: at.Index, Members: []*rpc.ShardMember{{Id: n.cfg.Node, Address: n.cfg.Address, Voter: true}}})
 	if err == nil {
 		err = fill(d)
 	}
@@ -28,7 +27,7 @@ func (n *Node) SeedShard(id uint32, fill func(*Draft) error) error {
 		return errors.Join(err, n.abandonChild(id))
 	}
 	err = n.watched(func() error {
-		return errors.Join(n.store.db.Set(metaKey(id, keyBirth), members, pebble.NoSync), n.store.switchTo(id, at))
+		return errors.Join(n.store.SetOrigin(id, members), n.store.SwitchTo(id, at))
 	})
 	if err == nil {
 		_, err = n.OpenShard(id)

@@ -16,6 +16,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/raftnet"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -30,10 +33,9 @@ type Shard struct {
 	metrics  *shardMetrics
 	raft     *raft.Raft
 	start    uint64 // the last index in the log when raft started
-	logs     *guardedLog
+	logs     *raftlog.Log
 	snaps    *snapshots
-	layer    *streamLayer
-	trans    *raft.NetworkTransport
+	trans    *raftnet.Transport
 	screened chan raft.RPC      // requests for Raft: see screen.go
 	notify   chan bool          // whether this node leads, from Raft
 	halted   chan struct{}      // closed when Raft is asked to stop
@@ -43,9 +45,7 @@ type Shard struct {
 	life
 	proposer   *proposer
 	notifier   commitNotifier
-	beats      *beats
-	followers  followers
-	progress   *progress
+	followers  raftnet.Followers
 	abstention abstention
 	lag        lag
 
@@ -53,7 +53,7 @@ type Shard struct {
 
 	// view guards the machine, position and broken. The apply goroutine holds it to write, and View holds it to read.
 	view     sync.RWMutex
-	position position
+	position store.Position
 	broken   error // the reason why no more entries are applied
 	unstored unstored
 	splits   []uint32 // the children that the current batch of entries has made
@@ -62,8 +62,8 @@ type Shard struct {
 	forgetting chore
 
 	clock    shardClock
-	applied  atomic.Uint64 // position.index, for readers without the lock
-	restored atomic.Uint64 // position.restored, for readers without the lock
+	applied  atomic.Uint64 // position.Index, for readers without the lock
+	restored atomic.Uint64 // position.Restored, for readers without the lock
 	due      atomic.Int64  // machine.Due, for readers without the lock
 	level    atomic.Uint32 // the machine's level, for readers without the lock
 	verified atomic.Bool   // whether all of the state was verified since the start
@@ -81,11 +81,11 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	if err := s.abstainIfEmpty(); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
-	if err := s.replay(s.progress.get().Applied); err != nil {
+	if err := s.replay(s.logs.Applied()); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
 	}
 	s.splits = nil // Open finds them in the store
-	s.proposer, s.beats = newProposer(s), newBeats(n.opened, n.cfg.Heartbeat, s.halted)
+	s.proposer = newProposer(s)
 	s.notifier.busy = map[raft.ServerID]bool{}
 	if err := s.startRaft(); err != nil {
 		return nil, errors.Join(err, s.logs.Close())
@@ -104,19 +104,19 @@ func (s *Shard) noteTime() {
 func (s *Shard) LastIndex() uint64 { return s.raft.LastIndex() }
 
 // setPosition is called while view is held, or before other goroutines know the shard.
-func (s *Shard) setPosition(p position) {
+func (s *Shard) setPosition(p store.Position) {
 	s.position = p
-	s.applied.Store(p.index)
-	s.restored.Store(p.restored)
+	s.applied.Store(p.Index)
+	s.restored.Store(p.Restored)
 	s.level.Store(levelOf(s.machine))
 }
 
 func (s *Shard) startRaft() (err error) {
 	n := s.node
 	logger := hcLog{log: n.log, args: []any{"shard", s.id}, dedup: &logDedup{at: map[string]time.Time{}}}
-	s.layer, s.screened = newStreamLayer(n, s.id), make(chan raft.RPC)
-	s.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: s.layer, MaxPool: idleConns, MaxRPCsInFlight: farInFlight, Timeout: rpcTimeout, Logger: logger, MsgpackUseNewTimeFormat: true,
+	s.screened = make(chan raft.RPC)
+	s.trans = n.network.NewTransport(raftnet.Options{
+		Shard: s.id, Logger: logger, Followers: &s.followers, Halted: s.halted, Far: s.proposer.far, AwaitLog: s.logs.Await,
 	})
 	defer func() {
 		if r := recover(); r != nil { // Raft panics if it cannot read a log record
@@ -151,14 +151,14 @@ func (s *Shard) startRaft() (err error) {
 	cfg.NotifyCh = s.notify
 	cfg.Logger = logger
 	trans := shardTransport{
-		transport: transport{NetworkTransport: s.trans, node: n, far: s.proposer.far, logs: s.logs, beats: s.beats, followers: &s.followers},
+		Transport: s.trans,
 		shard:     s,
 		screened:  s.screened,
 	}
 	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err
 	}
-	s.layer.raft.Store(s.raft)
+	s.trans.SetMembers(func() []raft.Server { return s.raft.GetConfiguration().Configuration().Servers })
 	s.halt = sync.OnceValue(func() raft.Future {
 		close(s.halted)
 		return s.raft.Shutdown()
@@ -203,7 +203,7 @@ func (s *Shard) shutdown() error {
 		// Raft does not wait for the heartbeats that it is handling, and one of them may still store a term.
 		s.beating.Lock()
 		defer s.beating.Unlock()
-		_ = s.logs.settle() // a failure has been reported as fatal
+		_ = s.logs.AwaitAll() // a failure has been reported as fatal
 		done <- err
 	}()
 	var err error
@@ -223,6 +223,11 @@ func (s *Shard) shutdown() error {
 		s.log.Warn("some proposals did not get an answer", "shard", s.id)
 	}
 	return errors.Join(err, s.logs.Close())
+}
+
+// space returns a generation of this shard's keys in the store.
+func (s *Shard) space(generation uint32) store.Space {
+	return store.Space{Shard: s.id, Generation: generation}
 }
 
 // ID returns the shard's number.
@@ -247,9 +252,8 @@ func (s *Shard) readerLocked() (machine.Reader, io.Closer) {
 	if err := s.storeLocked(); err != nil {
 		return failedReader{err}, failedReader{err}
 	}
-	snap := s.node.store.db.NewSnapshot()
-	r := snapshotReader{reader{snap, prefix(s.id, s.position.generation)}, snap}
-	return r, r
+	snap := s.node.store.Snapshot()
+	return snap.Reader(s.space(s.position.Generation)), snap
 }
 
 // CaughtUp reports whether this node has applied all entries that its log had when the node started. Before that, the
@@ -320,7 +324,7 @@ func (s *Shard) bytes() uint64 {
 		}
 		return nil // a file that was removed meanwhile does not matter here
 	})
-	if n, err := s.node.store.db.EstimateDiskUsage(prefix(s.id, 0), prefix(s.id+1, 0)); err == nil {
+	if n, err := s.node.store.DiskUsage(store.ShardRange(s.id)); err == nil {
 		total += n
 	}
 	return total

@@ -8,16 +8,19 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/raftnet"
 )
 
-// shardTransport adds to transport what depends on the state of the shard: abstentions (abstain.go), waiting for a
-// follower that is away, the size of requests, when heartbeats are sent (beats.go), and two values in them.
+// shardTransport adds to raftnet what depends on the state of the shard: abstentions (abstain.go), waiting for a
+// follower that is away, the size of requests, when heartbeats are sent, and two values in them.
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
 // Leader has a zero byte and the last index that the leader has applied, from which a follower knows its lag. The
 // answer's NoRetryBackoff says that the follower would be a bad leader.
 type shardTransport struct {
-	transport
+	*raftnet.Transport
 	shard    *Shard
 	screened chan raft.RPC // see screen.go
 }
@@ -25,27 +28,27 @@ type shardTransport struct {
 func (t shardTransport) Consumer() <-chan raft.RPC { return t.screened }
 
 func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if isHeartbeat(args) {
-		t.beats.wait(id) // first, or a follower that has just started would get an old index
+	if raftnet.IsHeartbeat(args) {
+		t.AwaitHeartbeat(id) // first, or a follower that has just started would get an old index
 		beat := *args
 		beat.Leader = binary.BigEndian.AppendUint64([]byte{0}, t.shard.AppliedIndex()) //nolint:staticcheck // see shardTransport
-		return t.transport.AppendEntries(id, target, &beat, resp)
+		return t.Transport.AppendEntries(id, target, &beat, resp)
 	}
 	// After each failure Raft pauses longer, up to 10 s, even if the follower has returned meanwhile.
 	if err := t.shard.awaitReturn(t.shard.ctx, args.Term, string(id)); err != nil {
 		return err
 	}
 	// Raft limits only the number of entries. Over a slow link, a full request would time out again and again.
-	limit := max(t.followers.get(args.Term, string(id)).request, minRequest)
+	limit := max(t.shard.followers.Get(args.Term, string(id)).MaxRequest, minRequest)
 	shortened, began := shorten(args, limit), time.Now()
-	err := t.transport.AppendEntries(id, target, args, resp)
+	err := t.Transport.AppendEntries(id, target, args, resp)
 	switch took := time.Since(began); {
 	case err != nil || took > rpcTimeout/2:
 		limit /= 4
 	case shortened && resp.Success && took < rpcTimeout/8:
 		limit *= 2
 	}
-	t.followers.change(args.Term, id, func(f *follower) { f.request = limit })
+	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) { f.MaxRequest = limit })
 	return err
 }
 
@@ -63,7 +66,7 @@ func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 }
 
 func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
-	t.transport.SetHeartbeatHandler(func(call raft.RPC) {
+	t.Transport.SetHeartbeatHandler(func(call raft.RPC) {
 		t.shard.beating.RLock()
 		defer t.shard.beating.RUnlock()
 		answer := make(chan raft.RPCResponse, 1)
@@ -83,8 +86,6 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
-func saysUnfit(heartbeat *raft.AppendEntriesResponse) bool { return heartbeat.NoRetryBackoff }
-
 // InstallSnapshot keeps the entries that the follower needs after the snapshot: see retention.go.
 func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	// Raft makes a last attempt to reach a node that it has removed. If a successor has that address by now, it
@@ -92,14 +93,14 @@ func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	if slices.ContainsFunc(t.shard.Peers(), func(p Peer) bool { return p.Address == string(target) && p.ID != string(id) }) {
 		return fmt.Errorf("%s was replaced by another node at %s", id, target)
 	}
-	t.followers.change(args.Term, id, func(f *follower) { f.copying = args.LastLogIndex })
-	if first, err := t.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {
-		t.logs.preceding.Store(&logEnd{args.LastLogTerm, args.LastLogIndex})
+	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) { f.PendingSnapshot = args.LastLogIndex })
+	if first, err := t.shard.logs.FirstIndex(); err == nil && (first == 0 || args.LastLogIndex < first) {
+		t.shard.logs.SetPreceding(raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex})
 	}
-	err := t.transport.InstallSnapshot(id, target, args, resp, data)
-	t.followers.change(args.Term, id, func(f *follower) {
-		if f.copying = 0; err == nil && resp.Success {
-			f.has = max(f.has, args.LastLogIndex)
+	err := t.Transport.InstallSnapshot(id, target, args, resp, data)
+	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) {
+		if f.PendingSnapshot = 0; err == nil && resp.Success {
+			f.Match = max(f.Match, args.LastLogIndex)
 		}
 	})
 	return err

@@ -3,8 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // life is the lifetime of a replica. It ends when the node closes, or the replica is deleted.
@@ -119,16 +115,11 @@ func (n *Node) stored() ([]uint32, error) {
 	if err != nil {
 		return nil, err
 	}
-	it, err := n.store.db.NewIter(&pebble.IterOptions{LowerBound: metaKey(0, 0), UpperBound: metaKey(maxShard, 0)})
+	inStore, err := n.store.Shards()
 	if err != nil {
-		return nil, storeError(err)
+		return nil, err
 	}
-	for ok := it.First(); ok; ok = it.Next() {
-		ids = append(ids, uint32(binary.BigEndian.Uint16(it.Key()[2:])))
-	}
-	if err := errors.Join(it.Error(), it.Close()); err != nil {
-		return nil, storeError(err)
-	}
+	ids = append(ids, inStore...)
 	deleted, err := n.finishDeletions()
 	ids = slices.DeleteFunc(append(ids, n.cfg.Shards...), func(id uint32) bool { return slices.Contains(deleted, id) })
 	slices.Sort(ids)

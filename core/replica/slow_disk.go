@@ -43,12 +43,12 @@ func (n *Node) WriteTime() time.Duration {
 func (n *Node) unit() time.Duration { return max(n.cfg.Heartbeat, time.Second) }
 
 func (s *Shard) slowDisk(now time.Time) bool {
-	return s.node.writes.slow(s.logs.hung(now), s.node.unit(), now)
+	return s.node.writes.slow(s.logs.Hung(now), s.node.unit(), now)
 }
 
 // unfitToLead is stricter than slowDisk, so that nodes whose disks are about equally slow keep their leader.
 func (s *Shard) unfitToLead(now time.Time) bool {
-	return s.node.writes.slow(s.logs.hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet() || s.misaddressed.Load() ||
+	return s.node.writes.slow(s.logs.Hung(now), s.node.unit()/2, now) || s.differs.isSet() || s.abstention.isSet() || s.misaddressed.Load() ||
 		s.NearlyFull()
 }
 
@@ -68,7 +68,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 		// Raft's own transfer would wait for the disk at each step. If this election fails, an ordinary one follows.
 		s.run(func(context.Context) {
 			request := &raft.TimeoutNowRequest{RPCHeader: s.header()}
-			if err := timeoutNow(s.trans, to.server().ID, to.server().Address, request); err != nil {
+			if err := s.trans.SendTimeoutNow(to.server().ID, to.server().Address, request); err != nil {
 				s.log.Warn("could not hand over the leadership", "shard", s.id, "to", to.ID, "error", err)
 			}
 		})
@@ -87,7 +87,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 // hasFitVoter reports whether another voter responds to this leader and is fit to lead.
 func (s *Shard) hasFitVoter() bool {
 	return slices.ContainsFunc(s.Peers(), func(p Peer) bool {
-		return p.Voter && p.ID != s.node.cfg.Node && s.Answers(p.ID) && !s.followers.get(s.raft.CurrentTerm(), p.ID).unfit
+		return p.Voter && p.ID != s.node.cfg.Node && s.Answers(p.ID) && !s.followers.Get(s.raft.CurrentTerm(), p.ID).Unfit
 	})
 }
 
@@ -104,8 +104,8 @@ func (s *Shard) checkAddress() (wrong bool) {
 // hangs, nothing is lost by trying with fewer: the others may reach a voter that this node does not.
 func (s *Shard) fasterVoter(now time.Time) (best Peer, ok bool) {
 	term, last := s.raft.CurrentTerm(), s.raft.LastIndex()
-	if w := s.logs.overlapping.Load(); w != nil {
-		last = min(last, w.first) // answers to later entries are held behind this one
+	if first, ok := s.logs.LastOverlap(); ok {
+		last = min(last, first) // answers to later entries are held behind this one
 	}
 	voters, fit := 0, 0
 	for _, p := range s.Peers() {
@@ -113,11 +113,11 @@ func (s *Shard) fasterVoter(now time.Time) (best Peer, ok bool) {
 			continue
 		}
 		voters++
-		if f := s.followers.get(term, p.ID); f.has >= last && !f.unfit && s.layer.answers(p.Address) {
+		if f := s.followers.Get(term, p.ID); f.Match >= last && !f.Unfit && s.trans.Responds(p.Address) {
 			if fit++; fit == 1 || s.priority(p.ID) > s.priority(best.ID) {
 				best = p
 			}
 		}
 	}
-	return best, fit > voters/2 || fit > 0 && voters > 2 && s.logs.hung(now) > 2*s.node.unit()
+	return best, fit > voters/2 || fit > 0 && voters > 2 && s.logs.Hung(now) > 2*s.node.unit()
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/barrage-im/barrage/core/replica/internal/integrity"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
@@ -77,7 +79,7 @@ func formatMark(meta *raft.SnapshotMeta) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := binary.BigEndian.AppendUint32([]byte{markSchema}, crc32.Checksum(body, castagnoli))
+	b := binary.BigEndian.AppendUint32([]byte{markSchema}, crc32.Checksum(body, integrity.Castagnoli))
 	return append(b, body...), nil
 }
 
@@ -85,7 +87,7 @@ func parseMark(b []byte) (*raft.SnapshotMeta, error) {
 	if len(b) > 0 && b[0] > markSchema {
 		return nil, fmt.Errorf("snapshot mark: %w", ErrNewerSchema)
 	}
-	if len(b) < 5 || binary.BigEndian.Uint32(b[1:]) != crc32.Checksum(b[5:], castagnoli) {
+	if len(b) < 5 || binary.BigEndian.Uint32(b[1:]) != crc32.Checksum(b[5:], integrity.Castagnoli) {
 		return nil, fmt.Errorf("snapshot mark: %w", ErrCorrupt)
 	}
 	var meta raft.SnapshotMeta
@@ -165,18 +167,15 @@ func (s *snapshots) stream(mark raft.SnapshotMeta) (*raft.SnapshotMeta, io.ReadC
 	if err := sh.storeApplied(); err != nil {
 		return nil, nil, err
 	}
-	snap := sh.node.store.db.NewSnapshot()
-	v, ok, err := get(snap, metaKey(sh.id, keyPosition))
-	pos := position{}
-	if err == nil && ok {
-		pos, err = parsePosition(v)
-	}
-	h := streamHeader{shard: sh.id, marker: mark.Index, applied: max(pos.index, mark.Index), term: max(pos.term, mark.Term)}
+	snap := sh.node.store.Snapshot()
+	pos, err := snap.Position(sh.id)
+	state := snap.Reader(sh.space(pos.Generation))
+	h := store.StreamHeader{Shard: sh.id, Marker: mark.Index, Applied: max(pos.Index, mark.Index), Term: max(pos.Term, mark.Term)}
 	if err == nil {
-		err = sh.verifyBeforeSending(reader{snap, prefix(sh.id, pos.generation)})
+		err = sh.verifyBeforeSending(state)
 	}
 	if err == nil {
-		mark.Size, err = writeStream(io.Discard, h, snap, prefix(sh.id, pos.generation))
+		mark.Size, err = store.WriteStream(io.Discard, h, state)
 	}
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("snapshot of shard %d: %w", sh.id, err), snap.Close())
@@ -186,7 +185,7 @@ func (s *snapshots) stream(mark raft.SnapshotMeta) (*raft.SnapshotMeta, io.ReadC
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_, err := writeStream(pw, h, snap, prefix(sh.id, pos.generation))
+		_, err := store.WriteStream(pw, h, state)
 		pw.CloseWithError(err)
 	}()
 	return &mark, &streamCloser{pr, func() error { <-done; return snap.Close() }}, nil

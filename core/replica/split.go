@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -9,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -26,13 +26,13 @@ func (s *Shard) lastCut() uint64 {
 
 // splitIfCut carries out the split of the entry that was just applied, if it has one, and moves at to the new
 // generation. before is lastCut before the entry. view is held to write.
-func (s *Shard) splitIfCut(before uint64, at *position) error {
+func (s *Shard) splitIfCut(before uint64, at *store.Position) error {
 	m, ok := s.machine.(machine.Splitting)
 	if !ok || m.LastCut() == before || !m.Decision().GetCut().GetSplit() {
 		return nil
 	}
 	began, cmd := time.Now(), m.Decision()
-	at.generation++
+	at.Generation++
 	if err := s.node.watched(func() error { return s.split(m, cmd, *at) }); err != nil {
 		return fmt.Errorf("shard %d: split off shard %d: %w", s.id, cmd.GetCut().GetTo(), err)
 	}
@@ -41,7 +41,7 @@ func (s *Shard) splitIfCut(before uint64, at *position) error {
 	return nil
 }
 
-func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next position) error {
+func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Position) error {
 	u, n, id := &s.unstored, s.node, cmd.GetCut().GetTo()
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -56,10 +56,10 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next position) err
 	if c.bears {
 		child = n.cfg.Machine(id)
 	}
-	if _, err := n.store.db.AsyncFlush(); err != nil { // so that the switch has little to write
+	if err := n.store.StartFlush(); err != nil { // so that the switch has little to write
 		return err
 	}
-	if err := m.LoadDivided(reader{n.store.db, c.parent.prefix}, child, reader{n.store.db, c.child.prefix}); err != nil {
+	if err := m.LoadDivided(n.store.Reader(c.parentSpace), child, n.store.Reader(c.childSpace)); err != nil {
 		return err
 	}
 	if err := n.cfg.hooks.at("split: loaded"); err != nil {
@@ -67,25 +67,25 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next position) err
 	}
 
 	u.copy = nil // from here on, the copy may be the valid state
-	c.place(s.id, next)
+	c.batch.SwitchTo(s.id, next)
 	if c.bears {
 		members, err := proto.Marshal(cmd)
-		c.parent.keep(err)
-		c.place(id, position{generation: childGeneration, index: cmd.GetFirstIndex(), term: 1, restored: cmd.GetFirstIndex()})
-		c.parent.keep(c.parent.b.Set(metaKey(id, keyBirth), members, nil))
+		c.batch.SetErr(err)
+		c.batch.SwitchTo(id, store.Position{Generation: childGeneration, Index: cmd.GetFirstIndex(), Term: 1, Restored: cmd.GetFirstIndex()})
+		c.batch.SetOrigin(id, members)
 	}
-	if err := errors.Join(c.commit(), n.store.db.Flush()); err != nil {
+	if err := errors.Join(c.batch.Commit(), n.store.Flush()); err != nil {
 		return err
 	}
 	s.setPosition(next)
 	s.noteTime()
 	if c.bears {
-		n.bearChild(id, &newborn{machine: child, parent: s, repeated: s.abstention.covers(next.index)})
+		n.bearChild(id, &newborn{machine: child, parent: s, repeated: s.abstention.covers(next.Index)})
 	}
 	if err := n.cfg.hooks.at("split: switched"); err != nil {
 		return err
 	}
-	return n.store.purge(s.id, next.generation)
+	return n.store.Purge(s.id, next.Generation)
 }
 
 // divide leaves both complete states in unstored.copy. It does whatever an early copy has not done.
@@ -94,7 +94,7 @@ func (s *Shard) divide(m machine.Splitting, cut *rpc.Cut) error {
 	if u.err != nil {
 		return u.err
 	}
-	if !u.copy.isOf(cut) || u.copy.parent.err != nil {
+	if !u.copy.isOf(cut) || u.copy.batch.Err() != nil {
 		if err := s.dropCopy(); err != nil {
 			return err
 		}
@@ -115,24 +115,17 @@ func (s *Shard) divide(m machine.Splitting, cut *rpc.Cut) error {
 	if d, ok := s.machine.(machine.Deferring); ok {
 		d.WriteDeferred(w)
 	}
-	if err := errors.Join(w.err, c.repeat(w.b)); err != nil {
+	if err := errors.Join(u.batch.Err(), c.repeat(u.batch)); err != nil {
 		return err
 	}
-	w.b.Reset()
-	w.prefix, u.entries = nil, false
-	var child machine.Batch = &c.child
+	u.batch.Reset()
+	u.writer, u.entries = nil, false
+	child := c.child
 	if !c.bears {
-		child = &batch{b: s.node.store.db.NewBatch()} // never committed
+		child = s.node.store.NewBatch().Writer(c.childSpace) // never committed
 	}
-	if err := m.FinishSplit(reader{s.node.store.db, c.parent.prefix}, &c.parent, child); err != nil {
+	if err := m.FinishSplit(s.node.store.Reader(c.parentSpace), c.parent, child); err != nil {
 		return err
 	}
-	return c.commit()
-}
-
-// place adds a shard's position to the batch, as store.switchTo would write it.
-func (c *splitCopy) place(shard uint32, at position) {
-	b := c.parent.b
-	c.parent.keep(b.Set(metaKey(shard, keyPosition), at.append(nil), nil))
-	c.parent.keep(b.Set(metaKey(shard, keyFloor), binary.BigEndian.AppendUint64(nil, at.index), nil))
+	return c.batch.Commit()
 }

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -35,9 +35,11 @@ type splitCopy struct {
 	shard         *Shard
 	machine       machine.Splitting
 	cut           *rpc.Cut
-	from          reader
-	parent, child batch // they share one pebble.Batch
-	bears         bool  // whether the child is written: this node has never had it
+	batch         *store.Batch  // after an error in it, the copy is useless
+	parent, child machine.Batch // add to batch
+	bears         bool          // whether the child is written: this node has never had it
+
+	source, parentSpace, childSpace store.Space
 
 	next     []byte // the keys before it are copied
 	complete bool   // all keys are copied
@@ -63,11 +65,10 @@ func (s *Shard) PrepareSplit(cut *rpc.Cut) (*rpc.StepResult, error) {
 	u := &s.unstored
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.restoring || s.position.index == 0 {
+	if u.restoring || s.position.Index == 0 {
 		return &rpc.StepResult{Waiting: "receiving the shard"}, nil
 	}
-	under := prefix(s.id, s.position.generation)
-	size, err := s.node.store.db.EstimateDiskUsage(under, machine.PrefixEnd(under))
+	size, err := s.node.store.DiskUsage(s.space(s.position.Generation).Range())
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +91,7 @@ func (s *Shard) PrepareSplit(cut *rpc.Cut) (*rpc.StepResult, error) {
 	if u.copy.asked = time.Now(); u.copy.flushed {
 		return &rpc.StepResult{}, nil
 	}
-	copied, err := s.node.store.db.EstimateDiskUsage(under, u.copy.from.key(u.copy.next))
+	copied, err := s.node.store.DiskUsage(u.copy.source.Before(u.copy.next))
 	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", min(copied*100/(size+1), 90)/10*10)}, err
 }
 
@@ -110,14 +111,16 @@ func (s *Shard) beginCopy(m machine.Splitting, cut *rpc.Cut) error {
 	if err != nil {
 		return err
 	}
-	db, generation := s.node.store.db, s.position.generation
-	b := db.NewBatch()
-	s.unstored.copy = &splitCopy{
-		shard: s, machine: m, cut: cut, bears: bears, from: reader{db, prefix(s.id, generation)},
-		parent: batch{b: b, prefix: prefix(s.id, generation+1)},
-		child:  batch{b: b, prefix: prefix(cut.GetTo(), childGeneration)},
+	generation := s.position.Generation
+	c := &splitCopy{
+		shard: s, machine: m, cut: cut, bears: bears, batch: s.node.store.NewBatch(),
+		source:      s.space(generation),
+		parentSpace: s.space(generation + 1),
+		childSpace:  store.Space{Shard: cut.GetTo(), Generation: childGeneration},
 	}
-	return s.node.store.purge(s.id, generation) // a failed restore may have left pairs
+	c.parent, c.child = c.batch.Writer(c.parentSpace), c.batch.Writer(c.childSpace)
+	s.unstored.copy = c
+	return s.node.store.Purge(s.id, generation) // a failed restore may have left pairs
 }
 
 // dropCopy deletes the copy, if there is one. unstored.mu is held.
@@ -127,7 +130,7 @@ func (s *Shard) dropCopy() error {
 		return nil
 	}
 	s.unstored.copy = nil
-	err := s.node.store.db.DeleteRange(c.parent.prefix, machine.PrefixEnd(c.parent.prefix), pebble.NoSync)
+	err := s.node.store.DeleteRange(c.parentSpace.Range())
 	if c.bears {
 		err = errors.Join(err, s.node.abandonChild(c.cut.GetTo()))
 	}
@@ -182,7 +185,7 @@ func (s *Shard) continueCopy(c *splitCopy) (pause time.Duration, wanted bool, er
 		return min(copyPause*time.Since(began), maxCopyPause), true, err
 	case !c.flushed:
 		u.mu.Unlock()
-		err = s.node.watched(s.node.store.db.Flush)
+		err = s.node.watched(s.node.store.Flush)
 		u.mu.Lock()
 		c.flushed = true
 	}
@@ -193,23 +196,24 @@ func (s *Shard) continueCopy(c *splitCopy) (pause time.Duration, wanted bool, er
 func (c *splitCopy) step() error {
 	from := c.next
 	c.complete = true
-	err := c.from.Scan(from, nil, false, func(key, value []byte) bool {
-		if c.parent.b.Len() >= copyChunk {
+	err := c.shard.node.store.Reader(c.source).Scan(from, nil, false, func(key, value []byte) bool {
+		if c.batch.Len() >= copyChunk {
 			c.next, c.complete = bytes.Clone(key), false
 		} else {
 			c.set(key, value)
 		}
 		return c.complete
 	})
-	if err = errors.Join(err, c.commit()); err != nil {
-		return storeError(err)
+	if err = errors.Join(err, c.batch.Commit()); err != nil {
+		return store.WrapCorruption(err)
 	}
 	return c.shard.node.cfg.hooks.at("split: chunk")
 }
 
 func (c *splitCopy) set(key, value []byte) {
 	parent, child, err := c.machine.Divide(c.cut, key, value)
-	if c.parent.keep(err); parent != nil {
+	c.batch.SetErr(err)
+	if parent != nil {
 		c.parent.Set(key, parent)
 	}
 	if child != nil && c.bears {
@@ -218,39 +222,37 @@ func (c *splitCopy) set(key, value []byte) {
 }
 
 // repeat applies a batch of the shard's writes to the keys that were copied.
-func (c *splitCopy) repeat(writes *pebble.Batch) error {
-	sides := []*batch{&c.parent}
-	if c.bears {
-		sides = append(sides, &c.child)
-	}
-	for r := writes.Reader(); ; {
-		kind, key, value, more, err := r.Next()
-		if !more {
-			return errors.Join(err, c.commit())
-		}
-		key, ours := bytes.CutPrefix(key, c.from.prefix)
-		if !ours || !c.complete && bytes.Compare(key, c.next) >= 0 {
-			continue
-		}
-		if kind == pebble.InternalKeyKindSet {
-			c.set(key, value)
-			continue
-		}
-		for _, side := range sides {
-			if kind == pebble.InternalKeyKindRangeDelete {
-				side.DeleteRange(key, value[prefixLen:])
-			} else {
-				side.Delete(key)
-			}
-		}
+func (c *splitCopy) repeat(writes *store.Batch) error {
+	return errors.Join(writes.Replay(c.source, copiedKeys{c}), c.batch.Commit())
+}
+
+// copiedKeys is a machine.Batch that updates a copy. It ignores the keys that the copy has not reached.
+type copiedKeys struct{ *splitCopy }
+
+func (c copiedKeys) has(key []byte) bool { return c.complete || bytes.Compare(key, c.next) < 0 }
+
+func (c copiedKeys) Set(key, value []byte) {
+	if c.has(key) {
+		c.set(key, value)
 	}
 }
 
-// commit writes the batch. After an error, the copy is useless, and every further commit fails.
-func (c *splitCopy) commit() error {
-	if c.parent.keep(c.child.err); c.parent.err == nil {
-		c.parent.keep(c.parent.b.Commit(pebble.NoSync))
+func (c copiedKeys) Delete(key []byte) {
+	if !c.has(key) {
+		return
 	}
-	c.parent.b.Reset()
-	return c.parent.err
+	c.parent.Delete(key)
+	if c.bears {
+		c.child.Delete(key)
+	}
+}
+
+func (c copiedKeys) DeleteRange(lo, hi []byte) {
+	if !c.has(lo) {
+		return
+	}
+	c.parent.DeleteRange(lo, hi)
+	if c.bears {
+		c.child.DeleteRange(lo, hi)
+	}
 }

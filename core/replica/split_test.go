@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -195,7 +196,7 @@ func TestASplitIsTheSameWithAndWithoutAnEarlyCopy(t *testing.T) {
 	if after, is := c.leaderOf(2).Time(); after < before || is != sure {
 		t.Errorf("the child's time is %d (sure: %t), after %d (%t)", after, is, before, sure)
 	}
-	if empty, err := c.nodes["b"].store.empty(prefix(3, 0), prefix(4, 0)); !empty || err != nil {
+	if empty, err := c.nodes["b"].store.Empty(store.ShardRange(3)); !empty || err != nil {
 		t.Errorf("the copy for another cut is left: %v", err)
 	}
 }
@@ -250,7 +251,7 @@ func TestACrashAtAnyStepOfASplit(t *testing.T) {
 				if err := <-m.fatal; !errors.Is(err, errKilled) {
 					t.Fatal(err)
 				}
-				if err := m.store.db.Flush(); err != nil { // the worst case: everything that was half done is on the disk
+				if err := m.store.Flush(); err != nil { // the worst case: everything that was half done is on the disk
 					t.Fatal(err)
 				}
 				c.stop(m.cfg.Node)
@@ -271,7 +272,7 @@ func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
 	c.setCut(late.cfg.Node, true)
 	for i := range 2*logCache + 1 {
 		if i == logCache { // later than the request that waits for the follower, and before the entries in the cache
-			eventually(t, "the leader to miss the follower", func() bool { return !c.leaderOf(1).layer.answers(late.cfg.Address) })
+			eventually(t, "the leader to miss the follower", func() bool { return !c.leaderOf(1).trans.Responds(late.cfg.Address) })
 			c.split()
 		}
 		c.say(1, fmt.Sprint(i), fmt.Sprint("stay", 10+i%50))
@@ -284,7 +285,7 @@ func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
 	}
 	c.setCut(late.cfg.Node, false)
 	eventually(t, "the snapshot", func() bool { return late.Shard(1).AppliedIndex() == c.leaderOf(1).AppliedIndex() })
-	if empty, err := late.store.empty(prefix(2, 0), prefix(3, 0)); !empty || err != nil || late.Shard(2) != nil {
+	if empty, err := late.store.Empty(store.ShardRange(2)); !empty || err != nil || late.Shard(2) != nil {
 		t.Fatalf("the early copy is left, or the child is open: %v", err)
 	}
 	if _, err := late.OpenShard(2); err != nil {

@@ -31,7 +31,9 @@ func speak(t *testing.T, m *member, b []byte) {
 	us.Close()
 }
 
-func shardHeader(id uint64, rest ...byte) []byte { return append(appendHeader(nil, id, "a"), rest...) }
+func shardHeader(id uint64, rest ...byte) []byte {
+	return append(append(binary.AppendUvarint(nil, id), 1, 'a'), rest...)
+}
 
 func TestRaftPortClosesOnWhatIsNotRaft(t *testing.T) {
 	t.Parallel()
@@ -42,7 +44,7 @@ func TestRaftPortClosesOnWhatIsNotRaft(t *testing.T) {
 		"unknown shard":     shardHeader(77),
 		"shard beyond all":  shardHeader(1<<40 + 1),
 		"endless varint":    {0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff},
-		"another node":      appendHeader(nil, 1, "b"),
+		"another node":      {1, 1, 'b'},
 		"a long id":         binary.AppendUvarint(binary.AppendUvarint(nil, 1), 1<<40),
 		"unknown request":   shardHeader(1, 99),
 		"http":              shardHeader(1, []byte("GET / HTTP/1.1\r\n\r\n")...),
@@ -161,7 +163,9 @@ func TestANodeStopsWhileAHeartbeatRaisesItsTerm(t *testing.T) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	address := raft.ServerAddress(b.cfg.Address)
-	sending.Go(func() { _ = a.Shard(1).trans.AppendEntries("b", address, beat, &raft.AppendEntriesResponse{}) }) // b stops without an answer
+	sending.Go(func() {
+		_ = a.Shard(1).trans.NetworkTransport.AppendEntries("b", address, beat, &raft.AppendEntriesResponse{})
+	}) // b stops without an answer
 	<-held
 	go func() { c.stop("b"); close(stopped) }()
 	select {

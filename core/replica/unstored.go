@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // unstored holds the writes of entries that are applied but not in the store yet. They go there in one batch with the
@@ -16,9 +15,10 @@ import (
 // Use it while view is held to write, or while view is held to read and mu is held.
 type unstored struct {
 	mu      sync.Mutex
-	writes  batch
-	entries bool  // whether an entry was applied since the last commit
-	err     error // why the store stays behind the machine
+	batch   *store.Batch
+	writer  machine.Batch // adds to batch, in the current generation
+	entries bool          // whether an entry was applied since the last commit
+	err     error         // why the store stays behind the machine
 
 	// These two need only mu.
 	copy      *splitCopy // nil: no split is prepared
@@ -33,15 +33,15 @@ func (s *Shard) apply(index uint64, payload []byte) (any, error) {
 	return s.machine.Apply(index, payload, s.unstoredWrites())
 }
 
-func (s *Shard) unstoredWrites() *batch {
-	w := &s.unstored.writes
-	if w.b == nil {
-		w.b = s.node.store.db.NewBatch(pebble.WithMaxRetainedSizeBytes(2 * s.maxUnstored()))
+func (s *Shard) unstoredWrites() machine.Batch {
+	u := &s.unstored
+	if u.batch == nil {
+		u.batch = s.node.store.NewLargeBatch(2 * s.maxUnstored())
 	}
-	if w.prefix == nil {
-		w.prefix = prefix(s.id, s.position.generation)
+	if u.writer == nil {
+		u.writer = u.batch.Writer(s.space(s.position.Generation))
 	}
-	return w
+	return u.writer
 }
 
 // maxUnstored returns this shard's part of unstoredBytes. The control shard writes too little to count.
@@ -49,7 +49,10 @@ func (s *Shard) maxUnstored() int { return unstoredBytes / s.node.roomShards() }
 
 // storeIfFull stores the writes if there are enough of them. view is held to write.
 func (s *Shard) storeIfFull() error {
-	size := s.unstoredWrites().b.Len()
+	size := 0
+	if b := s.unstored.batch; b != nil {
+		size = b.Len()
+	}
 	if m, ok := s.machine.(machine.Deferring); ok {
 		size += m.DeferredBytes()
 	}
@@ -60,7 +63,7 @@ func (s *Shard) storeIfFull() error {
 }
 
 // storeUpTo stores the writes in the middle of a batch of entries. view is held to write.
-func (s *Shard) storeUpTo(at position) error {
+func (s *Shard) storeUpTo(at store.Position) error {
 	s.unstored.entries = true
 	s.setPosition(at)
 	return s.storeLocked()
@@ -85,23 +88,19 @@ func (s *Shard) storeLocked() error {
 	if m, ok := s.machine.(machine.Deferring); ok {
 		m.WriteDeferred(w)
 	}
-	w.keep(w.b.Set(metaKey(s.id, keyPosition), s.position.append(nil), nil))
-	if w.err == nil && u.copy != nil {
-		if err := u.copy.repeat(w.b); err != nil { // first, because a commit may take the content of a large batch
+	u.batch.SetPosition(s.id, s.position)
+	if u.batch.Err() == nil && u.copy != nil {
+		if err := u.copy.repeat(u.batch); err != nil { // first, because a commit may take the content of a large batch
 			s.log.Warn("could not keep the copy for a split up to date", "shard", s.id, "error", err)
-			w.err = s.dropCopy()
+			u.batch.SetErr(s.dropCopy())
 		}
 	}
-	if w.err == nil {
-		w.err = w.b.Commit(pebble.NoSync)
-	}
-	if w.err != nil {
-		u.err = fmt.Errorf("shard %d: write state: %w", s.id, w.err)
+	if err := u.batch.Commit(); err != nil {
+		u.err = fmt.Errorf("shard %d: write state: %w", s.id, err)
 		s.node.fatal(u.err)
 		return u.err
 	}
-	w.b.Reset()
-	w.prefix, u.entries = nil, false // the next entry may belong to another generation
+	u.writer, u.entries = nil, false // the next entry may belong to another generation
 	return nil
 }
 
@@ -113,7 +112,7 @@ func (v viewReader) open() machine.Reader {
 	if err := v.s.storeLocked(); err != nil {
 		return failedReader{err}
 	}
-	return reader{v.s.node.store.db, prefix(v.s.id, v.s.position.generation)}
+	return v.s.node.store.Reader(v.s.space(v.s.position.Generation))
 }
 
 func (v viewReader) Get(key []byte) ([]byte, bool, error) { return v.open().Get(key) }

@@ -10,11 +10,11 @@ func TestTheStoreIsBroughtUpToDateWhenItIsNeeded(t *testing.T) {
 	c, m := one(t, nil)
 	s := m.Shard(1)
 	stored := func() uint64 {
-		at, err := m.store.position(1)
+		at, err := m.store.Position(1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return at.index
+		return at.Index
 	}
 	for name, need := range map[string]func() error{
 		"a view that reads": func() error { dump(m, 1); return nil },

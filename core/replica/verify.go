@@ -6,12 +6,13 @@ import (
 	"fmt"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica/store"
 )
 
 // verify checks the part of a state that the machine does not load.
 func (s *Shard) verify(r machine.Reader) error {
 	if m, ok := s.machine.(machine.Verifying); ok {
-		return storeError(m.Verify(r))
+		return store.WrapCorruption(m.Verify(r))
 	}
 	return nil
 }

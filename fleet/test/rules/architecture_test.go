@@ -96,7 +96,7 @@ var doors = map[string][]string{
 	"github.com/KimMachineGun/automemlimit":   {"edge-node"},
 	"github.com/hashicorp/raft":               {"core/replica"},
 	"github.com/hashicorp/raft-wal":           {"core/replica"},
-	"github.com/cockroachdb/pebble":           {"core/replica"},
+	"github.com/cockroachdb/pebble":           {"core/replica/store"},
 	"github.com/gorilla/websocket":            {"protocol/transport"},
 	"google.golang.org/grpc/xds":              {"protocol/peer/mesh"},
 	"google.golang.org/grpc/credentials/xds":  {"protocol/peer/mesh"},

@@ -1,19 +1,21 @@
-package replica
+package store
 
 import (
 	"bytes"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
-func openTestStore(t *testing.T, dir string) *store {
+func openTestStore(t *testing.T, dir string) *Store {
 	t.Helper()
-	s, err := openStore(Config{Dir: dir, CacheBytes: 1 << 20}, slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
+	s, err := Open(Options{
+		Dir: dir, CacheBytes: 1 << 20, Log: slog.New(slog.DiscardHandler),
+		Fatal: func(err error) { t.Error(err) }, OnWork: func() {},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,7 +31,7 @@ func TestStoredRoomsAreCompressedBelowTheTopLevel(t *testing.T) {
 	for i := range plain.Levels {
 		plain.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	}
-	db, err := pebble.Open(filepath.Join(dir, "state"), plain)
+	db, err := pebble.Open(dir, plain)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +59,7 @@ func TestStoredRoomsAreCompressedBelowTheTopLevel(t *testing.T) {
 
 	s := openTestStore(t, dir)
 	defer func() {
-		if err := s.close(); err != nil {
+		if err := s.Close(); err != nil {
 			t.Error(err)
 		}
 	}()
@@ -106,7 +108,7 @@ func compressions(t *testing.T, db *pebble.DB) map[string]uint64 {
 func TestStoresHaveTheFormatThatTheLastReleaseReads(t *testing.T) {
 	t.Parallel()
 	s := openTestStore(t, t.TempDir())
-	defer func() { _ = s.close() }()
+	defer func() { _ = s.Close() }()
 	if got := s.db.FormatMajorVersion(); got != 24 {
 		t.Errorf("a new store has format %d; releases can read up to 24. The comment of storeFormat says when to raise it", got)
 	}

@@ -1,4 +1,4 @@
-package replica
+package raftnet
 
 import (
 	"sync"
@@ -29,8 +29,8 @@ func newBeats(origin time.Time, timeout time.Duration, halted <-chan struct{}) *
 	return &beats{origin: origin, every: timeout / beatsPerTimeout, halted: halted, sent: map[raft.ServerID]time.Duration{}, hurried: make(chan struct{})}
 }
 
-// isHeartbeat is the test by which Raft's transport recognises a heartbeat.
-func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+// IsHeartbeat is the test by which Raft's transport recognises a heartbeat.
+func IsHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }
 

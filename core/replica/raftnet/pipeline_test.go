@@ -1,17 +1,23 @@
-package replica
+package raftnet
 
 import (
+	"context"
 	"io"
 	"net"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
+
+const maxInFlight = 32
 
 func listenForRaft(t *testing.T) *raft.NetworkTransport {
 	t.Helper()
-	tr, err := raft.NewTCPTransport("127.0.0.1:0", nil, 3, rpcTimeout, io.Discard)
+	tr, err := raft.NewTCPTransport("127.0.0.1:0", nil, 3, RPCTimeout, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +30,7 @@ func listenForRaft(t *testing.T) *raft.NetworkTransport {
 
 func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
 	t.Parallel()
-	leader, follower := transport{NetworkTransport: listenForRaft(t), far: func() bool { return false }}, listenForRaft(t)
+	leader, follower := Transport{NetworkTransport: listenForRaft(t), opts: Options{Far: func() bool { return false }}}, listenForRaft(t)
 	go func() {
 		for {
 			select {
@@ -64,7 +70,6 @@ func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
 // silentPipeline returns a shard's pipeline to a follower that reads but does not respond.
 func silentPipeline(t *testing.T, far bool) *pipeline {
 	t.Helper()
-	_, m := one(t, nil)
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -82,11 +87,15 @@ func silentPipeline(t *testing.T, far bool) *pipeline {
 			}()
 		}
 	}()
-	s, address := m.Shard(1), silent.Addr().String()
-	if err := s.AddPeer(t.Context(), Peer{ID: "silent", Address: address}); err != nil {
-		t.Fatal(err)
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}
-	p, err := transport{s.trans, m.Node, func() bool { return far }, s.logs, s.beats, &s.followers}.AppendEntriesPipeline("silent", raft.ServerAddress(address))
+	network := New(t.Context(), Config{Dial: dial, MaxInFlight: maxInFlight + 2})
+	tr := network.NewTransport(Options{Logger: hclog.NewNullLogger(), Far: func() bool { return far }})
+	t.Cleanup(func() { _ = tr.Close() })
+	peer := raft.Server{ID: "silent", Address: raft.ServerAddress(silent.Addr().String())}
+	tr.SetMembers(func() []raft.Server { return []raft.Server{peer} })
+	p, err := tr.AppendEntriesPipeline(peer.ID, peer.Address)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +134,7 @@ func TestWithinARegionTwoRequestsAreInFlight(t *testing.T) {
 	t.Parallel()
 	p := silentPipeline(t, false)
 	sent := sendAll(p)
-	eventually(t, "two requests in flight", func() bool { return p.inFlight.Load() == nearInFlight })
+	await.True(t, "two requests in flight", func() bool { return p.inFlight.Load() == nearInFlight })
 	_ = p.Close()
 	if n := <-sent; n != nearInFlight-1 { // the last one was sent, and waits
 		t.Errorf("%d requests did not wait; want %d", n, nearInFlight-1)

@@ -1,4 +1,4 @@
-package replica
+package raftnet
 
 import (
 	"context"
@@ -17,35 +17,36 @@ const idleConns = 3
 func onLiveConn(send func() error) error {
 	began := time.Now()
 	err := send()
-	for tries := 0; err != nil && tries < idleConns && time.Since(began) < rpcTimeout/2; tries++ {
+	for tries := 0; err != nil && tries < idleConns && time.Since(began) < RPCTimeout/2; tries++ {
 		err = send()
 	}
 	return err
 }
 
-func (t transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return onLiveConn(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }
 
-func (t transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return onLiveConn(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 // TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
 // after one heartbeat at the latest. A voter that receives the request later still takes over, as after any election.
-func (t transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
+func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
 	answer := make(chan error, 1)
-	t.node.run(func(context.Context) { // until rpcTimeout, or until the shard closes its connections
-		answer <- timeoutNow(t.NetworkTransport, id, target, args)
+	t.network.cfg.Go(func(context.Context) { // until RPCTimeout, or until the shard closes its connections
+		answer <- t.SendTimeoutNow(id, target, args)
 	})
 	select {
 	case err := <-answer:
 		return err
-	case <-time.After(t.node.cfg.Heartbeat):
-		return fmt.Errorf("no answer within %s", t.node.cfg.Heartbeat)
+	case <-time.After(t.network.cfg.Heartbeat):
+		return fmt.Errorf("no answer within %s", t.network.cfg.Heartbeat)
 	}
 }
 
-func timeoutNow(t *raft.NetworkTransport, id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest) error {
-	return onLiveConn(func() error { return t.TimeoutNow(id, target, args, &raft.TimeoutNowResponse{}) })
+// SendTimeoutNow is TimeoutNow, but waits for up to RPCTimeout.
+func (t *Transport) SendTimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest) error {
+	return onLiveConn(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, &raft.TimeoutNowResponse{}) })
 }

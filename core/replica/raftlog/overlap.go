@@ -1,9 +1,7 @@
-package replica
+package raftlog
 
 import (
-	"errors"
 	"runtime"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -14,7 +12,7 @@ import (
 // hashicorp/raft sends an entry only after StoreLogs has returned, and from then on counts the leader as one of its
 // copies. So StoreLogs returns early, and three rules keep that count true:
 //
-//   - Raft sees a follower's answer only when the leader has the same entries on disk: see transport.hold. With two voters
+//   - Raft sees a follower's answer only when the leader has the same entries on disk: see Await. With two voters
 //     or more, nothing is committed without such an answer.
 //   - Only commands overlap, and only with two voters or more. So a change of members, which may leave the leader as
 //     the only voter, finds all earlier entries on disk.
@@ -29,36 +27,30 @@ type overlappingWrite struct {
 }
 
 // mayOverlap reports whether entries that this leader has just created may be sent before they are on its disk.
-func (g *guardedLog) mayOverlap(logs []*raft.Log) bool {
+func (g *Log) mayOverlap(logs []*raft.Log) bool {
 	for _, l := range logs {
 		if l.Type != raft.LogCommand {
 			return false
 		}
 	}
-	voters := 0
-	for _, member := range g.of.Peers() {
-		if member.Voter {
-			voters++
-		}
-	}
-	return voters > 1
+	return g.opts.Voters() > 1
 }
 
 // overlap begins to store entries. The previous write has ended. The goroutine ends before the log is closed.
-func (g *guardedLog) overlap(logs []*raft.Log) {
+func (g *Log) overlap(logs []*raft.Log) {
 	w := &overlappingWrite{first: logs[0].Index, done: make(chan struct{})}
 	g.overlapping.Store(w)
 	go func() {
 		defer close(w.done)
 		runtime.Gosched() // on one CPU, the sync would delay the goroutines that send the entries
 		if w.err = g.store(logs); w.err != nil {
-			g.of.halt() // Raft cannot see the error, and would go on leading
+			g.opts.Halt() // Raft cannot see the error, and would go on leading
 		}
 	}()
 }
 
-// await waits until this node has the entries up to index on disk. If that has failed, it returns the error, for ever.
-func (g *guardedLog) await(index uint64) error {
+// Await waits until this node has the entries up to index on disk. If that has failed, it returns the error, for ever.
+func (g *Log) Await(index uint64) error {
 	w := g.overlapping.Load()
 	if w == nil || index < w.first {
 		return nil
@@ -67,27 +59,13 @@ func (g *guardedLog) await(index uint64) error {
 	return w.err
 }
 
-// settle waits until this node has all entries on disk.
-func (g *guardedLog) settle() error { return g.await(1<<64 - 1) }
+// AwaitAll waits until this node has all entries on disk.
+func (g *Log) AwaitAll() error { return g.Await(1<<64 - 1) }
 
-// errSuperseded: a follower has accepted entries, but has gone on to a newer term since.
-var errSuperseded = errors.New("the follower has a newer term")
-
-// hold delays a follower's answer to a request until this leader has the same entries on disk. After an error, Raft
-// must not see the answer.
-func (t transport) hold(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest) error {
-	if len(req.Entries) == 0 {
-		return nil
+// LastOverlap returns the first index of the latest overlapping write, if there has been one.
+func (g *Log) LastOverlap() (first uint64, ok bool) {
+	if w := g.overlapping.Load(); w != nil {
+		return w.first, true
 	}
-	began := time.Now()
-	if err := t.logs.await(req.Entries[len(req.Entries)-1].Index); err != nil || time.Since(began) < t.beats.every {
-		return err
-	}
-	// Raft takes every answer as proof that this node still leads. After a long wait, the follower must confirm that.
-	var answer raft.AppendEntriesResponse
-	err := t.NetworkTransport.AppendEntries(id, target, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, &answer)
-	if err == nil && !answer.Success {
-		return errSuperseded
-	}
-	return err
+	return 0, false
 }

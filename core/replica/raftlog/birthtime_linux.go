@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"os"
@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// birthOf returns when a file was created, in Unix nanoseconds, or 0 if the file system does not say.
-func birthOf(f *os.File) uint64 {
+// birthTime returns when a file was created, in Unix nanoseconds, or 0 if the file system does not say.
+func birthTime(f *os.File) uint64 {
 	var st unix.Statx_t
 	if err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME, &st); err != nil || st.Mask&unix.STATX_BTIME == 0 {
 		return 0

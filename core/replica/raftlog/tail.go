@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"bytes"
@@ -9,6 +9,8 @@ import (
 	"os"
 
 	"github.com/hashicorp/raft-wal/segment"
+
+	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 )
 
 // raft-wal takes the first bytes that it cannot read in its last file for the end of the log, even if thousands of
@@ -23,9 +25,9 @@ const (
 
 // tailCheck tells damage in a log's last file from a write that a crash has torn.
 type tailCheck struct {
-	synced  uint64             // an entry that is known to have been on the disk; 0: none is
-	salvage bool               // keep what precedes the damage, in a copy of the log
-	cutting func(string) error // called with the reason, before unreadable bytes are removed
+	synced         uint64             // an entry that is known to have been on the disk; 0: none is
+	salvage        bool               // keep what precedes the damage, in a copy of the log
+	beforeTruncate func(string) error // called with the reason, before unreadable bytes are removed
 }
 
 // run checks a file whose first entry has the index base, and removes a torn end. A torn end looks the same as damage
@@ -51,11 +53,11 @@ func (c tailCheck) run(path string, base uint64) error {
 	switch {
 	case c.salvage:
 	case c.synced >= next:
-		return fmt.Errorf("%s, but entry %d was on the disk: %w", why, c.synced, ErrCorrupt)
+		return fmt.Errorf("%s, but entry %d was on the disk: %w", why, c.synced, integrity.ErrCorrupt)
 	case hasLaterWrite(b[:min(len(b), end+rest+frameHeaderLen)], end):
-		return fmt.Errorf("%s, but later entries are complete: %w", why, ErrCorrupt)
+		return fmt.Errorf("%s, but later entries are complete: %w", why, integrity.ErrCorrupt)
 	}
-	if err := c.cutting(why); err != nil {
+	if err := c.beforeTruncate(why); err != nil {
 		return err
 	}
 	// raft-wal would leave the bytes, and the next start would find them behind newer entries.
@@ -73,7 +75,7 @@ func readWrite(b []byte, from int) (end int, entries uint64, ok bool) {
 		value := binary.LittleEndian.Uint32(b[at+4:]) // a length, or the checksum
 		switch binary.LittleEndian.Uint32(b[at:]) {
 		case uint32(segment.FrameCommit):
-			return at + frameHeaderLen, entries, at > from && value == crc32.Checksum(b[from:at], castagnoli)
+			return at + frameHeaderLen, entries, at > from && value == crc32.Checksum(b[from:at], integrity.Castagnoli)
 		case uint32(segment.FrameEntry):
 			entries++
 		case uint32(segment.FrameIndex):

@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"encoding/binary"
@@ -9,10 +9,13 @@ import (
 	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 )
 
 const (
-	progressFile   = "progress"
+	// ProgressFile is the name of the file that records how far a log has come.
+	ProgressFile   = "progress"
 	progressSchema = 1
 )
 
@@ -25,24 +28,24 @@ type progress struct {
 	f *os.File
 
 	mu  sync.Mutex // guards the fields below
-	now reached
+	now progressRecord
 	buf []byte
 }
 
-// reached is the content of the file. It is followed by a CRC-32C.
-type reached struct {
+// progressRecord is the content of the file. It is followed by a CRC-32C.
+type progressRecord struct {
 	Schema  uint8
-	File    fileID // of the progress file itself; a copy has another one
-	Synced  logEnd // the last entry that was on the disk
-	Applied uint64 // the last entry that was applied, and so is committed
-	Term    uint64 // Raft's current term
+	File    fileID  // of the progress file itself; a copy has another one
+	Synced  EntryID // the last entry that was on the disk
+	Applied uint64  // the last entry that was applied, and so is committed
+	Term    uint64  // Raft's current term
 }
 
-// A logEnd identifies the last entry of a log.
-type logEnd struct{ Term, Index uint64 }
+// An EntryID identifies a log entry.
+type EntryID struct{ Term, Index uint64 }
 
-// before reports whether a log is less complete than another one, by the rule of Raft's elections.
-func (e logEnd) before(other logEnd) bool {
+// Before reports whether a log that ends at e is less complete than another, by the rule of Raft's elections.
+func (e EntryID) Before(other EntryID) bool {
 	return e.Term < other.Term || e.Term == other.Term && e.Index < other.Index
 }
 
@@ -62,7 +65,7 @@ func openProgress(path string) (_ *progress, doubt string, err error) {
 	}
 	switch {
 	case len(b) == 0:
-	case len(b) != size+4 || b[0] != progressSchema || binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], castagnoli):
+	case len(b) != size+4 || b[0] != progressSchema || binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], integrity.Castagnoli):
 		doubt = path + " cannot be read"
 	default:
 		_, _ = binary.Decode(b, binary.BigEndian, &p.now) // b is long enough
@@ -74,14 +77,14 @@ func openProgress(path string) (_ *progress, doubt string, err error) {
 	return p, doubt, nil
 }
 
-func (p *progress) get() reached {
+func (p *progress) get() progressRecord {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.now
 }
 
 // stored records the last entry on the disk.
-func (p *progress) stored(end logEnd) error {
+func (p *progress) stored(end EntryID) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.now.Synced = end
@@ -106,8 +109,8 @@ func (p *progress) enteredTerm(term uint64) error {
 	return p.write()
 }
 
-// cutting durably forgets the last entry, before Raft removes the end of the log.
-func (p *progress) cutting() error { return errors.Join(p.stored(logEnd{}), p.f.Sync()) }
+// beforeTruncate durably forgets the last entry, before Raft removes the end of the log.
+func (p *progress) beforeTruncate() error { return errors.Join(p.stored(EntryID{}), p.f.Sync()) }
 
 // write is called with mu held.
 func (p *progress) write() error {
@@ -116,7 +119,7 @@ func (p *progress) write() error {
 	for _, v := range [...]uint64{r.File.Inode, r.File.Born, r.Synced.Term, r.Synced.Index, r.Applied, r.Term} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	p.buf = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	p.buf = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, integrity.Castagnoli))
 	_, err := p.f.WriteAt(p.buf, 0)
 	return err
 }
@@ -136,5 +139,5 @@ type fileID struct {
 func identify(f *os.File) (fileID, error) {
 	var st unix.Stat_t
 	err := unix.Fstat(int(f.Fd()), &st)
-	return fileID{Inode: st.Ino, Born: birthOf(f)}, err
+	return fileID{Inode: st.Ino, Born: birthTime(f)}, err
 }

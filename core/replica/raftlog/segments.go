@@ -1,4 +1,4 @@
-package replica
+package raftlog
 
 import (
 	"bytes"
@@ -7,6 +7,9 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -125,4 +128,28 @@ func (a agingSegment) Append(entries []types.LogEntry) error {
 		_, err = a.ForceSeal()
 	}
 	return err
+}
+
+// Rotate makes the next entry the last one of its file.
+func (g *Log) Rotate() { g.sealing.Store(true) }
+
+// A File has the entries from First up to the next file.
+type File struct {
+	First uint64
+	Bytes int64
+	Age   time.Duration // of its last entry
+}
+
+// Files returns the files of a log, the newest one first. Their names begin with their first index.
+func (g *Log) Files(now time.Time) (files []File, err error) {
+	entries, err := os.ReadDir(g.opts.Dir)
+	for _, e := range slices.Backward(entries) {
+		number, _, _ := strings.Cut(e.Name(), "-")
+		first, notLog := strconv.ParseUint(number, 10, 64)
+		if info, gone := e.Info(); notLog == nil && gone == nil {
+			// A time in the future counts as old, so that a wrong clock does not keep erased text.
+			files = append(files, File{first, info.Size(), now.Sub(info.ModTime()).Abs()})
+		}
+	}
+	return files, err
 }

@@ -1,0 +1,42 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/barrage-im/barrage/core/replica/internal/integrity"
+)
+
+const (
+	sealSchema = 1
+	sealLen    = 1 + 4
+)
+
+// encodeChecksum returns the checksum of a log record, over all fields that identify it. The leader stores it in
+// Log.Extensions, and it is copied with the record to every node. It is verified whenever the record is stored, read
+// or applied. raft-wal itself checks only the tail, and only when it opens the log.
+func encodeChecksum(l *raft.Log) []byte {
+	return binary.BigEndian.AppendUint32([]byte{sealSchema}, checksum(l))
+}
+
+func checksum(l *raft.Log) uint32 {
+	var head [17]byte
+	binary.BigEndian.PutUint64(head[0:], l.Index)
+	binary.BigEndian.PutUint64(head[8:], l.Term)
+	head[16] = byte(l.Type)
+	return crc32.Update(crc32.Update(0, integrity.Castagnoli, head[:]), integrity.Castagnoli, l.Data)
+}
+
+// Verify checks the checksum of a record.
+func Verify(l *raft.Log) error {
+	switch e := l.Extensions; {
+	case len(e) > 0 && e[0] > sealSchema:
+		return fmt.Errorf("log record %d: %w", l.Index, integrity.ErrNewerSchema)
+	case len(e) != sealLen || e[0] != sealSchema || binary.BigEndian.Uint32(e[1:]) != checksum(l):
+		return fmt.Errorf("log record %d: %w", l.Index, integrity.ErrCorrupt)
+	}
+	return nil
+}

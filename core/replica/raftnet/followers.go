@@ -1,0 +1,88 @@
+package raftnet
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// Followers is what a leader has seen of the other members. Raft knows most of it too, but does not tell.
+type Followers struct {
+	mu      sync.Mutex // guards the fields below
+	term    uint64
+	byID    map[string]Follower // of that term
+	changed chan struct{}       // closed at the next change; nil: nobody waits
+}
+
+// A Follower is the replication progress of one member.
+type Follower struct {
+	Match           uint64    // its log is the same as the leader's up to this index
+	PendingSnapshot uint64    // the index of the snapshot that it is being sent; 0: none
+	Confirmed       time.Time // when the latest request was sent that it has accepted
+	MaxRequest      int       // bytes of entries that one request may have while it catches up
+	Unreachable     bool      // the latest heartbeat got no answer
+	Unfit           bool      // it asks not to be made the leader
+}
+
+// Update updates a follower, unless a later term has begun.
+func (f *Followers) Update(term uint64, id raft.ServerID, update func(*Follower)) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if term < f.term {
+		return
+	}
+	if term > f.term || f.byID == nil {
+		f.term, f.byID = term, map[string]Follower{}
+	}
+	one := f.byID[string(id)]
+	update(&one)
+	f.byID[string(id)] = one
+	if f.changed != nil {
+		close(f.changed)
+		f.changed = nil
+	}
+}
+
+// record notes the outcome of a request.
+func (f *Followers) record(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, sent time.Time, err error) {
+	f.Update(req.Term, id, func(one *Follower) {
+		beat := IsHeartbeat(req)
+		if beat {
+			one.Unreachable, one.Unfit = err != nil, err == nil && reportsUnfit(resp)
+		}
+		switch {
+		case err != nil:
+		case resp.Success:
+			one.Match = max(one.Match, req.PrevLogEntry+uint64(len(req.Entries)))
+			if sent.After(one.Confirmed) {
+				one.Confirmed = sent
+			}
+		case !beat:
+			one.Match = min(one.Match, resp.LastLog)
+		}
+	})
+}
+
+// Get returns what is known of a follower in a term.
+func (f *Followers) Get(term uint64, id string) Follower {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if term != f.term {
+		return Follower{}
+	}
+	return f.byID[id]
+}
+
+// Changes returns a channel that is closed at the next update.
+func (f *Followers) Changes() <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.changed == nil {
+		f.changed = make(chan struct{})
+	}
+	return f.changed
+}
+
+// reportsUnfit reads the flag by which a follower declines to lead. Raft ignores this field in a heartbeat.
+func reportsUnfit(heartbeat *raft.AppendEntriesResponse) bool { return heartbeat.NoRetryBackoff }
