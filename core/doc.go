@@ -44,10 +44,10 @@
 //	port      the one TLS port for gRPC and Raft; keeps other clusters out
 //	members   joining the cluster, removing a node, transferring leadership
 //	impact    what a change of the policies does to rooms, and whether it needs a confirmation
-//	growth    splitting shards and moving replicas; layout decides what the placements need
+//	reshard   splitting shards and moving replicas; plan decides what the placements need
 //	recovery  replacing a shard that has lost its quorum
 //	directory the leaders and replicas of the shards that this node does not have
-//	duty      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
+//	task      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
 //	health    whether this node can serve edges
 //	tracing   the spans of traced messages
 //	networks  what edges have learned for their adaptive heartbeats

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/duty"
 	"github.com/barrage-im/barrage/core/lane"
+	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -61,7 +61,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	}
 	defer s.lanes.Detach(e.lanes)
 	s.log.Info("edge attached", "edge", hello.GetName(), "incarnation", hello.GetIncarnation(), "region", hello.GetRegion())
-	lease := duty.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
+	lease := task.StartLease(s.ctx, s.control, s.log, hello, call.Actor(ctx))
 	defer lease.Stop()
 
 	state := stateCursor{changes: e.stateChanges}

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -30,7 +30,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 	for {
 		changed, state := s.directory.Changes(), s.shards.State()
 		erase.Cut = rpc.NewestCut(state)
-		all := layout.ShardsFor(state, erase.GetRooms())
+		all := plan.ShardsFor(state, erase.GetRooms())
 		refusals := make([]*protocol.Error, len(all))
 		var asking sync.WaitGroup
 		for i, id := range all {

@@ -80,7 +80,7 @@ func TestWhoRegistersWhileTheLevelRisesWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	register := members.PutNode("n1", s.cfg.Self)
-	resume, ok := s.control.PauseRegistration() // as duty.Level does
+	resume, ok := s.control.PauseRegistration() // as task.Level does
 	if !ok {
 		t.Fatal("a node record is pending")
 	}

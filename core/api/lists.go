@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -34,9 +34,9 @@ func (o operatorService) ListRooms(ctx context.Context, req *rpc.ListRoomsReques
 func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []*rpc.RoomDetail, _ error) {
 	err := s.reroute(ctx, func(state *rpc.ControlState) error {
 		var asks []*shardAsk
-		ids := layout.ShardsFor(state, cmp.Or(query.GetList(), query.GetNames()).GetPattern())
+		ids := plan.ShardsFor(state, cmp.Or(query.GetList(), query.GetNames()).GetPattern())
 		if names := query.GetNames(); names != nil { // with their moderation feeds
-			ids = append(ids, layout.ShardsFor(state, protocol.FeedRoom("")+names.GetPattern())...)
+			ids = append(ids, plan.ShardsFor(state, protocol.FeedRoom("")+names.GetPattern())...)
 			slices.Sort(ids)
 		}
 		for _, id := range slices.Compact(ids) {

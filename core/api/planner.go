@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/impact"
-	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
@@ -38,7 +38,7 @@ func (p planner) policies(ctx context.Context, state *rpc.ControlState, req *rpc
 	}
 	after := rpc.ShallowState(state)
 	after.Policies = &rpc.Policies{Policies: req.GetPolicies()}
-	return p.plan(ctx, state, after)
+	return p.preview(ctx, state, after)
 }
 
 func (p planner) placement(ctx context.Context, state *rpc.ControlState, changed *rpc.Placement) *rpc.PolicyPlan {
@@ -50,14 +50,14 @@ func (p planner) placement(ctx context.Context, state *rpc.ControlState, changed
 	after := rpc.ShallowState(state)
 	after.Placements = slices.DeleteFunc(slices.Clone(state.GetPlacements()), func(q *rpc.Placement) bool { return q.GetName() == changed.GetName() })
 	after.Placements = append(after.Placements, changed)
-	return p.plan(ctx, state, after)
+	return p.preview(ctx, state, after)
 }
 
-func (p planner) plan(ctx context.Context, before, after *rpc.ControlState) *rpc.PolicyPlan {
-	plan := &rpc.PolicyPlan{}
+func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *rpc.PolicyPlan {
+	preview := &rpc.PolicyPlan{}
 	if after.GetLayout() != nil || len(after.GetPlacements()) > 1 {
 		var err error
-		if plan, err = layout.Plan(after); err != nil {
+		if preview, err = plan.Preview(after); err != nil {
 			return &rpc.PolicyPlan{Result: call.Refusal(protocol.BadArgument, err.Error())}
 		}
 	}
@@ -67,19 +67,19 @@ func (p planner) plan(ctx context.Context, before, after *rpc.ControlState) *rpc
 	}
 	for range planAttempts {
 		change := impact.New(before, after)
-		plan.Impact = change.Assess(func(ids []uint32) map[uint32][]*rpc.PolicyEffect {
+		preview.Impact = change.Assess(func(ids []uint32) map[uint32][]*rpc.PolicyEffect {
 			began := time.Now()
 			defer func() { timeout -= time.Since(began) }()
 			return p.count(ctx, timeout, before, change.Query(), ids)
 		})
 		now := p.s.shards.State()
 		split := rpc.NewestCut(now) > rpc.NewestCut(before) && control.Basis(now) == control.Basis(before)
-		if len(plan.Impact.UncountedShards) == 0 || !split || timeout <= 0 {
+		if len(preview.Impact.UncountedShards) == 0 || !split || timeout <= 0 {
 			break
 		}
 		before = now
 	}
-	return plan
+	return preview
 }
 
 // count returns the effects in the shards that respond in time. It gives up if the routes of state become outdated.
@@ -150,10 +150,10 @@ func (r cancelableReader) Scan(lo, hi []byte, reverse bool, visit func(key, valu
 }
 
 // rejection returns the response to a change that must not be made, or nil. Its message is all that older clients show.
-func rejection(plan *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
-	found := plan.GetImpact()
+func rejection(preview *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
+	found := preview.GetImpact()
 	if accepted || !found.GetNeedsConfirmation() {
-		return plan.GetResult()
+		return preview.GetResult()
 	}
 	reason := "the patterns are too complex to rule out a loss"
 	if effects := found.GetEffects(); len(effects) > 0 && effects[0].GetNeedsConfirmation() {
@@ -164,14 +164,14 @@ func rejection(plan *rpc.PolicyPlan, accepted bool) *rpc.ControlResult {
 	}
 	res := call.Refusal(protocol.Forbidden, "nothing was changed, because rooms would lose messages or confinement: "+reason+
 		". If you mean that, add --accept-loss (admin API: accept_loss). Clients up to 0.3.0 must be upgraded for that")
-	res.Plan = plan
+	res.Plan = preview
 	return res
 }
 
 // withPlan adds the plan to the result of a change that was made.
-func withPlan(res *rpc.ControlResult, plan *rpc.PolicyPlan) *rpc.ControlResult {
+func withPlan(res *rpc.ControlResult, preview *rpc.PolicyPlan) *rpc.ControlResult {
 	if res == nil || res.GetCode() != 0 {
 		return res
 	}
-	return &rpc.ControlResult{Version: res.GetVersion(), Plan: plan}
+	return &rpc.ControlResult{Version: res.GetVersion(), Plan: preview}
 }

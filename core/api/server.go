@@ -19,10 +19,8 @@ import (
 	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/directory"
-	"github.com/barrage-im/barrage/core/duty"
 	"github.com/barrage-im/barrage/core/events"
 	"github.com/barrage-im/barrage/core/feed"
-	"github.com/barrage-im/barrage/core/growth"
 	"github.com/barrage-im/barrage/core/health"
 	"github.com/barrage-im/barrage/core/lane"
 	"github.com/barrage-im/barrage/core/members"
@@ -31,8 +29,10 @@ import (
 	"github.com/barrage-im/barrage/core/port"
 	"github.com/barrage-im/barrage/core/recovery"
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/reshard"
 	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -87,14 +87,14 @@ type Server struct {
 	startup   *health.Startup
 	feeds     *feed.Server
 	events    *events.Server
-	level     *duty.Level
-	clocks    *duty.Clocks
-	tables    *duty.Tables
+	level     *task.Level
+	clocks    *task.Clocks
+	tables    *task.Tables
 	networks  *networks.Store
 	activity  *activityService
 
-	coordinator *growth.Coordinator
-	keeper      *growth.Keeper
+	coordinator *reshard.Coordinator
+	keeper      *reshard.Keeper
 
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
@@ -127,11 +127,11 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		s.cancel()
 		return nil, err
 	}
-	s.level = duty.NewLevel(duty.LevelConfig{
+	s.level = task.NewLevel(task.LevelConfig{
 		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.LevelPinnedBy, Statuses: s.askAll, Member: func() bool { return s.members.Member() },
 	}, s.shards, s.control, log, reg)
-	s.clocks = duty.NewClocks(cfg.Clock, s.shards, s.peers, reg)
-	s.tables = duty.NewTables(s.shards, log)
+	s.clocks = task.NewClocks(cfg.Clock, s.shards, s.peers, reg)
+	s.tables = task.NewTables(s.shards, log)
 	s.members = members.New(members.Config{
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.askAll, OtherCluster: s.port.OtherCluster,
 		Dial: func(address string) (*grpc.ClientConn, error) {
@@ -147,7 +147,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
 	s.activity = &activityService{s: s}
-	s.coordinator = growth.NewCoordinator(s.shards, s.peers, s.control, peerService{s: s}, log, reg)
+	s.coordinator = reshard.NewCoordinator(s.shards, s.peers, s.control, peerService{s: s}, log, reg)
 
 	rpc.RegisterCoreServer(s.port, coreService{s: s})
 	rpc.RegisterPeerServer(s.port, peerService{s: s})
@@ -202,10 +202,10 @@ func (s *Server) opened(shard *replica.Shard) {
 
 // doDuties does all recurring work for one shard, until ctx ends.
 func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
-	comparer := duty.NewComparer(shard, s.shards, s.peers, s.log)
+	comparer := task.NewComparer(shard, s.shards, s.peers, s.log)
 	defer comparer.Wait()
 	s.wg.Go(func() { s.shards.Track(ctx, shard) })
-	duty.Repeat(ctx, s.shards, shard, func() {
+	task.Repeat(ctx, s.shards, shard, func() {
 		comparer.Check(ctx)
 		s.feeds.CheckVoters(shard)
 		if shard.ID() == shards.ControlID {

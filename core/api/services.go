@@ -9,8 +9,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
-	"github.com/barrage-im/barrage/core/duty"
 	"github.com/barrage-im/barrage/core/networks"
+	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -108,7 +108,7 @@ func (p peerService) Clock(context.Context, *rpc.ClockRequest) (*rpc.ClockRespon
 
 // BeginChecksum has the replicas of a shard that this node leads calculate their checksums.
 func (p peerService) BeginChecksum(ctx context.Context, req *rpc.BeginChecksumRequest) (*rpc.BeginChecksumResponse, error) {
-	return duty.BeginChecksum(ctx, p.s.shards.Get(req.GetShard())), nil
+	return task.BeginChecksum(ctx, p.s.shards.Get(req.GetShard())), nil
 }
 
 // CompareReplicas passes BeginChecksum on to the shard's leader.
@@ -125,7 +125,7 @@ func (o operatorService) CompareReplicas(ctx context.Context, req *rpc.BeginChec
 	case !led && shard == nil && rpc.PlacementOf(o.s.shards.State(), req.GetShard()) != nil:
 		return &rpc.BeginChecksumResponse{Code: uint32(protocol.NoLeader), Message: "this node reaches no leader of the shard; try again when it has one"}, nil
 	}
-	return duty.BeginChecksum(ctx, o.s.shards.Get(req.GetShard())), nil
+	return task.BeginChecksum(ctx, o.s.shards.Get(req.GetShard())), nil
 }
 
 // KeepSpans stores the spans of an edge.

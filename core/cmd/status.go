@@ -10,7 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -108,8 +108,8 @@ func votes(st *rpc.ClusterStatusResponse, n *rpc.Node) string {
 	i := slices.IndexFunc(st.GetNodes(), func(s *rpc.NodeStatus) bool { return s.GetNode().GetId() == n.GetId() })
 	has, lacks := false, false
 	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
-		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || layout.HasVote(st.GetNodes()[i], s.GetShard()))
-		has, lacks = has || voter, lacks || !voter && slices.Contains(layout.PlannedVoters(st.GetState(), s), n.GetId())
+		voter := slices.Contains(s.GetVoters(), n.GetId()) && (i < 0 || plan.HasVote(st.GetNodes()[i], s.GetShard()))
+		has, lacks = has || voter, lacks || !voter && slices.Contains(plan.PlannedVoters(st.GetState(), s), n.GetId())
 	}
 	switch {
 	case lacks:

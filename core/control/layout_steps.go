@@ -22,7 +22,7 @@ const (
 
 var errBadStep = protocol.Errorf(protocol.BadCommand, "the step does not fit the layout")
 
-// layoutStep records a step of control's leader. What the step should be is decided there (core/growth), so that a
+// layoutStep records a step of control's leader. What the step should be is decided there (core/reshard), so that a
 // later release may decide differently.
 func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	if c.layout == nil || in.GetRevision() != c.layout.Revision {

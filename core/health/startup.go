@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/barrage-im/barrage/core/layout"
 	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -62,10 +62,10 @@ func (s *Startup) check(ctx context.Context, replaces bool) error {
 	for _, shard := range s.Shards.All() {
 		self.Shards = append(self.Shards, shard.Status())
 	}
-	err := layout.MissingVote(state, self, nil, replaces)
+	err := plan.MissingVote(state, self, nil, replaces)
 	if err == nil || state.GetLayout() == nil {
 		return err
 	}
 	others, _ := s.Peers.Statuses(ctx)
-	return layout.MissingVote(state, self, others, replaces)
+	return plan.MissingVote(state, self, others, replaces)
 }

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -67,7 +67,7 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 	for _, p := range slices.Concat(c.before.placing, c.after.placing) {
 		patterns = append(patterns, p.GetPattern())
 	}
-	samples, err := layout.Samples(c.before.state, patterns)
+	samples, err := plan.Samples(c.before.state, patterns)
 	if err != nil {
 		// If the patterns stay the same, so does each room's policy, and one name for each pattern finds all effects.
 		complete = slices.EqualFunc(c.before.placing, c.after.placing, func(a, b *rpc.Policy) bool {

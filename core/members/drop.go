@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -161,13 +161,13 @@ func safeToDrop(state *rpc.ControlState, answered []*rpc.NodeStatus, req *rpc.Re
 		return isNode(n) || cut || rpc.DrillHits(drill, n.GetNode().GetRegion(), rpc.PartCore, n.GetNode().GetId())
 	})
 	for _, shard := range rpc.AllShards(state, answered) {
-		number, left, up := shard.GetShard(), len(shard.GetVoters()), len(layout.UpVoters(shard, spared))
+		number, left, up := shard.GetShard(), len(shard.GetVoters()), len(plan.UpVoters(shard, spared))
 		if slices.Contains(shard.GetVoters(), id) {
 			left--
 		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
 			continue
 		}
-		switch quorum := layout.HasQuorum(shard, answered); {
+		switch quorum := plan.HasQuorum(shard, answered); {
 		case !quorum && number == shards.ControlID:
 			return errors.New("the control shard has no quorum: start its other nodes first, or if they are lost follow the runbook lost-majority")
 		case !quorum && req.GetLost():

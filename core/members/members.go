@@ -72,7 +72,7 @@ func (m *Manager) Member() bool {
 	self := m.shards.Self()
 	have := proto.CloneOf(shards.NodeOf(m.shards.State(), self.GetId()))
 	if have != nil {
-		have.Decision = nil // another node may have a newer one: see duty.Level
+		have.Decision = nil // another node may have a newer one: see task.Level
 	}
 	if !proto.Equal(have, self) {
 		return false

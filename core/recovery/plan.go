@@ -1,6 +1,6 @@
 // Package recovery replaces a room shard that has lost its quorum, while the other shards serve. One node builds a new
 // shard from a surviving replica, from a backup, or empty. Control then routes all names of the old shard to it, which
-// fences the old replicas off, and core/growth adds its other voters.
+// fences the old replicas off, and core/reshard adds its other voters.
 package recovery
 
 import (
@@ -11,22 +11,22 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/control"
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// plan checks a request, chooses the node and says what will be lost. nodes are those that have responded, and
+// makePlan checks a request, chooses the node and says what will be lost. nodes are those that have responded, and
 // backupMS is the time of the last full backup, or 0.
-func plan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, req *rpc.RecoveryRequest) (*rpc.RecoveryPlan, error) {
+func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, req *rpc.RecoveryRequest) (*rpc.RecoveryPlan, error) {
 	id := req.GetShard()
 	if err := control.CheckRecovery(state, id); err != nil {
 		return nil, err
 	}
 	for _, shard := range rpc.AllShards(state, nodes) {
-		if shard.GetShard() == id && (shard.GetLeader() != "" || layout.HasQuorum(shard, nodes)) {
+		if shard.GetShard() == id && (shard.GetLeader() != "" || plan.HasQuorum(shard, nodes)) {
 			return nil, protocol.Errorf(protocol.Forbidden, "shard %d has a leader or a quorum, so it needs no recovery: see barrage core status", id)
 		}
 	}
@@ -100,7 +100,7 @@ func bestReplica(state *rpc.ControlState, nodes []*rpc.NodeStatus, shard uint32)
 
 // target returns a node that may store a placement, or "". It prefers the confirmed one, then the home, then free space.
 func target(p *rpc.Placement, nodes []*rpc.NodeStatus, confirmed string) string {
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *rpc.NodeStatus) bool { return !layout.MayStore(p, n.GetNode()) || n.GetDiskSpareBytes() == 0 })
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n *rpc.NodeStatus) bool { return !plan.MayStore(p, n.GetNode()) || n.GetDiskSpareBytes() == 0 })
 	slices.SortStableFunc(nodes, func(a, b *rpc.NodeStatus) int { return cmp.Compare(b.GetDiskSpareBytes(), a.GetDiskSpareBytes()) })
 	for _, fits := range []func(*rpc.Node) bool{
 		func(n *rpc.Node) bool { return n.GetId() == confirmed },

@@ -41,11 +41,11 @@ type Server struct {
 
 // Plan says what a recovery would do.
 func (s *Server) Plan(ctx context.Context, req *rpc.RecoveryRequest) (*rpc.RecoveryPlan, error) {
-	p, _, err := s.plan(ctx, req)
+	p, _, err := s.makePlan(ctx, req)
 	return response(p, err), nil
 }
 
-func (s *Server) plan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc.RecoveryPlan, state *rpc.ControlState, err error) {
+func (s *Server) makePlan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc.RecoveryPlan, state *rpc.ControlState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	if err := s.CatchUp(ctx); err != nil {
@@ -57,7 +57,7 @@ func (s *Server) plan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc.Rec
 	nodes = slices.DeleteFunc(nodes, func(n *rpc.NodeStatus) bool {
 		return n.GetCluster() == "" || shards.NodeOf(state, n.GetNode().GetId()) == nil // it is joining, or was removed
 	})
-	p, err = plan(state, nodes, backups.All, req)
+	p, err = makePlan(state, nodes, backups.All, req)
 	return p, state, err
 }
 
@@ -113,7 +113,7 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return nil, errors.New("this node is still recovering a shard: wait, and see barrage core status")
 	}
 	defer s.building.Unlock()
-	p, state, err := s.plan(ctx, req)
+	p, state, err := s.makePlan(ctx, req)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return s.fill(ctx, draft, cut, &restore.ShardData{})
 	})
 	if err == nil {
-		_, _, err = s.plan(ctx, req) // the old shard may be back
+		_, _, err = s.makePlan(ctx, req) // the old shard may be back
 	}
 	if err == nil {
 		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: cut}, Node: p.Node, Source: p.Source})

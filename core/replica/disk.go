@@ -134,3 +134,17 @@ func (d *diskGuard) check() {
 		s.run(func(context.Context) { s.leave(fmt.Errorf("%w: this node has stopped voting", ErrDiskFull)) })
 	}
 }
+
+// gone returns an error if the data directory is no longer the one that was opened: it was removed, or its volume was
+// unmounted. Open files can still be written then, but the data is lost.
+func (d *diskGuard) gone() error {
+	dir := d.node.cfg.Dir
+	now, err := os.Stat(dir)
+	switch {
+	case os.IsNotExist(err):
+		return fmt.Errorf("the data directory %s is gone: mount its volume again, or remove this node with barrage core remove", dir)
+	case err == nil && d.opened != nil && !os.SameFile(d.opened, now):
+		return fmt.Errorf("the data directory %s has been replaced since this node was started: mount its volume again", dir)
+	}
+	return nil // other errors do not mean that the directory is gone
+}

@@ -340,3 +340,34 @@ func (n *Node) transportOf(shard uint32) *raftnet.Transport {
 	}
 	return nil
 }
+
+// flushTimeout bounds the wait for the state store when the node closes. It is enough to write several memtables
+// to a slow disk.
+const flushTimeout = 20 * time.Second
+
+// closeStore writes the state to disk. If the disk is full or gone, the store would retry for ever, so closeStore
+// abandons it. Nothing is lost, because the log still has the entries.
+func (n *Node) closeStore() error {
+	done := make(chan error, 1)
+	n.writing.Go(func() {
+		for _, s := range n.Shards() {
+			_ = s.storeApplied() // its error was reported as fatal
+		}
+		done <- n.store.Close()
+	})
+	patience := time.NewTimer(flushTimeout)
+	defer patience.Stop()
+	select {
+	case err := <-done:
+		return err
+	case <-patience.C:
+		return fmt.Errorf("state store: %w: writing it to disk takes longer than %s: check the disk", errAbandoned, flushTimeout)
+	case <-n.dead:
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(closeTimeout):
+		return fmt.Errorf("state store: %w: %w", errAbandoned, n.fatalErr())
+	}
+}

@@ -36,7 +36,7 @@ type Shard struct {
 	logs     *raftlog.Log
 	snaps    *snapshots
 	trans    *raftnet.Transport
-	screened chan raft.RPC      // requests for Raft: see screen.go
+	screened chan raft.RPC      // requests for Raft: see intercept.go
 	notify   chan bool          // whether this node leads, from Raft
 	halted   chan struct{}      // closed when Raft is asked to stop
 	halt     func() raft.Future // stops Raft; its future is done when Raft has stopped

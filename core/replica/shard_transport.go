@@ -22,7 +22,7 @@ import (
 type shardTransport struct {
 	*raftnet.Transport
 	shard    *Shard
-	screened chan raft.RPC // see screen.go
+	screened chan raft.RPC // see intercept.go
 }
 
 func (t shardTransport) Consumer() <-chan raft.RPC { return t.screened }

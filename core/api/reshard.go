@@ -1,0 +1,113 @@
+package api
+
+import (
+	"cmp"
+	"context"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/plan"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/reshard"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// startGrowth begins the work on the layout, with the opened replicas.
+func (s *Server) startGrowth() {
+	s.keeper = reshard.NewKeeper(s.node, s.shards, s.peers, s.catchUpWithControl, s.log)
+	s.wg.Go(func() { s.keeper.Run(s.ctx) })
+	s.wg.Go(func() { s.coordinator.Run(s.ctx) })
+}
+
+func (s *Server) catchUpWithControl(ctx context.Context) error {
+	return s.catchUp(ctx, []*replica.Shard{s.shards.Control()})
+}
+
+// newestState returns the control state with all changes that were made before the call, unless control has no leader.
+func (s *Server) newestState(ctx context.Context) (state *rpc.ControlState) {
+	_ = s.catchUpWithControl(ctx) // without a leader, a change is refused anyway
+	s.shards.ViewControl(func(c *control.Control) { state = c.State() })
+	return state
+}
+
+// SetPlacement adds, changes or removes a placement.
+func (o operatorService) SetPlacement(ctx context.Context, req *rpc.ChangePlacement) (*rpc.ControlResult, error) {
+	state := o.s.newestState(ctx)
+	p, refused := control.ChangedPlacement(state, req)
+	if refused := cmp.Or(refused, rpc.PlacementRoomsAllowed(state.GetLevel(), req)); refused != nil {
+		return call.Refusal(refused.Code, refused.Message), nil
+	}
+	if p != nil && !proto.Equal(p, rpc.FindPlacement(state, p.GetName())) {
+		if err := plan.Check(state, p); err != nil {
+			return call.Refusal(protocol.BadArgument, err.Error()), nil
+		}
+	}
+	var preview *rpc.PolicyPlan
+	change := proto.CloneOf(req)
+	change.AcceptLoss, change.Basis = false, 0
+	if p != nil && req.GetRooms() != nil {
+		preview = planner{o.s}.placement(ctx, state, p)
+		if res := rejection(preview, req.GetAcceptLoss() || req.GetDryRun()); res != nil {
+			return res, nil
+		}
+		change.AcceptLoss, change.Basis = preview.GetImpact().GetNeedsConfirmation(), control.Basis(state)
+	}
+	if req.GetDryRun() {
+		return &rpc.ControlResult{Plan: preview}, nil
+	}
+	res, err := o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: change}})
+	return withPlan(res, preview), err
+}
+
+// RequestSplit notes that a shard is to be split in two, or takes that back.
+func (o operatorService) RequestSplit(ctx context.Context, req *rpc.SplitShard) (*rpc.ControlResult, error) {
+	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: proto.CloneOf(req)}})
+}
+
+// SetLayoutPaused pauses or resumes the cuts and moves.
+func (o operatorService) SetLayoutPaused(ctx context.Context, req *rpc.PauseLayout) (*rpc.ControlResult, error) {
+	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: proto.CloneOf(req)}})
+}
+
+// changeLayout is change for the commands at which older replicas would stop.
+func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	if err := control.PlacementsAllowed(s.shards.Control().Level()); err != nil {
+		return call.Refusal(err.Code, err.Message), nil
+	}
+	return s.changeWish(ctx, cmd)
+}
+
+// changeWish is change for a command whose progress the caller will read from this node next.
+func (s *Server) changeWish(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+	res, err := s.change(ctx, cmd)
+	if err == nil && res.GetCode() == 0 && (cmd.GetPutPolicies() == nil || s.shards.State().GetLayout() != nil) {
+		_ = s.catchUpWithControl(ctx) // the change is made in any case
+	}
+	return res, err
+}
+
+// checkDrill refuses a drill that would stop control or a shard. Without a layout, control checks that itself.
+func (s *Server) checkDrill(ctx context.Context, d *rpc.Drill) error {
+	if d.GetForMs() == 0 { // it ends a drill
+		return nil
+	}
+	state := s.newestState(ctx)
+	if state.GetLayout() == nil {
+		return nil
+	}
+	nodes, _ := s.askAll(ctx)
+	return plan.CheckDrill(state, rpc.AllShards(state, nodes), d)
+}
+
+// MoveReplicas changes the members of a shard that this node leads.
+func (p peerService) MoveReplicas(ctx context.Context, req *rpc.Replicas) (*rpc.StepResult, error) {
+	return p.s.keeper.MoveReplicas(ctx, req)
+}
+
+// CleanUp says whether this node has deleted the replicas that have moved away.
+func (p peerService) CleanUp(ctx context.Context, req *rpc.CleanUpRequest) (*rpc.StepResult, error) {
+	return p.s.keeper.CleanUp(ctx, req)
+}

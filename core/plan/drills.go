@@ -1,0 +1,59 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CheckDrill returns an error that names what a drill would stop, given the voters that control and the shards have now.
+// When a link is cut, each of them may go on at either end. Control needs an edge on its side.
+func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill) error {
+	outages, during := []*rpc.Drill{d}, fmt.Sprintf("without %s %s", d.GetPart(), d.GetName())
+	if rpc.IsLinkDrill(d) { // a long delay works like a partition
+		outages = []*rpc.Drill{{Part: rpc.PartRegion, Name: d.GetName()}, {Part: rpc.PartRegion, Name: d.GetOther()}}
+		during = fmt.Sprintf("without the link between %s and %s", d.GetName(), d.GetOther())
+	}
+	var stopped, placements []string
+	for _, s := range shards {
+		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasMajority(state, s.GetVoters(), o) })
+		switch placement := rpc.PlacementOf(state, s.GetShard()); {
+		case !hasMajority(state, s.GetVoters(), nil): // it has stopped already
+		case len(survived) == 0 && placement == nil:
+			stopped = append(stopped, "control")
+		case len(survived) == 0:
+			if !slices.Contains(placements, placement.GetName()) {
+				placements = append(placements, placement.GetName())
+			}
+		case placement == nil && rpc.IsLinkDrill(d) && !slices.ContainsFunc(survived, func(o *rpc.Drill) bool { return hasEdge(state, o) }):
+			return fmt.Errorf("%s, the side with control's majority would have no edge for the clients: start one there first", during)
+		}
+	}
+	if len(placements) > 0 {
+		stopped = append(stopped, "the rooms of placement "+strings.Join(placements, ", "))
+	}
+	if len(stopped) > 0 {
+		return fmt.Errorf("%s, %s would stop, because too few voters would remain: barrage core status lists the voters", during, strings.Join(stopped, " and "))
+	}
+	return nil
+}
+
+// hasMajority reports whether most voters are neither in a lost region nor hit by an outage, which may be nil.
+func hasMajority(state *rpc.ControlState, voters []string, outage *rpc.Drill) bool {
+	left := 0
+	for _, n := range state.GetNodes() {
+		lost := slices.ContainsFunc(state.GetRegions(), func(r *rpc.Region) bool { return r.GetName() == n.GetRegion() && r.GetState() == rpc.RegionLost })
+		if slices.Contains(voters, n.GetId()) && !lost && !rpc.DrillHits(outage, n.GetRegion(), rpc.PartCore, n.GetId()) {
+			left++
+		}
+	}
+	return left > len(voters)/2
+}
+
+func hasEdge(state *rpc.ControlState, outage *rpc.Drill) bool {
+	return slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
+		return !e.GetDraining() && !rpc.DrillHits(outage, e.GetRegion(), rpc.PartEdge, e.GetName())
+	})
+}

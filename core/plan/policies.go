@@ -1,0 +1,75 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CheckPolicies returns an error if no cuts could be planned for the policies of a state, or if a policy that is silent
+// about placements would take rooms out of the regions to which a later one confines them.
+func CheckPolicies(state *rpc.ControlState) error {
+	if _, err := Changes(state); err != nil {
+		return err
+	}
+	if err := checkOverlaps(state); err != nil {
+		return err
+	}
+	policies := slices.DeleteFunc(rpc.PlacementPolicies(state), func(p *rpc.Policy) bool { return protocol.IsFeed(p.GetPattern()) })
+	regions := func(p *rpc.Policy) []string { return rpc.FindPlacement(state, p.GetPlacement()).GetRegions() }
+	for len(policies) > 0 && len(regions(policies[len(policies)-1])) == 0 {
+		policies = policies[:len(policies)-1]
+	}
+	patterns := []string{"*"}
+	for _, p := range policies {
+		patterns = append(patterns, p.GetPattern())
+	}
+	names, err := samples(patterns)
+	for _, name := range names {
+		first := rpc.MatchPolicy(policies, name)
+		if first == nil || first.GetPlacement() != "" {
+			continue
+		}
+		i := slices.IndexFunc(policies, func(p *rpc.Policy) bool { return p.GetPlacement() != "" && protocol.MatchPattern(p.GetPattern(), name) })
+		if i >= 0 && len(regions(policies[i])) > 0 {
+			return fmt.Errorf("the policy of pattern %q comes before that of %q and names no placement, so its rooms would not stay in %s: give it the placement %s, or %s if you mean that",
+				first.GetPattern(), policies[i].GetPattern(), strings.Join(regions(policies[i]), ", "), policies[i].GetPlacement(), rpc.DefaultPlacement)
+		}
+	}
+	return err
+}
+
+// Preview is CheckPolicies, and says what it takes until all rooms are in the placements of their policies.
+func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
+	names, err := namesByShard(state)
+	if err := cmp.Or(err, CheckPolicies(state)); err != nil {
+		return nil, err
+	}
+	plan, shards, policies := &rpc.PolicyPlan{}, rpc.RoomShards(state), rpc.PlacementPolicies(state)
+	parts := map[string]uint32{} // by placement: the shards that have names for it. Each part may become a shard
+	for _, shard := range shards {
+		own, wanted := rpc.PlacementOf(state, shard).GetName(), map[string]bool{}
+		for _, name := range names[shard] {
+			wanted[rpc.WantedPlacement(policies, name)] = true
+		}
+		if len(wanted) == 0 {
+			wanted[own] = true
+		}
+		for placement := range wanted {
+			if parts[placement]++; placement != own {
+				plan.Shards, plan.Placements = append(plan.Shards, shard), append(plan.Placements, placement)
+			}
+		}
+	}
+	for placement, n := range parts {
+		plan.NewShards += max(n, rpc.FindPlacement(state, placement).GetMinShards())
+	}
+	plan.NewShards -= uint32(len(shards))
+	slices.Sort(plan.Placements)
+	plan.Shards, plan.Placements = slices.Compact(plan.Shards), slices.Compact(plan.Placements)
+	return plan, nil
+}

@@ -1,0 +1,81 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// ShardsFor returns the shards that can hold a name that matches a pattern, sorted. If that is too hard to find out, it
+// returns all room shards.
+func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
+	if shard, ok := rpc.ShardOf(state, pattern); ok && !rpc.IsPattern(pattern) {
+		return []uint32{shard}
+	}
+	if pattern == "*" || len(pattern) > rpc.MaxPattern || rpc.NewestCut(state) == 0 {
+		return rpc.RoomShards(state)
+	}
+	subjects := subjectsOf(pattern)
+	names, err := samplesWithCuts(state, maps.Clone(subjects))
+	if err != nil {
+		return rpc.RoomShards(state)
+	}
+	for _, name := range names {
+		for subject := range subjects {
+			if protocol.MatchPattern(subject, name) {
+				shards = append(shards, shardsLike(state, feedPrefix+name)...) // a cut removes the prefix, and no more
+			}
+		}
+	}
+	slices.Sort(shards)
+	return slices.Compact(shards)
+}
+
+var feedPrefix = protocol.FeedRoom("")
+
+// subjectsOf returns patterns for the names by which cuts judge those of a pattern. A moderation feed is judged by the
+// name of its room.
+func subjectsOf(pattern string) map[string]bool {
+	for strings.Contains(pattern, "**") {
+		pattern = strings.ReplaceAll(pattern, "**", "*")
+	}
+	subjects := map[string]bool{}
+	if !protocol.IsFeed(pattern) {
+		subjects[pattern] = true
+	}
+	for i := range len(pattern) {
+		if protocol.MatchPattern(pattern[:i], feedPrefix) || pattern[i] == '*' && protocol.MatchPattern(pattern[:i+1], feedPrefix) {
+			subjects[pattern[i:]] = true
+		}
+	}
+	return subjects
+}
+
+// samplesWithCuts adds the patterns of all cuts to a set, and returns its samples.
+func samplesWithCuts(state *rpc.ControlState, patterns map[string]bool) ([]string, error) {
+	for _, cut := range state.GetRoutes().GetCuts() {
+		for _, rule := range cut.GetRules() {
+			patterns[rule.GetPattern()] = true
+		}
+	}
+	return samples(slices.Sorted(maps.Keys(patterns)))
+}
+
+// shardsLike returns the shards of the names that a sample stands for. A hash leaves some of them on both sides.
+func shardsLike(state *rpc.ControlState, sample string) []uint32 {
+	in := map[uint32]bool{}
+	for _, shard := range rpc.FirstShards(state) {
+		in[shard] = true
+	}
+	for _, cut := range state.GetRoutes().GetCuts() {
+		if byHash := cut.GetShare() != 0; in[cut.GetFrom()] && (byHash || cut.Moves(sample)) {
+			if in[cut.GetTo()] = true; !byHash {
+				delete(in, cut.GetFrom())
+			}
+		}
+	}
+	return slices.Collect(maps.Keys(in))
+}

@@ -1,0 +1,178 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Chooser chooses the nodes of shards. It keeps replicas where they are if it can.
+type Chooser struct {
+	state *rpc.ControlState
+	down  []string
+	load  map[string]int // replicas that each node is to have
+}
+
+// NewChooser returns a chooser that avoids the nodes that are down, and those of regions that are not active.
+func NewChooser(state *rpc.ControlState, down []string) *Chooser {
+	c := &Chooser{state: state, down: slices.Clone(down), load: map[string]int{}}
+	for _, r := range state.GetLayout().GetReplicas() {
+		for _, node := range slices.Concat(r.GetVoters(), r.GetLearners()) {
+			c.load[node]++
+		}
+	}
+	for _, n := range state.GetNodes() {
+		if !rpc.InActiveRegion(state, n.GetRegion()) {
+			c.down = append(c.down, n.GetId())
+		}
+	}
+	return c
+}
+
+// Check returns why the cluster does not have enough nodes for a placement, or nil.
+func Check(state *rpc.ControlState, p *rpc.Placement) error {
+	r := NewChooser(state, nil).choose(p, &rpc.Replicas{})
+	voters := int(p.GetVoters())
+	where := "the cluster"
+	if len(p.GetRegions()) > 0 {
+		where = strings.Join(p.GetRegions(), ", ")
+	}
+	switch {
+	case len(r.Voters) >= max(voters, 1) && len(r.Learners) >= int(p.GetLearners()):
+		return nil
+	case len(r.Voters) >= max(voters, 1):
+		return fmt.Errorf("placement %s needs %d more core nodes for its learners, in its regions but outside its home, and there are %d: add nodes or regions, or use fewer learners",
+			p.GetName(), p.GetLearners(), len(r.Learners))
+	case voters > 0 && p.GetSurvive() == rpc.SurviveRegion:
+		return fmt.Errorf("to survive the loss of a region, placement %s needs %d core nodes that vote, with at most %d in one region, and it can use %s: add nodes, or use survive zone",
+			p.GetName(), voters, voters/2, votersByRegion(state, p))
+	case voters > 0 && p.GetHome() != "":
+		where = "its home " + p.GetHome()
+	}
+	return fmt.Errorf("placement %s needs %d core nodes that vote, and %s has %d: add nodes there", p.GetName(), max(voters, 1), where, len(r.Voters))
+}
+
+func votersByRegion(state *rpc.ControlState, p *rpc.Placement) string {
+	count := map[string]int{}
+	for _, n := range state.GetNodes() {
+		if n.GetVoter() && MayStore(p, n) {
+			count[n.GetRegion()]++
+		}
+	}
+	var parts []string
+	for _, region := range slices.Sorted(maps.Keys(count)) {
+		parts = append(parts, fmt.Sprintf("%d in %s", count[region], region))
+	}
+	return cmp.Or(strings.Join(parts, ", "), "none")
+}
+
+// MayStore reports whether a placement allows a node to have its shards.
+func MayStore(p *rpc.Placement, n *rpc.Node) bool {
+	return !n.GetRemoved() && (len(p.GetRegions()) == 0 || slices.Contains(p.GetRegions(), n.GetRegion()))
+}
+
+// Needed returns the nodes that a shard's placement asks for, or nil if the shard has them. While the placement lacks
+// nodes, the shard keeps voters that should go.
+func (c *Chooser) Needed(now *rpc.Replicas) *rpc.Replicas {
+	p := rpc.PlacementOf(c.state, now.GetShard())
+	next := c.choose(p, now)
+	for _, node := range now.GetVoters() {
+		if len(next.Voters) < max(int(p.GetVoters()), 1) && !slices.Contains(next.Voters, node) {
+			next.Voters = slices.Sorted(slices.Values(append(next.Voters, node)))
+			next.Learners = slices.DeleteFunc(next.Learners, func(l string) bool { return l == node })
+		}
+	}
+	if len(next.Voters) == 0 || slices.Equal(next.Voters, now.GetVoters()) && slices.Equal(next.Learners, now.GetLearners()) {
+		return nil
+	}
+	return next
+}
+
+// Balanced returns the nodes of a shard after one replica has gone to a node with at least two fewer, or nil.
+func (c *Chooser) Balanced(now *rpc.Replicas) *rpc.Replicas {
+	p, members := rpc.PlacementOf(c.state, now.GetShard()), slices.Concat(now.GetVoters(), now.GetLearners())
+	slices.SortStableFunc(members, func(a, b string) int { return cmp.Compare(c.load[b], c.load[a]) })
+	for _, from := range members {
+		others := &rpc.Replicas{Shard: now.GetShard(), Voters: now.GetVoters(), Learners: now.GetLearners(), Deleting: append(slices.Clone(now.GetDeleting()), from)}
+		next := c.choose(p, others)
+		added := slices.DeleteFunc(slices.Concat(next.Voters, next.Learners), now.Wants)
+		if len(added) == 1 && len(next.Voters) == len(now.GetVoters()) && len(next.Learners) == len(now.GetLearners()) &&
+			c.load[from]-c.load[added[0]] >= 2 && !slices.Contains(c.down, added[0]) {
+			return next
+		}
+	}
+	return nil
+}
+
+// choose returns as many of the voters and learners as there are nodes for.
+func (c *Chooser) choose(p *rpc.Placement, now *rpc.Replicas) *rpc.Replicas {
+	nodes, out := c.ranked(p, now), &rpc.Replicas{Shard: now.GetShard()}
+	voters, home := int(p.GetVoters()), p.GetHome()
+	if i := slices.IndexFunc(nodes, func(n *rpc.Node) bool { return n.GetVoter() && n.GetRegion() == home }); i > 0 {
+		first := nodes[i]
+		nodes = slices.Insert(slices.Delete(nodes, i, i+1), 0, first)
+	}
+	inRegion := map[string]int{}
+	for _, n := range nodes {
+		fits := inRegion[n.GetRegion()] < voters/2
+		if p.GetSurvive() == rpc.SurviveZone {
+			fits = home == "" || n.GetRegion() == home
+		}
+		switch {
+		case n.GetVoter() && (voters == 0 || fits && len(out.Voters) < voters):
+			out.Voters = append(out.Voters, n.GetId())
+			inRegion[n.GetRegion()]++
+		case voters == 0 || n.GetRegion() != home && len(out.Learners) < int(p.GetLearners()):
+			out.Learners = append(out.Learners, n.GetId())
+		}
+	}
+	slices.Sort(out.Voters)
+	slices.Sort(out.Learners)
+	return out
+}
+
+// ranked returns the nodes that may have the shard, the best one first.
+func (c *Chooser) ranked(p *rpc.Placement, now *rpc.Replicas) []*rpc.Node {
+	nodes := slices.DeleteFunc(slices.Clone(c.state.GetNodes()), func(n *rpc.Node) bool {
+		return !MayStore(p, n) || slices.Contains(now.GetDeleting(), n.GetId())
+	})
+	rank := func(n *rpc.Node) []int {
+		id := n.GetId()
+		role := slices.IndexFunc([][]string{now.GetVoters(), now.GetLearners(), now.GetLeaving(), {id}}, func(l []string) bool { return slices.Contains(l, id) })
+		return []int{role, min(slices.Index(c.down, id)+1, 1), c.load[id]}
+	}
+	slices.SortStableFunc(nodes, func(a, b *rpc.Node) int { return slices.Compare(rank(a), rank(b)) })
+	return nodes
+}
+
+// Control returns the roles of all nodes in control, given its voters now. Each node has its own role, unless one region
+// would then have half of the votes, as it may with the nodes that a zone placement needs. Then only some nodes vote:
+// spread over the regions if there are three, or else in the home of the default placement.
+func Control(state *rpc.ControlState, voters []string) *rpc.Replicas {
+	c, now := NewChooser(state, nil), &rpc.Replicas{Voters: voters}
+	all, home := c.choose(&rpc.Placement{}, now), rpc.FindPlacement(state, rpc.DefaultPlacement).GetHome()
+	var regions []string
+	for _, n := range state.GetNodes() {
+		if n.GetVoter() {
+			regions = append(regions, n.GetRegion())
+		}
+	}
+	if rpc.Survives(regions) == rpc.SurviveRegion || len(slices.Compact(slices.Sorted(slices.Values(regions)))) < 2 {
+		return all
+	}
+	choices := []*rpc.Placement{{Survive: rpc.SurviveRegion, Voters: 5}, {Survive: rpc.SurviveRegion, Voters: 3}}
+	if home != "" {
+		choices = append(choices, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 5}, &rpc.Placement{Survive: rpc.SurviveZone, Home: home, Voters: 3})
+	}
+	for _, p := range choices {
+		if some := c.choose(p, now); len(some.Voters) == int(p.Voters) {
+			some.Learners = slices.DeleteFunc(slices.Concat(all.Voters, all.Learners), some.Wants)
+			return some
+		}
+	}
+	return all
+}

@@ -1,0 +1,124 @@
+// Package plan decides where rooms and shards should be: which cuts the policies and placements need, and which nodes
+// should have each shard. It is pure. core/reshard carries its decisions out.
+package plan
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Change gives names of a shard to a placement.
+type Change struct {
+	Shard     uint32
+	Placement string
+	Cut       *rpc.Cut // nil: the whole shard is reassigned. A split has no To yet
+}
+
+// Changes returns the changes that are needed now, the most urgent first. Each one may make others needed or needless.
+func Changes(state *rpc.ControlState) (changes []Change, _ error) {
+	names, err := namesByShard(state)
+	if err != nil {
+		return nil, err
+	}
+	weights := weightsOf(state)
+	for _, shard := range rpc.RoomShards(state) {
+		changes = append(changes, strayNames(state, shard, names[shard], weights)...)
+	}
+	for _, shard := range state.GetLayout().GetSplits() {
+		changes = append(changes, splitOff(state, shard, 0.5))
+	}
+	for _, p := range state.GetPlacements() {
+		// Names that are still to come may bring shards with them.
+		if n := len(p.GetShards()); n == 0 || n >= int(p.GetMinShards()) || slices.ContainsFunc(changes, func(c Change) bool { return c.Placement == p.GetName() }) {
+			continue
+		}
+		total := 0.0
+		for _, shard := range p.GetShards() {
+			total += weights[shard]
+		}
+		largest := slices.MaxFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
+		parts := max(math.Round(weights[largest]/total*float64(p.GetMinShards())), 2)
+		changes = append(changes, splitOff(state, largest, math.Floor(parts/2)/parts))
+	}
+	return changes, nil
+}
+
+func splitOff(state *rpc.ControlState, shard uint32, share float64) Change {
+	return Change{shard, rpc.PlacementOf(state, shard).GetName(), &rpc.Cut{From: shard, Split: true, Share: uint32(share * (1 << 32))}}
+}
+
+// namesByShard returns samples of all names that each shard can have.
+func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
+	policies, patterns := rpc.PlacementPolicies(state), map[string]bool{}
+	for _, p := range state.GetPlacements() {
+		for _, rule := range rpc.PlacementRules(policies, p.GetName()) {
+			patterns[rule.GetPattern()] = true
+		}
+	}
+	all, err := samplesWithCuts(state, patterns)
+	names := map[uint32][]string{}
+	for _, name := range all {
+		for _, shard := range shardsLike(state, name) {
+			names[shard] = append(names[shard], name)
+		}
+	}
+	return names, err
+}
+
+// weightsOf returns each shard's share of the hashes. It is comparable only among shards with the same patterns.
+func weightsOf(state *rpc.ControlState) map[uint32]float64 {
+	weights := map[uint32]float64{}
+	for _, shard := range rpc.FirstShards(state) {
+		weights[shard] = 1
+	}
+	for _, cut := range state.GetRoutes().GetCuts() {
+		moved := weights[cut.GetFrom()]
+		if cut.GetShare() != 0 {
+			moved *= float64(cut.GetShare()) / (1 << 32)
+			weights[cut.GetFrom()] -= moved
+		}
+		weights[cut.GetTo()] += moved
+	}
+	return weights
+}
+
+// strayNames returns the changes for the names of a shard that belong to other placements.
+func strayNames(state *rpc.ControlState, shard uint32, names []string, weights map[uint32]float64) (changes []Change) {
+	policies, wanted := rpc.PlacementPolicies(state), map[string]bool{}
+	for _, name := range names {
+		wanted[rpc.WantedPlacement(policies, name)] = true
+	}
+	own := rpc.PlacementOf(state, shard).GetName()
+	for _, p := range state.GetPlacements() {
+		switch name := p.GetName(); {
+		case name == own || !wanted[name]:
+		case !wanted[own]:
+			return []Change{{Shard: shard, Placement: name}}
+		default:
+			cut := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}
+			if !cut.Split {
+				cut.To = slices.MinFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
+			}
+			changes = append(changes, Change{shard, name, cut})
+		}
+	}
+	return changes
+}
+
+// neededRules leaves out the rules that make no difference for the names. A cut stays in the routes for ever, and edges
+// go through its rules for each message.
+func neededRules(rules []*rpc.CutRule, names []string) []*rpc.CutRule {
+	needed := map[*rpc.CutRule]bool{}
+	for _, name := range names {
+		matches := func(r *rpc.CutRule) bool { return protocol.MatchPattern(r.GetPattern(), name) }
+		i := slices.IndexFunc(rules, matches)
+		if i >= 0 && slices.ContainsFunc(rules[i:], func(r *rpc.CutRule) bool { return r.GetMoves() && matches(r) }) {
+			needed[rules[i]] = true
+		}
+	}
+	return slices.DeleteFunc(rules, func(r *rpc.CutRule) bool { return !needed[r] })
+}

@@ -1,0 +1,76 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// PlannedVoters returns the nodes that should vote in a shard, with or without a layout. They include the replacements
+// that control has not recorded yet.
+func PlannedVoters(state *rpc.ControlState, shard *rpc.ShardStatus) []string {
+	r := rpc.ReplicasOf(state, shard.GetShard())
+	switch {
+	case state.GetLayout() == nil:
+		return rpc.VotingNodes(state)
+	case shard.GetShard() == 0:
+		return Control(state, shard.GetVoters()).GetVoters()
+	case r == nil:
+		return nil
+	}
+	if next := NewChooser(state, nil).Needed(r); len(next.GetVoters()) > len(r.GetVoters()) {
+		return next.GetVoters()
+	}
+	return r.GetVoters()
+}
+
+// HasVote reports whether a node's own replica of a shard is complete and knows that it votes. node may be nil.
+func HasVote(node *rpc.NodeStatus, shard uint32) bool {
+	return slices.ContainsFunc(node.GetShards(), func(s *rpc.ShardStatus) bool {
+		return s.GetShard() == shard && !s.GetAbstains() && s.GetState() != "stopped" && slices.Contains(s.GetVoters(), node.GetNode().GetId())
+	})
+}
+
+// UpVoters returns the voters of a shard that have responded and can vote.
+func UpVoters(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) (ids []string) {
+	for _, n := range nodes {
+		if id := n.GetNode().GetId(); slices.Contains(shard.GetVoters(), id) && HasVote(n, shard.GetShard()) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// HasQuorum reports whether the nodes that have responded can elect a leader of a shard.
+func HasQuorum(shard *rpc.ShardStatus, nodes []*rpc.NodeStatus) bool {
+	return len(UpVoters(shard, nodes)) > len(shard.GetVoters())/2
+}
+
+// MissingVote returns an error if a shard still needs the vote of the node self. The target of a move is not needed
+// while the old voters remain. If self replaces an earlier id, that id's shards may be copied to other nodes instead, so
+// it waits for every shard that lacks voters.
+func MissingVote(state *rpc.ControlState, self *rpc.NodeStatus, others []*rpc.NodeStatus, replaces bool) error {
+	id := self.GetNode().GetId()
+	removed := func(voter string) bool {
+		return slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == voter && n.GetRemoved() })
+	}
+	// A replica that is being filled goes through old lists of voters, such as those from before a move.
+	current := &rpc.NodeStatus{Node: self.GetNode(), Shards: slices.DeleteFunc(slices.Clone(self.GetShards()), func(s *rpc.ShardStatus) bool {
+		return rpc.ReplicasOf(state, s.GetShard()) != nil && !HasVote(self, s.GetShard())
+	})}
+	for _, shard := range rpc.AllShards(state, append(slices.Clip(others), current)) {
+		planned, voters := PlannedVoters(state, shard), slices.DeleteFunc(slices.Clone(shard.GetVoters()), removed)
+		refilled := replaces && !rpc.ReplicasOf(state, shard.GetShard()).GetSettled()
+		switch needed := slices.Contains(planned, id); {
+		case HasVote(self, shard.GetShard()):
+		case needed && slices.Contains(voters, id):
+			return fmt.Errorf("shard %d: this node does not have all its data yet", shard.GetShard())
+		case (needed || refilled) && len(voters) < len(planned):
+			return fmt.Errorf("shard %d has %d of its %d voters: see barrage placement list", shard.GetShard(), len(voters), len(planned))
+		case refilled && shard.GetLeader() == "" && len(planned) > 0:
+			return fmt.Errorf("shard %d is being copied, and no leader of it responds: see barrage core status", shard.GetShard())
+		}
+	}
+	return nil
+}

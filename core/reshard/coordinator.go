@@ -1,0 +1,242 @@
+// Package reshard makes the placements true: it cuts shards, and moves their replicas. A Coordinator works on control's
+// leader, and a Keeper on every node. core/plan decides what is needed.
+//
+// Every step may be repeated, and is recorded in control before the next one. So a new leader goes on where the old one
+// stopped. In a cluster without a layout, nothing here does anything.
+package reshard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/core/peers"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// A step that is waited for is repeated after a pause that doubles from minPause to maxPause.
+	minPause = 20 * time.Millisecond
+	maxPause = time.Second
+	// checkEvery is how often the Raft groups are compared with the layout while nothing changes.
+	checkEvery = 30 * time.Second
+	// patience is how long a step may fail before it is said to need an operator. A restart takes less.
+	patience = time.Minute
+)
+
+// A Coordinator does the work of control's leader. Cuts, moves and the checks of confinement each have a goroutine, and
+// so has each shard that moves: a region that is cut off holds up only its own steps.
+type Coordinator struct {
+	// Set by NewCoordinator, never changed.
+	shards         *shards.Set
+	pool           *peers.Pool
+	control        *peers.Control
+	self           Peer
+	log            *slog.Logger
+	steps, blocked *prometheus.GaugeVec
+
+	recording sync.Mutex // held while a step is proposed
+
+	mu     sync.Mutex       // guards the fields below
+	notes  map[string]*note // by job
+	cached cachedPlan
+}
+
+// NewCoordinator returns a coordinator. self answers its calls to this node.
+func NewCoordinator(set *shards.Set, pool *peers.Pool, proposer *peers.Control, self Peer, log *slog.Logger, reg prometheus.Registerer) *Coordinator {
+	gauge := func(name, help string) *prometheus.GaugeVec {
+		return promauto.With(reg).NewGaugeVec(prometheus.GaugeOpts{Name: name, Help: help}, []string{"placement"})
+	}
+	return &Coordinator{
+		shards: set, pool: pool, control: proposer, self: self, log: log,
+		steps:   gauge("barrage_core_placement_steps", "Steps that remain until a placement is as it was set. Only control's leader has it."),
+		blocked: gauge("barrage_core_placement_blocked", "1 while a step of a placement needs an operator. Only control's leader has it."),
+	}
+}
+
+// Run coordinates whenever this node leads control and the cluster has a layout, until ctx ends.
+func (c *Coordinator) Run(ctx context.Context) {
+	for shard := c.shards.Control(); ctx.Err() == nil; {
+		moved := shard.LeaderChanges()
+		state, changed := c.shards.Watch()
+		if state.GetLayout() == nil || !shard.IsLeader() {
+			select {
+			case <-ctx.Done():
+			case <-moved:
+			case <-changed:
+			}
+			continue
+		}
+		term, cancel := context.WithCancel(ctx)
+		var work sync.WaitGroup
+		work.Go(func() { c.lead(term) })
+		select {
+		case <-ctx.Done():
+		case <-moved:
+		}
+		cancel()
+		work.Wait()
+	}
+}
+
+func (c *Coordinator) lead(ctx context.Context) {
+	defer c.steps.Reset()
+	defer c.blocked.Reset()
+	for c.shards.Control().Verify(ctx) != nil { // from then on, the state has the steps of earlier leaders
+		if !sleep(ctx, minPause, nil) {
+			return
+		}
+	}
+	c.notes = map[string]*note{}
+	var jobs sync.WaitGroup
+	defer jobs.Wait()
+	jobs.Go(func() { c.repeat(ctx, "cut", c.cut) })
+	jobs.Go(func() { c.repeat(ctx, "confine", c.confine) })
+	jobs.Go(func() { c.repeat(ctx, "control", c.spreadControl) })
+	moving, chooser := map[uint32]bool{}, chooser{Coordinator: c}
+	c.repeat(ctx, "choose", func(ctx context.Context, state *rpc.ControlState) *note {
+		for _, shard := range rpc.RoomShards(state) {
+			if !moving[shard] {
+				moving[shard] = true
+				jobs.Go(func() { c.repeat(ctx, moveJob(shard), (&mover{Coordinator: c, shard: shard}).move) })
+			}
+		}
+		chooser.choose(ctx, state)
+		return c.report(ctx)
+	})
+}
+
+// state returns the newest state. shards.Set has it a moment later.
+func (c *Coordinator) state() (state *rpc.ControlState) {
+	c.shards.ViewControl(func(m *control.Control) { state = m.State() })
+	return state
+}
+
+// A note says what a job is waiting for.
+type note struct {
+	text    string
+	blocked bool      // it needs an operator
+	failing time.Time // since when the step has failed; zero: it has not
+}
+
+func waiting(res *rpc.StepResult) *note {
+	return &note{text: res.GetWaiting(), blocked: res.GetBlocked()}
+}
+
+func failed(err error) *note {
+	if err == nil {
+		return nil
+	}
+	return &note{text: err.Error(), failing: time.Now()}
+}
+
+// repeat does a job whenever the layout changes, and again and again while it returns a note.
+func (c *Coordinator) repeat(ctx context.Context, name string, job func(context.Context, *rpc.ControlState) *note) {
+	for pause := minPause; ctx.Err() == nil; {
+		state := c.state()
+		n := job(ctx, state)
+		c.mu.Lock()
+		if old := c.notes[name]; n != nil && old != nil && !n.failing.IsZero() && !old.failing.IsZero() {
+			n.failing, n.blocked = old.failing, time.Since(old.failing) > patience
+		}
+		c.notes[name] = n
+		c.mu.Unlock()
+		if n == nil {
+			pause = minPause
+			c.awaitChange(ctx, state, checkEvery)
+			continue
+		}
+		c.awaitChange(ctx, state, pause)
+		pause = min(pause+pause/2, maxPause)
+	}
+}
+
+// awaitChange waits for a layout that is newer than that of a state.
+func (c *Coordinator) awaitChange(ctx context.Context, old *rpc.ControlState, most time.Duration) {
+	for end := time.Now().Add(most); time.Now().Before(end); {
+		state, changed := c.shards.Watch()
+		if state.GetLayout().GetRevision() > old.GetLayout().GetRevision() || !sleep(ctx, time.Until(end), changed) {
+			return
+		}
+	}
+}
+
+// sleep returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-t.C:
+	}
+	return ctx.Err() == nil
+}
+
+// record proposes the step that next makes of the newest state, unless that is nil.
+func (c *Coordinator) record(ctx context.Context, next func(*rpc.ControlState) *rpc.LayoutStep) error {
+	c.recording.Lock()
+	defer c.recording.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	for {
+		state := c.state()
+		step := next(state)
+		if step == nil {
+			return nil
+		}
+		step.Revision = state.GetLayout().GetRevision()
+		res, err := c.control.ProposeHere(ctx, &rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_LayoutStep{LayoutStep: step}})
+		switch code := protocol.Code(res.GetCode()); {
+		case err != nil:
+			return fmt.Errorf("record a step: %w", err)
+		case code == protocol.OK:
+			if step.GetProgress() == nil {
+				c.log.Info("recorded a step of the placements", "step", step.String())
+			}
+			return nil
+		case code != protocol.EpochChanged: // otherwise an operator was quicker
+			return errors.New(res.GetMessage())
+		}
+	}
+}
+
+// report records the progress for operators, if it has changed.
+func (c *Coordinator) report(ctx context.Context) *note {
+	var progress *rpc.Progress
+	var placements []*rpc.Placement
+	err := c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
+		progress, placements = c.progress(state), state.GetPlacements()
+		if proto.Equal(progress, state.GetLayout().GetProgress()) {
+			return nil
+		}
+		return &rpc.LayoutStep{Step: &rpc.LayoutStep_Progress{Progress: progress}}
+	})
+	c.steps.Reset()
+	c.blocked.Reset()
+	for _, p := range placements {
+		steps, blocked := c.steps.WithLabelValues(p.GetName()), c.blocked.WithLabelValues(p.GetName())
+		if i := slices.IndexFunc(progress.Placements, func(q *rpc.PlacementProgress) bool { return q.Placement == p.GetName() }); i >= 0 {
+			steps.Set(float64(len(progress.Placements[i].Steps)))
+			if progress.Placements[i].Blocked {
+				blocked.Set(1)
+			}
+		}
+	}
+	if err == nil && len(progress.Placements) > 0 {
+		return &note{} // the notes of the other jobs may change
+	}
+	return failed(err)
+}

@@ -1,0 +1,140 @@
+package reshard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// MoveReplicas changes the Raft group of a shard that this node leads. It adds all new members before it removes one, so
+// the shard never has fewer copies than it is to have.
+func (k *Keeper) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*rpc.StepResult, error) {
+	shard, state := k.node.Shard(want.GetShard()), k.shards.State()
+	if shard == nil || !shard.IsLeader() {
+		return nil, errNotLeader
+	}
+	if rpc.ReplicasOf(state, want.GetShard()).GetRevision() != want.GetRevision() { // the caller may be a former leader of control
+		return &rpc.StepResult{Waiting: "its leader does not have the newest layout yet"}, nil
+	}
+	res, err := move(ctx, shard, state, want, k.space)
+	if err == nil && res.GetWaiting() == "" && !want.GetSettled() {
+		// An earlier call may have left a change that is not committed. Former members must not delete anything before it is.
+		err = shard.Barrier(ctx)
+	}
+	return res, err
+}
+
+func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, want *rpc.Replicas, space *spaceCheck) (*rpc.StepResult, error) {
+	var wanted []replica.Peer
+	for _, n := range state.GetNodes() {
+		if want.Wants(n.GetId()) {
+			wanted = append(wanted, replica.Peer{ID: n.GetId(), Address: n.GetAddress(), Voter: slices.Contains(want.GetVoters(), n.GetId())})
+		}
+	}
+	if len(want.GetVoters()) == 0 {
+		return &rpc.StepResult{Waiting: "it has no voter left", Blocked: true}, nil
+	}
+	for _, p := range shard.Peers() {
+		if shards.NodeOf(state, p.ID) == nil { // it was removed, and its successor may have its address
+			if err := shard.RemovePeer(ctx, p.ID); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if res, err := addMembers(ctx, shard, wanted, space); res != nil || err != nil {
+		return res, err
+	}
+	return removeMembers(ctx, shard, wanted)
+}
+
+// addMembers returns a result unless all wanted nodes are members, and the voters among them vote. It fills one voter at a
+// time. A node that is down or lacks space does not hold up the others.
+func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer, space *spaceCheck) (blocked *rpc.StepResult, _ error) {
+	peers := shard.Peers()
+	index := func(p replica.Peer) int {
+		return slices.IndexFunc(peers, func(have replica.Peer) bool { return have.ID == p.ID })
+	}
+	order := func(p replica.Peer) int { return 2*rank(!p.Voter) + rank(index(p) < 0) } // voters first, and what has begun
+	for _, p := range slices.SortedStableFunc(slices.Values(wanted), func(a, b replica.Peer) int { return order(a) - order(b) }) {
+		i := index(p)
+		if i < 0 {
+			if res := space.objection(ctx, shard, p); res != nil {
+				blocked = cmp.Or(blocked, res)
+				continue
+			}
+		} else if p.Voter = p.Voter || peers[i].Voter; p == peers[i] { // removeMembers takes votes
+			continue
+		}
+		switch err := shard.AddPeer(ctx, p); {
+		case err == nil:
+		case !errors.Is(err, replica.ErrNotCaughtUp):
+			return nil, err
+		case shard.Answers(p.ID):
+			return copying(shard, p), nil
+		default:
+			blocked = cmp.Or(blocked, silent(p))
+		}
+	}
+	return blocked, nil
+}
+
+func copying(shard *replica.Shard, to replica.Peer) *rpc.StepResult {
+	if !shard.Answers(to.ID) {
+		return silent(to)
+	}
+	return &rpc.StepResult{Waiting: "copying to " + to.ID}
+}
+
+func silent(p replica.Peer) *rpc.StepResult {
+	return &rpc.StepResult{Waiting: p.ID + " does not answer: start it, or remove it with barrage core remove", Blocked: true}
+}
+
+// removeMembers takes the vote or the membership from those that are not to have it.
+func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer) (*rpc.StepResult, error) {
+	extra := slices.DeleteFunc(shard.Peers(), func(p replica.Peer) bool { return slices.Contains(wanted, p) })
+	if len(extra) == 0 {
+		return &rpc.StepResult{}, nil
+	}
+	for _, p := range wanted {
+		if err := shard.AwaitCaughtUp(ctx, p.ID); errors.Is(err, replica.ErrNotCaughtUp) {
+			return copying(shard, p), nil
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	leader, _, _ := shard.Leader()
+	if slices.ContainsFunc(extra, func(p replica.Peer) bool { return p.ID == leader }) {
+		to := shard.Preferred(slices.DeleteFunc(slices.Clone(wanted), func(p replica.Peer) bool { return !p.Voter }))
+		if err := shard.Transfer(ctx, to.ID); err != nil && !errors.Is(err, replica.ErrBusy) {
+			return nil, err
+		}
+		return &rpc.StepResult{Waiting: fmt.Sprintf("%s takes over as leader", to.ID)}, nil
+	}
+	// Those that are down go first: every voter that goes then leaves a majority that is up.
+	slices.SortStableFunc(extra, func(a, b replica.Peer) int { return rank(shard.Answers(a.ID)) - rank(shard.Answers(b.ID)) })
+	for _, p := range extra {
+		var err error
+		if i := slices.IndexFunc(wanted, func(w replica.Peer) bool { return w.ID == p.ID }); i >= 0 {
+			err = shard.AddPeer(ctx, wanted[i])
+		} else {
+			err = shard.RemovePeer(ctx, p.ID)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return &rpc.StepResult{}, nil
+}
+
+func rank(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,162 @@
+package reshard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/core/plan"
+	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// maxBalancing bounds the shards that are copied at the same time only to even out the nodes.
+	maxBalancing = 2
+	// downFor is how long it is remembered which nodes are down.
+	downFor = 3 * time.Second
+)
+
+// A chooser records which nodes the shards are to have. One goroutine owns it.
+type chooser struct {
+	*Coordinator
+	down  []string
+	asked time.Time
+}
+
+func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
+	if c.nextMove(state, nil) == nil {
+		return
+	}
+	if time.Since(c.asked) > downFor {
+		_, c.down = c.pool.Statuses(ctx)
+		c.asked = time.Now()
+	}
+	if err := c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep { return c.nextMove(state, c.down) }); err != nil && ctx.Err() == nil {
+		c.log.Warn("could not record where a shard is to move; retrying", "error", err)
+	}
+}
+
+// nextMove returns the first shard that should have other nodes. A shard is cut before it moves, unless it waits for
+// nodes anyway: its parts may have different ways to go.
+func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.LayoutStep {
+	l := state.GetLayout()
+	changes, _ := c.changes(state)
+	if l.GetPaused() {
+		return nil
+	}
+	chooser, moving := plan.NewChooser(state, down), 0
+	var free []*rpc.Replicas
+	for _, r := range l.GetReplicas() {
+		if !r.GetSettled() {
+			moving++
+		}
+		cutting := slices.ContainsFunc(changes, func(ch plan.Change) bool {
+			return ch.Shard == r.GetShard() || ch.Cut.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
+		})
+		if l.GetPlanned().GetCut().GetFrom() == r.GetShard() || cutting && len(r.GetLeaving()) == 0 {
+			continue
+		}
+		if next := chooser.Needed(r); next != nil {
+			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Want{Want: next}}
+		}
+		if r.GetSettled() {
+			free = append(free, r)
+		}
+	}
+	if moving >= maxBalancing || len(changes) > 0 {
+		return nil
+	}
+	for _, r := range free {
+		if next := chooser.Balanced(r); next != nil {
+			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Want{Want: next}}
+		}
+	}
+	return nil
+}
+
+func moveJob(shard uint32) string { return fmt.Sprint("move ", shard) }
+
+// A mover brings one shard to its nodes. One goroutine owns it.
+type mover struct {
+	*Coordinator
+	shard   uint32
+	checked time.Time // when the Raft group was last found to be right
+}
+
+// move does the next step. It also repairs a group that was changed otherwise, as by a removal that has failed.
+func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
+	l, r := state.GetLayout(), rpc.ReplicasOf(state, m.shard)
+	if r == nil { // a recovery has replaced it
+		return nil
+	}
+	if due := !r.GetSettled() || time.Since(m.checked) >= checkEvery; due && !l.GetPaused() && l.GetPlanned().GetCut().GetFrom() != m.shard {
+		res, err := askLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+			return p.MoveReplicas(ctx, r)
+		})
+		switch {
+		case err != nil:
+			return failed(err)
+		case res.GetBlocked(): // for now: a node that does not answer may be restarting
+			return &note{text: res.GetWaiting(), failing: time.Now()}
+		case res.GetWaiting() != "":
+			return waiting(res)
+		}
+		m.checked = time.Now()
+		return failed(m.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
+			if now := rpc.ReplicasOf(state, m.shard); now.GetSettled() || now.GetRevision() != r.GetRevision() {
+				return nil
+			}
+			return &rpc.LayoutStep{Step: &rpc.LayoutStep_Settled{Settled: m.shard}}
+		}))
+	}
+	var nodes []*rpc.Node
+	for _, id := range r.GetDeleting() {
+		nodes = append(nodes, shards.NodeOf(state, id))
+	}
+	done, n := m.askAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: l.GetRevision()})
+	})
+	for _, id := range done {
+		step := &rpc.LayoutStep{Step: &rpc.LayoutStep_Deleted{Deleted: &rpc.Deleted{Shard: m.shard, Node: id}}}
+		if err := m.record(ctx, func(*rpc.ControlState) *rpc.LayoutStep { return step }); err != nil {
+			return failed(err)
+		}
+	}
+	return n
+}
+
+// spreadControl gives each node its role in control.
+func (c *Coordinator) spreadControl(ctx context.Context, state *rpc.ControlState) *note {
+	if state.GetLayout().GetPaused() || c.controlIsSpread(state) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	shard := c.shards.Control()
+	res, err := move(ctx, shard, state, plan.Control(state, votersOf(shard)), newSpaceCheck(c.pool))
+	if err == nil && res.GetWaiting() != "" {
+		err = errors.New(res.GetWaiting())
+	}
+	return failed(err)
+}
+
+// controlIsSpread ignores the nodes that are joining or being removed.
+func (c *Coordinator) controlIsSpread(state *rpc.ControlState) bool {
+	shard := c.shards.Control()
+	want := plan.Control(state, votersOf(shard))
+	return !slices.ContainsFunc(shard.Peers(), func(p replica.Peer) bool { return p.Voter != slices.Contains(want.GetVoters(), p.ID) })
+}
+
+func votersOf(shard *replica.Shard) (ids []string) {
+	for _, p := range shard.Peers() {
+		if p.Voter {
+			ids = append(ids, p.ID)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,105 @@
+package reshard
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/core/call"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Peer is the part of rpc.PeerServer that a Coordinator calls.
+type Peer interface {
+	PrepareSplit(context.Context, *rpc.Cut) (*rpc.StepResult, error)
+	DecideCut(context.Context, *rpc.CutShard) (*rpc.Result, error)
+	MoveReplicas(context.Context, *rpc.Replicas) (*rpc.StepResult, error)
+	CleanUp(context.Context, *rpc.CleanUpRequest) (*rpc.StepResult, error)
+}
+
+type remote struct{ to rpc.PeerClient }
+
+func (r remote) PrepareSplit(ctx context.Context, in *rpc.Cut) (*rpc.StepResult, error) {
+	return r.to.PrepareSplit(ctx, in)
+}
+
+func (r remote) DecideCut(ctx context.Context, in *rpc.CutShard) (*rpc.Result, error) {
+	return r.to.DecideCut(ctx, in)
+}
+
+func (r remote) MoveReplicas(ctx context.Context, in *rpc.Replicas) (*rpc.StepResult, error) {
+	return r.to.MoveReplicas(ctx, in)
+}
+
+func (r remote) CleanUp(ctx context.Context, in *rpc.CleanUpRequest) (*rpc.StepResult, error) {
+	return r.to.CleanUp(ctx, in)
+}
+
+// askEach calls ask for all nodes at the same time, and returns their errors.
+func (c *Coordinator) askEach(ctx context.Context, nodes []*rpc.Node, ask func(ctx context.Context, i int, p Peer) error) []error {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+	errs := make([]error, len(nodes))
+	var asking sync.WaitGroup
+	for i, n := range nodes {
+		asking.Go(func() {
+			if n.GetId() == c.shards.Self().GetId() { // behind a load balancer, a node may not reach its own address
+				errs[i] = ask(ctx, i, c.self)
+			} else if conn, err := c.pool.Conn(n.GetAddress()); err != nil {
+				errs[i] = err
+			} else {
+				errs[i] = ask(ctx, i, remote{rpc.NewPeerClient(conn)})
+			}
+		})
+	}
+	asking.Wait()
+	return errs
+}
+
+// askAll returns the nodes that have done a step, and what one of the others is waiting for.
+func (c *Coordinator) askAll(ctx context.Context, nodes []*rpc.Node, ask func(context.Context, Peer) (*rpc.StepResult, error)) (done []string, n *note) {
+	results := make([]*rpc.StepResult, len(nodes))
+	errs := c.askEach(ctx, nodes, func(ctx context.Context, i int, p Peer) (err error) {
+		results[i], err = ask(ctx, p)
+		return err
+	})
+	for i, res := range results {
+		switch id := nodes[i].GetId(); {
+		case errs[i] != nil:
+			n = failed(fmt.Errorf("%s does not answer: start it, or remove it with barrage core remove", id))
+			c.log.Debug("a node has not answered a step of the placements", "node", id, "error", errs[i])
+		case res.GetWaiting() == "":
+			done = append(done, id)
+		case n == nil || res.GetBlocked():
+			n = waiting(res)
+			n.text = id + ": " + n.text
+		}
+	}
+	return done, n
+}
+
+var errNotLeader = status.Error(codes.FailedPrecondition, "this node does not lead the shard")
+
+// askLeader makes a call that only a shard's leader answers. It asks all replicas, so it need not know the leader.
+func askLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlState, shard uint32, ask func(context.Context, Peer) (*T, error)) (answer *T, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var first sync.Once
+	errs := c.askEach(ctx, rpc.Holders(state, shard), func(ctx context.Context, _ int, p Peer) error {
+		res, err := ask(ctx, p)
+		if err == nil {
+			first.Do(func() { answer = res })
+			cancel()
+		}
+		return err
+	})
+	if answer == nil {
+		c.log.Debug("no leader has answered a step of the placements", "shard", shard, "error", errors.Join(errs...))
+		return nil, fmt.Errorf("shard %d has no leader that answers: see barrage core status", shard)
+	}
+	return answer, nil
+}

@@ -1,0 +1,156 @@
+package reshard
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/core/plan"
+	"github.com/barrage-im/barrage/core/shards"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// maxSteps bounds the steps that are listed for a placement.
+const maxSteps = 12
+
+// glitch is how long a step may fail without a word. Every move has a moment without a leader.
+const glitch = 2 * time.Second
+
+// progress lists what remains to be done, with what each job is waiting for.
+func (c *Coordinator) progress(state *rpc.ControlState) *rpc.Progress {
+	out := &rpc.Progress{Wish: state.GetLayout().GetWish()}
+	for _, p := range state.GetPlacements() {
+		steps, blocked := c.stepsOf(state, p)
+		if len(steps) == 0 && len(p.GetRegions()) > 0 && p.GetConfinedMs() == 0 {
+			n := c.noteOf("confine")
+			steps, blocked = []string{n.after("erasing what other regions have left of its rooms")}, n.blocked
+		}
+		if len(steps) == 0 {
+			continue
+		}
+		if more := len(steps) - maxSteps; more > 1 {
+			steps = append(steps[:maxSteps], fmt.Sprintf("and %d more steps", more))
+		}
+		if state.GetLayout().GetPaused() {
+			steps, blocked = slices.Insert(steps, 0, "paused: barrage placement resume goes on"), true
+		}
+		out.Placements = append(out.Placements, &rpc.PlacementProgress{Placement: p.GetName(), Steps: steps, Blocked: blocked})
+	}
+	return out
+}
+
+func (c *Coordinator) noteOf(job string) note {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return *cmp.Or(c.notes[job], &note{})
+}
+
+func (n note) after(step string) string {
+	if n.text == "" || !n.failing.IsZero() && time.Since(n.failing) < glitch {
+		return step
+	}
+	return step + ": " + n.text
+}
+
+// stepsOf lists the cuts and moves that a placement needs. Those that need an operator come first.
+func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps []string, blocked bool) {
+	add := func(n note, format string, args ...any) {
+		at := len(steps)
+		if n.blocked {
+			at, blocked = 0, true
+		}
+		steps = slices.Insert(steps, at, n.after(fmt.Sprintf(format, args...)))
+	}
+	changes, err := c.changes(state)
+	if err = cmp.Or(err, plan.Check(state, p)); err != nil {
+		add(note{blocked: true}, "%v", err)
+	}
+	if p.GetName() == rpc.DefaultPlacement && !c.controlIsSpread(state) {
+		add(c.noteOf("control"), "choosing the voters of control")
+	}
+	planned := state.GetLayout().GetPlanned()
+	if cut := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
+		add(c.noteOf("cut"), "cancelling the cut of shard %d", cut.GetFrom())
+	}
+	for _, ch := range changes {
+		var n note
+		switch from := planned.GetCut().GetFrom(); {
+		case planned == nil || from == ch.Shard:
+			n = c.noteOf("cut")
+		case c.noteOf("cut").blocked:
+			n = note{text: c.noteOf("cut").after(fmt.Sprint("waiting for shard ", from)), blocked: true}
+		}
+		if r := rpc.ReplicasOf(state, ch.Shard); !r.GetSettled() && planned == nil {
+			n = c.noteOf(moveJob(ch.Shard))
+		}
+		switch {
+		case ch.Placement == p.GetName() && ch.Cut.GetShare() != 0:
+			add(n, "splitting shard %d", ch.Shard)
+		case ch.Placement == p.GetName():
+			add(n, "taking its rooms from shard %d", ch.Shard)
+		case slices.Contains(p.GetShards(), ch.Shard):
+			add(n, "giving rooms of shard %d to %s", ch.Shard, ch.Placement)
+		}
+	}
+	chooser := plan.NewChooser(state, nil)
+	for _, shard := range p.GetShards() {
+		r, n := rpc.ReplicasOf(state, shard), c.noteOf(moveJob(shard))
+		switch {
+		case !r.GetSettled():
+			add(n, "moving shard %d to %s", shard, strings.Join(slices.Concat(r.GetVoters(), r.GetLearners()), ", "))
+		case len(r.GetDeleting()) > 0:
+			add(n, "deleting shard %d on %s", shard, strings.Join(r.GetDeleting(), ", "))
+		case chooser.Needed(r) != nil:
+			add(note{}, "shard %d is to move", shard)
+		case n.blocked:
+			add(n, "checking shard %d", shard)
+		}
+	}
+	return steps, blocked
+}
+
+// confine records when a placement has come to be stored only in its regions: its shards are there, and no node
+// elsewhere has anything left of them.
+func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *note) {
+	for _, p := range state.GetPlacements() {
+		if len(p.GetRegions()) == 0 || p.GetConfinedMs() != 0 || state.GetLayout().GetPaused() {
+			continue
+		}
+		var inside, outside []*rpc.Node
+		for _, node := range rpc.Holders(state, shards.ControlID) {
+			if !slices.Contains(p.GetRegions(), node.GetRegion()) {
+				outside = append(outside, node)
+			} else if holdsCutShard(state, node.GetId()) {
+				inside = append(inside, node)
+			}
+		}
+		if steps, _ := c.stepsOf(state, p); len(steps) > 0 {
+			continue
+		}
+		scrub := func(ctx context.Context, peer Peer) (*rpc.StepResult, error) {
+			return peer.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision(), Scrub: true})
+		}
+		// A leader inside would send its old log, with the rooms that were cut off, to the next node that joins.
+		_, left := c.askAll(ctx, inside, scrub)
+		if left == nil {
+			_, left = c.askAll(ctx, outside, scrub)
+		}
+		if left == nil {
+			left = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
+				if now.GetLayout().GetWish() != state.GetLayout().GetWish() {
+					return nil
+				}
+				return &rpc.LayoutStep{Step: &rpc.LayoutStep_Confined{Confined: p.GetName()}}
+			}))
+		}
+		n = cmp.Or(n, left)
+	}
+	return n
+}
+
+func holdsCutShard(state *rpc.ControlState, node string) bool {
+	return slices.ContainsFunc(state.GetRoutes().GetCuts(), func(cut *rpc.Cut) bool { return rpc.ReplicasOf(state, cut.GetFrom()).Holds(node) })
+}

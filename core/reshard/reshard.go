@@ -1,0 +1,87 @@
+package reshard
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/barrage-im/barrage/core/plan"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A plan is the result of plan.Changes, which can take a second with hundreds of patterns.
+type cachedPlan struct {
+	wish, cut  uint64
+	placements *rpc.Placement // the first one: control replaces all of them together
+	changes    []plan.Change
+	err        error
+}
+
+// changes is plan.Changes, calculated once for each state in which it may differ.
+func (c *Coordinator) changes(state *rpc.ControlState) ([]plan.Change, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := cachedPlan{wish: state.GetLayout().GetWish(), cut: rpc.NewestCut(state), placements: state.GetPlacements()[0]}
+	if p.wish != c.cached.wish || p.cut != c.cached.cut || p.placements != c.cached.placements {
+		p.changes, p.err = plan.Changes(state)
+		c.cached = p
+	}
+	return c.cached.changes, c.cached.err
+}
+
+// cut does the next step of the planned cut, or plans one.
+func (c *Coordinator) cut(ctx context.Context, state *rpc.ControlState) *note {
+	planned := state.GetLayout().GetPlanned()
+	cut := planned.GetCut()
+	switch {
+	case planned == nil:
+		return failed(c.record(ctx, c.nextCut))
+	case cut.GetSplit() && !planned.GetPrepared() && !planned.GetCancelled():
+		_, n := c.askAll(ctx, rpc.Holders(state, cut.GetFrom()), func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+			return p.PrepareSplit(ctx, cut)
+		})
+		if n != nil {
+			return n
+		}
+		return c.recordOfCut(ctx, cut, &rpc.LayoutStep{Step: &rpc.LayoutStep_Prepared{Prepared: true}})
+	}
+	res, err := askLeader(ctx, c, state, cut.GetFrom(), func(ctx context.Context, p Peer) (*rpc.Result, error) {
+		res, err := p.DecideCut(ctx, &rpc.CutShard{Cut: cut, Cancel: planned.GetCancelled()})
+		if code := protocol.Code(res.GetCode()); code == protocol.NotLeader || code == protocol.NoLeader || code == protocol.Unavailable {
+			return nil, errNotLeader
+		}
+		return res, err
+	})
+	switch {
+	case err != nil:
+		return failed(err)
+	case res.GetCut() != nil:
+		return c.recordOfCut(ctx, cut, &rpc.LayoutStep{Step: &rpc.LayoutStep_Decided{Decided: res.GetCut()}})
+	case res.GetCode() == 0 && !cut.GetSplit():
+		return c.recordOfCut(ctx, cut, &rpc.LayoutStep{Step: &rpc.LayoutStep_MustSplit{MustSplit: true}})
+	}
+	return failed(fmt.Errorf("the shard's leader refuses: %s", protocol.Code(res.GetCode()).Name()))
+}
+
+func (c *Coordinator) recordOfCut(ctx context.Context, cut *rpc.Cut, step *rpc.LayoutStep) *note {
+	return failed(c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
+		if state.GetLayout().GetPlanned().GetCut().GetId() != cut.GetId() {
+			return nil
+		}
+		return step
+	}))
+}
+
+// nextCut returns the first change that can begin. The replicas of a shard stay where they are while it is cut.
+func (c *Coordinator) nextCut(state *rpc.ControlState) *rpc.LayoutStep {
+	changes, _ := c.changes(state) // progress reports the error
+	i := slices.IndexFunc(changes, func(ch plan.Change) bool { return ch.Cut == nil || rpc.ReplicasOf(state, ch.Shard).GetSettled() })
+	switch {
+	case i < 0 || state.GetLayout().GetPaused() || state.GetLayout().GetPlanned() != nil:
+		return nil
+	case changes[i].Cut == nil:
+		return &rpc.LayoutStep{Step: &rpc.LayoutStep_Reassign{Reassign: &rpc.Reassign{Shard: changes[i].Shard, Placement: changes[i].Placement}}}
+	}
+	return &rpc.LayoutStep{Step: &rpc.LayoutStep_Plan{Plan: &rpc.PlannedCut{Cut: changes[i].Cut, Placement: changes[i].Placement}}}
+}
