@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/proxy"
 )
 
-func TestTheCertificateIsRenewedWithoutARestart(t *testing.T) {
+func TestCertificateReloadsWithoutRestart(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := pki.NewCA("test", time.Now())
 	if err != nil {

@@ -17,7 +17,7 @@
 //	access    verifies the caller's token, and reads the role from it
 //	admin     one table of routes, with the role that each needs; the OpenAPI document comes from it
 //	service   implements each action, for the API and the commands, and has the JSON that they share
-//	cluster   calls the Operator service of any core node that answers
+//	cluster   calls the Operator service of any core node that responds
 //
 // Draining a region only changes its state in core. Edges and leaders see the new state and move on
 // their own, so a drain finishes even if this process stops.

@@ -93,7 +93,7 @@ func verifier(t *testing.T, cfg keys.Issuer) *access.Verifier {
 	return v
 }
 
-func TestTokensOfEveryAlgorithmAndRole(t *testing.T) {
+func TestVerifyAcceptsAllAlgorithmsAndRoles(t *testing.T) {
 	for _, algorithm := range token.Algorithms() {
 		s := newSigner(t, algorithm)
 		v := verifier(t, s.config())
@@ -148,7 +148,7 @@ func TestKeySetsAsProvidersPublishThem(t *testing.T) {
 	}
 }
 
-func TestNobodyIsRefusedForADisplayName(t *testing.T) {
+func TestVerifyAcceptsAnyDisplayName(t *testing.T) {
 	s := newSigner(t, token.EdDSA)
 	v := verifier(t, s.config())
 	got, err := v.Verify(s.sign(t, "", func(c jwt.MapClaims) { c["name"] = "Olga\u3000 \u202eB. " }))
@@ -157,7 +157,7 @@ func TestNobodyIsRefusedForADisplayName(t *testing.T) {
 	}
 }
 
-func TestTokensThatAreRefused(t *testing.T) {
+func TestVerifyRejectsInvalidTokens(t *testing.T) {
 	s, other := newSigner(t, token.EdDSA), newSigner(t, token.EdDSA)
 	with := func(name string, value any) func(jwt.MapClaims) {
 		return func(c jwt.MapClaims) {
@@ -317,7 +317,7 @@ func TestKeysAreFetched(t *testing.T) {
 	}
 }
 
-func TestConfigurationsThatAreRefused(t *testing.T) {
+func TestConfigRejectsInvalidValues(t *testing.T) {
 	for want, cfg := range map[string]keys.Issuer{
 		"without keys":       {Issuer: "us"},
 		"use ALGORITHM":      {Keys: []string{"key.pem"}},
@@ -334,7 +334,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestEachIssuerHasItsOwnKeysAndAudience(t *testing.T) {
+func TestIssuersHaveSeparateKeysAndAudiences(t *testing.T) {
 	own, login := newSigner(t, token.EdDSA), newSigner(t, token.EdDSA)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(keySet(t, login, "k1")) }))
 	defer server.Close()

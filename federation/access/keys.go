@@ -43,10 +43,10 @@ type issuer struct {
 	cfg    keys.Issuer
 	remote *keys.Remote
 	log    *slog.Logger
-	again  chan struct{} // cap 1: asks run to fetch the keys now
+	again  chan struct{} // cap 1: signals run to fetch the keys now
 
 	fixed   atomic.Pointer[[]keys.Key] // from files
-	fetched atomic.Pointer[fetched]    // nil until jwks_url has answered
+	fetched atomic.Pointer[fetched]    // nil until jwks_url has responded
 }
 
 // fetched are the keys that were fetched from jwks_url.

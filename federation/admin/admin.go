@@ -207,7 +207,7 @@ func (a *API) tokenProblem(err error) *Problem {
 	return p
 }
 
-// serveUnknown answers requests that no route matches.
+// serveUnknown handles requests that no route matches.
 func (a *API) serveUnknown(w http.ResponseWriter, r *http.Request) {
 	rest.Unknown(w, r, a.mux, "/v1/").Write(w)
 }

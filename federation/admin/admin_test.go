@@ -36,14 +36,14 @@ import (
 // at once.
 type fakeCore struct {
 	rpc.OperatorClient
-	state  *rpc.ControlState
-	down   error // every call fails with it
-	actors []string
-	answer *rpc.ControlResult // to changes
+	state    *rpc.ControlState
+	down     error // every call fails with it
+	actors   []string
+	response *rpc.ControlResult // to changes
 }
 
 func newCore() *fakeCore {
-	c := &fakeCore{state: &rpc.ControlState{Cluster: "test"}, answer: &rpc.ControlResult{}}
+	c := &fakeCore{state: &rpc.ControlState{Cluster: "test"}, response: &rpc.ControlResult{}}
 	for _, r := range []string{"ap", "eu", "us"} {
 		c.state.Nodes = append(c.state.Nodes, &rpc.Node{Id: "c-" + r, Region: r, Voter: true})
 		c.state.Edges = append(c.state.Edges, &rpc.Edge{Name: "e-" + r, Region: r, Endpoints: []string{"wss://" + r}, Sessions: 5})
@@ -52,11 +52,11 @@ func newCore() *fakeCore {
 }
 
 func (c *fakeCore) Latest() cluster.Status {
-	var answers []*rpc.NodeStatus
+	var responses []*rpc.NodeStatus
 	for _, n := range c.state.Nodes {
-		answers = append(answers, &rpc.NodeStatus{Node: n, Shards: []*rpc.ShardStatus{{Leader: "c-eu", Voters: []string{"c-ap", "c-eu", "c-us"}}}})
+		responses = append(responses, &rpc.NodeStatus{Node: n, Shards: []*rpc.ShardStatus{{Leader: "c-eu", Voters: []string{"c-ap", "c-eu", "c-us"}}}})
 	}
-	return cluster.Status{View: region.NewView(c.state, answers), State: c.state, At: time.Now(), Err: c.down}
+	return cluster.Status{View: region.NewView(c.state, responses), State: c.state, At: time.Now(), Err: c.down}
 }
 
 func (c *fakeCore) Refresh(context.Context) cluster.Status { return c.Latest() }
@@ -64,26 +64,26 @@ func (c *fakeCore) Refresh(context.Context) cluster.Status { return c.Latest() }
 func (c *fakeCore) Activity(context.Context) *region.Activity { return nil }
 
 func (c *fakeCore) SetRegion(ctx context.Context, p *rpc.PutRegion, _ ...grpc.CallOption) (*rpc.ControlResult, error) {
-	if c.answer.GetCode() != 0 {
-		return c.answer, nil
+	if c.response.GetCode() != 0 {
+		return c.response, nil
 	}
 	sent, _ := metadata.FromOutgoingContext(ctx)
 	c.actors = append(c.actors, sent.Get(rpc.MetaActor)...)
 	for i, r := range c.state.Regions {
 		if r.Name == p.Region.Name {
 			c.state.Regions[i] = p.Region
-			return c.answer, nil
+			return c.response, nil
 		}
 	}
 	c.state.Regions = append(c.state.Regions, p.Region)
-	return c.answer, nil
+	return c.response, nil
 }
 
 func (c *fakeCore) DropUser(_ context.Context, d *rpc.DisconnectUser, _ ...grpc.CallOption) (*rpc.ControlResult, error) {
 	if !d.GetRevoke() || d.GetReason() != "stolen" || d.GetLeewayMs() != 30_000 {
 		return &rpc.ControlResult{Code: uint32(protocol.Unavailable), Message: "upgrade all core nodes"}, nil
 	}
-	return c.answer, nil
+	return c.response, nil
 }
 
 func (c *fakeCore) GetPolicies(context.Context, *rpc.StatusRequest, ...grpc.CallOption) (*rpc.Policies, error) {
@@ -127,9 +127,9 @@ func newTester(t *testing.T) *tester {
 	return x
 }
 
-// ask makes a request with a token of the role. The user has the role's name; ""
+// request makes a request with a token of the role. The user has the role's name; ""
 // sends no token.
-func (x *tester) ask(t *testing.T, role, method, path, body string) (int, http.Header, map[string]any) {
+func (x *tester) request(t *testing.T, role, method, path, body string) (int, http.Header, map[string]any) {
 	t.Helper()
 	r := httptest.NewRequestWithContext(t.Context(), method, path, strings.NewReader(body))
 	if role != "" {
@@ -143,14 +143,14 @@ func (x *tester) ask(t *testing.T, role, method, path, body string) (int, http.H
 	}
 	w := httptest.NewRecorder()
 	x.api.ServeHTTP(w, r)
-	answer := map[string]any{}
-	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
+	response := map[string]any{}
+	if err := json.Unmarshal(w.Body.Bytes(), &response); err != nil {
 		t.Errorf("%s %s answers %q: %v", method, path, w.Body, err)
 	}
-	return w.Code, w.Result().Header, answer
+	return w.Code, w.Result().Header, response
 }
 
-func TestEveryOperationHasItsRole(t *testing.T) {
+func TestRoutesRequireTheirRoles(t *testing.T) {
 	x := newTester(t)
 	roles := append([]string{""}, token.AdminRoles()...)
 	for _, r := range x.api.routes {
@@ -169,33 +169,33 @@ func TestEveryOperationHasItsRole(t *testing.T) {
 			if role == "" {
 				want = http.StatusUnauthorized
 			}
-			if code, _, answer := x.ask(t, role, r.Method(), path, "{"); code != want || answer["hint"] == "" {
-				t.Errorf("%s as %q: %d %v, want %d", r.Pattern, role, code, answer, want)
+			if code, _, response := x.request(t, role, r.Method(), path, "{"); code != want || response["hint"] == "" {
+				t.Errorf("%s as %q: %d %v, want %d", r.Pattern, role, code, response, want)
 			}
 		}
 	}
 }
 
-// TestARouteWithoutARoleIsClosed: a route whose role was forgotten must be refused to
+// TestRouteWithoutRoleIsForbidden: a route whose role was forgotten must be refused to
 // all callers.
-func TestARouteWithoutARoleIsClosed(t *testing.T) {
+func TestRouteWithoutRoleIsForbidden(t *testing.T) {
 	x := newTester(t)
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/new", nil)
 	if _, err := x.api.authorise(r, access.NoRole); problemOf(err).Status != http.StatusUnauthorized {
 		t.Errorf("without a token: %v", err)
 	}
-	code, _, _ := x.ask(t, "admin", http.MethodGet, "/v1/me", "")
+	code, _, _ := x.request(t, "admin", http.MethodGet, "/v1/me", "")
 	x.api.mux.HandleFunc("GET /v1/new", func(w http.ResponseWriter, r *http.Request) {
 		x.api.serve(w, r, &route{Route: rest.Route{Pattern: "GET /v1/new"}})
 	})
-	if got, _, _ := x.ask(t, "admin", http.MethodGet, "/v1/new", ""); code != http.StatusOK || got != http.StatusForbidden {
+	if got, _, _ := x.request(t, "admin", http.MethodGet, "/v1/new", ""); code != http.StatusOK || got != http.StatusForbidden {
 		t.Errorf("an admin gets %d, and %d without a role", code, got)
 	}
 }
 
-func TestTheDocumentIsThatOfTheRoutes(t *testing.T) {
+func TestOpenAPIMatchesRoutes(t *testing.T) {
 	x := newTester(t)
-	code, _, document := x.ask(t, "", http.MethodGet, "/v1/openapi.json", "")
+	code, _, document := x.request(t, "", http.MethodGet, "/v1/openapi.json", "")
 	if code != http.StatusOK {
 		t.Fatal(code)
 	}
@@ -204,7 +204,7 @@ func TestTheDocumentIsThatOfTheRoutes(t *testing.T) {
 		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 			operation, described := operations.(map[string]any)[strings.ToLower(method)].(map[string]any)
 			full := strings.NewReplacer("{region}", "eu", "{room}", "lobby", "{shard}", "1", "{webhook}", "shop", "{event}", "final").Replace(path)
-			got, _, _ := x.ask(t, "", method, full, "")
+			got, _, _ := x.request(t, "", method, full, "")
 			if described == (got == http.StatusMethodNotAllowed || got == http.StatusNotFound) {
 				t.Errorf("%s %s answers %d; described: %t", method, path, got, described)
 			}
@@ -230,12 +230,12 @@ func TestTheDocumentIsThatOfTheRoutes(t *testing.T) {
 	}
 }
 
-func TestRequestsThatAreWrong(t *testing.T) {
+func TestInvalidRequestsAreRejected(t *testing.T) {
 	x := newTester(t)
 	for _, c := range []struct {
 		method, path, body string
 		code               int
-		says               string
+		wantText           string
 	}{
 		{"GET", "/v1/nothing", "", 404, "nothing at this path"},
 		{"DELETE", "/v1/regions/eu/drain", "", 405, "supports POST"},
@@ -263,29 +263,29 @@ func TestRequestsThatAreWrong(t *testing.T) {
 		{"POST", "/v1/users/a%20b/disconnect", "", 400, "not a user id"},
 		{"POST", "/v1/users/bob/disconnect", "", 503, "upgrade all core nodes"},
 	} {
-		code, _, answer := x.ask(t, "admin", c.method, c.path, c.body)
-		if message, _ := answer["message"].(string); code != c.code || !strings.Contains(message, c.says) || answer["code"] == "" {
-			t.Errorf("%s %s %.80s: %d %v, want %d and %q", c.method, c.path, c.body, code, answer, c.code, c.says)
+		code, _, response := x.request(t, "admin", c.method, c.path, c.body)
+		if message, _ := response["message"].(string); code != c.code || !strings.Contains(message, c.wantText) || response["code"] == "" {
+			t.Errorf("%s %s %.80s: %d %v, want %d and %q", c.method, c.path, c.body, code, response, c.code, c.wantText)
 		}
 	}
 }
 
-func TestAModeratorDisconnectsAUser(t *testing.T) {
+func TestDisconnectUser(t *testing.T) {
 	x := newTester(t)
-	code, _, answer := x.ask(t, "moderator", http.MethodPost, "/v1/users/bob/disconnect", `{"revoke":true,"reason":"stolen"}`)
-	if code != http.StatusOK || answer["user"] != "bob" || answer["revoked"] != true {
-		t.Errorf("%d %v", code, answer)
+	code, _, response := x.request(t, "moderator", http.MethodPost, "/v1/users/bob/disconnect", `{"revoke":true,"reason":"stolen"}`)
+	if code != http.StatusOK || response["user"] != "bob" || response["revoked"] != true {
+		t.Errorf("%d %v", code, response)
 	}
 }
 
-func TestRegionsAreDrainedWithCare(t *testing.T) {
+func TestDrainChecksStateAndObstacles(t *testing.T) {
 	x := newTester(t)
 	state := func(role, verb, name, body string) string {
-		code, _, answer := x.ask(t, role, http.MethodPost, "/v1/regions/"+name+"/"+verb, body)
+		code, _, response := x.request(t, role, http.MethodPost, "/v1/regions/"+name+"/"+verb, body)
 		if code != http.StatusOK {
-			return answer["code"].(string)
+			return response["code"].(string)
 		}
-		return answer["state"].(string)
+		return response["state"].(string)
 	}
 	for _, c := range []struct{ verb, region, body, want string }{
 		{"drain", "eu", `{"reason":"paint"}`, "draining"},
@@ -303,24 +303,24 @@ func TestRegionsAreDrainedWithCare(t *testing.T) {
 	if len(x.core.actors) != 5 || x.core.actors[0] != "operator" {
 		t.Errorf("core was told that these asked: %v", x.core.actors)
 	}
-	x.core.answer = &rpc.ControlResult{Code: uint32(protocol.EpochChanged), Message: "somebody was faster"}
+	x.core.response = &rpc.ControlResult{Code: uint32(protocol.EpochChanged), Message: "somebody was faster"}
 	if got := state("operator", "return", "eu", ""); got != "epoch_changed" {
 		t.Error(got)
 	}
-	x.core.answer, x.core.down = &rpc.ControlResult{}, errors.New("no core node answers")
+	x.core.response, x.core.down = &rpc.ControlResult{}, errors.New("no core node answers")
 	if got := state("operator", "return", "eu", ""); got != "unavailable" {
 		t.Errorf("while core is away: %s", got)
 	}
 }
 
-func TestClientsAreToldWhereToGo(t *testing.T) {
+func TestEndpointDiscovery(t *testing.T) {
 	x := newTester(t)
 	first := func(query string) string {
-		code, header, answer := x.ask(t, "", http.MethodGet, "/v1/endpoints"+query, "")
+		code, header, response := x.request(t, "", http.MethodGet, "/v1/endpoints"+query, "")
 		if code != http.StatusOK || header.Get("Access-Control-Allow-Origin") != "*" || !strings.Contains(header.Get("Cache-Control"), "max-age=") {
 			t.Errorf("%d %v", code, header)
 		}
-		return answer["endpoints"].([]any)[0].(string)
+		return response["endpoints"].([]any)[0].(string)
 	}
 	if got := first("?region=eu") + first(""); got != "wss://euwss://us" {
 		t.Errorf("from eu, and from here: %s", got)
@@ -330,15 +330,15 @@ func TestClientsAreToldWhereToGo(t *testing.T) {
 		t.Errorf("while core is away: %s", got)
 	}
 	x.core.state.Edges = nil
-	if code, header, answer := x.ask(t, "", http.MethodGet, "/v1/endpoints", ""); code != http.StatusServiceUnavailable || answer["code"] != "no_edge" || header.Get("Cache-Control") != "no-store" {
-		t.Errorf("without edges: %d %v %v", code, answer, header)
+	if code, header, response := x.request(t, "", http.MethodGet, "/v1/endpoints", ""); code != http.StatusServiceUnavailable || response["code"] != "no_edge" || header.Get("Cache-Control") != "no-store" {
+		t.Errorf("without edges: %d %v %v", code, response, header)
 	}
 }
 
-func TestOneAddressIsBounded(t *testing.T) {
+func TestRateLimitPerAddress(t *testing.T) {
 	x := newTester(t)
 	synctest.Test(t, func(t *testing.T) { // no time passes, so the address gets no new allowance
-		ask := func(from string) int {
+		request := func(from string) int {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/endpoints", nil)
 			r.Header.Set("X-Forwarded-For", "6.6.6.6, "+from)
 			w := httptest.NewRecorder()
@@ -347,12 +347,12 @@ func TestOneAddressIsBounded(t *testing.T) {
 		}
 		refused := 0
 		for range addressBurst + 200 {
-			if ask("10.0.0.1") == http.StatusTooManyRequests {
+			if request("10.0.0.1") == http.StatusTooManyRequests {
 				refused++
 			}
 		}
 		// One other address may share the slot of the first by chance, so two are tried.
-		if other := min(ask("10.0.0.2"), ask("10.0.0.3")); refused == 0 || other != http.StatusOK {
+		if other := min(request("10.0.0.2"), request("10.0.0.3")); refused == 0 || other != http.StatusOK {
 			t.Errorf("%d requests of one address were refused; another one gets %d", refused, other)
 		}
 	})

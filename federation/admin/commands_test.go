@@ -74,7 +74,7 @@ func TestDrainKeepsReleasedDifferences(t *testing.T) {
 			if c.apiConflict != "" {
 				wantStatus, wantChanges = http.StatusConflict, 0
 			}
-			status, _, body := x.ask(t, "operator", http.MethodPost, "/v1/regions/eu/drain", c.body)
+			status, _, body := x.request(t, "operator", http.MethodPost, "/v1/regions/eu/drain", c.body)
 			if code, _ := body["code"].(string); status != wantStatus || code != c.apiConflict || len(x.core.actors) != wantChanges {
 				t.Errorf("API: %d %v after %d changes", status, body, len(x.core.actors))
 			}
@@ -106,7 +106,7 @@ func TestRoomReadsKeepReleasedDifferences(t *testing.T) {
 	x, core := newTester(t), &readOnlyCore{}
 	x.api.core = core
 	for _, path := range []string{"review?limit=1000", "history", "moderation"} {
-		if status, _, body := x.ask(t, "moderator", http.MethodGet, "/v1/rooms/lobby/"+path, ""); status != http.StatusOK {
+		if status, _, body := x.request(t, "moderator", http.MethodGet, "/v1/rooms/lobby/"+path, ""); status != http.StatusOK {
 			t.Errorf("%s: %d %v", path, status, body)
 		}
 	}

@@ -39,7 +39,7 @@ func describe(routes []route) ([]byte, error) {
 			"action":   rpc.Actions,
 			"sanction": {protocol.Mute, protocol.Ban},
 			"state":    {rpc.RegionActive, rpc.RegionDraining, rpc.RegionDrained, rpc.RegionLost},
-			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoMajority},
+			"obstacle": {region.LastActive, region.NoEdge, region.NoLeader, region.NoQuorum},
 			"health":   {region.Healthy, region.Degraded, region.Down, region.Unknown},
 			"part":     service.DrillParts,
 			"mode":     {bundle.Enforce, bundle.Report},
@@ -60,7 +60,7 @@ type signedBy struct {
 	Signature string `header:"Webhook-Signature" doc:"as in Standard Webhooks"`
 }
 
-// statuses returns what an operation may answer besides 200.
+// statuses returns what an operation may return besides 200.
 func (r *route) statuses() map[int]string {
 	all := map[int]string{
 		http.StatusBadRequest:         "The request is not valid.",

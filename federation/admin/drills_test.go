@@ -15,7 +15,7 @@ type fixedStatus struct{ *rpc.ClusterStatusResponse }
 
 func (f fixedStatus) Refresh(context.Context) cluster.Status { return f.Latest() }
 func (f fixedStatus) Latest() cluster.Status {
-	return cluster.Status{State: f.State, Answer: f.ClusterStatusResponse}
+	return cluster.Status{State: f.State, Response: f.ClusterStatusResponse}
 }
 
 func TestDrillsWhileANodeIsOffTheNetwork(t *testing.T) {

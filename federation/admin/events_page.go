@@ -10,20 +10,20 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
-// eventsCacheTime is how long all requests for /events get the same answer, also if it is an error.
+// eventsCacheTime is how long all requests for /events get the same response, also if it is an error.
 // It is the shortest tick of a predictor.
 const eventsCacheTime = time.Second
 
-// An eventsPage is the last answer for /events. That page needs no token, so the number of its
-// requests must not decide how often core is asked.
+// An eventsPage is the last response for /events. That page needs no token, so the number of its
+// requests must not decide how often core is called.
 type eventsPage struct {
 	turn chan struct{} // a lock that a request can stop waiting for; guards the fields below
-	at   time.Time     // when core answered
+	at   time.Time     // when core responded
 	body []byte        // never changed, only replaced
 	err  error
 }
 
-// ServeEvents serves the events to predictors, on the ops listener. It asks for no token, so it
+// ServeEvents serves the events to predictors, on the ops listener. It requires no token, so it
 // leaves out the names.
 func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
 	body, err := a.cachedEvents(r.Context())
@@ -44,7 +44,7 @@ func (a *API) cachedEvents(ctx context.Context) ([]byte, error) {
 		return nil, ctx.Err()
 	}
 	if time.Since(p.at) >= eventsCacheTime {
-		// Other requests share the answer, so it must not depend on whether this client stays.
+		// Other requests share the response, so it must not depend on whether this client stays.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 		defer cancel()
 		p.body, p.err = a.encodeEvents(ctx)

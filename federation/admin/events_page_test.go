@@ -19,12 +19,12 @@ import (
 // slowCore takes three seconds to list its events.
 type slowCore struct {
 	rpc.OperatorClient
-	asked atomic.Int32
-	err   error
+	requests atomic.Int32
+	err      error
 }
 
 func (c *slowCore) GetAnnouncements(ctx context.Context, _ *rpc.StatusRequest, _ ...grpc.CallOption) (*rpc.Announcements, error) {
-	c.asked.Add(1)
+	c.requests.Add(1)
 	time.Sleep(3 * time.Second)
 	return &rpc.Announcements{}, errors.Join(c.err, ctx.Err())
 }
@@ -39,10 +39,10 @@ func TestRequestsForEventsShareOneCallToCore(t *testing.T) {
 				api.ServeEvents(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/events", nil))
 				return w.Code
 			}
-			impatient, cancel := context.WithTimeout(t.Context(), time.Second)
+			shortCtx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			var group sync.WaitGroup
-			group.Go(func() { get(impatient) })
+			group.Go(func() { get(shortCtx) })
 			synctest.Wait()
 			for range 50 {
 				group.Go(func() {
@@ -52,12 +52,12 @@ func TestRequestsForEventsShareOneCallToCore(t *testing.T) {
 				})
 			}
 			group.Wait()
-			if get(t.Context()); core.asked.Load() != 1 {
-				t.Errorf("core was asked %d times", core.asked.Load())
+			if get(t.Context()); core.requests.Load() != 1 {
+				t.Errorf("core was asked %d times", core.requests.Load())
 			}
 			time.Sleep(eventsCacheTime)
-			if get(t.Context()); core.asked.Load() != 2 {
-				t.Errorf("after the cache time, core was asked %d times in all", core.asked.Load())
+			if get(t.Context()); core.requests.Load() != 2 {
+				t.Errorf("after the cache time, core was asked %d times in all", core.requests.Load())
 			}
 		})
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// uptakeWait is how long a push waits for the edges. They usually answer within a second or two.
-const uptakeWait = 10 * time.Second
+// rolloutTimeout is how long a push waits for the edges. They usually respond within a second or two.
+const rolloutTimeout = 10 * time.Second
 
 type filterList struct {
 	Sets  []remote.FilterSet `json:"sets"`
@@ -59,7 +59,7 @@ func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
 	put := push.Request
 	out := &pushed{Set: in.Set, Version: put.GetStage().GetVersion(), Mode: put.GetStage().GetMode(), Edges: []remote.Uptake{}}
 	before := remote.Uptakes(st.GetState(), in.Set)
-	a.await(ctx, uptakeWait, func(st *rpc.ClusterStatusResponse) bool {
+	a.await(ctx, rolloutTimeout, func(st *rpc.ClusterStatusResponse) bool {
 		edges, known := remote.Concerned(st.GetState(), put)
 		if known {
 			out.Edges = append(out.Edges[:0], edges...)

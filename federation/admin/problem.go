@@ -78,7 +78,7 @@ var conflictHints = map[service.Conflict]string{
 	service.LevelTooLow:      "upgrade all core nodes, then see barrage core level",
 }
 
-// problemOf turns any error into the answer for the caller.
+// problemOf turns any error into the response for the caller.
 func problemOf(err error) *Problem {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return p

@@ -18,8 +18,8 @@ import (
 // the cluster can be that old anyway.
 const discoveryCache = "public, max-age=5"
 
-// lookEvery is how often a core node is asked whether it has received a change.
-const lookEvery = 50 * time.Millisecond
+// pollInterval is how often a core node is polled for a change.
+const pollInterval = 50 * time.Millisecond
 
 type endpointsIn struct {
 	Region string `query:"region" doc:"the client's region, whose edges come first; absent: the region of this process"`
@@ -29,7 +29,7 @@ type endpointList struct {
 	Endpoints []string `json:"endpoints" doc:"client URLs (wss://…, tcps://…, quic://…, https://… for WebTransport), in the order in which to try them"`
 }
 
-// endpoints answers from the last known status, so that it works without core.
+// endpoints responds from the last known status, so that it works without core.
 func (a *API) endpoints(_ context.Context, in *endpointsIn) (*endpointList, error) {
 	s := a.cluster.Latest()
 	if s.View == nil {
@@ -42,7 +42,7 @@ func (a *API) endpoints(_ context.Context, in *endpointsIn) (*endpointList, erro
 	return &endpointList{urls}, nil
 }
 
-// noStatus is the answer if the status of the cluster could not be read.
+// noStatus is the response if the status of the cluster could not be read.
 func noStatus(s cluster.Status) *Problem {
 	return &Problem{Status: 503, Code: "unavailable", Message: s.Err.Error(), Hint: "check that the core nodes are running, and check /readyz of barrage federation"}
 }
@@ -135,7 +135,7 @@ func (a *API) changeRegion(ctx context.Context, name string, change func(service
 	})
 }
 
-// changed returns a region after a change. The core node that answers may be behind the
+// changed returns a region after a change. The core node that responds may be behind the
 // leader, so it waits until the change has arrived there.
 func (a *API) changed(ctx context.Context, name string, arrived func(*rpc.Region) bool) (*region.Region, error) {
 	for began := time.Now(); ; {
@@ -151,7 +151,7 @@ func (a *API) changed(ctx context.Context, name string, arrived func(*rpc.Region
 			return find(s, name)
 		}
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 		}
 	}

@@ -15,7 +15,7 @@ import (
 
 const (
 	defaultPage = 100
-	maxPage     = 500 // most rooms, members or records in one answer
+	maxPage     = 500 // maximum number of rooms, members or records in one response
 )
 
 // page returns how many items to request.
@@ -86,7 +86,7 @@ type historyIn struct {
 	Limit  uint32 `query:"limit" doc:"100 unless given, 500 at most"`
 }
 
-// historyPage gives the answer its name in the OpenAPI document.
+// historyPage gives the response its name in the OpenAPI document.
 type historyPage service.History
 
 func (a *API) history(ctx context.Context, in *historyIn) (*historyPage, error) {

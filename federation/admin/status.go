@@ -7,8 +7,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// awaitEvery is the pause between two readings of await. Each one asks every core node.
-const awaitEvery = 200 * time.Millisecond
+// awaitInterval is the interval between two readings of await. Each one queries every core node.
+const awaitInterval = 200 * time.Millisecond
 
 // status returns what the core nodes report now. It never falls back to an older status.
 func (a *API) status(ctx context.Context) (*rpc.ClusterStatusResponse, error) {
@@ -19,14 +19,14 @@ func (a *API) status(ctx context.Context) (*rpc.ClusterStatusResponse, error) {
 	if s.State.GetCluster() == "" {
 		return nil, notAMember()
 	}
-	return s.Answer, nil
+	return s.Response, nil
 }
 
 func notAMember() *Problem {
 	return &Problem{Status: 503, Code: "unavailable", Message: "the core node is not a member of a cluster yet", Hint: "try again; its log has the reason"}
 }
 
-// await waits until a change shows in the status, because the node that answers may be behind
+// await waits until a change shows in the status, because the node that responds may be behind
 // the leader. The change has been made, so reaching the limit is not an error.
 func (a *API) await(ctx context.Context, limit time.Duration, shows func(*rpc.ClusterStatusResponse) bool) {
 	for end := time.After(limit); ; {
@@ -34,7 +34,7 @@ func (a *API) await(ctx context.Context, limit time.Duration, shows func(*rpc.Cl
 			return
 		}
 		select {
-		case <-time.After(awaitEvery):
+		case <-time.After(awaitInterval):
 		case <-end:
 			return
 		case <-ctx.Done():

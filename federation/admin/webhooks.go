@@ -39,7 +39,7 @@ type putWebhookIn struct {
 	MaxBodyBytes *uint32                 `json:"max_body_bytes,omitempty" doc:"size of the largest body that is sent, 4 KiB to 4 MiB; absent: as before, or 96 KiB"`
 	Headers      []service.WebhookHeader `json:"headers,omitempty" doc:"sent with every request; absent: as before"`
 
-	// The rest of a service.Webhook, so that the answer to GET can be sent back.
+	// The rest of a service.Webhook, so that the response to GET can be sent back.
 	Name      string                 `json:"name,omitempty" doc:"cannot be changed"`
 	PublicKey string                 `json:"public_key,omitempty" doc:"cannot be changed"`
 	Secret    string                 `json:"secret,omitempty" doc:"cannot be changed"`

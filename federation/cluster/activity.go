@@ -23,18 +23,18 @@ const (
 	activityShared = 500 * time.Millisecond
 	// statusStale is the age from which a status says nothing about health. A reading that has to
 	// leave one node and wait for another takes less.
-	statusStale = lookEvery + 2*readTimeout
+	statusStale = pollInterval + 2*readTimeout
 )
 
-// lastActivity is the newest answer of Watcher.Activity.
+// lastActivity is the newest response of Watcher.Activity.
 type lastActivity struct {
-	mu      sync.Mutex // guards the fields below, and is held while the nodes are asked
+	mu      sync.Mutex // guards the fields below, and is held while the nodes are queried
 	figures *region.Activity
 	at      time.Time
 }
 
-// Activity returns the live figures of the cluster, or nil if no status is known yet. It asks
-// every node itself, so one that is cut off hides no other. The result is shared and read only.
+// Activity returns the live figures of the cluster, or nil if no status is known yet. It queries
+// every node itself, so one that is partitioned hides no other. The result is shared and read only.
 func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 	last := &w.activity
 	last.mu.Lock()
@@ -43,16 +43,16 @@ func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 	if s.View == nil || began.Sub(last.at) < activityShared {
 		return last.figures
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), activityTimeout) // other callers get the answer too
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), activityTimeout) // other callers get the response too
 	defer cancel()
 	nodes := w.nodes.activity(ctx, s.State.GetNodes())
-	answered := false
+	responded := false
 	for id, r := range nodes {
-		r.Problems = survey.Problems(survey.Node(s.Answer.GetNodes(), id))
-		nodes[id], answered = r, answered || r.Figures != nil || r.Old
+		r.Problems = survey.Problems(survey.Node(s.Response.GetNodes(), id))
+		nodes[id], responded = r, responded || r.Figures != nil || r.Old
 	}
 	lost := s.Err
-	if lost == nil && (!answered || began.Sub(s.At) > statusStale) {
+	if lost == nil && (!responded || began.Sub(s.At) > statusStale) {
 		lost = errors.New("no core node answers in time")
 	}
 	last.figures, last.at = s.View.Activity(s.State, nodes, lost), time.Now()
@@ -60,7 +60,7 @@ func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 	return last.figures
 }
 
-// activity asks all members for their figures at the same time.
+// activity fetches the figures of all members at the same time.
 func (n *Nodes) activity(ctx context.Context, members []*rpc.Node) map[string]region.Reading {
 	conns, readings := *n.conns.Load(), map[string]region.Reading{}
 	var mu sync.Mutex // guards readings

@@ -31,14 +31,14 @@ type node struct {
 	address  string
 	unlisted bool // it is not in the configuration
 	server   *grpc.Server
-	gate     chan struct{} // if set, answers wait until it is closed
+	gate     chan struct{} // if set, responses wait until it is closed
 
-	mu     sync.Mutex // guards the fields below
-	fails  error      // what it answers
-	state  *rpc.ControlState
-	put    []*rpc.PutRegion
-	asked  int
-	refuse protocol.Code
+	mu       sync.Mutex // guards the fields below
+	fails    error      // what it returns
+	state    *rpc.ControlState
+	put      []*rpc.PutRegion
+	requests int
+	refuse   protocol.Code
 }
 
 func (n *node) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
@@ -47,7 +47,7 @@ func (n *node) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterS
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.asked++
+	n.requests++
 	if n.fails != nil {
 		return nil, n.fails
 	}
@@ -130,7 +130,7 @@ func start(t *testing.T, nodes ...*node) *cluster.Nodes {
 	return all
 }
 
-func TestNodesThatJoinLaterAreAsked(t *testing.T) {
+func TestNodesIncludeNewMembers(t *testing.T) {
 	old, added := &node{}, &node{unlisted: true}
 	w := cluster.NewWatcher(start(t, old, added), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	for _, n := range []*node{old, added} {
@@ -142,7 +142,7 @@ func TestNodesThatJoinLaterAreAsked(t *testing.T) {
 	}
 }
 
-func TestTheWatcherStaysWithItsCluster(t *testing.T) {
+func TestWatcherRejectsOtherCluster(t *testing.T) {
 	a, b := &node{state: &rpc.ControlState{Cluster: "A"}}, &node{state: &rpc.ControlState{Cluster: "A", Version: 2}}
 	w := cluster.NewWatcher(start(t, a, b), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	if s := w.Refresh(t.Context()); s.Err != nil {
@@ -161,21 +161,21 @@ func TestTheWatcherStaysWithItsCluster(t *testing.T) {
 	}
 }
 
-func TestTheNextNodeIsAsked(t *testing.T) {
+func TestInvokeFailsOver(t *testing.T) {
 	a, b := &node{}, &node{}
 	core := rpc.NewOperatorClient(start(t, a, b))
-	ask := func() {
+	request := func() {
 		t.Helper()
 		if _, err := core.ClusterStatus(t.Context(), &rpc.StatusRequest{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	ask()
+	request()
 	a.server.Stop()
-	ask()
-	ask()
-	if a.asked != 1 || b.asked != 2 {
-		t.Errorf("asked %d and %d times", a.asked, b.asked)
+	request()
+	request()
+	if a.requests != 1 || b.requests != 2 {
+		t.Errorf("asked %d and %d times", a.requests, b.requests)
 	}
 	// If the node cannot have received a change, the change is sent to another node.
 	if _, err := core.SetRegion(t.Context(), &rpc.PutRegion{}); err != nil || b.puts() != 1 {
@@ -187,9 +187,9 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 	}
 }
 
-// TestANodeThatHangsIsNotWaitedFor: a frozen machine accepts connections and does not
-// answer.
-func TestANodeThatHangsIsNotWaitedFor(t *testing.T) {
+// TestInvokeSkipsHungNode: a frozen machine accepts connections and does not
+// respond.
+func TestInvokeSkipsHungNode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits until an attempt to connect times out")
 	}
@@ -207,15 +207,15 @@ func TestANodeThatHangsIsNotWaitedFor(t *testing.T) {
 	}
 }
 
-// TestAChangeIsNotMadeTwice: a node may have made a change although it returned an
+// TestInvokeDoesNotRetryChanges: a node may have made a change although it returned an
 // error.
-func TestAChangeIsNotMadeTwice(t *testing.T) {
+func TestInvokeDoesNotRetryChanges(t *testing.T) {
 	a, b := &node{fails: status.Error(codes.Unavailable, "going away")}, &node{}
 	core := rpc.NewOperatorClient(start(t, a, b))
 	if _, err := core.SetRegion(t.Context(), &rpc.PutRegion{}); status.Code(err) != codes.Aborted || a.puts() != 1 || b.puts() != 0 {
 		t.Errorf("%v; changes asked for: %d and %d", err, a.puts(), b.puts())
 	}
-	if _, err := core.ClusterStatus(t.Context(), &rpc.StatusRequest{}); err != nil || b.asked != 1 {
+	if _, err := core.ClusterStatus(t.Context(), &rpc.StatusRequest{}); err != nil || b.requests != 1 {
 		t.Errorf("a question is asked elsewhere: %v", err)
 	}
 }
@@ -228,7 +228,7 @@ func emptied() *rpc.ControlState {
 	}
 }
 
-func TestARegionThatWasLeftIsNoted(t *testing.T) {
+func TestWatcherMarksEmptyRegionDrained(t *testing.T) {
 	n := &node{state: emptied(), refuse: protocol.EpochChanged} // another process has recorded it first
 	w := cluster.NewWatcher(start(t, n), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	ctx, cancel := context.WithCancel(t.Context())
@@ -244,7 +244,7 @@ func TestARegionThatWasLeftIsNoted(t *testing.T) {
 	}
 }
 
-func TestWhatWasKnownStaysWhenCoreIsAway(t *testing.T) {
+func TestWatcherKeepsStatusWhileCoreIsDown(t *testing.T) {
 	n := &node{state: emptied()}
 	var ready error
 	w := cluster.NewWatcher(start(t, n), func(err error) { ready = err }, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
@@ -269,9 +269,9 @@ func TestWhatWasKnownStaysWhenCoreIsAway(t *testing.T) {
 	}
 }
 
-// TestLooksAreShared: however many callers refresh at the same time, core gets only
+// TestRefreshIsShared: however many callers refresh at the same time, core gets only
 // one request at a time.
-func TestLooksAreShared(t *testing.T) {
+func TestRefreshIsShared(t *testing.T) {
 	n := &node{state: emptied(), gate: make(chan struct{})}
 	w := cluster.NewWatcher(start(t, n), func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
 	var started, all sync.WaitGroup
@@ -284,10 +284,10 @@ func TestLooksAreShared(t *testing.T) {
 			}
 		})
 	}
-	started.Wait() // they wait for the answer, or for their turn
+	started.Wait() // they wait for the response, or for their turn
 	close(n.gate)
 	all.Wait()
-	if n.asked > 5 {
-		t.Errorf("50 looks at once asked core %d times", n.asked)
+	if n.requests > 5 {
+		t.Errorf("50 looks at once asked core %d times", n.requests)
 	}
 }

@@ -17,7 +17,7 @@ import (
 const maxStreams = 1024
 
 // Leaders finds the leaders of shards and connects to them, for calls that only a
-// leader answers.
+// leader serves.
 type Leaders struct {
 	// Set by NewLeaders, never changed.
 	secure *pki.Credentials

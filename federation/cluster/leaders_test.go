@@ -51,7 +51,7 @@ func TestStreamsShareConnections(t *testing.T) {
 	}
 }
 
-func TestTheLeaderOfAShardIsFound(t *testing.T) {
+func TestLeadersFindShardLeader(t *testing.T) {
 	status := Status{Err: errNothing}
 	l := &Leaders{latest: func() Status { return status }}
 	if _, err := l.address(1); err == nil {

@@ -1,5 +1,5 @@
 // Package cluster reads and changes the cluster for a federation process. It uses the
-// Operator service of any core node that answers.
+// Operator service of any core node that responds.
 package cluster
 
 import (
@@ -24,15 +24,15 @@ import (
 )
 
 const (
-	// readTimeout is how long one node may take to answer a question before the next
-	// one is asked. The node itself waits up to 2 s for nodes that do not answer.
+	// readTimeout is how long one node may take to respond before the next
+	// one is tried. The node itself waits up to 2 s for nodes that do not respond.
 	readTimeout = 4 * time.Second
 	// connectTimeout limits an attempt to connect. Across the world it takes half a
 	// second.
 	connectTimeout = 2 * time.Second
-	maxPause       = 5 * time.Second // between two attempts to connect
-	// maxAnswer is more than core's longest answer, in bytes.
-	maxAnswer = 8 << 20
+	maxBackoff     = 5 * time.Second // between two attempts to connect
+	// maxResponseBytes is more than core's longest response, in bytes.
+	maxResponseBytes = 8 << 20
 )
 
 // silence says when a connection to a node that hangs is closed. Core allows one keepalive ping
@@ -40,7 +40,7 @@ const (
 var silence = alive.Limits{Quiet: 10 * time.Second, Wait: 5 * time.Second}
 
 // Nodes are connections to several core nodes that are used like one. Calls go to the
-// node that answered last, and to the next one if it does not answer.
+// node that responded last, and to the next one if it does not respond.
 type Nodes struct {
 	secure     *pki.Credentials
 	configured int // these come first in conns
@@ -64,7 +64,7 @@ func Dial(addresses []string, secure *pki.Credentials) (*Nodes, error) {
 	return n, nil
 }
 
-// follow adds the cluster's members to the configured nodes, and forgets those that have left.
+// follow adds the cluster's members to the configured nodes, and removes those that have left.
 // Calls must not overlap.
 func (n *Nodes) follow(members []*rpc.Node) {
 	old := *n.conns.Load()
@@ -98,14 +98,14 @@ func connect(address string, secure *pki.Credentials, pin *clusterid.Pin) (*grpc
 		grpc.WithNoProxy(),
 		pin.DialOption(),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxPause},
+			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxBackoff},
 			MinConnectTimeout: connectTimeout,
 		}),
 		// With this Time, gRPC never sends keepalive pings. The setting is here for its Timeout:
 		// the kernel closes a connection whose peer acknowledges nothing for that long
 		// (TCP_USER_TIMEOUT). That is sooner than package alive would notice the silence.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: alive.Never - 1, Timeout: silence.Wait}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)))
 }
 
 // Close ends all connections.
@@ -120,7 +120,7 @@ func (n *Nodes) Close() error {
 // Skip makes the next call go to another node.
 func (n *Nodes) Skip() { n.current.Store((n.current.Load() + 1) % int32(len(*n.conns.Load()))) }
 
-// changes are the calls that are not repeated, because a node that does not answer
+// changes are the calls that are not repeated, because a node that does not respond
 // may have made the change.
 var changes = map[string]bool{
 	rpc.Operator_SetRegion_FullMethodName:      true,
@@ -147,7 +147,7 @@ func (n *Nodes) Invoke(ctx context.Context, method string, args, reply any, opts
 	for i := range int32(len(conns)) {
 		at := (first + i) % int32(len(conns))
 		var reached bool
-		reached, err = n.ask(ctx, conns[at], method, args, reply, opts)
+		reached, err = n.invokeOn(ctx, conns[at], method, args, reply, opts)
 		code := status.Code(err)
 		if code == codes.Unavailable && reached && changes[method] {
 			return status.Error(codes.Aborted, "the core node closed the connection: "+rpc.Detail(err))
@@ -162,8 +162,8 @@ func (n *Nodes) Invoke(ctx context.Context, method string, args, reply any, opts
 	return err
 }
 
-// ask makes a call to one node, and returns whether the request reached the node.
-func (n *Nodes) ask(ctx context.Context, conn *grpc.ClientConn, method string, args, reply any, opts []grpc.CallOption) (reached bool, err error) {
+// invokeOn makes a call to one node, and returns whether the request reached the node.
+func (n *Nodes) invokeOn(ctx context.Context, conn *grpc.ClientConn, method string, args, reply any, opts []grpc.CallOption) (reached bool, err error) {
 	if !changes[method] {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, readTimeout)
@@ -174,7 +174,7 @@ func (n *Nodes) ask(ctx context.Context, conn *grpc.ClientConn, method string, a
 	return to.Addr != nil, err
 }
 
-// NewStream opens a stream to the node that answered last. It tries no other node.
+// NewStream opens a stream to the node that responded last. It tries no other node.
 func (n *Nodes) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	conns := *n.conns.Load()
 	return conns[int(n.current.Load())%len(conns)].NewStream(ctx, desc, method, opts...)

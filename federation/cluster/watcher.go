@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	// lookEvery is the time between two readings of the status. Each of them asks
+	// pollInterval is the time between two readings of the status. Each of them queries
 	// every core node once.
-	lookEvery = 2 * time.Second
-	// lookTimeout limits one reading. It is long enough to try several nodes.
-	lookTimeout = 15 * time.Second
+	pollInterval = 2 * time.Second
+	// pollTimeout limits one reading. It is long enough to try several nodes.
+	pollTimeout = 15 * time.Second
 	// changeTimeout limits a change that this process makes by itself.
 	changeTimeout = 10 * time.Second
 )
@@ -34,7 +34,7 @@ type Status struct {
 	At    time.Time // when core reported it
 	Err   error     // why there is no newer status; nil if this is the newest
 
-	Answer *rpc.ClusterStatusResponse // all that core reported; nil if Err is set
+	Response *rpc.ClusterStatusResponse // all that core reported; nil if Err is set
 
 	began time.Time // when the reading of this status began
 }
@@ -47,7 +47,7 @@ type Watcher struct {
 	core  rpc.OperatorClient
 	log   *slog.Logger
 	ready func(error) // called after every reading
-	looks *prometheus.CounterVec
+	polls *prometheus.CounterVec
 
 	turn   chan struct{} // cap 1: only one reading at a time, so that an older status never replaces a newer one
 	latest atomic.Pointer[Status]
@@ -62,14 +62,14 @@ var errNothing = errors.New("no core node has been asked yet")
 func NewWatcher(nodes *Nodes, ready func(error), log *slog.Logger, registry prometheus.Registerer) *Watcher {
 	w := &Watcher{
 		nodes: nodes, core: rpc.NewOperatorClient(nodes), log: log, ready: ready, turn: make(chan struct{}, 1),
-		looks: prometheus.NewCounterVec(prometheus.CounterOpts{
+		polls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_looks_total", Help: "Requests to core for the cluster's status, by outcome: ok or failed.",
 		}, []string{"outcome"}),
 	}
 	for _, outcome := range []string{"ok", "failed"} { // the first value of a series does not count as an increase
-		w.looks.WithLabelValues(outcome)
+		w.polls.WithLabelValues(outcome)
 	}
-	registry.MustRegister(w.looks)
+	registry.MustRegister(w.polls)
 	w.latest.Store(&Status{Err: errNothing})
 	ready(errNothing)
 	return w
@@ -81,7 +81,7 @@ func (w *Watcher) Latest() Status { return *w.latest.Load() }
 
 // Run reads the status every two seconds until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
 		if s := w.Refresh(ctx); s.Err == nil {
@@ -112,11 +112,11 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 		return before
 	}
 	next := Status{began: time.Now()}
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	answer, err := w.core.ClusterStatus(ctx, &rpc.StatusRequest{})
-	if state := answer.GetState(); state.GetCluster() != "" {
-		// A core node of an older release answers whatever cluster the caller names.
+	response, err := w.core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if state := response.GetState(); state.GetCluster() != "" {
+		// A core node of an older release responds, whatever cluster the caller names.
 		if err = w.nodes.pin.Accept(state.GetCluster(), state.GetRenewedFrom()); err != nil {
 			w.nodes.Skip()
 		}
@@ -127,22 +127,22 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 	case err != nil:
 		next.View, next.State, next.At = before.View, before.State, before.At
 		next.Err = fmt.Errorf("no core node answers: %s", rpc.Detail(err))
-		w.looks.WithLabelValues("failed").Inc()
+		w.polls.WithLabelValues("failed").Inc()
 		if before.Err == nil || errors.Is(before.Err, errNothing) {
 			w.log.Warn("core cannot be reached; still using the last known cluster state", "error", next.Err)
 		}
 	default:
-		next.View, next.State, next.At = region.NewView(answer.GetState(), answer.GetNodes()), answer.GetState(), time.Now().UTC()
-		next.Answer = answer
-		w.looks.WithLabelValues("ok").Inc()
-		if members := answer.GetState().GetNodes(); len(members) > 0 {
+		next.View, next.State, next.At = region.NewView(response.GetState(), response.GetNodes()), response.GetState(), time.Now().UTC()
+		next.Response = response
+		w.polls.WithLabelValues("ok").Inc()
+		if members := response.GetState().GetNodes(); len(members) > 0 {
 			w.nodes.follow(members)
 		}
 		if before.Err != nil {
-			w.log.Info("core can be reached again", "cluster", answer.GetState().GetCluster())
+			w.log.Info("core can be reached again", "cluster", response.GetState().GetCluster())
 		}
-		if len(answer.GetUnreachable()) >= len(answer.GetNodes()) || missesRemoval(answer) {
-			w.nodes.Skip() // this node may be the one that is cut off or removed
+		if len(response.GetUnreachable()) >= len(response.GetNodes()) || missesRemoval(response) {
+			w.nodes.Skip() // this node may be the one that is partitioned or removed
 		}
 	}
 	w.latest.Store(&next)
@@ -157,7 +157,7 @@ func (w *Watcher) Refresh(ctx context.Context) Status {
 }
 
 // missesRemoval reports whether the state has a member that another node knows as removed. A
-// removed node receives no more changes, but keeps answering until it is stopped.
+// removed node receives no more changes, but keeps responding until it is stopped.
 func missesRemoval(st *rpc.ClusterStatusResponse) bool {
 	return slices.ContainsFunc(st.GetState().GetNodes(), func(n *rpc.Node) bool {
 		return !n.GetRemoved() && slices.ContainsFunc(st.GetNodes(), func(other *rpc.NodeStatus) bool { return slices.Contains(other.GetRemoved(), n.GetId()) })

@@ -8,9 +8,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 )
 
-func TestBothOutcomesAreCountedFromZero(t *testing.T) {
+func TestPollCountersStartAtZero(t *testing.T) {
 	w := NewWatcher(&Nodes{}, func(error) {}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
-	if n := testutil.CollectAndCount(w.looks); n != 2 {
+	if n := testutil.CollectAndCount(w.polls); n != 2 {
 		t.Errorf("%d series, want 2", n)
 	}
 }

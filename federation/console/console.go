@@ -1,5 +1,5 @@
 // Package console is the web page with which operators run a cluster and moderators
-// look after rooms. It is an ordinary client of the admin API and has no rights of its own.
+// view after rooms. It is an ordinary client of the admin API and has no rights of its own.
 // "make gen" builds page/main.js from the TypeScript in web.
 package console
 

@@ -10,18 +10,18 @@ import (
 	"github.com/barrage-im/barrage/federation/console"
 )
 
-func ask(t *testing.T, method, path string) *httptest.ResponseRecorder {
+func request(t *testing.T, method, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
 	console.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, path, nil))
 	return w
 }
 
-func TestTheConsoleLoadsNothingFromElsewhere(t *testing.T) {
+func TestConsoleLoadsOnlyOwnResources(t *testing.T) {
 	foreign := regexp.MustCompile(`(src|href|url\(|import .*from|fetch)[ =("'` + "`" + `]*(https?:)?//`)
 	markup := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|eval\(`)
 	for path, kind := range map[string]string{"/": "text/html", "/main.js": "javascript", "/style.css": "text/css", "/icon.svg": "image/svg"} {
-		w := ask(t, http.MethodGet, path)
+		w := request(t, http.MethodGet, path)
 		if w.Code != http.StatusOK || !strings.Contains(w.Header().Get("Content-Type"), kind) {
 			t.Errorf("%s: %d, %s", path, w.Code, w.Header().Get("Content-Type"))
 		}
@@ -34,10 +34,10 @@ func TestTheConsoleLoadsNothingFromElsewhere(t *testing.T) {
 			}
 		}
 	}
-	if w := ask(t, http.MethodPost, "/"); w.Code != http.StatusMethodNotAllowed {
+	if w := request(t, http.MethodPost, "/"); w.Code != http.StatusMethodNotAllowed {
 		t.Errorf("POST / is answered with %d", w.Code)
 	}
-	if w := ask(t, http.MethodGet, "/console.go"); w.Code != http.StatusNotFound {
+	if w := request(t, http.MethodGet, "/console.go"); w.Code != http.StatusNotFound {
 		t.Errorf("/console.go is answered with %d", w.Code)
 	}
 }

@@ -77,7 +77,7 @@ func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost 
 		for _, n := range r.Nodes {
 			reading := nodes[n.ID]
 			someOld = someOld || reading.Old
-			if lost != nil || cutOff(n, reading) {
+			if lost != nil || isPartitioned(n, reading) {
 				continue
 			}
 			for _, e := range reading.Figures.GetEdges() { // an edge that has changed its node is known to both
@@ -97,7 +97,7 @@ func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost 
 		if lost != nil {
 			one.Problems = []string{lost.Error()}
 		} else {
-			one.judge(&r, state.GetEdges(), nodes, reports, someOld)
+			one.evaluate(&r, state.GetEdges(), nodes, reports, someOld)
 		}
 		out.Regions = append(out.Regions, one)
 	}
@@ -113,21 +113,21 @@ func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost 
 	return out
 }
 
-// cutOff reports whether a node takes no part in the cluster. A node that serves its edges does,
-// even if the link to the one that gave the status is cut.
-func cutOff(n Node, r Reading) bool {
+// isPartitioned reports whether a node takes no part in the cluster. A node that serves its edges does,
+// even if the link to the one that gave the status is down.
+func isPartitioned(n Node, r Reading) bool {
 	return !n.Reachable && (r.Figures == nil || r.Figures.GetProblem() != "")
 }
 
-// judge sets the health and the figures of a region. During an upgrade (someOld), an edge may
+// evaluate sets the health and the figures of a region. During an upgrade (someOld), an edge may
 // be silent only because its core node takes no reports.
-func (a *RegionActivity) judge(r *Region, edges []*rpc.Edge, nodes map[string]Reading, reports map[uint64]*rpc.EdgeActivity, someOld bool) {
+func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string]Reading, reports map[uint64]*rpc.EdgeActivity, someOld bool) {
 	a.Problems = []string{}
 	problem := func(format string, args ...any) { a.Problems = append(a.Problems, fmt.Sprintf(format, args...)) }
 	nodesUp := 0
 	for _, n := range r.Nodes {
 		switch reading := nodes[n.ID]; {
-		case cutOff(n, reading):
+		case isPartitioned(n, reading):
 			problem("core node %s cannot be reached", n.ID)
 			continue
 		case !n.Reachable:

@@ -12,16 +12,16 @@ import (
 
 // A scene is a region ap with one core node and one edge, beside a healthy region eu.
 type scene struct {
-	state   *rpc.ControlState
-	answers []*rpc.NodeStatus
-	nodes   map[string]region.Reading
-	report  *rpc.EdgeActivity
-	lost    error
+	state     *rpc.ControlState
+	responses []*rpc.NodeStatus
+	nodes     map[string]region.Reading
+	report    *rpc.EdgeActivity
+	lost      error
 }
 
 func TestHealthAndFiguresOfARegion(t *testing.T) {
 	const figures, none = `"edges":1,"clients":2,"published_per_s":10,`, `"edges":0,"clients":null,"published_per_s":null,"delivered_per_s":null,"errors_per_s":null,`
-	offline := func(s *scene) { s.answers, s.nodes["c-ap"] = s.answers[:1], region.Reading{} }
+	offline := func(s *scene) { s.responses, s.nodes["c-ap"] = s.responses[:1], region.Reading{} }
 	for name, c := range map[string]struct {
 		change         func(*scene)
 		health, wanted string
@@ -30,9 +30,9 @@ func TestHealthAndFiguresOfARegion(t *testing.T) {
 		"no publishes":    {func(s *scene) { s.report.Latency = nil }, region.Healthy, `"refused_per_s":0,"latency_p50_ms":null`},
 		"off the network": {offline, region.Down, none},
 		"cut off with this process": {func(s *scene) {
-			s.answers, s.nodes["c-ap"].Figures.Problem = s.answers[:1], "no leader"
+			s.responses, s.nodes["c-ap"].Figures.Problem = s.responses[:1], "no leader"
 		}, region.Down, none},
-		"one link is cut": {func(s *scene) { s.answers = s.answers[:1] }, region.Degraded, figures},
+		"one link is cut": {func(s *scene) { s.responses = s.responses[:1] }, region.Degraded, figures},
 		"its edge uses another node": {func(s *scene) {
 			offline(s)
 			s.nodes["c-eu"].Figures.Edges = []*rpc.EdgeActivity{s.report}
@@ -54,10 +54,10 @@ func TestHealthAndFiguresOfARegion(t *testing.T) {
 			Nodes: []*rpc.Node{{Id: "c-eu", Region: "eu"}, {Id: "c-ap", Region: "ap"}},
 			Edges: []*rpc.Edge{{Incarnation: 1, Name: "e-ap", Region: "ap", Sessions: 2, Level: rpc.LevelSettings}},
 		}
-		s.answers = []*rpc.NodeStatus{{Node: s.state.Nodes[0]}, {Node: s.state.Nodes[1]}}
+		s.responses = []*rpc.NodeStatus{{Node: s.state.Nodes[0]}, {Node: s.state.Nodes[1]}}
 		s.nodes = map[string]region.Reading{"c-eu": {Figures: &rpc.NodeActivity{}}, "c-ap": {Figures: &rpc.NodeActivity{Edges: []*rpc.EdgeActivity{s.report}}}}
 		c.change(s)
-		ap := region.NewView(s.state, s.answers).Activity(s.state, s.nodes, s.lost).Regions[0]
+		ap := region.NewView(s.state, s.responses).Activity(s.state, s.nodes, s.lost).Regions[0]
 		if text, _ := json.Marshal(ap); ap.Health != c.health || !strings.Contains(string(text), c.wanted) {
 			t.Errorf("%s: got %s, want %s and %s", name, text, c.health, c.wanted)
 		}

@@ -21,7 +21,7 @@ const (
 	LastActive = "last_active" // core refuses to drain it
 	NoEdge     = "no_edge"     // its clients would find no edge in other regions
 	NoLeader   = "no_leader"   // some shards cannot have a leader elsewhere, so the region would never become empty
-	NoMajority = "no_majority" // some shards would stop if it were switched off
+	NoQuorum   = "no_majority" // some shards would stop if it were switched off
 )
 
 func (v *View) obstacles(r *Region) (list []Obstacle) {
@@ -79,7 +79,7 @@ func (v *View) obstacles(r *Region) (list []Obstacle) {
 		list = append(list, Obstacle{Kind: NoLeader, Message: names(stuck) + " cannot have a leader in another active region, because their voters are here or cannot be reached; start voters in other regions first"})
 	}
 	if len(stopped) > 0 {
-		list = append(list, Obstacle{Kind: NoMajority, Message: names(stopped) + " would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running"})
+		list = append(list, Obstacle{Kind: NoQuorum, Message: names(stopped) + " would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running"})
 	}
 	return list
 }

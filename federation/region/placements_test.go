@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestAShardThatOnlyASilentRegionHas(t *testing.T) {
+func TestShardOnlyInUnreachableRegion(t *testing.T) {
 	state := &rpc.ControlState{
 		Nodes:      []*rpc.Node{{Id: "eu1", Region: "eu"}, {Id: "us1", Region: "us"}, {Id: "ap1", Region: "ap"}},
 		Regions:    []*rpc.Region{{Name: "us", State: rpc.RegionDraining}},

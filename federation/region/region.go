@@ -72,8 +72,8 @@ type Shard struct {
 	placement string // empty: control, or every node has the shard
 }
 
-// NewView makes a view from the control state and the answers of the nodes.
-func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
+// NewView makes a view from the control state and the responses of the nodes.
+func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
 	regions := map[string]*Region{}
 	at := func(name string) *Region {
 		r := regions[name]
@@ -98,14 +98,14 @@ func NewView(state *rpc.ControlState, answers []*rpc.NodeStatus) *View {
 			regionOf[n.GetId()] = n.GetRegion()
 		}
 	}
-	shards := shardsOf(state, answers, regionOf)
+	shards := shardsOf(state, responses, regionOf)
 	for _, n := range state.GetNodes() {
 		if n.GetRemoved() {
 			continue
 		}
 		node := Node{ID: n.GetId(), Region: n.GetRegion(), Address: n.GetAddress(), Version: n.GetVersion(), Voter: n.GetVoter()}
-		if i := slices.IndexFunc(answers, func(a *rpc.NodeStatus) bool { return a.GetNode().GetId() == node.ID }); i >= 0 {
-			node.Reachable, node.Problem = true, answers[i].GetProblem()
+		if i := slices.IndexFunc(responses, func(a *rpc.NodeStatus) bool { return a.GetNode().GetId() == node.ID }); i >= 0 {
+			node.Reachable, node.Problem = true, responses[i].GetProblem()
 		}
 		for _, s := range shards {
 			if s.Leader == node.ID {
@@ -178,9 +178,9 @@ func (r *Region) MayLead(s Shard) bool {
 }
 
 // shardsOf returns the shards with the region from which each is led.
-func shardsOf(state *rpc.ControlState, answers []*rpc.NodeStatus, regionOf map[string]string) []Shard {
+func shardsOf(state *rpc.ControlState, responses []*rpc.NodeStatus, regionOf map[string]string) []Shard {
 	shards := []Shard{}
-	for _, s := range rpc.AllShards(state, answers) {
+	for _, s := range rpc.AllShards(state, responses) {
 		placement := ""
 		if p := rpc.PlacementOf(state, s.GetShard()); p.GetVoters() > 0 || len(p.GetRegions()) > 0 {
 			placement = p.GetName()

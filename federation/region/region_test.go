@@ -24,12 +24,12 @@ type world struct {
 	clients map[string]uint32 // sessions of a region's edge, by region
 	leader  string
 	voters  []string // empty: all nodes
-	down    []string // nodes that do not answer
+	down    []string // nodes that do not respond
 	noEdge  []string // regions without an edge
 	deaf    bool     // edges have not received the change of their region's state
 }
 
-func (w world) look() *region.View {
+func (w world) view() *region.View {
 	state := &rpc.ControlState{Cluster: "test"}
 	var all []string
 	for _, r := range w.regions {
@@ -48,13 +48,13 @@ func (w world) look() *region.View {
 	if w.voters != nil {
 		all = w.voters
 	}
-	var answers []*rpc.NodeStatus
+	var responses []*rpc.NodeStatus
 	for _, n := range state.Nodes {
 		if !slices.Contains(w.down, n.Id) {
-			answers = append(answers, &rpc.NodeStatus{Node: n, Shards: []*rpc.ShardStatus{{Shard: 1, Term: 2, Leader: w.leader, Voters: all}}})
+			responses = append(responses, &rpc.NodeStatus{Node: n, Shards: []*rpc.ShardStatus{{Shard: 1, Term: 2, Leader: w.leader, Voters: all}}})
 		}
 	}
-	return region.NewView(state, answers)
+	return region.NewView(state, responses)
 }
 
 func kinds(r *region.Region) string {
@@ -65,12 +65,12 @@ func kinds(r *region.Region) string {
 	return strings.Join(list, " ")
 }
 
-func TestWhatStandsInTheWayOfDraining(t *testing.T) {
+func TestDrainObstacles(t *testing.T) {
 	three := []string{"ap", "eu", "us"}
 	for name, c := range map[string]struct {
 		world world
 		want  string
-		says  string
+		text  string
 	}{
 		"three regions":                 {world{regions: three, leader: "c-eu"}, "", ""},
 		"the only region":               {world{regions: []string{"eu"}, leader: "c-eu"}, "last_active no_leader", "could not connect anywhere"},
@@ -84,14 +84,14 @@ func TestWhatStandsInTheWayOfDraining(t *testing.T) {
 		"is drained already":            {world{regions: three, leader: "c-us", states: map[string]string{"eu": "drained"}, down: []string{"c-us"}}, "", ""},
 		"is draining, and could return": {world{regions: []string{"eu", "us"}, leader: "c-us", states: map[string]string{"eu": "draining"}}, "no_majority", ""},
 	} {
-		r := c.world.look().Region("eu")
-		if got := kinds(r); got != c.want || !strings.Contains(fmt.Sprint(r.Obstacles), c.says) {
-			t.Errorf("%s: %v, want %q and %q", name, r.Obstacles, c.want, c.says)
+		r := c.world.view().Region("eu")
+		if got := kinds(r); got != c.want || !strings.Contains(fmt.Sprint(r.Obstacles), c.text) {
+			t.Errorf("%s: %v, want %q and %q", name, r.Obstacles, c.want, c.text)
 		}
 	}
 }
 
-func TestWhenARegionIsEmpty(t *testing.T) {
+func TestRegionEmptied(t *testing.T) {
 	draining := map[string]string{"eu": "draining"}
 	for name, c := range map[string]struct {
 		world world
@@ -109,31 +109,31 @@ func TestWhenARegionIsEmpty(t *testing.T) {
 		"it is drained since": {world{leader: "c-us", states: map[string]string{"eu": "drained"}}, false},
 	} {
 		c.world.regions = []string{"eu", "us", "ap"}
-		if got := c.world.look().Region("eu").Emptied; got != c.want {
+		if got := c.world.view().Region("eu").Emptied; got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}
 }
 
-func TestTheReplicaThatHeardMostIsBelieved(t *testing.T) {
+func TestViewPrefersNewestReplica(t *testing.T) {
 	state := &rpc.ControlState{Nodes: []*rpc.Node{{Id: "a", Region: "eu"}, {Id: "b", Region: "us"}, {Id: "old", Region: "eu", Removed: true}}}
-	says := func(id, leader string, term uint64) *rpc.NodeStatus {
+	text := func(id, leader string, term uint64) *rpc.NodeStatus {
 		return &rpc.NodeStatus{Node: &rpc.Node{Id: id}, Shards: []*rpc.ShardStatus{{Shard: 1, Leader: leader, Term: term}}}
 	}
-	v := region.NewView(state, []*rpc.NodeStatus{says("a", "a", 4), says("b", "b", 5)})
+	v := region.NewView(state, []*rpc.NodeStatus{text("a", "a", 4), text("b", "b", 5)})
 	if s := v.Shards[0]; s.Leader != "b" || s.Region != "us" || v.Region("us").Leads != 1 || v.Region("eu").Leads != 0 {
 		t.Errorf("%+v", v)
 	}
 	if n := len(v.Region("eu").Nodes); n != 1 {
 		t.Errorf("%d nodes in eu: one is removed", n)
 	}
-	v = region.NewView(state, []*rpc.NodeStatus{says("a", "b", 5), says("b", "", 5)})
+	v = region.NewView(state, []*rpc.NodeStatus{text("a", "b", 5), text("b", "", 5)})
 	if v.Shards[0].Leader != "b" {
 		t.Error("the answer of a node without a leader was used")
 	}
 }
 
-func TestBalancersStandForEdges(t *testing.T) {
+func TestEndpointsPreferLoadBalancers(t *testing.T) {
 	state := &rpc.ControlState{
 		Edges: []*rpc.Edge{
 			{Name: "a", Region: "eu", Endpoints: []string{"wss://a"}},
@@ -158,9 +158,9 @@ func TestBalancersStandForEdges(t *testing.T) {
 	}
 }
 
-// TestWhereClientsGo: in every state of the cluster, clients only get endpoints of
+// TestEndpointSelection: in every state of the cluster, clients only get endpoints of
 // active regions. Their own region comes first, and every other one is included.
-func TestWhereClientsGo(t *testing.T) {
+func TestEndpointSelection(t *testing.T) {
 	names := []string{"ap", "eu", "sa", "us"}
 	rapid.Check(t, func(t *rapid.T) {
 		w := world{regions: names, states: map[string]string{}}
@@ -171,7 +171,7 @@ func TestWhereClientsGo(t *testing.T) {
 			}
 		}
 		from := rapid.SampledFrom(append([]string{"", "moon"}, names...)).Draw(t, "from")
-		urls := w.look().Endpoints(from, rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
+		urls := w.view().Endpoints(from, rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
 		for _, r := range names {
 			open := (w.states[r] == "" || w.states[r] == "active") && !slices.Contains(w.noEdge, r)
 			at := slices.Index(urls, "wss://"+r)
@@ -184,7 +184,7 @@ func TestWhereClientsGo(t *testing.T) {
 
 func TestLostClientsAreSpread(t *testing.T) {
 	w := world{regions: []string{"ap", "eu", "sa", "us"}, states: map[string]string{"eu": "lost"}}
-	v, dice, first := w.look(), rand.New(rand.NewPCG(7, 7)), map[string]int{}
+	v, dice, first := w.view(), rand.New(rand.NewPCG(7, 7)), map[string]int{}
 	for range 3000 {
 		first[v.Endpoints("eu", dice)[0]]++
 	}

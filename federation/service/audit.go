@@ -35,7 +35,7 @@ type AuditQuery struct {
 	BeforeMS int64
 	Limit    int
 	// Paged keeps the records of one millisecond together, so that the time of the oldest one
-	// can be the next BeforeMS. The answer exceeds Limit only if it has a single millisecond.
+	// can be the next BeforeMS. The response exceeds Limit only if it has a single millisecond.
 	Paged bool
 }
 
@@ -114,9 +114,9 @@ func shardsEver(state *rpc.ControlState, room string) []uint32 {
 		return nil
 	}
 	shards := []uint32{rpc.Successor(state, shard)} // a recovery takes the records along
-	for _, cut := range state.GetRoutes().GetCuts() {
-		if cut.GetFrom() == shard && cut.Moves(room) {
-			shard = cut.GetTo()
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		if reshard.GetFrom() == shard && reshard.Moves(room) {
+			shard = reshard.GetTo()
 			if now := rpc.Successor(state, shard); !slices.Contains(shards, now) {
 				shards = append(shards, now)
 			}

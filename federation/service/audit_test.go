@@ -80,7 +80,7 @@ func TestAuditRecordsAreSentencesAndCanBeFiltered(t *testing.T) {
 	}
 }
 
-func TestPagesOfTheAuditLogSkipNothing(t *testing.T) {
+func TestAuditPagesSkipNothing(t *testing.T) {
 	l := &auditLog{}
 	for i := range int64(600) {
 		l.add(1+i*i/4000, "mia", "ban", "room lobby") // from 3 to 64 records in a millisecond
@@ -102,7 +102,7 @@ func TestPagesOfTheAuditLogSkipNothing(t *testing.T) {
 	}
 }
 
-func TestTheAuditLogOfARoomCoversItsEarlierShards(t *testing.T) {
+func TestAuditCoversEarlierShards(t *testing.T) {
 	l := &auditLog{} // every room shard has this record
 	l.add(1, "mia", "ban", "room lobby, user eve, as moderator")
 	lobby := []*rpc.CutRule{{Pattern: "lobby", Moves: true}}

@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// sanctionsPage is the number of sanctions in one answer of core: at most 1 MB.
+// sanctionsPage is the number of sanctions in one response of core: at most 1 MB.
 const sanctionsPage = 2000
 
 // ReadModeration reads all sanctions of a room after a cursor, page by page.

@@ -106,7 +106,7 @@ func placedShards(st *rpc.ClusterStatusResponse) map[uint32]PlacedShard {
 			v.Learners = append(v.Learners, PlacedNode{node, regionOf[node]})
 		}
 		voters := s.GetVoters()
-		if len(voters) == 0 { // no replica answers
+		if len(voters) == 0 { // no replica responds
 			voters = rpc.ReplicasOf(st.GetState(), id).GetVoters()
 		}
 		v.Survives, v.Splits = rpc.VotersSurvive(st.GetState(), voters), slices.Contains(st.GetState().GetLayout().GetSplits(), id)

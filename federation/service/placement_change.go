@@ -54,7 +54,7 @@ func PauseMoves(ctx context.Context, core rpc.OperatorClient, paused bool) error
 	return callError(core.SetLayoutPaused(ctx, &rpc.PauseLayout{Paused: paused}))
 }
 
-// HasChange reports whether a state has all that a change asks for. The node that answers may be behind control's leader.
+// HasChange reports whether a state has all that a change requests. The node that responds may be behind control's leader.
 func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
 	p := rpc.FindPlacement(state, c.GetName())
 	if p == nil || c.GetRemove() {

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestAPlacementSaysWhyItsLeaderIsNotAtHome(t *testing.T) {
+func TestPlacementExplainsLeaderOutsideHome(t *testing.T) {
 	all := []string{"c-eu", "c-us", "c-ap"}
 	for _, c := range []struct {
 		home, leader      string
@@ -36,7 +36,7 @@ func TestAPlacementSaysWhyItsLeaderIsNotAtHome(t *testing.T) {
 	}
 }
 
-func TestAPlacementSurvivesWhatItsWeakestShardDoes(t *testing.T) {
+func TestPlacementSurvivalFollowsWeakestShard(t *testing.T) {
 	state := &rpc.ControlState{
 		Placements: []*rpc.Placement{{Name: "default", Shards: []uint32{1, 2, 3}}},
 		Nodes:      []*rpc.Node{{Id: "a", Region: "eu"}, {Id: "b", Region: "eu"}, {Id: "c", Region: "us"}, {Id: "d", Region: "ap"}},

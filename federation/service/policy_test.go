@@ -13,7 +13,7 @@ import (
 )
 
 // Every field of a policy survives the conversion to service.Policy and back.
-func TestEveryFieldOfAPolicyIsShown(t *testing.T) {
+func TestPolicyShowsAllFields(t *testing.T) {
 	p := &rpc.Policy{}
 	m := p.ProtoReflect()
 	fields := m.Descriptor().Fields()

@@ -22,7 +22,7 @@ var sentences = map[string]string{
 	"delete_room": "{who} deleted {room}{rest}",
 	"retract":     "{who} removed {message} in {room}{rest}",
 	"retract_own": "{who} removed their own {message} in {room}{rest}",
-	"slow":        "{who} set the slow mode of {room} to {pause}{rest}",
+	"slow":        "{who} set the slow mode of {room} to {interval}{rest}",
 	"configure":   "{who} changed the settings of {room}{rest}",
 	"approve":     "{who} approved {message} in {room}{rest}",
 	"deny":        "{who} denied {message} in {room}{rest}",
@@ -78,11 +78,11 @@ func summary(r *rpc.AuditRecord) string {
 		return strings.TrimSuffix(who+": "+strings.ReplaceAll(r.GetAction(), "_", " ")+": "+r.GetDetail(), ": ")
 	}
 	d := parseDetail(r)
-	message, pause, rest := cmp.Or(d.message, "a message"), cmp.Or(d.duration, "that of its policy"), ""
+	message, interval, rest := cmp.Or(d.message, "a message"), cmp.Or(d.duration, "that of its policy"), ""
 	if d.user != "" && r.GetAction() != rpc.ActionRetractOwn {
 		message += " of " + d.user
 	}
-	if d.duration != "" && !strings.Contains(sentence, "{pause}") {
+	if d.duration != "" && !strings.Contains(sentence, "{interval}") {
 		rest = " for " + d.duration
 	}
 	if len(d.others) > 0 {
@@ -95,7 +95,7 @@ func summary(r *rpc.AuditRecord) string {
 	name, _, _ := strings.Cut(r.GetDetail(), " ")
 	return strings.NewReplacer(
 		"{who}", cmp.Or(who, "Barrage"), "{detail}", incarnation.ReplaceAllString(r.GetDetail(), "$1"), "{head}", head, "{name}", name,
-		"{room}", cmp.Or(d.room, "all rooms of "+d.pattern), "{user}", d.user, "{message}", message, "{pause}", pause, "{rest}", rest,
+		"{room}", cmp.Or(d.room, "all rooms of "+d.pattern), "{user}", d.user, "{message}", message, "{interval}", interval, "{rest}", rest,
 	).Replace(sentence)
 }
 

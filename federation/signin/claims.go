@@ -72,7 +72,7 @@ var emailProofs = []string{"email_verified", "xms_edov"}
 // merge adds userinfo to the claims of an ID token, which rank higher. It changes both.
 func (c claims) merge(info claims, groupsClaim string) claims {
 	own, _ := c["email"].(string)
-	if other, _ := info["email"].(string); own != other { // a verification holds only for the address beside it
+	if other, _ := info["email"].(string); own != other { // a verification is valid only for the address beside it
 		unused := info
 		if own == "" {
 			unused = c
@@ -88,7 +88,7 @@ func (c claims) merge(info claims, groupsClaim string) claims {
 	return info
 }
 
-// complete reports whether there is no need to ask for userinfo.
+// complete reports whether there is no need to fetch userinfo.
 func (c claims) complete(cfg Config) bool {
 	return len(c.groups(cfg.GroupsClaim)) > 0 && c.text(cmp.Or(cfg.UserClaim, "email")) != ""
 }

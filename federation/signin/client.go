@@ -23,10 +23,10 @@ import (
 )
 
 const (
-	callTimeout = 8 * time.Second
-	maxAnswer   = 1 << 20 // bytes; userinfo may list thousands of groups
-	maxSecret   = 8 << 10 // bytes
-	leeway      = time.Minute
+	callTimeout      = 8 * time.Second
+	maxResponseBytes = 1 << 20 // bytes; userinfo may list thousands of groups
+	maxSecret        = 8 << 10 // bytes
+	leeway           = time.Minute
 )
 
 // A client talks to the identity provider. People rarely sign in, so it caches nothing: new keys,
@@ -182,7 +182,7 @@ func (c *client) verify(ctx context.Context, p *endpoints, raw, nonce string) (c
 	}
 }
 
-// call posts a form, or gets the address if form is nil, and decodes the JSON of the answer.
+// call posts a form, or gets the address if form is nil, and decodes the JSON of the response.
 func (c *client) call(ctx context.Context, address, authorization string, form url.Values, into any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, strings.NewReader(form.Encode()))
 	if err != nil {
@@ -201,7 +201,7 @@ func (c *client) call(ctx context.Context, address, authorization string, form u
 		return unavailable("the identity provider cannot be reached: %v", err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	body := json.NewDecoder(io.LimitReader(res.Body, maxAnswer))
+	body := json.NewDecoder(io.LimitReader(res.Body, maxResponseBytes))
 	if res.StatusCode == http.StatusOK {
 		if body.Decode(into) != nil {
 			return unavailable("the identity provider's answer from %s is not the expected JSON", address)

@@ -43,7 +43,7 @@ func (s *Service) newSession(user, name string, groups []string) (string, error)
 	return access.SessionPrefix + signed, err
 }
 
-// Verify returns the caller of a session, without its prefix. It does not ask the provider, so
+// Verify returns the caller of a session, without its prefix. It does not call the provider, so
 // work goes on while that is down. The error is an *access.Refusal.
 func (s *Service) Verify(raw string) (*access.Caller, error) {
 	if s.cfg.Issuer == "" {

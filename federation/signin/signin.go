@@ -26,7 +26,7 @@ import (
 
 const (
 	maxBody     = 32 << 10 // bytes of a request; some providers have codes of several KiB
-	maxAtOnce   = 16       // steps that talk to the provider; anybody may ask for them, so further ones wait
+	maxAtOnce   = 16       // steps that talk to the provider; anybody may request them, so further ones wait
 	stepTimeout = 20 * time.Second
 )
 
@@ -110,7 +110,7 @@ type startIn struct {
 	Again       bool   `json:"again,omitempty"` // the provider must ask who it is, even if it remembers somebody
 }
 
-// An attempt is kept by the browser, which compares State with that of the provider's answer.
+// An attempt is kept by the browser, which compares State with that of the provider's response.
 type attempt struct {
 	URL      string `json:"url"`
 	State    string `json:"state"`
@@ -148,7 +148,7 @@ type finishIn struct {
 	Code        string `json:"code"`
 	Nonce       string `json:"nonce"`
 	Verifier    string `json:"verifier"`
-	Issuer      string `json:"iss,omitempty"` // of the provider's answer (RFC 9207)
+	Issuer      string `json:"iss,omitempty"` // of the provider's response (RFC 9207)
 }
 
 type signedIn struct {

@@ -74,14 +74,14 @@ func finish(t *testing.T, s *signin.Service) (session, refusal string) {
 	w := httptest.NewRecorder()
 	body := strings.NewReader(`{"redirect_uri":"http://localhost/","code":"c","nonce":"n","verifier":"v"}`)
 	s.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/signin/finish", body))
-	var answer struct{ Token, Message string }
-	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
+	var response struct{ Token, Message string }
+	if err := json.Unmarshal(w.Body.Bytes(), &response); err != nil {
 		t.Fatal(err)
 	}
-	return strings.TrimPrefix(answer.Token, access.SessionPrefix), answer.Message
+	return strings.TrimPrefix(response.Token, access.SessionPrefix), response.Message
 }
 
-func TestWhoSignsIn(t *testing.T) {
+func TestSignInAuthorization(t *testing.T) {
 	ca := must(pki.NewCA("test", time.Now()))
 	for name, c := range map[string]struct {
 		id, userinfo object
@@ -121,7 +121,7 @@ func TestWhoSignsIn(t *testing.T) {
 	}
 }
 
-func TestWhereASessionIsValid(t *testing.T) {
+func TestSessionValidity(t *testing.T) {
 	ca, cfg := must(pki.NewCA("test", time.Now())), provider(t, nil, nil)
 	other := service(cfg, ca, pki.Federation)
 	session, _ := finish(t, service(cfg, ca, pki.Federation))
@@ -152,7 +152,7 @@ func TestWhereASessionIsValid(t *testing.T) {
 	})
 }
 
-func TestAWrongConfigurationNamesItsKey(t *testing.T) {
+func TestConfigErrorNamesKey(t *testing.T) {
 	for key, spoil := range map[string]func(*signin.Config){
 		"oidc.issuer":    func(c *signin.Config) { c.Issuer = "http://id.example.com" },
 		"oidc.client_id": func(c *signin.Config) { c.ClientID = "" },

@@ -130,12 +130,12 @@ func (c *fakeCore) left(webhook string) (n int) {
 	return n
 }
 
-// elect ends all streams, and forgets the newest acknowledgements, as a new leader does.
-func (c *fakeCore) elect(forget uint64) {
+// elect ends all streams, and loses the newest acknowledgements, as a new leader does.
+func (c *fakeCore) elect(lostAcks uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, q := range c.queues {
-		q.cursor -= min(q.cursor, forget)
+		q.cursor -= min(q.cursor, lostAcks)
 		if q.reader != nil {
 			q.reader.end(errors.New("this node is not the leader any more"))
 		}

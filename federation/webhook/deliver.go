@@ -22,19 +22,19 @@ const (
 
 // A budget limits the bodies of a sender below the webhook's own limit.
 type budget struct {
-	bytes int       // 0: no limit
-	hold  time.Time // it does not grow before this time
+	bytes       int       // 0: no limit
+	cooldownEnd time.Time // it does not grow before this time
 }
 
-func (b *budget) limit(most int) int {
+func (b *budget) limit(maxBytes int) int {
 	if b.bytes == 0 {
-		return most
+		return maxBytes
 	}
-	return min(b.bytes, most)
+	return min(b.bytes, maxBytes)
 }
 
 func (b *budget) grow(now time.Time) {
-	if now.After(b.hold) {
+	if now.After(b.cooldownEnd) {
 		b.bytes = min(2*b.bytes, rpc.MaxBodyBytes)
 	}
 }
@@ -87,13 +87,13 @@ func (s *sender) deliver(life, stream context.Context, b readEvents) error {
 // try sends the first events once, and returns how many are done. After a failure, it sets
 // the time and the size of the next attempt.
 func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
-	most := int(s.target.hook.Load().BodyBytes())
-	n, id, body, err := fit(s.shard, events, s.budget.limit(most))
+	maxBytes := int(s.target.hook.Load().BodyBytes())
+	n, id, body, err := fit(s.shard, events, s.budget.limit(maxBytes))
 	if err != nil {
 		return 0, err
 	}
 	reason := rpc.LostTooLarge
-	if len(body) <= most {
+	if len(body) <= maxBytes {
 		out := s.target.post(ctx, id, body, events[:n])
 		switch {
 		case out.err == nil:
@@ -101,7 +101,7 @@ func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
 		case ctx.Err() != nil:
 			return 0, ctx.Err()
 		case n == 1:
-			reason = s.judge(&events[0], out)
+			reason = s.skipReason(&events[0], out)
 		case out.status == http.StatusRequestEntityTooLarge:
 			s.budget = budget{len(body) / 2, time.Now().Add(rememberLimit)}
 			return 0, nil
@@ -119,9 +119,9 @@ func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
 	return 0, ctx.Err()
 }
 
-// judge returns why an event that has failed alone should be skipped, or "" if it must be kept.
+// skipReason returns why an event that has failed alone should be skipped, or "" if it must be kept.
 // A receiver that is down, overloaded or at another address says nothing about the event.
-func (s *sender) judge(e *Event, out outcome) (reason string) {
+func (s *sender) skipReason(e *Event, out outcome) (reason string) {
 	before := s.suspect
 	s.suspect = suspect{}
 	switch out.status {
@@ -134,7 +134,7 @@ func (s *sender) judge(e *Event, out outcome) (reason string) {
 			before = suspect{}
 		}
 		s.suspect = suspect{e.ID, time.Now(), before.refusals + 1}
-		// A receiver whose database is down may answer 500 to all events that it stores, and
+		// A receiver whose database is down may return 500 for all events that it stores, and
 		// still accept events.lost. So it must have accepted another event of this type
 		// since the previous refusal.
 		if s.suspect.refusals >= skipAfter && (out.status != http.StatusInternalServerError || s.target.acceptedAt(e.Type).After(before.last)) {

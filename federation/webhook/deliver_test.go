@@ -15,13 +15,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// judging starts a receiver that answers each body with a status. taken returns the rooms of
+// startStatusReceiver starts a receiver that responds to each body with a status. taken returns the rooms of
 // the events that it has accepted; of events.lost, with the reason.
-func judging(t *testing.T, n *network, status func(body string) int) (r *receiver, taken func() []string) {
+func startStatusReceiver(t *testing.T, n *network, status func(body string) int) (r *receiver, taken func() []string) {
 	t.Helper()
 	var rooms []string
 	r = n.serve(t, "10.0.0.1", nil)
-	r.answer = func(w http.ResponseWriter, _ *http.Request, n int) {
+	r.response = func(w http.ResponseWriter, _ *http.Request, n int) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		code := status(r.got[n].raw)
@@ -48,7 +48,7 @@ func named(room, name string) *rpc.RoomEvent {
 func TestBodiesAreBoundedAsSent(t *testing.T) {
 	for _, c := range []struct{ setting, receiver int }{{4096, 1 << 20}, {0, 4096}} {
 		bubble(t, func(t *testing.T, n *network) {
-			shop, taken := judging(t, n, func(body string) int {
+			shop, taken := startStatusReceiver(t, n, func(body string) int {
 				if len(body) > c.receiver {
 					return http.StatusRequestEntityTooLarge
 				}
@@ -82,10 +82,10 @@ func TestBodiesAreBoundedAsSent(t *testing.T) {
 	}
 }
 
-func TestOneRefusedEventDoesNotBlockTheOthers(t *testing.T) {
+func TestDeliverySkipsRefusedEvent(t *testing.T) {
 	for _, status := range []int{400, 403, 422, 500} {
 		bubble(t, func(t *testing.T, n *network) {
-			shop, taken := judging(t, n, func(body string) int {
+			shop, taken := startStatusReceiver(t, n, func(body string) int {
 				if strings.Contains(body, "poison") {
 					return status
 				}
@@ -109,9 +109,9 @@ func TestOneRefusedEventDoesNotBlockTheOthers(t *testing.T) {
 	}
 }
 
-// TestABrokenReceiverLosesNothing: it refuses everything for hours, or everything that it
+// TestDeliveryKeepsEventsForBrokenReceiver: it refuses everything for hours, or everything that it
 // would have to store.
-func TestABrokenReceiverLosesNothing(t *testing.T) {
+func TestDeliveryKeepsEventsForBrokenReceiver(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, c := range []struct {
 		status    int
@@ -119,7 +119,7 @@ func TestABrokenReceiverLosesNothing(t *testing.T) {
 	}{{400, false}, {403, false}, {413, false}, {500, false}, {500, true}, {401, true}, {404, true}, {429, true}, {502, true}, {503, true}} {
 		bubble(t, func(t *testing.T, n *network) {
 			var mended atomic.Bool
-			shop, taken := judging(t, n, func(body string) int {
+			shop, taken := startStatusReceiver(t, n, func(body string) int {
 				if mended.Load() || c.takesLost && !strings.Contains(body, rpc.EventMemberJoined) {
 					return http.StatusOK
 				}

@@ -14,9 +14,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// TestEveryFieldOfAMessageIsPassedOn fails if wire.Message gets a field that webhooks lack, or
+// TestEventHasAllMessageFields fails if wire.Message gets a field that webhooks lack, or
 // the view that the admin API and "barrage room history" share.
-func TestEveryFieldOfAMessageIsPassedOn(t *testing.T) {
+func TestEventHasAllMessageFields(t *testing.T) {
 	m, want := (&wire.Message{}).ProtoReflect(), map[string]any{}
 	for i := range m.Descriptor().Fields().Len() {
 		field := m.Descriptor().Fields().Get(i)

@@ -36,7 +36,7 @@ var errGuarded = errors.New("webhooks may not lead there")
 
 type unencryptedKey struct{}
 
-// DialContext connects to the first permitted address that answers.
+// DialContext connects to the first permitted address that responds.
 func (g *guard) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TestWhereWebhooksMayLead: no address is connected to here. The guard's dialer only
+// TestGuardChecksAddresses: no address is connected to here. The guard's dialer only
 // records them.
-func TestWhereWebhooksMayLead(t *testing.T) {
+func TestGuardChecksAddresses(t *testing.T) {
 	const (
 		never = iota
 		always
@@ -69,8 +69,8 @@ func TestWhereWebhooksMayLead(t *testing.T) {
 	}
 }
 
-// TestAForbiddenAddressIsSkipped: a name may also have addresses that are permitted.
-func TestAForbiddenAddressIsSkipped(t *testing.T) {
+// TestGuardSkipsForbiddenAddress: a name may also have addresses that are permitted.
+func TestGuardSkipsForbiddenAddress(t *testing.T) {
 	g := newGuard(Config{})
 	g.resolve = func(context.Context, string, string) ([]netip.Addr, error) {
 		return []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("192.0.2.1")}, nil

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	leastSecret  = 32      // bytes of the secret file
-	mostSecret   = 4 << 10 // limits what is read if the path is wrong
-	leastVariety = 8       // distinct byte values; a random secret has more
+	minSecretBytes = 32      // bytes of the secret file
+	maxSecretBytes = 4 << 10 // limits what is read if the path is wrong
+	minVariety     = 8       // distinct byte values; a random secret has more
 )
 
 // MakeSecret says how to make the secret file.
@@ -30,8 +30,8 @@ func readKeys(path string) (*keys, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; make the file with: %s", err, MakeSecret)
 	}
-	if !info.Mode().IsRegular() || info.Size() > mostSecret {
-		return nil, fmt.Errorf("%s is not a file of %d to %d bytes; make one with: %s", path, leastSecret, mostSecret, MakeSecret)
+	if !info.Mode().IsRegular() || info.Size() > maxSecretBytes {
+		return nil, fmt.Errorf("%s is not a file of %d to %d bytes; make one with: %s", path, minSecretBytes, maxSecretBytes, MakeSecret)
 	}
 	root, err := os.ReadFile(path)
 	if err != nil {
@@ -41,8 +41,8 @@ func readKeys(path string) (*keys, error) {
 	for _, b := range root {
 		variety[b] = true
 	}
-	if len(root) < leastSecret || len(variety) < leastVariety {
-		return nil, fmt.Errorf("%s does not have %d random bytes; make it with: %s", path, leastSecret, MakeSecret)
+	if len(root) < minSecretBytes || len(variety) < minVariety {
+		return nil, fmt.Errorf("%s does not have %d random bytes; make it with: %s", path, minSecretBytes, MakeSecret)
 	}
 	// Editors and shells add or remove the last newline, and the keys must not depend
 	// on it.

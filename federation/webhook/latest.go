@@ -36,7 +36,7 @@ func (a *latest[T]) newest(webhook string) []T {
 	return list
 }
 
-// keep forgets the webhooks that are not in the list.
+// keep removes the webhooks that are not in the list.
 func (a *latest[T]) keep(webhooks []*rpc.Webhook) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -96,7 +96,7 @@ func (s *Service) put(ctx context.Context, w *rpc.Webhook) error {
 	return res.Err()
 }
 
-// find returns a webhook of the latest state. If it is not there, it asks core: another
+// find returns a webhook of the latest state. If it is not there, it queries core: another
 // process may just have set it.
 func (s *Service) find(ctx context.Context, name string) (*rpc.Webhook, error) {
 	state := s.cluster.Latest()
@@ -131,7 +131,7 @@ func noSecret() error {
 }
 
 // switchOff records in the cluster's state that a receiver wants no more events. If that
-// fails, the next delivery gets the same answer, and switchOff is called again.
+// fails, the next delivery gets the same response, and switchOff is called again.
 func (s *Service) switchOff(ctx context.Context, t *target, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

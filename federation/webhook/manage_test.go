@@ -43,9 +43,9 @@ func TestBadSecretFiles(t *testing.T) {
 	}
 }
 
-// TestKeysAreThoseOfTheSecret: other federation processes have a copy of the file, which
+// TestKeysDeriveFromSecret: other federation processes have a copy of the file, which
 // an editor may have ended with a newline.
-func TestKeysAreThoseOfTheSecret(t *testing.T) {
+func TestKeysDeriveFromSecret(t *testing.T) {
 	core := newFakeCore()
 	seen := map[string]string{}
 	for _, content := range []string{testSecret, testSecret + "\n", "another" + testSecret} {
@@ -70,7 +70,7 @@ func TestKeysAreThoseOfTheSecret(t *testing.T) {
 	}
 }
 
-func TestWebhooksThatCannotBeSet(t *testing.T) {
+func TestPutRejectsInvalidWebhooks(t *testing.T) {
 	core := newFakeCore()
 	none, err := newService(t, Config{}, core)
 	if err != nil {

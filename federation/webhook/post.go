@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// postTimeout limits an attempt, from the connection to the end of the answer.
+	// postTimeout limits an attempt, from the connection to the end of the response.
 	postTimeout = 20 * time.Second
-	// maxAnswer is how much of an answer is read, in bytes. Only its status counts.
-	maxAnswer = 16 << 10
-	// maxRetryAfter limits what a receiver may ask for, so that a wrong unit does not
+	// maxResponseBytes is how much of a response is read, in bytes. Only its status counts.
+	maxResponseBytes = 16 << 10
+	// maxRetryAfter limits what a receiver may request, so that a wrong unit does not
 	// stop a webhook for days.
 	maxRetryAfter = time.Hour
 	idleTimeout   = time.Minute
@@ -39,7 +39,7 @@ func newPoster(g *guard) *poster {
 		// would then check the proxy's address instead of the receiver's.
 		Transport: &http.Transport{
 			DialContext: g.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: postTimeout / 2,
-			MaxIdleConnsPerHost: maxPosts, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxAnswer,
+			MaxIdleConnsPerHost: maxPosts, IdleConnTimeout: idleTimeout, MaxResponseHeaderBytes: maxResponseBytes,
 			// Requests to one receiver may share an HTTP/2 connection. Without pings, they would keep
 			// using it for minutes after the network has lost it.
 			HTTP2: &http.HTTP2Config{SendPingTimeout: postTimeout, PingTimeout: postTimeout},
@@ -55,7 +55,7 @@ type outcome struct {
 	began      time.Time
 	took       time.Duration
 	result     string // label of the metric
-	status     int    // 0: no answer
+	status     int    // 0: no response
 	err        error  // nil: delivered
 	retryAfter time.Duration
 }
@@ -99,10 +99,10 @@ func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte
 		return failure(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer)) // so that the connection can be used again
+	_, err = io.Copy(io.Discard, io.LimitReader(resp.Body, maxResponseBytes)) // so that the connection can be used again
 	switch {
 	case resp.StatusCode >= 200 && resp.StatusCode < 300:
-		// The receiver has decided. What is wrong with the rest of its answer does not
+		// The receiver has decided. What is wrong with the rest of its response does not
 		// matter.
 		return outcome{result: resultOK, status: resp.StatusCode}
 	case err != nil:
@@ -122,7 +122,7 @@ func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte
 	return out
 }
 
-// failure describes an attempt without an answer. It leaves out the URL, which may
+// failure describes an attempt without a response. It leaves out the URL, which may
 // contain a password of the receiver.
 func failure(err error) outcome {
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {

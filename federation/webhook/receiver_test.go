@@ -89,17 +89,17 @@ type delivery struct {
 
 // A receiver is the back end of an application.
 type receiver struct {
-	url    string
-	answer func(w http.ResponseWriter, r *http.Request, n int) // n: how many requests came before
+	url      string
+	response func(w http.ResponseWriter, r *http.Request, n int) // n: how many requests came before
 
 	mu  sync.Mutex // guards the field below
 	got []delivery
 }
 
 // serve starts a receiver at an IP address.
-func (n *network) serve(t *testing.T, ip string, answer func(w http.ResponseWriter, r *http.Request, n int)) *receiver {
+func (n *network) serve(t *testing.T, ip string, response func(w http.ResponseWriter, r *http.Request, n int)) *receiver {
 	t.Helper()
-	r := &receiver{url: "http://" + strings.ReplaceAll(ip, ".", "-") + "/events", answer: answer}
+	r := &receiver{url: "http://" + strings.ReplaceAll(ip, ".", "-") + "/events", response: response}
 	l := &listener{conns: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
 	if n.listeners == nil {
@@ -132,8 +132,8 @@ func (r *receiver) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	n := len(r.got)
 	r.got = append(r.got, d)
 	r.mu.Unlock()
-	if r.answer != nil {
-		r.answer(w, q, n)
+	if r.response != nil {
+		r.response(w, q, n)
 	}
 }
 

@@ -21,10 +21,10 @@ import (
 const defaultReplayMS = uint64(time.Hour / time.Millisecond)
 
 const (
-	// replayPatience is how long a replay waits for a shard without a leader: longer than an election, and
+	// replayTimeout is how long a replay waits for a shard without a leader: longer than an election, and
 	// shorter than the timeout of a command.
-	replayPatience = 8 * time.Second
-	replayPause    = 250 * time.Millisecond
+	replayTimeout       = 8 * time.Second
+	replayRetryInterval = 250 * time.Millisecond
 )
 
 // Replay lets a webhook receive the events of the last lastMS milliseconds again, with the
@@ -60,8 +60,8 @@ func (s *Service) Replay(ctx context.Context, name string, lastMS uint64) (*serv
 	return out, nil
 }
 
-// rewind asks the leader of every shard for the replay. It returns the time from which all of them have the events, and
-// whether that is all that was asked for. A shard whose leader is changing is asked again.
+// rewind requests the replay from the leader of every shard. It returns the time from which all of them have the events, and
+// whether that is all that was requested. A shard whose leader is changing is retried.
 func (s *Service) rewind(ctx context.Context, state cluster.Status, name string, lastMS uint64) (sinceMS int64, complete bool, err error) {
 	began := time.Now()
 	complete = true
@@ -76,40 +76,40 @@ func (s *Service) rewind(ctx context.Context, state cluster.Status, name string,
 		if len(shards) == 0 {
 			return sinceMS, complete, nil
 		}
-		// A shard that is asked later goes back to the same moment.
+		// A shard that is retried later goes back to the same moment.
 		backMS := min(lastMS+uint64(time.Since(began).Milliseconds()), rpc.MaxEventAgeMS)
-		answers, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
-		var asking sync.WaitGroup
+		responses, errs := make([]*rpc.ReplayResponse, len(shards)), make([]error, len(shards))
+		var wg sync.WaitGroup
 		for i, shard := range shards {
-			asking.Go(func() {
-				answers[i], errs[i] = s.streams.Replay(ctx, &rpc.ReplayRequest{Webhook: name, Shard: shard, LastMs: backMS})
+			wg.Go(func() {
+				responses[i], errs[i] = s.streams.Replay(ctx, &rpc.ReplayRequest{Webhook: name, Shard: shard, LastMs: backMS})
 			})
 		}
-		asking.Wait()
+		wg.Wait()
 		again := false
-		for i, a := range answers {
+		for i, a := range responses {
 			switch {
 			case errs[i] == nil:
 				confirmed[shards[i]] = true
 				sinceMS, complete = max(sinceMS, a.GetSinceMs()), complete && a.GetComplete()
-			case anotherLeaderMayAnswer(errs[i]) && time.Since(began) < replayPatience && ctx.Err() == nil:
+			case isLeaderChange(errs[i]) && time.Since(began) < replayTimeout && ctx.Err() == nil:
 				again = true
 			default:
-				return 0, false, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may come already; it is safe to ask again", shards[i], rpc.Detail(errs[i]))
+				return 0, false, protocol.Errorf(protocol.Unavailable, "shard %d has not confirmed the replay: %s. Some events may already have been resent; it is safe to retry", shards[i], rpc.Detail(errs[i]))
 			}
 		}
 		if again {
-			sleep(ctx, replayPause)
+			sleep(ctx, replayRetryInterval)
 		}
-		if again || state.State.GetLayout() != nil { // a shard may have been split before it was asked
+		if again || state.State.GetLayout() != nil { // a shard may have been split before the request
 			state = s.cluster.Refresh(ctx)
 		}
 	}
 }
 
-// anotherLeaderMayAnswer reports whether err is what a call gets while the leader of a shard changes. An error without
+// isLeaderChange reports whether err is what a call gets while the leader of a shard changes. An error without
 // a code is from this process, which knows no leader.
-func anotherLeaderMayAnswer(err error) bool {
+func isLeaderChange(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unknown || code == codes.Unavailable || code == codes.Aborted
 }

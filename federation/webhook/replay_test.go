@@ -10,7 +10,7 @@ import (
 )
 
 // A sender leaves out the batch that it has just delivered, but not after a replay.
-func TestAReplayRepeatsTheLastBatchToo(t *testing.T) {
+func TestReplayIncludesLastBatch(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		shop := n.serve(t, "10.0.0.1", nil)
 		core := newFakeCore(hook("shop", shop))
@@ -30,15 +30,15 @@ func TestAReplayRepeatsTheLastBatchToo(t *testing.T) {
 	})
 }
 
-func TestReplaysThatAreRefused(t *testing.T) {
+func TestReplayRejectsInvalidRequests(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		core := newFakeCore(hook("shop", n.serve(t, "10.0.0.1", nil)), &rpc.Webhook{Name: "old", Off: "holiday"})
 		core.away = errors.New("no leader")
 		s, _ := process(t, core, n)
 		for _, c := range []struct {
-			name string
-			last uint64
-			says string
+			name     string
+			last     uint64
+			wantText string
 		}{
 			{"shop", 0, "last_ms: use 1 to"},
 			{"shop", rpc.MaxEventAgeMS + 1, "more than 24 hours"},
@@ -46,14 +46,14 @@ func TestReplaysThatAreRefused(t *testing.T) {
 			{"old", 1000, "is off; switch it on"},
 			{"shop", 1000, "shard 3 has not confirmed the replay: no leader"},
 		} {
-			if _, err := s.Replay(t.Context(), c.name, c.last); err == nil || !strings.Contains(err.Error(), c.says) {
+			if _, err := s.Replay(t.Context(), c.name, c.last); err == nil || !strings.Contains(err.Error(), c.wantText) {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}
 	})
 }
 
-func TestAReplayWaitsForAnElection(t *testing.T) {
+func TestReplayWaitsForElection(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		core := newFakeCore(hook("shop", n.serve(t, "10.0.0.1", nil)))
 		core.away = errors.New("no leader")

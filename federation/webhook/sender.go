@@ -15,8 +15,8 @@ const (
 	// events.
 	firstWait   = time.Second
 	longestWait = 5 * time.Minute
-	// longestPause limits the time between two attempts to read events from core.
-	longestPause = 5 * time.Second
+	// maxBackoff limits the time between two attempts to read events from core.
+	maxBackoff = 5 * time.Second
 	// readAhead is more than the batches that core sends without an acknowledgement.
 	readAhead = 16
 	// freshFor is how long after it was read a batch may be sent. An older one is read again,
@@ -81,14 +81,14 @@ func (r *recent) add(cursor uint64, events []Event) {
 
 // run reads and delivers until ctx ends.
 func (s *sender) run(ctx context.Context) {
-	for pause := firstWait / 4; ctx.Err() == nil; pause = min(2*pause, longestPause) {
+	for backoff := firstWait / 4; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
 		admitted, err := s.follow(ctx)
 		if admitted {
-			pause = firstWait / 4
+			backoff = firstWait / 4
 		}
 		s.target.service.log.Debug("stopped reading events", "webhook", s.target.name, "shard", s.shard, "queue", s.queue, "error", err)
 		if !errors.Is(err, errStale) {
-			sleep(ctx, spread(pause, s.target.service.chance()))
+			sleep(ctx, spread(backoff, s.target.service.chance()))
 		}
 	}
 }
@@ -100,7 +100,7 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// errProtocol is returned if core does not answer as events.proto says.
+// errProtocol is returned if core does not respond as events.proto says.
 var errProtocol = errors.New("core did not begin the stream of events with its cursor")
 
 // errStale ends a stream whose next batch is older than freshFor.

@@ -28,7 +28,7 @@ type target struct {
 	senders map[place]*sender // owned by Service.Run
 
 	mu        sync.Mutex           // guards the fields below
-	notBefore time.Time            // the receiver has asked for a pause
+	notBefore time.Time            // the receiver has requested a delay
 	retry     chan struct{}        // closed when waiting senders should try again at once
 	accepted  map[string]time.Time // by type of event: when the receiver last accepted one
 }

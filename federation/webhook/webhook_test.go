@@ -53,12 +53,12 @@ func TestEventsAreDelivered(t *testing.T) {
 	})
 }
 
-// TestAReceiverThatFails: the same events come again, after longer and longer waits.
-func TestAReceiverThatFails(t *testing.T) {
+// TestDeliveryRetriesFailingReceiver: the same events come again, after longer and longer waits.
+func TestDeliveryRetriesFailingReceiver(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		answer http.HandlerFunc
-		says   string
+		name     string
+		response http.HandlerFunc
+		wantText string
 	}{
 		{"500", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }, "500 Internal Server Error"},
 		{"a redirect", func(w http.ResponseWriter, r *http.Request) {
@@ -76,7 +76,7 @@ func TestAReceiverThatFails(t *testing.T) {
 						followed.Store(true)
 					}
 					if broken.Load() {
-						c.answer(w, r)
+						c.response(w, r)
 					}
 				})
 				core := newFakeCore(hook("shop", shop), hook("other", n.serve(t, "10.0.0.2", nil)))
@@ -93,8 +93,8 @@ func TestAReceiverThatFails(t *testing.T) {
 						t.Errorf("attempt %d differs", i+1)
 					}
 				}
-				if list, err := s.Deliveries(t.Context(), "shop"); err != nil || len(list) == 0 || !strings.Contains(list[0].Error, c.says) {
-					t.Errorf("%+v %v, want %q", list, err, c.says)
+				if list, err := s.Deliveries(t.Context(), "shop"); err != nil || len(list) == 0 || !strings.Contains(list[0].Error, c.wantText) {
+					t.Errorf("%+v %v, want %q", list, err, c.wantText)
 				}
 				began := time.Now()
 				core.happen("other", 0, occupied("lobby"))
@@ -141,7 +141,7 @@ func TestEventsThatHaveWaitedAreReadAgain(t *testing.T) {
 }
 
 // Core sends such events from their beginning whenever they are read again.
-func TestManyEventsOfOneEntryReachASlowReceiverOnce(t *testing.T) {
+func TestDeliveryOfLargeEntryHasNoDuplicates(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		const batches = 12
 		shop := n.serve(t, "10.0.0.1", func(http.ResponseWriter, *http.Request, int) { time.Sleep(15 * time.Second) })
@@ -158,9 +158,9 @@ func TestManyEventsOfOneEntryReachASlowReceiverOnce(t *testing.T) {
 	})
 }
 
-// TestAReceiverThatNeedsASetting: deliveries and tests pass the same guard. Names and
+// TestReceiverNeedsSetting: deliveries and tests pass the same guard. Names and
 // connections exist only in memory here.
-func TestAReceiverThatNeedsASetting(t *testing.T) {
+func TestReceiverNeedsSetting(t *testing.T) {
 	for _, c := range []struct {
 		ip    string
 		cfg   Config
@@ -211,7 +211,7 @@ func TestRetryAfterIsObeyed(t *testing.T) {
 				t.Errorf("the next request came after %s", wait)
 			}
 		}
-		// A test that succeeds ends the pause.
+		// A test that succeeds ends the backoff.
 		shop.mu.Lock()
 		shop.got = nil
 		shop.mu.Unlock()
@@ -228,7 +228,7 @@ func TestRetryAfterIsObeyed(t *testing.T) {
 	})
 }
 
-func TestAReceiverThatIsGoneSwitchesItsWebhookOff(t *testing.T) {
+func TestReceiverGoneDisablesWebhook(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		shop := n.serve(t, "10.0.0.1", func(w http.ResponseWriter, _ *http.Request, _ int) { w.WriteHeader(http.StatusGone) })
 		core := newFakeCore(hook("shop", shop))
@@ -249,7 +249,7 @@ func TestAReceiverThatIsGoneSwitchesItsWebhookOff(t *testing.T) {
 		if got := len(shop.deliveries()); got != 1 {
 			t.Errorf("%d requests", got)
 		}
-		shop.answer = nil
+		shop.response = nil
 		if _, err := s.Put(t.Context(), "shop", Change{URL: shop.url}); err != nil {
 			t.Fatal(err)
 		}
@@ -272,7 +272,7 @@ func TestEventsSurviveFaults(t *testing.T) {
 				first := map[string]bool{}
 				order := map[string][]string{} // by room: ids, in the order in which they were accepted
 				shop := n.serve(t, "10.0.0.1", nil)
-				shop.answer = func(w http.ResponseWriter, r *http.Request, n int) {
+				shop.response = func(w http.ResponseWriter, r *http.Request, n int) {
 					fault := plan[n%len(plan)]
 					switch fault {
 					case 0:
@@ -292,7 +292,7 @@ func TestEventsSurviveFaults(t *testing.T) {
 							order[e.Room] = append(order[e.Room], e.ID)
 						}
 					}
-					if fault == 3 { // accepted, but the sender gets no answer
+					if fault == 3 { // accepted, but the sender gets no response
 						panic(http.ErrAbortHandler)
 					}
 				}
@@ -326,9 +326,9 @@ func TestEventsSurviveFaults(t *testing.T) {
 	}
 }
 
-// TestASlowReceiverMakesProgress: core gives a queue to another process after 10 s without
+// TestDeliveryProgressesWithSlowReceiver: core gives a queue to another process after 10 s without
 // an acknowledgement, and each request takes longer than that.
-func TestASlowReceiverMakesProgress(t *testing.T) {
+func TestDeliveryProgressesWithSlowReceiver(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		shop := n.serve(t, "10.0.0.1", func(http.ResponseWriter, *http.Request, int) { time.Sleep(15 * time.Second) })
 		core := newFakeCore(hook("shop", shop))
@@ -345,9 +345,9 @@ func TestASlowReceiverMakesProgress(t *testing.T) {
 	})
 }
 
-// TestAProcessThatWaitsDoesNotRepeatOthers: the first process cannot reach the receiver
+// TestStandbyProcessSendsNoDuplicates: the first process cannot reach the receiver
 // and waits longer and longer. Another one takes over and delivers everything.
-func TestAProcessThatWaitsDoesNotRepeatOthers(t *testing.T) {
+func TestStandbyProcessSendsNoDuplicates(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		shop := n.serve(t, "10.0.0.1", nil)
 		core := newFakeCore(hook("shop", shop))
@@ -377,7 +377,7 @@ func TestAProcessThatWaitsDoesNotRepeatOthers(t *testing.T) {
 	})
 }
 
-func TestAKeyIsReplacedWithoutAPause(t *testing.T) {
+func TestKeyRotationKeepsDelivering(t *testing.T) {
 	bubble(t, func(t *testing.T, n *network) {
 		shop := n.serve(t, "10.0.0.1", nil)
 		core := newFakeCore(hook("shop", shop))
@@ -410,7 +410,7 @@ func TestAKeyIsReplacedWithoutAPause(t *testing.T) {
 	})
 }
 
-func TestAMessageIsShownAsInTheProtocol(t *testing.T) {
+func TestEventMessageMatchesProtocol(t *testing.T) {
 	text, err := json.Marshal(eventOf(&rpc.RoomEvent{
 		Id: "3-9-0", Type: rpc.EventMessagePublished, TimeMs: 946684800123, Room: "lobby", Epoch: 36, Seq: 7, User: "bob",
 		Message: []byte("\x08\x07\x1a\x03bob\x32\x02hi"),

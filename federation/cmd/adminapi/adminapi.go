@@ -28,8 +28,8 @@ const (
 	// linkFile is the file of an operator's directory that has the link to the console.
 	// "barrage dev" writes it.
 	linkFile = "console.url"
-	// maxAnswer is more than the longest answer, in bytes.
-	maxAnswer = 8 << 20
+	// maxResponseBytes is more than the longest response, in bytes.
+	maxResponseBytes = 8 << 20
 )
 
 // Options are the flags of all commands that call the API. API comes before TokenFile, because a
@@ -122,7 +122,7 @@ func open(link, tokenFile string) (*Client, error) {
 	}}, nil
 }
 
-// Do makes a request. in is the body, or nil, and out is filled from the answer.
+// Do makes a request. in is the body, or nil, and out is filled from the response.
 func (a *Client) Do(ctx context.Context, method, path string, in, out any) error {
 	var body []byte
 	if in != nil {
@@ -144,7 +144,7 @@ func (a *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return fmt.Errorf("cannot reach barrage federation at %s: %w. Check that it is running, or choose another one with --api", a.base, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
 		return fmt.Errorf("read the response from %s: %w", a.base, err)
 	}
@@ -172,7 +172,7 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.message }
 
-// IsNotFound reports whether the API has answered with 404.
+// IsNotFound reports whether the API has responded with 404.
 func IsNotFound(err error) bool {
 	e, ok := errors.AsType[*statusError](err)
 	return ok && e.status == http.StatusNotFound

@@ -68,7 +68,7 @@ func list(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
 }
 
 func show(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
-	return printAnswer(ctx, c, o, http.MethodGet, nil)
+	return printResponse(ctx, c, o, http.MethodGet, nil)
 }
 
 func set(ctx context.Context, c *cli.Call, o *setOptions) error {
@@ -80,10 +80,10 @@ func set(ctx context.Context, c *cli.Call, o *setOptions) error {
 	if _, err := o.Event.Rule(); err != nil {
 		return ops.Usagef("%w", err)
 	}
-	return printAnswer(ctx, c, &o.Options, http.MethodPut, o.Event)
+	return printResponse(ctx, c, &o.Options, http.MethodPut, o.Event)
 }
 
-func printAnswer(ctx context.Context, c *cli.Call, o *adminapi.Options, method string, in any) error {
+func printResponse(ctx context.Context, c *cli.Call, o *adminapi.Options, method string, in any) error {
 	var e service.AnnouncedEvent
 	if err := request(ctx, c, o, method, in, &e); err != nil {
 		return err
@@ -93,11 +93,11 @@ func printAnswer(ctx context.Context, c *cli.Call, o *adminapi.Options, method s
 }
 
 func remove(ctx context.Context, c *cli.Call, o *adminapi.Options) error {
-	var answer map[string]any
-	if err := request(ctx, c, o, http.MethodDelete, nil, &answer); err != nil {
+	var response map[string]any
+	if err := request(ctx, c, o, http.MethodDelete, nil, &response); err != nil {
 		return err
 	}
-	return c.Printf(answer, "removed the event %s", c.Args[0])
+	return c.Printf(response, "removed the event %s", c.Args[0])
 }
 
 // warn names the events that cannot be read, and those that seem to be announced twice.

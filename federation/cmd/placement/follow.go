@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	checkEvery    = 200 * time.Millisecond
+	pollInterval  = 200 * time.Millisecond
 	statusTimeout = 10 * time.Second
 )
 
@@ -24,7 +24,7 @@ type change struct {
 	placement string
 	shard     uint32                       // that is split; 0: none
 	undo      string                       // the command that takes it back; empty: there is none
-	arrived   func(*rpc.ControlState) bool // whether the node that answers has the change
+	arrived   func(*rpc.ControlState) bool // whether the node that responds has the change
 }
 
 // follow prints the steps of a change until it is complete, and then the placement.
@@ -36,7 +36,7 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 		p := service.FindPlacement(st, ch.placement)
 		switch {
 		case err != nil:
-			if ctx.Err() == nil { // the change is made, so keep asking
+			if ctx.Err() == nil { // the change is made, so keep polling
 				left = "the core node does not answer: " + rpc.Detail(err)
 			}
 		case p == nil || !ch.arrived(st.GetState()):
@@ -64,7 +64,7 @@ func follow(ctx context.Context, c operator.Call, ch change, noWait bool) error 
 			shown = left
 		}
 		select {
-		case <-time.After(checkEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			why := "not complete after " + human.Duration(time.Since(began).Round(time.Second))
 			if errors.Is(ctx.Err(), context.Canceled) {

@@ -26,8 +26,8 @@ const aboutWaiting = "The command shows the progress until the change is complet
 
 // Command returns the command "barrage placement".
 func Command() *cli.Command {
-	quick, patient := operator.Defaults(), waitOptions{Options: operator.Defaults()}
-	patient.Timeout = moveTimeout
+	quick, waiting := operator.Defaults(), waitOptions{Options: operator.Defaults()}
+	waiting.Timeout = moveTimeout
 	return &cli.Command{
 		Name: "placement", Summary: "Choose where rooms are stored and led, and split shards", About: operator.About,
 		Commands: []*cli.Command{
@@ -37,19 +37,19 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "show", Args: "PLACEMENT", Summary: "Show a placement's shards, their nodes, and the progress of a change",
-				Examples: "barrage placement show default\nbarrage placement show eu --wait", Action: operator.Do(showOptions{Options: patient.Options}, show),
+				Examples: "barrage placement show default\nbarrage placement show eu --wait", Action: operator.Do(showOptions{Options: waiting.Options}, show),
 			},
 			{
 				Name: "add", Args: "PLACEMENT", Summary: "Add a placement, and move rooms to it",
 				About:    "Without flags, each of its shards has three voters and survives the loss of a region.",
 				Examples: "barrage placement add tokyo --home ap --survive zone --rooms 'jp-*'\nbarrage placement add eu --home eu --survive zone --regions eu",
-				Action:   operator.Do(wishOptions{waitOptions: patient}, add),
+				Action:   operator.Do(changeOptions{waitOptions: waiting}, add),
 			},
 			{
 				Name: "set", Args: "PLACEMENT", Summary: "Change a placement; its leaders and replicas follow",
 				About:    "Only the flags that you give are changed.\n" + aboutWaiting,
 				Examples: "barrage placement set default --home us\nbarrage placement set default --voters 3 --shards 6",
-				Action:   operator.Do(setOptions{wishOptions: wishOptions{waitOptions: patient}}, set),
+				Action:   operator.Do(setOptions{changeOptions: changeOptions{waitOptions: waiting}}, set),
 			},
 			{
 				Name: "remove", Args: "PLACEMENT", Summary: "Remove a placement that has no rooms",
@@ -58,7 +58,7 @@ func Command() *cli.Command {
 			{
 				Name: "split", Args: "SHARD", Summary: "Move half of a shard's rooms to a new shard",
 				About:    "Shards are never merged again.\n" + aboutWaiting,
-				Examples: "barrage placement split 1", Action: operator.Do(splitOptions{waitOptions: patient}, split),
+				Examples: "barrage placement split 1", Action: operator.Do(splitOptions{waitOptions: waiting}, split),
 			},
 			{
 				Name: "pause", Summary: "Stop splitting shards and moving replicas, in all placements",
@@ -119,7 +119,7 @@ type waitOptions struct {
 	NoWait bool `yaml:"no_wait" help:"do not wait until the change is complete"`
 }
 
-type wishOptions struct {
+type changeOptions struct {
 	waitOptions `yaml:",inline"`
 
 	Rooms    []string `yaml:"rooms" value:"PATTERN,..." help:"all patterns of its rooms, which keep their policies; empty: none"`
@@ -134,8 +134,8 @@ type wishOptions struct {
 	AcceptLoss bool `yaml:"accept_loss" help:"confirm that --rooms ends the confinement of rooms, as the plan says"`
 }
 
-// wish returns the change that the given flags ask for.
-func (o *wishOptions) wish(c operator.Call) (*rpc.ChangePlacement, error) {
+// request returns the change that the given flags request.
+func (o *changeOptions) request(c operator.Call) (*rpc.ChangePlacement, error) {
 	w := &rpc.ChangePlacement{
 		Name: c.Args[0], DryRun: o.DryRun, Home: given(c, "home", o.Home), Survive: given(c, "survive", o.Survive),
 		Learners: given(c, "learners", o.Learners), MinShards: given(c, "shards", o.Shards),
@@ -165,12 +165,12 @@ func given[T any](c operator.Call, flag string, value T) *T {
 	return &value
 }
 
-func add(ctx context.Context, c operator.Call, o *wishOptions) error {
+func add(ctx context.Context, c operator.Call, o *changeOptions) error {
 	return o.apply(ctx, c, true, false)
 }
 
 type setOptions struct {
-	wishOptions `yaml:",inline"`
+	changeOptions `yaml:",inline"`
 
 	Create bool `yaml:"create" help:"add the placement if it does not exist"`
 }
@@ -182,8 +182,8 @@ func set(ctx context.Context, c operator.Call, o *setOptions) error {
 	return o.apply(ctx, c, o.Create, true)
 }
 
-func (o *wishOptions) apply(ctx context.Context, c operator.Call, create, mayExist bool) error {
-	w, err := o.wish(c)
+func (o *changeOptions) apply(ctx context.Context, c operator.Call, create, mayExist bool) error {
+	w, err := o.request(c)
 	if err != nil {
 		return err
 	}

@@ -29,10 +29,10 @@ type core struct {
 	refusal string
 	last    func() // is called when the last step has been seen
 
-	mu      sync.Mutex
-	changed *rpc.ChangePlacement
-	split   bool
-	asked   int
+	mu       sync.Mutex
+	changed  *rpc.ChangePlacement
+	split    bool
+	requests int
 }
 
 func (c *core) SetPlacement(_ context.Context, in *rpc.ChangePlacement) (*rpc.ControlResult, error) {
@@ -68,14 +68,14 @@ func (c *core) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterS
 		if c.changed.GetRegions() != nil {
 			first.Regions, first.Voters = c.changed.GetRegions().GetNames(), 3
 		}
-		step := c.steps[min(c.asked, len(c.steps)-1)]
-		if c.asked++; c.asked > len(c.steps) && c.last != nil {
+		step := c.steps[min(c.requests, len(c.steps)-1)]
+		if c.requests++; c.requests > len(c.steps) && c.last != nil {
 			c.last()
 		}
 		switch {
 		case step != nil:
 			state.Layout.Progress = &rpc.Progress{Placements: []*rpc.PlacementProgress{step}}
-		case c.split && c.asked == 1:
+		case c.split && c.requests == 1:
 			state.Layout.Splits = []uint32{1}
 		case c.split:
 			state.Routes = &rpc.Routes{Cuts: []*rpc.Cut{{From: 1, To: 3, Share: 1 << 31}}}
@@ -98,36 +98,36 @@ func TestCommands(t *testing.T) {
 		core      *core
 		interrupt bool
 		fails     bool
-		says      []string
+		wantText  []string
 		sent      *rpc.ChangePlacement
 	}{
-		"list":    {args: "list", core: &core{}, says: []string{"default any all all 1 region region in place", "eu eu eu 3 1 zone nothing in place"}},
-		"show":    {args: "show eu", core: &core{}, says: []string{`rooms eu-\x1b*`, "only in eu since 2001-09-", "2 17 0 B nothing a a (eu) -"}},
-		"JSON":    {args: "show eu -o json", core: &core{}, says: []string{`"confined_since": "2001-09-09T01:46:40Z"`}},
-		"unknown": {args: "show mars", core: &core{}, fails: true, says: []string{`unknown placement "mars"`}},
+		"list":    {args: "list", core: &core{}, wantText: []string{"default any all all 1 region region in place", "eu eu eu 3 1 zone nothing in place"}},
+		"show":    {args: "show eu", core: &core{}, wantText: []string{`rooms eu-\x1b*`, "only in eu since 2001-09-", "2 17 0 B nothing a a (eu) -"}},
+		"JSON":    {args: "show eu -o json", core: &core{}, wantText: []string{`"confined_since": "2001-09-09T01:46:40Z"`}},
+		"unknown": {args: "show mars", core: &core{}, fails: true, wantText: []string{`unknown placement "mars"`}},
 		"a change waits": {
-			args: confine, core: steps(moving, nil), says: []string{"shard 1 is copied", "state in place"},
+			args: confine, core: steps(moving, nil), wantText: []string{"shard 1 is copied", "state in place"},
 			sent: &rpc.ChangePlacement{Name: "default", Regions: &rpc.RegionList{Names: []string{"ap", "eu", "us"}}},
 		},
-		"no wait": {args: confine + " --no-wait", core: steps(moving), says: []string{"not yet only in ap, eu, us", "state shard 1 is copied"}},
-		"blocked": {args: confine, core: steps(moving, blocked), fails: true, says: []string{"blocked: b lacks disk"}},
-		"paused":  {args: confine, core: &core{steps: []*rpc.PlacementProgress{moving}, paused: true}, fails: true, says: []string{"placement resume"}},
+		"no wait": {args: confine + " --no-wait", core: steps(moving), wantText: []string{"not yet only in ap, eu, us", "state shard 1 is copied"}},
+		"blocked": {args: confine, core: steps(moving, blocked), fails: true, wantText: []string{"blocked: b lacks disk"}},
+		"paused":  {args: confine, core: &core{steps: []*rpc.PlacementProgress{moving}, paused: true}, fails: true, wantText: []string{"placement resume"}},
 		"interrupted": {
 			args: confine, core: steps(moving), interrupt: true, fails: true,
-			says: []string{"The change goes on", "barrage placement pause", "barrage placement set default --regions '' --voters all"},
+			wantText: []string{"The change goes on", "barrage placement pause", "barrage placement set default --regions '' --voters all"},
 		},
 		"dry run": {
-			args: "add ap --voters all --learners 0 --dry-run", core: &core{}, says: []string{"nothing was changed"},
+			args: "add ap --voters all --learners 0 --dry-run", core: &core{}, wantText: []string{"nothing was changed"},
 			sent: &rpc.ChangePlacement{Name: "ap", Create: true, DryRun: true, Voters: new(uint32(0)), Learners: new(uint32(0))},
 		},
-		"fewer":      {args: "set default --shards 2 --dry-run", core: &core{many: true}, says: []string{"keeps its 3 shards, because shards are never merged"}},
-		"refused":    {args: "add ap", core: &core{refusal: "too few nodes"}, fails: true, says: []string{"too few nodes"}},
-		"exists":     {args: "add eu", core: &core{}, fails: true, says: []string{"already a placement eu"}},
-		"no flags":   {args: "set eu", core: &core{}, fails: true, says: []string{"say what to change"}},
-		"bad voters": {args: "set eu --voters 0", core: &core{}, fails: true, says: []string{"use 3, 5, 7 or all"}},
-		"split":      {args: "split 1", core: steps(nil), says: []string{"shard 1 is about to be split", "state in place"}},
-		"cancel":     {args: "split 1 --cancel", core: &core{}, says: []string{"is cancelled"}},
-		"bad shard":  {args: "split eu", core: &core{}, fails: true, says: []string{"not the number of a shard"}},
+		"fewer":      {args: "set default --shards 2 --dry-run", core: &core{many: true}, wantText: []string{"keeps its 3 shards, because shards are never merged"}},
+		"refused":    {args: "add ap", core: &core{refusal: "too few nodes"}, fails: true, wantText: []string{"too few nodes"}},
+		"exists":     {args: "add eu", core: &core{}, fails: true, wantText: []string{"already a placement eu"}},
+		"no flags":   {args: "set eu", core: &core{}, fails: true, wantText: []string{"say what to change"}},
+		"bad voters": {args: "set eu --voters 0", core: &core{}, fails: true, wantText: []string{"use 3, 5, 7 or all"}},
+		"split":      {args: "split 1", core: steps(nil), wantText: []string{"shard 1 is about to be split", "state in place"}},
+		"cancel":     {args: "split 1 --cancel", core: &core{}, wantText: []string{"is cancelled"}},
+		"bad shard":  {args: "split eu", core: &core{}, fails: true, wantText: []string{"not the number of a shard"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -142,7 +142,7 @@ func TestCommands(t *testing.T) {
 			} else if err != nil {
 				out += err.Error()
 			}
-			for _, want := range c.says {
+			for _, want := range c.wantText {
 				if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 					t.Errorf("no %q in\n%s", want, out)
 				}

@@ -20,10 +20,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// lookEvery is the time between two checks of a region that is being drained. Its
+// pollInterval is the time between two checks of a region that is being drained. Its
 // edges report their number of clients every five seconds, and at once when the last
 // one has left.
-const lookEvery = 500 * time.Millisecond
+const pollInterval = 500 * time.Millisecond
 
 type drainOptions struct {
 	reasonOptions `yaml:",inline"`
@@ -50,10 +50,10 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 	}
 	if v.State == rpc.RegionDrained {
 		c.Ignoref([]string{"reason"}, "on a region that is already drained")
-		return say(ctx, c, "%s is already drained", name)
+		return printResult(ctx, c, "%s is already drained", name)
 	}
 	if o.NoWait {
-		return say(ctx, c, "%s is being drained; barrage region show %s shows the progress, and barrage region drain %s waits until it is empty", name, name, name)
+		return printResult(ctx, c, "%s is being drained; barrage region show %s shows the progress, and barrage region drain %s waits until it is empty", name, name, name)
 	}
 	if v, err = waitEmpty(ctx, c, o, v, began); err != nil {
 		return err
@@ -67,13 +67,13 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 			return err
 		}
 	}
-	return say(ctx, c, "%s is drained, after %v; barrage region return %s returns it to service", name, human.Duration(time.Since(began).Round(100*time.Millisecond)), name)
+	return printResult(ctx, c, "%s is drained, after %v; barrage region return %s returns it to service", name, human.Duration(time.Since(began).Round(100*time.Millisecond)), name)
 }
 
 // waitEmpty reports the progress of a drain until the region is empty. If a node does
-// not answer for a while, it retries.
+// not respond for a while, it retries.
 func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionView, began time.Time) (regionView, error) {
-	tick := time.NewTicker(lookEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	shown := ""
 	for {

@@ -18,8 +18,8 @@ import (
 
 // Command returns the command "barrage region".
 func Command() *cli.Command {
-	plain, patient := operator.Defaults(), operator.Defaults()
-	patient.Timeout = drainTimeout
+	plain, waiting := operator.Defaults(), operator.Defaults()
+	waiting.Timeout = drainTimeout
 	refused := []string{"no-wait", "reason"}
 	return &cli.Command{
 		Name: "region", Summary: "Drain regions, and return them to service",
@@ -38,7 +38,7 @@ func Command() *cli.Command {
 				Name: "drain", Args: "REGION", Summary: "Move clients and shard leaders out of a region",
 				About:    "The command waits until the region is empty. The drain continues if you interrupt the\ncommand; run it again to resume waiting.",
 				Examples: "barrage region drain eu --reason 'network maintenance'",
-				Action:   operator.Do(drainOptions{reasonOptions: reasonOptions{Options: patient}}, drain),
+				Action:   operator.Do(drainOptions{reasonOptions: reasonOptions{Options: waiting}}, drain),
 			},
 			{
 				Name: "return", Args: "REGION", Summary: "Return a drained or lost region to service",
@@ -109,8 +109,8 @@ func show(ctx context.Context, c operator.Call, _ *operator.Options) error {
 	return c.Print(v, func(w io.Writer) error { return writeRegion(w, v) })
 }
 
-// say prints the result of a change: the region's new state as JSON, or a sentence.
-func say(ctx context.Context, c operator.Call, format string, args ...any) error {
+// printResult prints the result of a change: the region's new state as JSON, or a sentence.
+func printResult(ctx context.Context, c operator.Call, format string, args ...any) error {
 	if c.JSON {
 		return show(ctx, c, nil)
 	}
@@ -125,7 +125,7 @@ func returnToService(ctx context.Context, c operator.Call, _ *operator.Options) 
 	if _, err := v.source.Return(ctx, c.Core, ""); err != nil {
 		return err
 	}
-	return say(ctx, c, "%s is active and accepts clients; those that have moved to other regions return within ten minutes", v.Region)
+	return printResult(ctx, c, "%s is active and accepts clients; those that have moved to other regions return within ten minutes", v.Region)
 }
 
 func lose(ctx context.Context, c operator.Call, o *reasonOptions) error {
@@ -136,11 +136,11 @@ func lose(ctx context.Context, c operator.Call, o *reasonOptions) error {
 	if _, err := v.source.MarkLost(ctx, c.Core, o.Reason); err != nil {
 		return err
 	}
-	said := "%s is marked as lost: no clients and no leaders are moved there"
+	text := "%s is marked as lost: no clients and no leaders are moved there"
 	if len(v.Nodes) > 0 {
-		said += ". Its core nodes still count toward every majority; if they are lost permanently, run: barrage core remove " + v.Nodes[0].Node
+		text += ". Its core nodes still count toward every majority; if they are lost permanently, run: barrage core remove " + v.Nodes[0].Node
 	}
-	return say(ctx, c, said, v.Region)
+	return printResult(ctx, c, text, v.Region)
 }
 
 func endpoints(ctx context.Context, c operator.Call, _ *operator.Options) error {
@@ -156,9 +156,9 @@ func endpoints(ctx context.Context, c operator.Call, _ *operator.Options) error 
 		return err
 	}
 	if len(urls) == 0 {
-		return say(ctx, c, "clients of %s connect directly to its edges", v.Region)
+		return printResult(ctx, c, "clients of %s connect directly to its edges", v.Region)
 	}
-	return say(ctx, c, "clients of %s connect through %d endpoints", v.Region, len(urls))
+	return printResult(ctx, c, "clients of %s connect through %d endpoints", v.Region, len(urls))
 }
 
 func rebalance(ctx context.Context, c operator.Call, o *reasonOptions) error {

@@ -27,15 +27,15 @@ import (
 type fleet struct {
 	rpc.UnimplementedOperatorServer
 
-	mu     sync.Mutex // guards the fields below
-	state  *rpc.ControlState
-	lead   string // node that leads the shards
-	voters []string
-	looks  int  // number of checks since the drain began
-	stuck  bool // clients in eu stay
-	behind int  // number of checks at which this node has not received the newest change yet
-	noted  bool // another process marks eu as drained as soon as it is empty
-	put    []*rpc.PutRegion
+	mu           sync.Mutex // guards the fields below
+	state        *rpc.ControlState
+	lead         string // node that leads the shards
+	voters       []string
+	polls        int  // number of checks since the drain began
+	stuck        bool // clients in eu stay
+	behind       int  // number of checks at which this node has not received the newest change yet
+	marksDrained bool // another process marks eu as drained as soon as it is empty
+	put          []*rpc.PutRegion
 }
 
 var noon = time.Date(2026, 11, 1, 12, 0, 0, 0, time.UTC)
@@ -60,8 +60,8 @@ func (f *fleet) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.Cluster
 		return proto.CloneOf(&rpc.ClusterStatusResponse{State: newFleet().state}), nil
 	}
 	if r := rpc.RegionOf(f.state, "eu"); r.GetState() == rpc.RegionDraining && !f.stuck {
-		f.looks++
-		switch f.looks {
+		f.polls++
+		switch f.polls {
 		case 1: // the edges have not received the change yet
 		case 2:
 			f.state.Edges[0].Draining, f.state.Edges[1].Draining = true, true
@@ -69,7 +69,7 @@ func (f *fleet) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.Cluster
 			f.state.Edges[0].Sessions = 0
 		default:
 			f.lead = "c-us"
-			if f.noted {
+			if f.marksDrained {
 				rpc.RegionOf(f.state, "eu").State = rpc.RegionDrained
 			}
 		}
@@ -155,9 +155,9 @@ func TestDrainWaitsUntilNobodyIsLeft(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := lines(out)
+	text := lines(out)
 	for i, want := range []string{"note: control and shard 1 would have no majority", "e-eu-1 keeps its clients", "4 sessions on e-eu-1, 2 shards led there", "2 shards led there", "eu is drained, after"} {
-		if i >= len(said) || !strings.Contains(said[i], want) {
+		if i >= len(text) || !strings.Contains(text[i], want) {
 			t.Fatalf("line %d lacks %q:\n%s", i+1, want, out)
 		}
 	}
@@ -170,21 +170,21 @@ func TestDrainWaitsUntilNobodyIsLeft(t *testing.T) {
 	}
 }
 
-// TestSomebodyElseNotesTheEnd: barrage federation marks the region as drained within
+// TestDrainCompletedByAnotherProcess: barrage federation marks the region as drained within
 // two seconds.
-func TestSomebodyElseNotesTheEnd(t *testing.T) {
+func TestDrainCompletedByAnotherProcess(t *testing.T) {
 	t.Parallel() // it mostly waits for the next check
 	f := newFleet()
-	f.noted = true
+	f.marksDrained = true
 	out, err := run(t, operatortest.Serve(t, f), "drain", "eu")
 	if err != nil || !strings.Contains(out, "eu is drained") || len(f.put) != 1 {
 		t.Errorf("%v, %d changes: %s", err, len(f.put), out)
 	}
 }
 
-// A core node that was cut off for a while receives the drain later than the leader
+// A core node that was partitioned for a while receives the drain later than the leader
 // does.
-func TestDrainAsksANodeThatIsBehind(t *testing.T) {
+func TestDrainWaitsForLaggingNode(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel() // it mostly waits for the next check
 	f := newFleet()
@@ -195,7 +195,7 @@ func TestDrainAsksANodeThatIsBehind(t *testing.T) {
 	}
 }
 
-func TestDrainThatDoesNotEnd(t *testing.T) {
+func TestDrainTimesOut(t *testing.T) {
 	f := newFleet()
 	f.stuck, f.voters = true, []string{"c-eu"}
 	flags := operatortest.Serve(t, f)
@@ -204,7 +204,7 @@ func TestDrainThatDoesNotEnd(t *testing.T) {
 	}
 	var err error
 	var want string
-	// On a busy machine, a short timeout may end before the first answer has arrived.
+	// On a busy machine, a short timeout may end before the first response has arrived.
 	for _, timeout := range []string{"300ms", "3s", "30s"} {
 		_, err = run(t, flags, "drain", "eu", "--timeout", timeout)
 		if want = "not empty after " + timeout; err == nil || strings.Contains(err.Error(), want) {
@@ -219,13 +219,13 @@ func TestDrainThatDoesNotEnd(t *testing.T) {
 	}
 }
 
-func TestARegionReturnsAndIsGivenUp(t *testing.T) {
+func TestRegionLoseReturnAndEndpoints(t *testing.T) {
 	f := newFleet()
 	flags := operatortest.Serve(t, f)
 	for _, c := range []struct {
-		args []string
-		want *rpc.PutRegion
-		says string
+		args     []string
+		want     *rpc.PutRegion
+		wantText string
 	}{
 		{[]string{"lose", "eu", "--reason", "fire"}, &rpc.PutRegion{Expect: "active", Region: &rpc.Region{Name: "eu", State: "lost", Reason: "fire"}}, "barrage core remove c-eu"},
 		{[]string{"endpoints", "eu", "wss://eu.example"}, &rpc.PutRegion{Expect: "lost", Region: &rpc.Region{Name: "eu", State: "lost", Reason: "fire", Endpoints: []string{"wss://eu.example"}}}, "1 endpoints"},
@@ -234,13 +234,13 @@ func TestARegionReturnsAndIsGivenUp(t *testing.T) {
 		{[]string{"return", "ap", "--json"}, &rpc.PutRegion{Expect: "lost", Region: &rpc.Region{Name: "ap", State: "active"}}, `"state": "active"`},
 	} {
 		out, err := run(t, flags, c.args...)
-		if err != nil || !strings.Contains(out, c.says) || !proto.Equal(f.put[len(f.put)-1], c.want) {
+		if err != nil || !strings.Contains(out, c.wantText) || !proto.Equal(f.put[len(f.put)-1], c.want) {
 			t.Errorf("%q: %v, %q; core was told %v", c.args, err, out, f.put[len(f.put)-1])
 		}
 	}
 }
 
-func TestEveryCommandPrintsJSON(t *testing.T) {
+func TestCommandsPrintJSON(t *testing.T) {
 	t.Parallel() // it mostly waits for the drain
 	flags := operatortest.Serve(t, newFleet())
 	for _, line := range []string{"list", "show eu", "drain eu", "drain eu", "return eu", "lose eu", "endpoints eu"} {

@@ -24,7 +24,7 @@ type auditOptions struct {
 }
 
 // audit merges the audit logs of control and of the shards, by time. With --room it
-// only asks the shard of that room.
+// only reads the shard of that room.
 func audit(ctx context.Context, c operator.Call, o *auditOptions) error {
 	q := service.AuditQuery{Room: o.Room, User: o.User, Actor: o.Actor, Actions: strings.Fields(o.Action), Limit: int(o.Limit)}
 	if err := q.Check(); err != nil {

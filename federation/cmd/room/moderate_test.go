@@ -24,15 +24,15 @@ import (
 // warden is a core node that records moderation. Shards 1 and 2 have rooms.
 type warden struct {
 	rpc.UnimplementedOperatorServer
-	asked   []*rpc.Moderate
-	erased  []*rpc.EraseUserRequest
-	refuse  protocol.Code
-	records map[uint32][]*rpc.AuditRecord
-	pages   int
+	requests []*rpc.Moderate
+	erased   []*rpc.EraseUserRequest
+	refuse   protocol.Code
+	records  map[uint32][]*rpc.AuditRecord
+	pages    int
 }
 
 func (w *warden) ModerateRoom(_ context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
-	w.asked = append(w.asked, m)
+	w.requests = append(w.requests, m)
 	if w.refuse != protocol.OK {
 		return &rpc.ModerateResponse{Result: &rpc.Result{Code: uint32(w.refuse)}, Message: "history holds no message 9"}, nil
 	}
@@ -69,9 +69,9 @@ func (w *warden) Audit(_ context.Context, r *rpc.AuditRequest) (*rpc.AuditRespon
 
 func TestModeratingAsOperator(t *testing.T) {
 	for _, c := range []struct {
-		args []string
-		want *rpc.Moderate
-		says string
+		args     []string
+		want     *rpc.Moderate
+		wantText string
 	}{
 		{[]string{"mute", "lobby", "ann", "--for", "10m", "--reason", "spam"}, &rpc.Moderate{Action: "mute", User: "ann", DurationMs: 600_000, Reason: "spam"}, "ann can no longer publish in lobby until " + human.Time(noon.Add(10*time.Minute)) + "\n"},
 		{[]string{"mute", "lobby", "ann"}, &rpc.Moderate{Action: "mute", User: "ann"}, "ann can no longer publish in lobby\n"},
@@ -91,8 +91,8 @@ func TestModeratingAsOperator(t *testing.T) {
 			continue
 		}
 		c.want.Room = "lobby"
-		if out != c.says || len(w.asked) != 1 || !proto.Equal(w.asked[0], c.want) {
-			t.Errorf("%q says %q and asks for %v", c.args, out, w.asked)
+		if out != c.wantText || len(w.requests) != 1 || !proto.Equal(w.requests[0], c.want) {
+			t.Errorf("%q says %q and asks for %v", c.args, out, w.requests)
 		}
 		out, err = run(t, operatortest.Serve(t, w), append(c.args, "-o", "json")...)
 		var done struct{ Room, Action, User string }
@@ -107,8 +107,8 @@ func TestLiftingWhatDoesNotExistWarns(t *testing.T) {
 		w := &warden{}
 		var out, diagnostics bytes.Buffer
 		err := room.Command().Run(t.Context(), append(strings.Fields(line), operatortest.Serve(t, w)...), &out, &diagnostics)
-		if err != nil || len(w.asked) != 1 || strings.Contains(diagnostics.String(), "found no") != warns {
-			t.Errorf("%s: %v, %d requests: %s", line, err, len(w.asked), &diagnostics)
+		if err != nil || len(w.requests) != 1 || strings.Contains(diagnostics.String(), "found no") != warns {
+			t.Errorf("%s: %v, %d requests: %s", line, err, len(w.requests), &diagnostics)
 		}
 	}
 }
@@ -124,7 +124,7 @@ func TestReleasedFlagsThatDoNotApplyWarn(t *testing.T) {
 	}
 }
 
-func TestAUserWhoseIDLooksLikeAFlag(t *testing.T) {
+func TestUserIDMayLookLikeFlag(t *testing.T) {
 	w := &warden{}
 	flags := operatortest.Serve(t, w)
 	var out, diagnostics bytes.Buffer
@@ -140,7 +140,7 @@ func TestSanctionsForAPatternOfRooms(t *testing.T) {
 	w := &warden{}
 	flags := operatortest.Serve(t, w)
 	out, err := run(t, flags, "ban", "live:*", "eve")
-	if err != nil || out != "eve is banned in live:*\n" || w.asked[0].GetRoom() != "live:*" {
+	if err != nil || out != "eve is banned in live:*\n" || w.requests[0].GetRoom() != "live:*" {
 		t.Errorf("%v: %s", err, out)
 	}
 	if out, err = run(t, flags, "sanctions", "*"); err != nil || !strings.Contains(out, "mute in live:*") {
@@ -184,7 +184,7 @@ func TestModeratingRefusals(t *testing.T) {
 	if _, err := run(t, flags, "retract", "lobby", "9"); !errors.Is(err, &protocol.Error{Code: protocol.Trimmed}) || !strings.Contains(err.Error(), "no message 9") {
 		t.Errorf("got %v", err)
 	}
-	w.asked = nil
+	w.requests = nil
 	for _, args := range [][]string{
 		{"mute", "lobby"},
 		{"mute", "a b", "ann"},
@@ -212,8 +212,8 @@ func TestModeratingRefusals(t *testing.T) {
 			t.Errorf("%q: got %v, want a usage error", args, err)
 		}
 	}
-	if len(w.asked) > 0 {
-		t.Errorf("core was asked for %v", w.asked)
+	if len(w.requests) > 0 {
+		t.Errorf("core was asked for %v", w.requests)
 	}
 }
 

@@ -132,7 +132,7 @@ func TestSettingPoliciesPrintsJSON(t *testing.T) {
 	}
 }
 
-func TestPoliciesThatSomebodyElseChanged(t *testing.T) {
+func TestPolicySetDetectsConcurrentChange(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 4}}
 	_, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "version: 3\npolicies: []\n"))
 	if err == nil || !strings.Contains(err.Error(), "another user") || k.table.GetVersion() != 4 {
@@ -140,7 +140,7 @@ func TestPoliciesThatSomebodyElseChanged(t *testing.T) {
 	}
 }
 
-func TestTheFileOfANewClusterIsAcceptedOnce(t *testing.T) {
+func TestPolicyVersionZeroIsAcceptedOnce(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{}}
 	flags := operatortest.Serve(t, k)
 	shown, err := run(t, flags, "policy", "show")
@@ -156,7 +156,7 @@ func TestTheFileOfANewClusterIsAcceptedOnce(t *testing.T) {
 	}
 }
 
-func TestAllPoliciesAreRemovedOnPurpose(t *testing.T) {
+func TestPolicySetAcceptsEmptyList(t *testing.T) {
 	k := &keeper{table: &rpc.Policies{Version: 3, Policies: []*rpc.Policy{{Pattern: "*"}}}}
 	if out, err := run(t, operatortest.Serve(t, k), "policy", "set", file(t, "policies: []\n")); err != nil || len(k.table.GetPolicies()) != 0 {
 		t.Errorf("%v: %s", err, out)

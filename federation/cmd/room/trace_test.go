@@ -46,7 +46,7 @@ func (k *tracker) record(t *testing.T, node string, spans ...*trace.Span) {
 	tracer.Close()
 }
 
-func TestTheWayOfAMessageIsShown(t *testing.T) {
+func TestTraceShowsMessagePath(t *testing.T) {
 	publish := trace.About(trace.Context{}, trace.SpanPublish, "live:*", noon)
 	publish.Event(trace.EventSent, noon.Add(time.Millisecond))
 	publish.End(noon.Add(90 * time.Millisecond))
@@ -87,10 +87,10 @@ func TestTheWayOfAMessageIsShown(t *testing.T) {
 		t.Errorf("as JSON: %v\n%s", err, out)
 	}
 
-	for _, c := range []struct{ seq, says string }{
+	for _, c := range []struct{ seq, wantText string }{
 		{"43", "there is no trace of message 43 of lobby; no answer from c9"}, {"x", "give the number"}, {"0", "give the number"},
 	} {
-		if _, err := run(t, server, "trace", "lobby", c.seq); err == nil || !strings.Contains(err.Error(), c.says) {
+		if _, err := run(t, server, "trace", "lobby", c.seq); err == nil || !strings.Contains(err.Error(), c.wantText) {
 			t.Errorf("message %s: %v", c.seq, err)
 		}
 	}

@@ -27,8 +27,8 @@ func writeRooms(w io.Writer, rooms []service.Room) error {
 	return t.Flush()
 }
 
-// writeList prints rows as JSON or as a table. If more is set, it adds that --limit has cut
-// them short; with JSON, that goes to standard error.
+// writeList prints rows as JSON or as a table. If more is set, it adds that --limit has truncated
+// them; with JSON, that goes to standard error.
 func writeList[T any](c operator.Call, rows []T, more bool, table func(io.Writer, []T) error) error {
 	const note = "there are more; raise --limit to see them"
 	if c.JSON {

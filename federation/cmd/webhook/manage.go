@@ -130,10 +130,10 @@ func (c *call) test(ctx context.Context, args []string) error {
 }
 
 // eventAge reads an age that events can have, and returns it in milliseconds.
-func eventAge(what, text string, least time.Duration) (int64, error) {
+func eventAge(what, text string, minAge time.Duration) (int64, error) {
 	d, err := time.ParseDuration(text)
-	if err != nil || d < least || d > rpc.MaxEventAge {
-		return 0, ops.Usagef("%s %.80q: use a duration from %s to %s, such as 30m", what, text, human.Duration(least), human.Duration(rpc.MaxEventAge))
+	if err != nil || d < minAge || d > rpc.MaxEventAge {
+		return 0, ops.Usagef("%s %.80q: use a duration from %s to %s, such as 30m", what, text, human.Duration(minAge), human.Duration(rpc.MaxEventAge))
 	}
 	return d.Milliseconds(), nil
 }

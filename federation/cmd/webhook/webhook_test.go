@@ -39,33 +39,33 @@ type apiServer struct {
 func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	answer := func(status int, v any) {
+	response := func(status int, v any) {
 		w.WriteHeader(status)
 		_ = json.NewEncoder(w).Encode(v) // the command reports what is missing
 	}
 	if r.Header.Get("Authorization") != "Bearer secret" {
-		answer(http.StatusUnauthorized, map[string]string{"message": "no token", "hint": "get one"})
+		response(http.StatusUnauthorized, map[string]string{"message": "no token", "hint": "get one"})
 		return
 	}
 	switch r.Method + " " + strings.TrimPrefix(r.URL.Path, "/v1/webhooks") {
 	case "GET ":
-		answer(http.StatusOK, map[string]any{"webhooks": []service.Webhook{a.hook}})
+		response(http.StatusOK, map[string]any{"webhooks": []service.Webhook{a.hook}})
 	case "GET /shop":
-		answer(http.StatusOK, a.hook)
+		response(http.StatusOK, a.hook)
 	case "PUT /shop", "PUT /new":
 		a.put = map[string]any{}
 		_ = json.NewDecoder(r.Body).Decode(&a.put) // the test looks at it
-		answer(http.StatusOK, service.Webhook{Name: "shop"})
+		response(http.StatusOK, service.Webhook{Name: "shop"})
 	case "DELETE /shop":
-		answer(http.StatusOK, map[string]string{"name": "shop"})
+		response(http.StatusOK, map[string]string{"name": "shop"})
 	case "POST /shop/test":
-		answer(http.StatusOK, service.WebhookAttempt{Status: 200, TookMS: 12, Error: a.fail})
+		response(http.StatusOK, service.WebhookAttempt{Status: 200, TookMS: 12, Error: a.fail})
 	case "POST /shop/replay":
-		answer(http.StatusOK, service.WebhookReplay{Missing: "They are deleted."})
+		response(http.StatusOK, service.WebhookReplay{Missing: "They are deleted."})
 	case "GET /shop/deliveries":
-		answer(http.StatusOK, map[string]any{"deliveries": []service.WebhookAttempt{{Status: 500, TookMS: 1500, Events: 3, Error: "it \x1b[31mfailed"}}})
+		response(http.StatusOK, map[string]any{"deliveries": []service.WebhookAttempt{{Status: 500, TookMS: 1500, Events: 3, Error: "it \x1b[31mfailed"}}})
 	default:
-		answer(http.StatusNotFound, map[string]string{"message": "there is no such webhook"})
+		response(http.StatusNotFound, map[string]string{"message": "there is no such webhook"})
 	}
 }
 
@@ -164,7 +164,7 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-func TestTheDevServerIsFoundByItsDirectory(t *testing.T) {
+func TestDevServerIsFoundByDirectory(t *testing.T) {
 	start(t)
 	dir := t.TempDir()
 	write := func(name, text string) string {
