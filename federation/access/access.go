@@ -118,7 +118,8 @@ func (v *Verifier) Verify(raw string) (*Caller, error) {
 	var c token.Payload
 	var from *issuer
 	parsed, err := v.parser.ParseWithClaims(raw, &c, func(t *jwt.Token) (any, error) {
-		if from = v.issuers[c.Issuer]; from == nil {
+		from = v.issuers[c.Issuer]
+		if from == nil {
 			return nil, &Refusal{Reason: "issuer", Message: "barrage federation has no keys for the token's issuer (iss); see auth.keys, auth.issuer and auth.issuers"}
 		}
 		return from.keys(t)

@@ -161,7 +161,8 @@ func TestVerifyRejectsInvalidTokens(t *testing.T) {
 	s, other := newSigner(t, token.EdDSA), newSigner(t, token.EdDSA)
 	with := func(name string, value any) func(jwt.MapClaims) {
 		return func(c jwt.MapClaims) {
-			if c[name] = value; value == nil {
+			c[name] = value
+			if value == nil {
 				delete(c, name)
 			}
 		}
@@ -256,7 +257,8 @@ func TestKeysAreReadAgain(t *testing.T) {
 		if err := os.WriteFile(old.path, []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if v.Reload(); !taken(c.want) {
+		v.Reload()
+		if !taken(c.want) {
 			t.Errorf("the right key is not in use with a file of %d bytes", len(c.content))
 		}
 	}

@@ -36,7 +36,8 @@ func (a *API) audit(ctx context.Context, in *auditIn) (*auditPage, error) {
 	}
 	s := a.cluster.Latest()
 	if len(s.State.GetPlacements()) == 0 || s.State.GetLayout() != nil { // then the shards may have changed just now
-		if s = a.cluster.Refresh(ctx); s.Err != nil {
+		s = a.cluster.Refresh(ctx)
+		if s.Err != nil {
 			return nil, noStatus(s)
 		}
 	}

@@ -25,7 +25,8 @@ func TestCountersStartAtZero(t *testing.T) {
 		}
 		for _, reason := range found {
 			before := testutil.CollectAndCount(a.refused)
-			if a.refused.WithLabelValues(reason[1]); testutil.CollectAndCount(a.refused) != before {
+			a.refused.WithLabelValues(reason[1])
+			if testutil.CollectAndCount(a.refused) != before {
 				t.Errorf("the reason %s has no series at the start", reason[1])
 			}
 		}

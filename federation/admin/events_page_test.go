@@ -52,11 +52,13 @@ func TestRequestsForEventsShareOneCallToCore(t *testing.T) {
 				})
 			}
 			group.Wait()
-			if get(t.Context()); core.requests.Load() != 1 {
+			get(t.Context())
+			if core.requests.Load() != 1 {
 				t.Errorf("core was asked %d times", core.requests.Load())
 			}
 			time.Sleep(eventsCacheTime)
-			if get(t.Context()); core.requests.Load() != 2 {
+			get(t.Context())
+			if core.requests.Load() != 2 {
 				t.Errorf("after the cache time, core was asked %d times in all", core.requests.Load())
 			}
 		})

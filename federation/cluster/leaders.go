@@ -111,7 +111,8 @@ func (l *Leaders) acquire(address string) (*leaderConn, error) {
 func (l *Leaders) release(address string, c *leaderConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if c.streams--; c.streams > 0 {
+	c.streams--
+	if c.streams > 0 {
 		return
 	}
 	_ = c.Close() // nothing uses it any more

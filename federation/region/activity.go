@@ -151,7 +151,8 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 	own := slices.DeleteFunc(slices.Collect(maps.Values(reports)), func(e *rpc.EdgeActivity) bool { return e.GetRegion() != r.Name })
 	a.Edges = len(own)
 	if nodesUp == 0 && len(own) == 0 && (len(r.Nodes) > 0 || old == 0) {
-		if a.Health = Down; len(a.Problems) == 0 {
+		a.Health = Down
+		if len(a.Problems) == 0 {
 			problem("it has no core node and no edge")
 		}
 		return
@@ -162,7 +163,8 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 			problem("%g commands fail each second", *a.Errors)
 		}
 	}
-	if a.Health = Healthy; len(a.Problems) > 0 {
+	a.Health = Healthy
+	if len(a.Problems) > 0 {
 		a.Health = Degraded
 	}
 	if old > 0 {
@@ -209,7 +211,8 @@ func quantile(counts map[[2]float64]uint64, q float64) *float64 {
 
 // rounded returns x with two decimals. JSON has no NaN and no infinity, so they become 0.
 func rounded(x float64) float64 {
-	if x = math.Round(x*100) / 100; math.IsNaN(x) || math.IsInf(x, 0) {
+	x = math.Round(x*100) / 100
+	if math.IsNaN(x) || math.IsInf(x, 0) {
 		return 0
 	}
 	return x

@@ -70,7 +70,8 @@ func (q *AuditQuery) matches(r *rpc.AuditRecord) bool {
 func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState, q AuditQuery) (records []Audit, more bool, err error) {
 	shards := append([]uint32{0}, rpc.RoomShards(state)...) // with control
 	if q.Room != "" {
-		if shards = shardsEver(state, q.Room); len(shards) == 0 {
+		shards = shardsEver(state, q.Room)
+		if len(shards) == 0 {
 			return nil, false, protocol.Errorf(protocol.Unavailable, "the core node does not know yet which shard holds %s; try again", q.Room)
 		}
 	}
@@ -83,7 +84,8 @@ func ReadAudit(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlS
 			}
 			before = after
 			for _, r := range page.GetRecords() {
-				if after = max(after, r.GetIndex()); q.matches(r) {
+				after = max(after, r.GetIndex())
+				if q.matches(r) {
 					r.Shard, kept = shard, append(kept, r)
 				}
 			}

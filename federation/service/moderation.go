@@ -30,7 +30,8 @@ func ReadModeration(ctx context.Context, core rpc.OperatorClient, room, cursor s
 			return nil, err
 		}
 		all.Sanctions, all.SlowModeMs = append(all.Sanctions, page.GetSanctions()...), page.GetSlowModeMs()
-		if cursor = page.GetCursor(); cursor == "" {
+		cursor = page.GetCursor()
+		if cursor == "" {
 			return new(OfModeration(room, all)), nil
 		}
 	}
@@ -54,7 +55,8 @@ func LacksSanction(ctx context.Context, core rpc.OperatorClient, room, user, kin
 		if err != nil || slices.ContainsFunc(page.GetSanctions(), func(x *rpc.Sanction) bool { return x.GetUser() == user && x.GetAction() == kind }) {
 			return false
 		}
-		if cursor = page.GetCursor(); cursor == "" || cursor >= user {
+		cursor = page.GetCursor()
+		if cursor == "" || cursor >= user {
 			return true
 		}
 	}

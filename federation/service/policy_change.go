@@ -99,7 +99,8 @@ func choices(policies []*rpc.Policy) (all [][2]string) {
 			continue
 		}
 		name := cmp.Or(p.GetPlacement(), rpc.DefaultPlacement)
-		if all = append(all, [2]string{p.GetPattern(), name}); name != rpc.DefaultPlacement {
+		all = append(all, [2]string{p.GetPattern(), name})
+		if name != rpc.DefaultPlacement {
 			end = len(all)
 		}
 	}

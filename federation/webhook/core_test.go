@@ -234,7 +234,8 @@ func (c *fakeCore) serve(s *fakeStream) error {
 			c.mu.Lock()
 			if to := min(uint64(len(q.events)), sent+3); to > sent && (sent-q.cursor < 6 || c.oneStep) { // it reads ahead
 				frame = &rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: &rpc.RoomEvents{Cursor: to, Events: q.events[sent:to]}}}
-				if sent = to; c.oneStep && to < uint64(len(q.events)) {
+				sent = to
+				if c.oneStep && to < uint64(len(q.events)) {
 					frame.GetEvents().Cursor = q.cursor
 				}
 			}

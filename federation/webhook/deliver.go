@@ -106,7 +106,8 @@ func (s *sender) try(ctx context.Context, events []Event) (done int, _ error) {
 			s.budget = budget{len(body) / 2, time.Now().Add(rememberLimit)}
 			return 0, nil
 		default:
-			if reason = ""; s.failures+1 >= divideAfter {
+			reason = ""
+			if s.failures+1 >= divideAfter {
 				s.budget.bytes = len(body) / 2
 			}
 		}

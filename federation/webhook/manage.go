@@ -103,7 +103,8 @@ func (s *Service) find(ctx context.Context, name string) (*rpc.Webhook, error) {
 	if w := find(state, name); w != nil {
 		return w, nil
 	}
-	if state = s.cluster.Refresh(ctx); state.View == nil {
+	state = s.cluster.Refresh(ctx)
+	if state.View == nil {
 		return nil, unknown(state)
 	}
 	if w := find(state, name); w != nil {

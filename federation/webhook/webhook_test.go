@@ -366,7 +366,8 @@ func TestStandbyProcessSendsNoDuplicates(t *testing.T) {
 		seen := map[string]int{}
 		for _, d := range shop.deliveries() {
 			for _, e := range d.payload.Data.Events {
-				if seen[e.ID]++; seen[e.ID] > 1 {
+				seen[e.ID]++
+				if seen[e.ID] > 1 {
 					t.Errorf("%s came %d times", e.ID, seen[e.ID])
 				}
 			}

@@ -69,7 +69,8 @@ func (c *core) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterS
 			first.Regions, first.Voters = c.changed.GetRegions().GetNames(), 3
 		}
 		step := c.steps[min(c.requests, len(c.steps)-1)]
-		if c.requests++; c.requests > len(c.steps) && c.last != nil {
+		c.requests++
+		if c.requests > len(c.steps) && c.last != nil {
 			c.last()
 		}
 		switch {

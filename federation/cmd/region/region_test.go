@@ -207,7 +207,8 @@ func TestDrainTimesOut(t *testing.T) {
 	// On a busy machine, a short timeout may end before the first response has arrived.
 	for _, timeout := range []string{"300ms", "3s", "30s"} {
 		_, err = run(t, flags, "drain", "eu", "--timeout", timeout)
-		if want = "not empty after " + timeout; err == nil || strings.Contains(err.Error(), want) {
+		want = "not empty after " + timeout
+		if err == nil || strings.Contains(err.Error(), want) {
 			break
 		}
 	}

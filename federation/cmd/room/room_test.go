@@ -36,7 +36,8 @@ func (o *operator) ListRooms(_ context.Context, r *rpc.ListRoomsRequest) (*rpc.L
 		if name := fmt.Sprintf("room-%04d", i); protocol.MatchPattern(r.GetPattern(), name) {
 			page.Rooms = append(page.Rooms, &rpc.RoomDetail{Room: name, Survive: "zone"})
 		}
-		if page.Cursor = fmt.Sprint(i + 1); i+1 == 1200 {
+		page.Cursor = fmt.Sprint(i + 1)
+		if i+1 == 1200 {
 			page.Cursor = ""
 		}
 	}
@@ -116,7 +117,8 @@ type archive struct {
 func (archive) RoomHistory(_ context.Context, r *rpc.HistoryRequest) (*rpc.HistoryPage, error) {
 	page, n := &rpc.HistoryPage{First: 1, Head: 2500}, uint64(min(r.GetLimit(), 700))
 	first, last := r.GetFrom(), min(r.GetFrom()+n-1, 2500)
-	if page.More = last < 2500; r.GetReverse() {
+	page.More = last < 2500
+	if r.GetReverse() {
 		last = cmp.Or(r.GetFrom(), 2500)
 		first = last + 1 - min(n, last)
 		page.More = first > 1
