@@ -60,21 +60,21 @@ func TestABackupComesOnlyFromANodeThatIsUpToDate(t *testing.T) {
 		e.publish(room, "ann", fmt.Sprint("k", i), "hello")
 	}
 	e.published()
-	var said string
+	var output string
 	take := func(args ...string) func() bool { // it is refused during a long election
 		return func() bool {
 			out, err := run(t, args...)
-			said = out
+			output = out
 			return err == nil
 		}
 	}
 	eventually(t, "a backup", take("backup", "--server", behind.cfg.Advertise+","+c.nodes[0].cfg.Advertise, "--tls", c.certificate(pki.Backup), "--out", dir))
-	if !strings.Contains(said, "another node was used") {
-		t.Errorf("the first node is down, but:\n%s", said)
+	if !strings.Contains(output, "another node was used") {
+		t.Errorf("the first node is down, but:\n%s", output)
 	}
 	c.start(behind)
-	if eventually(t, "a backup", take(c.backupOf(behind, "--out", dir)...)); !strings.Contains(said, "20 messages") {
-		t.Errorf("a node that was away gives:\n%s", said)
+	if eventually(t, "a backup", take(c.backupOf(behind, "--out", dir)...)); !strings.Contains(output, "20 messages") {
+		t.Errorf("a node that was away gives:\n%s", output)
 	}
 	c.nodes[0].kill(t)
 	c.nodes[1].kill(t)
@@ -124,14 +124,14 @@ func TestOnlyAStoredBackupCounts(t *testing.T) {
 		"not a public key":     {"--out", dir, "--encrypt-to", "AGE-secret"},
 		"is empty":             {"--out", dir, "--encrypt-to", ""},
 	} {
-		if said := refuses(t, why, c.backupOf(n, flags...)...); strings.Contains(said, "secret") {
-			t.Errorf("the error has a secret: %s", said)
+		if output := refuses(t, why, c.backupOf(n, flags...)...); strings.Contains(output, "secret") {
+			t.Errorf("the error has a secret: %s", output)
 		}
 	}
 	offline(t, c.backupOf(n, "--out", dir, "--only", "settings")...)
 	offline(t, c.backupOf(n, "--out", store+"/folder/?sig=secret", "--only", "settings", "--shared-target")...)
-	if said := offline(t, c.backupOf(n, "--out", store+"/own?sig=secret", "--only", "settings")...); !strings.Contains(said, "another URL") {
-		t.Errorf("there is no warning:\n%s", said)
+	if output := offline(t, c.backupOf(n, "--out", store+"/own?sig=secret", "--only", "settings")...); !strings.Contains(output, "another URL") {
+		t.Errorf("there is no warning:\n%s", output)
 	}
 	eventually(t, "the backup to count", func() bool { return n.lastBackup(t, "settings") > 0 })
 	if at := n.lastBackup(t, "all"); at != 0 {
@@ -143,8 +143,8 @@ func TestOnlyAStoredBackupCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 	identity := writeFile(t, dir, "key.txt", "# a comment\r\n"+key.String()+"\r\n")
-	said := offline(t, c.backupOf(n, "--out-from", writeFile(t, dir, "url", store+"/live/?sig=secret\n"), "--encrypt-to", key.Recipient().String())...)
-	object, _, _ := strings.Cut(strings.TrimPrefix(said, "saved and checked "), ": ")
+	output := offline(t, c.backupOf(n, "--out-from", writeFile(t, dir, "url", store+"/live/?sig=secret\n"), "--encrypt-to", key.Recipient().String())...)
+	object, _, _ := strings.Cut(strings.TrimPrefix(output, "saved and checked "), ": ")
 	refuses(t, "--identity", "inspect", object+"?sig=secret")
 	offline(t, "inspect", object+"?sig=secret", "--identity", identity)
 	c.restart(n)
@@ -161,12 +161,12 @@ func TestABackupBelowTheLevelWritesNothingNew(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	dir := t.TempDir()
-	if said := offline(t, c.backupOf(n, "--out", dir)...); !strings.Contains(said, "has not recorded it") {
-		t.Errorf("there is no warning:\n%s", said)
+	if output := offline(t, c.backupOf(n, "--out", dir)...); !strings.Contains(output, "has not recorded it") {
+		t.Errorf("there is no warning:\n%s", output)
 	}
 	data := filepath.Join(t.TempDir(), "new")
 	offline(t, "restore", "--from", dir, "--data", data, "--yes")
-	if said := offline(t, "inspect", data); !strings.Contains(said, "level 1") {
-		t.Errorf("the restore has changed the level:\n%s", said)
+	if output := offline(t, "inspect", data); !strings.Contains(output, "level 1") {
+		t.Errorf("the restore has changed the level:\n%s", output)
 	}
 }

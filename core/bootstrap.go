@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// The wait between two attempts to find the cluster doubles from probePauseMin to probePauseMax.
-	probePauseMin = 50 * time.Millisecond
-	probePauseMax = 500 * time.Millisecond
+	// The wait between two attempts to find the cluster doubles from minProbeBackoff to maxProbeBackoff.
+	minProbeBackoff = 50 * time.Millisecond
+	maxProbeBackoff = 500 * time.Millisecond
 	// logEvery is how often a warning is logged while no cluster is found.
 	logEvery = 10 * time.Second
 )
@@ -40,10 +40,10 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 	}
 	var why atomic.Pointer[error]
 	why.Store(new(errors.New("this node has no data, and is looking for its cluster")))
-	stop := port.AnswerEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *why.Load() }, opts.Log)
+	stop := port.ServeEmpty(ctx, ln, opts.Credentials, cfg.bootstraps(), func() error { return *why.Load() }, opts.Log)
 	defer func() { next = stop() }()
 	var logged time.Time
-	for pause := probePauseMin; ; pause = min(2*pause, probePauseMax) {
+	for backoff := minProbeBackoff; ; backoff = min(2*backoff, maxProbeBackoff) {
 		m, err := decide(cfg, members.Search(ctx, seeds, opts.Credentials, opts.Dial))
 		if ctx.Err() != nil {
 			return nil, nil, fmt.Errorf("stopped before a cluster was found at %s", strings.Join(cfg.Join, ", "))
@@ -60,19 +60,19 @@ func search(ctx context.Context, cfg Config, opts Options, ln net.Listener, addr
 			opts.Log.Warn("no cluster found to join; retrying", "error", err)
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// decide returns the membership of a node without data, or what the node must wait for. A seed that does not answer
+// decide returns the membership of a node without data, or what the node must wait for. A seed that does not respond
 // may have the cluster's data, so a cluster is created only if every seed has said that it is empty.
-func decide(cfg Config, answers []members.Answer) (*datadir.Member, error) {
+func decide(cfg Config, responses []members.SeedResponse) (*datadir.Member, error) {
 	var states []*rpc.ControlState
 	var unknown []string
 	creator := "" // the lowest name of the seeds that would create a cluster
-	for _, a := range answers {
+	for _, a := range responses {
 		switch name := a.Empty.GetNode().GetId(); {
 		case a.State != nil:
 			states = append(states, a.State)

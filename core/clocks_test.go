@@ -33,7 +33,7 @@ func (e *testEdge) messageTime(room, key string) time.Time {
 	return time.UnixMilli(e.last().GetTimeMs())
 }
 
-// shardTime publishes a message and returns the shard's time from the answer.
+// shardTime publishes a message and returns the shard's time from the response.
 func (e *testEdge) shardTime(room, key string) time.Time {
 	e.t.Helper()
 	_ = e.messageTime(room, key)
@@ -109,7 +109,7 @@ func TestAfterALongNightTheClocksSayHowLateItIs(t *testing.T) {
 	}
 }
 
-// An edge knows the shard's time before it sends anything, and receives it with every answer. Core's time of day does
+// An edge knows the shard's time before it sends anything, and receives it with every response. Core's time of day does
 // not matter.
 func TestEdgesReceiveTheShardsTime(t *testing.T) {
 	c := startCluster(t, 1)

@@ -238,7 +238,7 @@ func (c *cluster) setPolicy(p *rpc.Policy) {
 	}
 }
 
-// leads waits until a node leads the shard and can answer as its leader.
+// leads waits until a node leads the shard and can respond as its leader.
 func (c *cluster) leads(shard uint32) *node {
 	c.t.Helper()
 	var i int

@@ -114,10 +114,10 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 const (
 	// readyEvery is how often readiness is checked.
 	readyEvery = 500 * time.Millisecond
-	// checkEvery is how often WaitReady and pause check this node.
+	// checkEvery is how often WaitReady and backoff check this node.
 	checkEvery = 20 * time.Millisecond
-	// joinPause is the wait between two attempts to become a member.
-	joinPause = 300 * time.Millisecond
+	// joinBackoff is the wait between two attempts to become a member.
+	joinBackoff = 300 * time.Millisecond
 	// initTimeout bounds one attempt to initialise the cluster.
 	initTimeout = 10 * time.Second
 	// strayHeartbeats is for how many heartbeats a node that must join waits for a leader of its own cluster, while
@@ -186,7 +186,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 	self := &rpc.Node{Id: c.member.Node, Address: c.address, Region: cfg.Region, Voter: !cfg.Learner, Version: ops.Version().Version, Level: c.level}
 	server, err := api.New(api.Config{
 		Self: self, Cluster: clusterOf(c.member), Credentials: opts.Credentials, Dial: opts.Dial, Clock: opts.Clock,
-		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return heldBy(cfg.LevelHold) },
+		LevelAfter: cfg.LevelAfter, LevelPinnedBy: func() string { return levelHoldReason(cfg.LevelHold) },
 		BackupMaxAge: map[backup.Content]time.Duration{backup.All: cfg.Backup.MaxAge, backup.Settings: cfg.Backup.SettingsMaxAge},
 		Replaced:     func(err error) { c.fail(&Mismatch{err}) },
 	}, opts.Log, opts.Registry)
@@ -269,7 +269,7 @@ func (c *Core) becomeMember(ctx context.Context) {
 			logged = time.Now()
 			c.log.Info("this node could not join its cluster yet; retrying", "error", err)
 		}
-		if !c.pause(ctx, joinPause) {
+		if !c.backoff(ctx, joinBackoff) {
 			return
 		}
 	}
@@ -286,12 +286,12 @@ func (c *Core) becomeMember(ctx context.Context) {
 	}
 }
 
-// pause waits until the time most has passed, or until this node is a member. It returns false when the node
+// backoff waits until the time most has passed, or until this node is a member. It returns false when the node
 // closes.
-func (c *Core) pause(ctx context.Context, most time.Duration) bool {
+func (c *Core) backoff(ctx context.Context, timeout time.Duration) bool {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
-	end := time.Now().Add(most)
+	end := time.Now().Add(timeout)
 	for time.Now().Before(end) && !c.server.Members().Joined() {
 		select {
 		case <-tick.C:

@@ -36,7 +36,7 @@ func TestRestoreRepeatsDeletionsAfterSplitAndFailover(t *testing.T) {
 	c.command(n, "backup", "--out", settings, "--only", "settings")
 
 	for history, actor := range map[string]string{before: "restore", after: "op"} {
-		c, n, said := restoreFrom(t, history+","+settings)
+		c, n, output := restoreFrom(t, history+","+settings)
 		notice := actor + " (purges * and 2)"
 		c.shows(n, kept, "ann hello")
 		for _, room := range append([]string{feed}, rooms[2:]...) {
@@ -44,8 +44,8 @@ func TestRestoreRepeatsDeletionsAfterSplitAndFailover(t *testing.T) {
 		}
 		if history == after {
 			c.shows(n, reused, notice, "ann new")
-		} else if !strings.Contains(said, "deleted 11 rooms again") {
-			t.Errorf("the restore does not count the deletions:\n%s", said)
+		} else if !strings.Contains(output, "deleted 11 rooms again") {
+			t.Errorf("the restore does not count the deletions:\n%s", output)
 		}
 	}
 }

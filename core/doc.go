@@ -21,13 +21,13 @@
 //
 // # The path of a message
 //
-//	edge ── Attach ──► lane ── relay, if another node leads ──► replica ── majority ──► room
+//	edge ── Attach ──► lane ── relay, if another node leads ──► replica ─── quorum ───► room
 //	edge ◄── result ── lane ◄──────────────────────────────────────── effects ──────────┤
 //	edge ◄─── Feed ─── feed ◄──────────────────────────────────── on every node ────────┤
 //	federation ◄─ Follow ─ events ◄────────────────────────────── on the leader ────────┘
 //
 // An edge is attached to one node, and has a lane of numbered commands to each shard. The leader packs the commands of
-// many lanes into one log entry. A publish is acknowledged when a majority has stored that entry and the leader has
+// many lanes into one log entry. A publish is acknowledged when a quorum has stored that entry and the leader has
 // applied it. If the outcome is unknown, the lane is reset and the edge sends the command again; the room recognises
 // the message's key, and stores the message only once.
 //

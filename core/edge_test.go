@@ -25,16 +25,16 @@ type testEdge struct {
 	welcome *rpc.Welcome
 	ended   chan error
 
-	mu         sync.Mutex
-	generation uint64
-	next       uint64   // ordinal
-	unanswered [][]byte // oldest first; unanswered[0] has ordinal next-len(unanswered)
-	results    []*rpc.Result
-	resets     int
-	state      *rpc.ControlState // the newest one after the welcome
-	time       int64             // the shard's time in the last results
-	beats      int               // empty answers, which are heartbeats
-	survive    string            // of the newest welcome after the first
+	mu          sync.Mutex
+	generation  uint64
+	next        uint64   // ordinal
+	outstanding [][]byte // oldest first; unanswered[0] has ordinal next-len(unanswered)
+	results     []*rpc.Result
+	resets      int
+	state       *rpc.ControlState // the newest one after the welcome
+	time        int64             // the shard's time in the last results
+	beats       int               // empty responses, which are heartbeats
+	survive     string            // of the newest welcome after the first
 
 	disconnects []*rpc.Disconnect
 	pieces      int // number of frames in which the disconnects came
@@ -65,11 +65,11 @@ func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {
 // again starts the next generation with a lease and all unanswered commands.
 func (e *testEdge) again() {
 	e.generation++
-	cut := max(rpc.NewestCut(e.welcome.GetState()), rpc.NewestCut(e.state))
-	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000, Cut: cut}}})
-	e.unanswered = append([][]byte{lease}, e.unanswered...)
-	e.next = uint64(len(e.unanswered)) + 1
-	e.propose(1, e.unanswered)
+	reshard := max(rpc.NewestCut(e.welcome.GetState()), rpc.NewestCut(e.state))
+	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000, Cut: reshard}}})
+	e.outstanding = append([][]byte{lease}, e.outstanding...)
+	e.next = uint64(len(e.outstanding)) + 1
+	e.propose(1, e.outstanding)
 }
 
 func (e *testEdge) propose(first uint64, commands [][]byte, traces ...*rpc.Trace) {
@@ -81,7 +81,7 @@ func (e *testEdge) propose(first uint64, commands [][]byte, traces ...*rpc.Trace
 func (e *testEdge) send(commands ...[]byte) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.unanswered = append(e.unanswered, commands...)
+	e.outstanding = append(e.outstanding, commands...)
 	e.propose(e.next, commands)
 	e.next += uint64(len(commands))
 }
@@ -126,11 +126,11 @@ func (e *testEdge) receive() {
 			r := f.Results
 			e.time = r.GetTimeMs()
 			if r.GetGeneration() == e.generation {
-				if want := e.next - uint64(len(e.unanswered)); r.GetFirst() != want {
+				if want := e.next - uint64(len(e.outstanding)); r.GetFirst() != want {
 					e.t.Errorf("the results begin at %d, but the oldest unanswered command is %d", r.GetFirst(), want)
 				}
-				n := min(len(r.GetResults()), len(e.unanswered))
-				e.unanswered = e.unanswered[n:]
+				n := min(len(r.GetResults()), len(e.outstanding))
+				e.outstanding = e.outstanding[n:]
 				for _, res := range r.GetResults() {
 					if res.GetEpoch() != 0 || res.GetCode() != 0 {
 						e.results = append(e.results, res)
@@ -161,7 +161,7 @@ func (e *testEdge) published() (results []*rpc.Result) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
 		results = slices.Clone(e.results)
-		return len(e.unanswered) == 0
+		return len(e.outstanding) == 0
 	})
 	return results
 }
@@ -188,11 +188,11 @@ func (c *cluster) unreadFeed(n *node, incarnation uint64) *testFeed {
 		c.t.Fatal(err)
 	}
 	f := &testFeed{t: c.t, stream: stream, frames: make(chan *rpc.FeedResponse, 10_000), ended: make(chan error, 1)}
-	f.ask(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Incarnation: incarnation}}})
+	f.request(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Incarnation: incarnation}}})
 	return f
 }
 
-func (f *testFeed) ask(m *rpc.FeedRequest) {
+func (f *testFeed) request(m *rpc.FeedRequest) {
 	f.t.Helper()
 	if err := f.stream.Send(m); err != nil {
 		f.t.Fatal(err)
@@ -201,7 +201,7 @@ func (f *testFeed) ask(m *rpc.FeedRequest) {
 
 func (f *testFeed) subscribe(room string, epoch, after uint64, recent uint32) {
 	f.t.Helper()
-	f.ask(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: &rpc.Subscribe{Room: room, Epoch: epoch, After: after, Recent: recent}}})
+	f.request(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: &rpc.Subscribe{Room: room, Epoch: epoch, After: after, Recent: recent}}})
 }
 
 // listen starts to read. Without it, the feed is a slow one.
@@ -231,7 +231,7 @@ func (f *testFeed) next() *rpc.FeedResponse {
 	return nil
 }
 
-// subscribed skips frames until the answer to a subscription.
+// subscribed skips frames until the response to a subscription.
 func (f *testFeed) subscribed() *rpc.Subscribed {
 	f.t.Helper()
 	for {

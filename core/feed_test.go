@@ -179,7 +179,7 @@ func TestAPositionOfAnotherLifeIsAGap(t *testing.T) {
 		t.Errorf("a room has epoch %d, which another cluster may have used too", epoch)
 	}
 	for _, n := range c.nodes {
-		c.history(n, room, 6) // a replica that does not have the room yet would answer that it is gone
+		c.history(n, room, 6) // a replica that does not have the room yet would respond that it is gone
 		f := c.feed(n, 7)
 		for _, other := range []uint64{4, epoch - 1, epoch + 10_000, epoch + 1<<50} {
 			f.subscribe(room, other, 3, 0)

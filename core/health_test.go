@@ -20,14 +20,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// attachIf attaches an edge that accepts mostProblems, and returns the first answer.
-func (c *cluster) attachIf(n *node, incarnation uint64, mostProblems *uint32) (rpc.Core_AttachClient, *rpc.Welcome, error) {
+// attachIf attaches an edge that accepts maxProblems, and returns the first response.
+func (c *cluster) attachIf(n *node, incarnation uint64, maxProblems *uint32) (rpc.Core_AttachClient, *rpc.Welcome, error) {
 	c.t.Helper()
 	stream, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "edge")).Attach(c.t.Context(), grpc.WaitForReady(true))
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	_ = stream.Send(&rpc.AttachRequest{MostProblems: mostProblems, Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{ // Recv has the error
+	_ = stream.Send(&rpc.AttachRequest{MostProblems: maxProblems, Frame: &rpc.AttachRequest_Hello{Hello: &rpc.Edge{ // Recv has the error
 		Incarnation: incarnation, Name: "edge", Region: "r1", Level: rpc.Level,
 	}}})
 	m, err := stream.Recv()

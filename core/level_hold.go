@@ -9,12 +9,12 @@ import (
 	"strings"
 )
 
-// maxHold bounds how much of the file is read, in bytes: it should be one line of text.
-const maxHold = 256
+// maxLevelHoldBytes bounds how much of the file is read, in bytes: it should be one line of text.
+const maxLevelHoldBytes = 256
 
-// heldBy returns the text of the file level_hold: the reason why the level of the cluster must not rise, or "" if it
+// levelHoldReason returns the text of the file level_hold: the reason why the level of the cluster must not rise, or "" if it
 // may. A file that cannot be read holds the level, because operators may still need to go back to the old version.
-func heldBy(name string) string {
+func levelHoldReason(name string) string {
 	if name == "" {
 		return ""
 	}
@@ -24,7 +24,7 @@ func heldBy(name string) string {
 	}
 	var b []byte
 	if err == nil {
-		b, err = io.ReadAll(io.LimitReader(f, maxHold))
+		b, err = io.ReadAll(io.LimitReader(f, maxLevelHoldBytes))
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil {

@@ -13,11 +13,11 @@ func TestAFileHoldsTheLevel(t *testing.T) {
 	if err := os.WriteFile(file, []byte("  a rollout \xff\n"+strings.Repeat("x", 1000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if why := heldBy(file); !strings.HasPrefix(why, "a rollout \nx") || len(why) > maxHold {
+	if why := levelHoldReason(file); !strings.HasPrefix(why, "a rollout \nx") || len(why) > maxLevelHoldBytes {
 		t.Errorf("%q", why)
 	}
 	for name, held := range map[string]bool{"": false, filepath.Join(dir, "none"): false, dir: true} { // a directory cannot be read as a file
-		if why := heldBy(name); (why != "") != held {
+		if why := levelHoldReason(name); (why != "") != held {
 			t.Errorf("%q says %q", name, why)
 		}
 	}

@@ -70,7 +70,7 @@ func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
 	eventually(t, "the other id is removed", func() bool { return has(true) })
 }
 
-// A drill begins a moment after it is announced, and its node still answers then.
+// A drill begins a moment after it is announced, and its node still responds then.
 func TestRemovingANodeCountsWithADrill(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

@@ -39,8 +39,8 @@ func TestAClusterIsCreatedOnlyWhenThereIsNone(t *testing.T) {
 	}
 	silent := members.Answer{Err: errors.New("c3:7000 does not answer")}
 	for name, c := range map[string]struct {
-		answers []members.Answer
-		want    string
+		responses []members.Answer
+		want      string
 	}{
 		"all are empty":            {[]members.Answer{empty("c1", false), empty("c2", true), empty("c3", false)}, "creates c2"},
 		"one is silent":            {[]members.Answer{empty("c1", false), silent}, "c3:7000 does not answer"},
@@ -53,7 +53,7 @@ func TestAClusterIsCreatedOnlyWhenThereIsNone(t *testing.T) {
 		cfg := Default()
 		cfg.Node, cfg.Bootstrap = "c2", true
 		var got string
-		switch m, err := decide(cfg, c.answers); {
+		switch m, err := decide(cfg, c.responses); {
 		case err != nil:
 			got = err.Error()
 		case m.Bootstrap:

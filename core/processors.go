@@ -22,8 +22,8 @@ const (
 	lateShare = 0.25
 	// lateSamples is the smallest number of waits from which a share is calculated.
 	lateSamples = 16
-	// holdChecks is for how many checks the load must stay low, after one CPU was too little.
-	holdChecks = 20
+	// cooldownChecks is for how many checks the load must stay low, after one CPU was too little.
+	cooldownChecks = 20
 )
 
 // load describes the time between two checks.
@@ -35,25 +35,25 @@ type load struct {
 // A governor decides whether a node runs on one CPU. An entry passes a dozen goroutines, one after the other.
 // With a second CPU, each of these steps wakes a thread that then finds nothing to do (ADR 34).
 type governor struct {
-	single bool
-	hold   int // checks that must show a low load before the node returns to one CPU
+	single   bool
+	cooldown int // checks that must show a low load before the node returns to one CPU
 }
 
 func (g *governor) check(l load) {
 	queued := l.waits >= lateSamples && float64(l.late) > lateShare*float64(l.waits)
 	switch {
 	case g.single && (l.use > highUse || queued):
-		g.single, g.hold = false, holdChecks
+		g.single, g.cooldown = false, cooldownChecks
 	case g.single || l.use > lowUse || queued:
-	case g.hold > 0:
-		g.hold--
+	case g.cooldown > 0:
+		g.cooldown--
 	default:
 		g.single = true
 	}
 }
 
 // expectWork takes all CPUs for at least one whole interval.
-func (g *governor) expectWork() { g.single, g.hold = false, max(g.hold, 1) }
+func (g *governor) expectWork() { g.single, g.cooldown = false, max(g.cooldown, 1) }
 
 // governProcessors adapts the process's number of CPUs to its load until ctx ends. The store sends on work
 // when it begins a long calculation, which must not delay messages. If GOMAXPROCS is set, the number is not changed.

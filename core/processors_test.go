@@ -23,8 +23,8 @@ func TestANodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {
 		"one is too little":       {[]load{low, high}, false},
 		"goroutines queue":        {[]load{low, {use: 0.1, waits: 100, late: 30}}, false},
 		"a few waits say nothing": {[]load{low, {use: 0.1, waits: 3, late: 3}}, true},
-		"a pause in the load":     {append([]load{low, high}, slices.Repeat([]load{low}, holdChecks)...), false},
-		"the load is over":        {append([]load{low, high}, slices.Repeat([]load{low}, holdChecks+1)...), true},
+		"a pause in the load":     {append([]load{low, high}, slices.Repeat([]load{low}, cooldownChecks)...), false},
+		"the load is over":        {append([]load{low, high}, slices.Repeat([]load{low}, cooldownChecks+1)...), true},
 	} {
 		var g governor
 		for _, l := range c.loads {

@@ -30,7 +30,7 @@ func (s *stallable) Write(b []byte) (int, error) {
 	return s.Conn.Write(b)
 }
 
-// A leader that is cut off keeps its connections. The edges of its followers must not wait until these connections
+// A leader that is partitioned keeps its connections. The edges of its followers must not wait until these connections
 // break.
 func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	need.Tier(t, need.Slow)

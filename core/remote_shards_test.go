@@ -63,8 +63,8 @@ func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
 	here, there := of(without), of(c.nodes[0])
 	about, head := &rpc.RoomRequest{Room: lobby}, &rpc.HeadRequest{Room: lobby}
 	for name, test := range map[string]struct {
-		ask func(clients) (proto.Message, error)
-		has string
+		request func(clients) (proto.Message, error)
+		has     string
 	}{
 		"history": {func(n clients) (proto.Message, error) {
 			return n.ReadHistory(ctx, &rpc.HistoryRequest{Room: lobby, From: 1})
@@ -88,8 +88,8 @@ func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
 		"list":       {func(n clients) (proto.Message, error) { return n.op.ListRooms(ctx, &rpc.ListRoomsRequest{}) }, live},
 	} {
 		eventually(t, "the same "+name, func() bool { // a replica may be a moment behind
-			got, err := test.ask(here)
-			want, _ := test.ask(there)
+			got, err := test.request(here)
+			want, _ := test.request(there)
 			return err == nil && proto.Equal(got, want) && strings.Contains(fmt.Sprint(got), test.has)
 		})
 	}
@@ -99,8 +99,8 @@ func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
 
 	dir := t.TempDir()
 	eventually(t, "a backup", func() bool { // it is refused during a long election
-		said, err := run(t, c.backupOf(without, "--out", dir)...)
-		return err == nil && strings.Contains(said, "3 messages")
+		output, err := run(t, c.backupOf(without, "--out", dir)...)
+		return err == nil && strings.Contains(output, "3 messages")
 	})
 	erased, err := here.op.EraseUser(ctx, &rpc.EraseUserRequest{User: "ann"})
 	if err != nil || erased.GetCode() != 0 || erased.GetCursor() != "" || !slices.Equal(erased.GetRooms(), []string{live, lobby}) {
@@ -120,19 +120,19 @@ func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
 	for _, n := range c.nodes[:3] {
 		n.kill(t)
 	}
-	var asking sync.WaitGroup
-	defer asking.Wait()
-	asking.Go(func() {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	calls.Go(func() {
 		if list, err := here.op.ListRooms(ctx, &rpc.ListRoomsRequest{}); status.Code(err) != codes.Unavailable {
 			t.Errorf("the list: %v, %v", list, err)
 		}
 	})
-	asking.Go(func() {
+	calls.Go(func() {
 		if res, err := here.op.EraseUser(ctx, &rpc.EraseUserRequest{User: "bob"}); protocol.Code(res.GetCode()) != protocol.Unavailable {
 			t.Errorf("the erasure: %v, %v", res, err)
 		}
 	})
-	asking.Go(func() {
+	calls.Go(func() {
 		if page, err := here.ReadHistory(ctx, &rpc.HistoryRequest{Room: lobby}); protocol.Code(page.GetCode()) != protocol.Unavailable {
 			t.Errorf("the history: %v, %v", page, err)
 		}
@@ -250,11 +250,11 @@ func TestQuietRoomsStayAndAreDeliveredThroughSplits(t *testing.T) {
 			for _, room := range rooms {
 				returning.subscribe(room, epochs[room], head, 0)
 			}
-			for answers := 0; answers < len(rooms); {
+			for responses := 0; responses < len(rooms); {
 				if m := returning.next(); m.GetGone() != nil || m.GetGap() != nil {
 					t.Fatalf("a room looks dropped during a split: %v", m)
 				} else if m.GetSubscribed() != nil {
-					answers++
+					responses++
 				}
 			}
 		}

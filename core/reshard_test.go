@@ -96,7 +96,7 @@ func (c *cluster) settle() (state *rpc.ControlState) {
 	}
 }
 
-// say publishes texts through a node, and waits until they are acknowledged. No cut may be under way.
+// say publishes texts through a node, and waits until they are acknowledged. No reshard may be under way.
 func (c *cluster) say(n *node, room string, texts ...string) (results []*rpc.Result) {
 	c.t.Helper()
 	state, _ := n.State()

@@ -46,15 +46,15 @@ func TestARestoreFindsEachRoomsShardByTheNewestRoutes(t *testing.T) {
 	routes := c.newest().GetRoutes()
 
 	for _, sources := range []string{after, before + "," + settings} {
-		c, n, said := restoreFrom(t, sources)
+		c, n, output := restoreFrom(t, sources)
 		if got := c.settle().GetRoutes(); !proto.Equal(got, routes) {
-			t.Fatalf("the routes are %v, want %v\n%s", got, routes, said)
+			t.Fatalf("the routes are %v, want %v\n%s", got, routes, output)
 		}
 		c.split(1) // the new cluster can grow
 		c.settle()
 		for _, room := range rooms {
 			if c.shows(n, room, "ann hello"); !slices.Equal(c.banned(n, room), []string{"troll"}) {
-				t.Errorf("%s has lost its ban\n%s", room, said)
+				t.Errorf("%s has lost its ban\n%s", room, output)
 			}
 		}
 		stored := uint64(0)
@@ -90,9 +90,9 @@ func TestARestorePublishesACutThatWasCarriedOut(t *testing.T) {
 	if err := os.Truncate(filepath.Join(data, "shard-0", "snapshots", "mark"), 20); err != nil { // so control comes from the backup
 		t.Fatal(err)
 	}
-	c, n, said := restoreFrom(t, planned+","+data)
+	c, n, output := restoreFrom(t, planned+","+data)
 	if state, _ := n.State(); !proto.Equal(state.GetRoutes(), routes) || state.GetLayout().GetPlanned() != nil {
-		t.Fatalf("the routes are %v, want %v\n%s", state.GetRoutes(), routes, said)
+		t.Fatalf("the routes are %v, want %v\n%s", state.GetRoutes(), routes, output)
 	}
 	for _, room := range rooms {
 		c.shows(n, room, "ann hello", "ann again")
@@ -130,9 +130,9 @@ func TestRenewNeedsEveryShardFromSomeNode(t *testing.T) {
 		t.Errorf("the shards have spread to %v and %v", c.holders(1), c.holders(2))
 	}
 
-	c, n, said := restoreFrom(t, one, "--abandon", "2")
+	c, n, output := restoreFrom(t, one, "--abandon", "2")
 	c.shows(n, rooms[1], "ann hello")
-	if seq := c.say(n, rooms[2], "anew")[0].GetSeq(); seq != 1 || !strings.Contains(said, "all rooms, settings and sanctions of shard 2") {
-		t.Errorf("the abandoned shard's room goes on at %d\n%s", seq, said)
+	if seq := c.say(n, rooms[2], "anew")[0].GetSeq(); seq != 1 || !strings.Contains(output, "all rooms, settings and sanctions of shard 2") {
+		t.Errorf("the abandoned shard's room goes on at %d\n%s", seq, output)
 	}
 }

@@ -51,10 +51,10 @@ func refuses(t testing.TB, why string, args ...string) (message string) {
 }
 
 // restoreFrom restores a cluster of one node, and starts it at another address than it had.
-func restoreFrom(t *testing.T, sources string, flags ...string) (c *cluster, n *node, said string) {
+func restoreFrom(t *testing.T, sources string, flags ...string) (c *cluster, n *node, output string) {
 	t.Helper()
 	c = startCluster(t, 0)
-	said = offline(t, append([]string{"restore", "--from", sources, "--data", c.config(1).Data, "--node", "n1", "--yes"}, flags...)...)
+	output = offline(t, append([]string{"restore", "--from", sources, "--data", c.config(1).Data, "--node", "n1", "--yes"}, flags...)...)
 	// The node lives at the time of its data, which would otherwise be past its retention.
 	var about struct {
 		Sources []struct{ Shards []struct{ Time time.Time } }
@@ -64,7 +64,7 @@ func restoreFrom(t *testing.T, sources string, flags ...string) (c *cluster, n *
 	}
 	age := time.Since(about.Sources[0].Shards[1].Time)
 	c.clock.Day = func() time.Time { return time.Now().Add(-age) }
-	return c, c.add(), said
+	return c, c.add(), output
 }
 
 func (c *cluster) shows(n *node, room string, want ...string) {
@@ -146,13 +146,13 @@ func checkStory(t *testing.T, dir string) {
 		t.Errorf("both backups give the bans %q", got)
 	}
 
-	c, n, said := restoreFrom(t, settings)
+	c, n, output := restoreFrom(t, settings)
 	e := c.attach(n, 8, 1)
 	e.publish(lobby, "ann", "new", "hello")
 	state, _ = n.State()
 	if seq, bans := e.published()[0].GetSeq(), c.banned(n, lobby); seq != 1 || !slices.Equal(bans, []string{"troll"}) ||
-		len(state.GetPolicies().GetPolicies()) != 1 || !strings.Contains(said, "all messages") {
-		t.Errorf("the settings alone give seq %d, the bans %q and the policies %v:\n%s", seq, bans, state.GetPolicies(), said)
+		len(state.GetPolicies().GetPolicies()) != 1 || !strings.Contains(output, "all messages") {
+		t.Errorf("the settings alone give seq %d, the bans %q and the policies %v:\n%s", seq, bans, state.GetPolicies(), output)
 	}
 }
 
@@ -203,10 +203,10 @@ func TestRetractionsOutliveASecondRestoreOfTheSameHistory(t *testing.T) {
 	e.send(moderateCommand(t, &rpc.Moderate{Room: lobby, Actor: "mod", Rank: 2, Action: "retract", Seq: 5}))
 	e.published()
 	c.command(n, "backup", "--out", newer, "--only", "settings")
-	c, n, said := restoreFrom(t, frozenAll+","+newer)
+	c, n, output := restoreFrom(t, frozenAll+","+newer)
 	c.shows(n, lobby, "ann retracted", "eve retracted", "troll hello", "spam hello", "liz retracted", "restore ", "restore (purges ann and 7)", "restore (purges eve and 8)")
-	if !strings.Contains(said, "before an earlier restore") {
-		t.Errorf("there is no warning:\n%s", said)
+	if !strings.Contains(output, "before an earlier restore") {
+		t.Errorf("there is no warning:\n%s", output)
 	}
 }
 
@@ -235,9 +235,9 @@ func TestEachShardComesFromItsBestSource(t *testing.T) {
 	refuses(t, "add a backup", "restore", "--from", n.cfg.Data, "--dry-run")
 
 	// Control is now older than the room shard, which would ignore the next policies if they got the same version.
-	_, n, said := restoreFrom(t, older+","+n.cfg.Data)
-	if state, _ := n.State(); state.GetPolicies().GetVersion() != 1 || !strings.Contains(said, "1 room, 1 message") || !strings.Contains(said, "Warning: shard 0") {
-		t.Errorf("the policies are %v:\n%s", state.GetPolicies(), said)
+	_, n, output := restoreFrom(t, older+","+n.cfg.Data)
+	if state, _ := n.State(); state.GetPolicies().GetVersion() != 1 || !strings.Contains(output, "1 room, 1 message") || !strings.Contains(output, "Warning: shard 0") {
+		t.Errorf("the policies are %v:\n%s", state.GetPolicies(), output)
 	}
 }
 
@@ -263,11 +263,11 @@ func TestARestoreNeverOverwrites(t *testing.T) {
 
 	offline(t, "set-aside", "--data", dir, "--name", "before")
 	offline(t, restore...)
-	if said := offline(t, "inspect", filepath.Join(dir, "set-aside-before")); !strings.Contains(said, replaced) {
-		t.Errorf("the earlier data is now:\n%s", said)
+	if output := offline(t, "inspect", filepath.Join(dir, "set-aside-before")); !strings.Contains(output, replaced) {
+		t.Errorf("the earlier data is now:\n%s", output)
 	}
-	if said := offline(t, "inspect", dir, "-o", "json"); !strings.Contains(said, replaced) {
-		t.Errorf("edges of the cluster that was set aside would not follow:\n%s", said)
+	if output := offline(t, "inspect", dir, "-o", "json"); !strings.Contains(output, replaced) {
+		t.Errorf("edges of the cluster that was set aside would not follow:\n%s", output)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // every sync. With the default slack of 50 µs, its wake-ups take an eighth of a node's CPU time.
 const timerSlack = 300 * time.Microsecond
 
-// relaxTimers sets timerSlack. It stops the process until every thread has answered, so call it before a thread can
+// relaxTimers sets timerSlack. It stops the process until every thread has responded, so call it before a thread can
 // be waiting for the disk.
 func relaxTimers() {
 	// This fails in a program with cgo, and in some sandboxes. The node then only needs more CPU time.

@@ -23,7 +23,7 @@ func (e *testEdge) publishTraced(room, key string) trace.Context {
 	defer e.mu.Unlock()
 	span := trace.Begin(trace.Context{}, trace.SpanPublish, trace.Producer, time.Now()).Context
 	command := publishCommand(e.t, room, "ann", key, "traced", 0)
-	e.unanswered = append(e.unanswered, command)
+	e.outstanding = append(e.outstanding, command)
 	e.propose(e.next, [][]byte{command}, &rpc.Trace{Ordinal: e.next, Context: span.Bytes()})
 	e.next++
 	return span

@@ -188,7 +188,7 @@ func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 	first.cfg.Data = dir
 	c.start(second)
 	c.start(third)
-	c.ready(second) // the old majority has leaders again
+	c.ready(second) // the old quorum has leaders again
 	c.start(first)
 	c.ready(first)
 	id, err := first.Cluster(), error(nil)

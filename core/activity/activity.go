@@ -30,15 +30,15 @@ type report struct {
 	at      time.Time
 }
 
-// Keep replaces an edge's report. Its error is a gRPC status.
-func (e *Edges) Keep(figures *rpc.EdgeActivity, now time.Time) error {
+// Record replaces an edge's report. Its error is a gRPC status.
+func (e *Edges) Record(figures *rpc.EdgeActivity, now time.Time) error {
 	if proto.Size(figures) > maxReport {
 		return status.Errorf(codes.InvalidArgument, "a report has at most %d bytes", maxReport)
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if _, known := e.reports[figures.GetIncarnation()]; !known {
-		if e.forget(now); len(e.reports) >= maxReports {
+		if e.expire(now); len(e.reports) >= maxReports {
 			return status.Errorf(codes.ResourceExhausted, "this node keeps the reports of at most %d edges", maxReports)
 		}
 	}
@@ -53,7 +53,7 @@ func (e *Edges) Keep(figures *rpc.EdgeActivity, now time.Time) error {
 func (e *Edges) Fresh(now time.Time) (all []*rpc.EdgeActivity) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.forget(now)
+	e.expire(now)
 	for _, r := range e.reports {
 		figures := proto.CloneOf(r.figures)
 		figures.AgeMs = uint32(max(now.Sub(r.at).Milliseconds(), 0))
@@ -62,6 +62,6 @@ func (e *Edges) Fresh(now time.Time) (all []*rpc.EdgeActivity) {
 	return all
 }
 
-func (e *Edges) forget(now time.Time) {
+func (e *Edges) expire(now time.Time) {
 	maps.DeleteFunc(e.reports, func(_ uint64, r report) bool { return now.Sub(r.at) > rpc.ActivityStale })
 }

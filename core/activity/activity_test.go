@@ -40,12 +40,12 @@ func TestOldReportsDoNotCount(t *testing.T) {
 	var e Edges
 	now := time.Now()
 	for i := range uint64(maxReports + 1) {
-		if err := e.Keep(&rpc.EdgeActivity{Incarnation: i}, now); (err != nil) != (i == maxReports) {
+		if err := e.Record(&rpc.EdgeActivity{Incarnation: i}, now); (err != nil) != (i == maxReports) {
 			t.Fatalf("report %d: %v", i, err)
 		}
 	}
 	later := now.Add(rpc.ActivityStale + time.Millisecond)
-	if err := e.Keep(&rpc.EdgeActivity{Incarnation: math.MaxUint64, Clients: 7}, later); err != nil {
+	if err := e.Record(&rpc.EdgeActivity{Incarnation: math.MaxUint64, Clients: 7}, later); err != nil {
 		t.Fatal(err)
 	}
 	if got := e.Fresh(later.Add(time.Second)); len(got) != 1 || got[0].Clients != 7 || got[0].AgeMs != 1000 {

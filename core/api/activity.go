@@ -21,7 +21,7 @@ type activityService struct {
 
 // Report keeps the figures of an edge.
 func (a *activityService) Report(_ context.Context, figures *rpc.EdgeActivity) (*rpc.ActivityKept, error) {
-	return &rpc.ActivityKept{}, a.edges.Keep(figures, time.Now())
+	return &rpc.ActivityKept{}, a.edges.Record(figures, time.Now())
 }
 
 // Read returns the figures of the edges that report to this node, and the busiest rooms of its replicas.
@@ -35,7 +35,7 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 		now, _ := shard.Time()
 		out.Rooms = append(out.Rooms, slices.DeleteFunc(a.rooms.Of(shard.ID()).Busiest(now), func(r *rpc.RoomActivity) bool {
 			id, _ := rpc.ShardOf(state, r.GetRoom())
-			return id != shard.ID() // a cut has just taken the room
+			return id != shard.ID() // a reshard has just taken the room
 		})...)
 	}
 	out.Rooms = rpc.Busiest(out.Rooms)

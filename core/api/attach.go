@@ -23,7 +23,7 @@ type edge struct {
 	hellos chan *rpc.Edge
 
 	// From the first hello; set before that is passed on.
-	mostProblems *uint32
+	maxProblems  *uint32
 	stateChanges bool
 }
 
@@ -50,12 +50,12 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	if s.shards.State().GetCluster() == "" {
 		return status.Error(codes.Unavailable, "this node is not a member of a cluster yet; attach to another one")
 	}
-	problems, err := s.admit(stream, e.mostProblems, hello.GetRegion()) // before attach, which ends the edge's older stream
+	problems, err := s.admit(stream, e.maxProblems, hello.GetRegion()) // before attach, which ends the edge's older stream
 	if err != nil {
 		return err
 	}
-	var told healthReport
-	told.set(problems)
+	var reported healthReport
+	reported.set(problems)
 	if err := s.lanes.Attach(e.lanes, hello.GetIncarnation()); err != nil {
 		return err
 	}
@@ -74,20 +74,20 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	for err == nil {
 		select {
 		case <-beat.C:
-			if err = s.reportHealth(stream, &told); err == nil {
+			if err = s.reportHealth(stream, &reported); err == nil {
 				err = stream.Send(s.beat(hello.GetIncarnation()))
 			}
 			if now := s.directory.PlacementSurvives(state.sent.State); err == nil && now != survive {
 				survive = now
-				err = stream.Send(s.welcome(state.sent.State, survive, told.sent))
+				err = stream.Send(s.welcome(state.sent.State, survive, reported.sent))
 			}
-		case <-told.recheck:
-			err = s.reportHealth(stream, &told)
-		case <-e.lanes.Answered():
+		case <-reported.recheck:
+			err = s.reportHealth(stream, &reported)
+		case <-e.lanes.Responded():
 			err = e.lanes.Flush(stream)
 		case <-state.moved:
 			err = s.sendState(stream, &state)
-		case <-state.pause:
+		case <-state.backoff:
 			state.moved = state.changed
 		case <-sent.moved:
 			err = s.sendDisconnects(stream, &sent)
@@ -130,7 +130,7 @@ func (e *edge) read(ctx context.Context, recv func() (*rpc.AttachRequest, error)
 				return err
 			}
 			if incarnation == 0 {
-				e.mostProblems, e.stateChanges = m.MostProblems, m.GetStateChanges()
+				e.maxProblems, e.stateChanges = m.MostProblems, m.GetStateChanges()
 			}
 			incarnation = f.Hello.GetIncarnation()
 			select { // a newer hello replaces one that has not been read
@@ -167,16 +167,16 @@ func checkHello(h *rpc.Edge, incarnation uint64) error {
 	return nil
 }
 
-// admit returns this node's health for a new edge, or an error if the edge has asked for a healthier node.
-func (s *Server) admit(stream rpc.Core_AttachServer, mostProblems *uint32, region string) (*rpc.Health, error) {
-	if err := s.health.SendAway(); err != nil {
+// admit returns this node's health for a new edge, or an error if the edge has requested a healthier node.
+func (s *Server) admit(stream rpc.Core_AttachServer, maxProblems *uint32, region string) (*rpc.Health, error) {
+	if err := s.health.DisconnectEdges(); err != nil {
 		return nil, err
 	}
 	h := s.health.Problems()
-	if mostProblems == nil {
+	if maxProblems == nil {
 		return h, nil
 	}
-	if first := s.health.Objection(h, *mostProblems, region); first != nil {
+	if first := s.health.Objection(h, *maxProblems, region); first != nil {
 		stream.SetTrailer(metadata.Pairs(rpc.UnhealthyKey, s.cfg.Self.GetId()))
 		return nil, status.Errorf(codes.Unavailable, "core node %s cannot serve shard %d: %s", s.cfg.Self.GetId(), first.GetShard(), first.GetProblem())
 	}
@@ -198,7 +198,7 @@ func (r *healthReport) set(h *rpc.Health) {
 
 // reportHealth tells an edge if other shards have problems than before. An error ends the stream.
 func (s *Server) reportHealth(stream rpc.Core_AttachServer, r *healthReport) error {
-	if err := s.health.SendAway(); err != nil {
+	if err := s.health.DisconnectEdges(); err != nil {
 		return err
 	}
 	before := r.sent

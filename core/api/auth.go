@@ -157,12 +157,12 @@ func (e foreignError) GRPCStatus() *status.Status { return status.New(codes.Unav
 func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 	if err := s.authorise(ctx, info.FullMethod); err != nil {
 		if errors.Is(err, port.ErrUnnamed) && info.FullMethod == rpc.Peer_Join_FullMethodName {
-			// With this answer an older release ends and shows the reason. After an error it would retry for ever.
+			// With this response an older release ends and shows the reason. After an error it would retry for ever.
 			return &rpc.JoinResponse{Code: uint32(protocol.Forbidden), Message: err.Error()}, nil
 		}
 		return nil, err
 	}
-	if err := s.mayAnswer(ctx, info.FullMethod); err != nil {
+	if err := s.mayRespond(ctx, info.FullMethod); err != nil {
 		return nil, err
 	}
 	timeout := call.Timeout
@@ -184,12 +184,12 @@ func (s *Server) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo,
 	return res, err
 }
 
-// mayAnswer refuses calls that this node would answer wrongly: those of edges if it serves none, and those of operators
+// mayRespond refuses calls that this node would serve wrongly: those of edges if it serves none, and those of operators
 // if it has no state yet, because its rooms and policies would look lost.
-func (s *Server) mayAnswer(ctx context.Context, method string) error {
+func (s *Server) mayRespond(ctx context.Context, method string) error {
 	switch service, _, _ := strings.Cut(strings.TrimPrefix(method, "/"), "/"); {
 	case service == rpc.Core_ServiceDesc.ServiceName && !call.Forwarded(ctx):
-		return s.health.SendAway()
+		return s.health.DisconnectEdges()
 	case service != rpc.Operator_ServiceDesc.ServiceName, method == rpc.Operator_ClusterStatus_FullMethodName, method == rpc.Operator_GetNode_FullMethodName:
 		return nil
 	case s.shards.State().GetCluster() == "":
@@ -203,8 +203,8 @@ func refusedWith(res any) protocol.Code {
 	if moderated, ok := res.(*rpc.ModerateResponse); ok {
 		res = moderated.GetResult()
 	}
-	if answer, ok := res.(coded); ok {
-		return protocol.Code(answer.GetCode())
+	if response, ok := res.(coded); ok {
+		return protocol.Code(response.GetCode())
 	}
 	return protocol.OK
 }

@@ -34,7 +34,7 @@ func closeParts(parts []backupPart) {
 	}
 }
 
-// freezeAll freezes all shards, control first in the list. Every room shard has carried out exactly the cuts of the
+// freezeAll freezes all shards, control first in the list. Every room shard has carried out exactly the reshards of the
 // routes in control.
 func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts []backupPart, _ error) {
 	if s.shards.State().GetCluster() == "" {

@@ -30,7 +30,7 @@ func (s *Server) catchUp(ctx context.Context, list []*replica.Shard) error {
 			select {
 			case <-ctx.Done():
 				return fmt.Errorf("this node may not have the newest messages of shard %d: try again, or ask another node: %w", shard.ID(), cmp.Or(err, errBehind))
-			case <-time.After(call.RetryPause):
+			case <-time.After(call.RetryBackoff):
 			}
 		}
 	}
@@ -66,7 +66,7 @@ func (s *Server) appliedByLeader(ctx context.Context, shard *replica.Shard) (uin
 	return head.GetIndex(), nil
 }
 
-// appliedHere answers only if this node leads the shard. shard may be nil.
+// appliedHere responds only if this node leads the shard. shard may be nil.
 func appliedHere(ctx context.Context, shard *replica.Shard) (*rpc.HeadResponse, error) {
 	if shard == nil {
 		return &rpc.HeadResponse{Code: uint32(protocol.Unavailable)}, nil

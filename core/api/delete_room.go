@@ -70,7 +70,7 @@ func (d roomDeleter) run(ctx context.Context) (*rpc.RoomDeletion, *protocol.Erro
 func (d roomDeleter) deleteInShard(ctx context.Context, name string) (*rpc.RoomDeletion, *protocol.Error) {
 	ctx, cancel := context.WithTimeout(ctx, deleteStepTimeout)
 	defer cancel()
-	res := d.s.askLeader(ctx, &rpc.Moderate{
+	res := d.s.callLeader(ctx, &rpc.Moderate{
 		Room: name, Action: rpc.ActionDeleteRoom, Actor: d.actor, Rank: uint32(d.rank), Reason: d.req.GetReason(),
 		DeadlineMs: d.s.cfg.Clock.Day().Add(deleteStepTimeout).UnixMilli(), // a delayed command must not delete newer messages
 	})

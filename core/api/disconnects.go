@@ -23,7 +23,7 @@ type disconnectCursor struct {
 	moved   <-chan struct{} // closed when there may be more
 }
 
-// sendDisconnects sends the next disconnects to an edge, at most maxDisconnects of them, so that answers to publishes
+// sendDisconnects sends the next disconnects to an edge, at most maxDisconnects of them, so that responses to publishes
 // do not wait for long.
 func (s *Server) sendDisconnects(stream rpc.Core_AttachServer, sent *disconnectCursor) error {
 	sent.moved = s.shards.NextDisconnect() // before the read, so that none is missed

@@ -120,7 +120,7 @@ func (o operatorService) purge(ctx context.Context, name string, req *rpc.EraseU
 		return &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: err.Error()}
 	case code != protocol.OK && code != protocol.NotFound:
 		return &rpc.Refusal{Code: uint32(code), Message: res.GetMessage()}
-	case code == protocol.OK: // also a duplicate: a purge is sent again if the leader changes before it answers
+	case code == protocol.OK: // also a duplicate: a purge is sent again if the leader changes before it responds
 		out.Rooms = append(out.Rooms, name)
 	}
 	return nil
@@ -130,18 +130,18 @@ func (o operatorService) purge(ctx context.Context, name string, req *rpc.EraseU
 func (s *Server) findAuthor(ctx context.Context, user string, rooms []string) (wrote map[string]bool, refusals map[string]*rpc.Refusal, _ error) {
 	wrote, refusals = map[string]bool{}, map[string]*rpc.Refusal{}
 	err := s.reroute(ctx, func(state *rpc.ControlState) error {
-		asks := byShard(state, rooms, func(names []string) *rpc.ShardQuery {
+		requests := byShard(state, rooms, func(names []string) *rpc.ShardQuery {
 			return &rpc.ShardQuery{Fresh: state.GetLayout() != nil, Query: &rpc.ShardQuery_Wrote{Wrote: &rpc.AuthorSearch{User: user, Rooms: names}}}
 		})
-		if err := s.askShards(ctx, state, asks); err != nil {
+		if err := s.queryShards(ctx, state, requests); err != nil {
 			return err
 		}
-		for _, a := range asks {
-			for i, found := range a.answer.GetWrote() {
+		for _, a := range requests {
+			for i, found := range a.response.GetWrote() {
 				wrote[a.rooms[i]] = found
 			}
-			if refusal := a.answer.GetRefusal(); refusal != nil {
-				refusals[a.rooms[len(a.answer.GetWrote())]] = refusal
+			if refusal := a.response.GetRefusal(); refusal != nil {
+				refusals[a.rooms[len(a.response.GetWrote())]] = refusal
 			}
 		}
 		return nil

@@ -32,21 +32,21 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 		erase.Cut = rpc.NewestCut(state)
 		all := plan.ShardsFor(state, erase.GetRooms())
 		refusals := make([]*protocol.Error, len(all))
-		var asking sync.WaitGroup
+		var calls sync.WaitGroup
 		for i, id := range all {
 			switch level, known := s.directory.Level(id); {
 			case !known || level >= rpc.LevelEraseName:
-				asking.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: erase}) })
+				calls.Go(func() { refusals[i] = s.eraseNameIn(ctx, &rpc.EraseNameRequest{Shard: id, Erase: erase}) })
 			case hooked:
 				note = "events for webhooks may still have the user's name: " + tooEarly("erasing it", rpc.LevelEraseName, level)
 			}
 		}
-		asking.Wait()
-		// After a cut, a shard that was not asked may have some of the events.
+		calls.Wait()
+		// After a reshard, a shard that was not asked may have some of the events.
 		if refusal := cmp.Or(refusals...); refusal == nil || refusal.Code != protocol.Fenced {
 			return note, refusal
 		}
-		if !pause(ctx, changed) {
+		if !backoff(ctx, changed) {
 			return note, protocol.Errorf(protocol.Unavailable, "rooms are being moved between shards, so the user's name may not be erased everywhere; try again")
 		}
 	}
@@ -55,7 +55,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 // eraseNameIn retries until the shard's leader has decided, because applying the command twice is harmless.
 func (s *Server) eraseNameIn(ctx context.Context, req *rpc.EraseNameRequest) *protocol.Error {
 	for {
-		res, code, err := askLeaderOnce(s, req.GetShard(),
+		res, code, err := callLeaderOnce(s, req.GetShard(),
 			func() (*rpc.Result, error) { return peerService{s: s}.EraseName(ctx, req) },
 			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.EraseName(ctx, req) })
 		code = cmp.Or(code, protocol.Code(res.GetCode()))
@@ -65,7 +65,7 @@ func (s *Server) eraseNameIn(ctx context.Context, req *rpc.EraseNameRequest) *pr
 		if err == nil && code != protocol.NotLeader && code != protocol.NoLeader && code != protocol.Unavailable {
 			return protocol.Errorf(code, "shard %d cannot erase the name in the events for webhooks now; try again later", req.GetShard())
 		}
-		if !pause(ctx, nil) {
+		if !backoff(ctx, nil) {
 			return protocol.Errorf(protocol.Unavailable, "%s has no leader that responds, so events for webhooks, pins and review queues may still have the user's name or texts; %s",
 				nameShard(s.shards.State(), req.GetShard()), withoutShard)
 		}

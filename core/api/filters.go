@@ -129,7 +129,7 @@ func (s *Server) proposeUntilKnown(ctx context.Context, cmd *rpc.ControlCommand)
 			return res
 		}
 		select {
-		case <-time.After(call.RetryPause):
+		case <-time.After(call.RetryBackoff):
 		case <-ctx.Done():
 			return call.Refusal(protocol.Unavailable, fmt.Sprintf("%v; it is safe to push again", err))
 		case <-s.ctx.Done():

@@ -31,7 +31,7 @@ func (c coreService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*r
 	return res, err
 }
 
-// FindKeys answers only if this node leads the room's shard. It does not forward the request.
+// FindKeys responds only if this node leads the room's shard. It does not forward the request.
 func (p peerService) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (res *rpc.FindKeysResponse, _ error) {
 	code, err := p.s.asLeader(ctx, req.GetRoom(), func(shard *replica.Shard) (err error) {
 		res, err = p.s.findKeysIn(ctx, shard, req)

@@ -80,7 +80,7 @@ func TestWhoRegistersWhileTheLevelRisesWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	register := members.PutNode("n1", s.cfg.Self)
-	resume, ok := s.control.PauseRegistration() // as task.Level does
+	resume, ok := s.control.BlockRegistration() // as task.Level does
 	if !ok {
 		t.Fatal("a node record is pending")
 	}
@@ -88,7 +88,7 @@ func TestWhoRegistersWhileTheLevelRisesWaits(t *testing.T) {
 	if err != nil || protocol.Code(res.GetCode()) != protocol.NoLeader || !strings.Contains(res.GetMessage(), "level of the cluster is being raised") {
 		t.Errorf("while the level is being raised: %v, %v", res, err)
 	}
-	const rises = 2 * call.RetryPause
+	const rises = 2 * call.RetryBackoff
 	began := time.Now()
 	time.AfterFunc(rises, resume)
 	if _, err := s.control.Propose(ctx, register); err != nil {

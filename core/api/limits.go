@@ -19,7 +19,7 @@ const (
 	// that are behind and readers of events have separate limits of the same size.
 	maxHistoryReads = 4
 	// maxTrackReads bounds concurrent reads of comments. Anybody can cause them in a public track, so they must not
-	// hold up history.
+	// delay history.
 	maxTrackReads = 2
 	// maxPageBytes bounds a history page, in bytes, so that it fits into a client frame.
 	maxPageBytes = 768 << 10
@@ -27,7 +27,7 @@ const (
 	defaultPage = 100
 	// maxRoomPage bounds the rooms of one list page.
 	maxRoomPage = 500
-	// maxLookedAt bounds the rooms that an edge may ask for at once.
+	// maxLookedAt bounds the rooms that an edge may request at once.
 	maxLookedAt = 500
 	// maxPushes bounds the concurrent filter pushes through this node. Each keeps up to control.MaxBundle in memory.
 	maxPushes = 2

@@ -33,20 +33,20 @@ func (o operatorService) ListRooms(ctx context.Context, req *rpc.ListRoomsReques
 // listRooms sends a query for a list to the shards that can have its rooms, and sorts these by name.
 func (s *Server) listRooms(ctx context.Context, query *rpc.ShardQuery) (rooms []*rpc.RoomDetail, _ error) {
 	err := s.reroute(ctx, func(state *rpc.ControlState) error {
-		var asks []*shardAsk
+		var requests []*shardRequest
 		ids := plan.ShardsFor(state, cmp.Or(query.GetList(), query.GetNames()).GetPattern())
 		if names := query.GetNames(); names != nil { // with their moderation feeds
 			ids = append(ids, plan.ShardsFor(state, protocol.FeedRoom("")+names.GetPattern())...)
 			slices.Sort(ids)
 		}
 		for _, id := range slices.Compact(ids) {
-			asks = append(asks, &shardAsk{query: &rpc.ShardQuery{Shard: id, Fresh: query.GetFresh(), Query: query.GetQuery()}})
+			requests = append(requests, &shardRequest{query: &rpc.ShardQuery{Shard: id, Fresh: query.GetFresh(), Query: query.GetQuery()}})
 		}
-		if err := s.askShards(ctx, state, asks); err != nil {
+		if err := s.queryShards(ctx, state, requests); err != nil {
 			return err
 		}
-		for _, a := range asks {
-			rooms = append(rooms, a.answer.GetRooms()...)
+		for _, a := range requests {
+			rooms = append(rooms, a.response.GetRooms()...)
 		}
 		return nil
 	})
@@ -67,13 +67,13 @@ func (c coreService) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsReques
 	}
 	_ = c.s.reroute(ctx, func(state *rpc.ControlState) error { // what is missing afterwards is unavailable
 		missing := slices.DeleteFunc(slices.Clone(req.GetRooms()), func(name string) bool { return glances[name] != nil })
-		asks := byShard(state, missing, func(names []string) *rpc.ShardQuery {
+		requests := byShard(state, missing, func(names []string) *rpc.ShardQuery {
 			return &rpc.ShardQuery{Query: &rpc.ShardQuery_Look{Look: &rpc.LookAtRoomsRequest{Rooms: names}}}
 		})
-		err := c.s.askShards(ctx, state, asks)
-		for _, a := range asks {
-			for i, glance := range a.answer.GetGlances() {
-				glances[a.rooms[i]] = glance
+		err := c.s.queryShards(ctx, state, requests)
+		for _, a := range requests {
+			for i, summary := range a.response.GetGlances() {
+				glances[a.rooms[i]] = summary
 			}
 		}
 		return err
@@ -85,15 +85,15 @@ func (c coreService) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsReques
 	return out, nil
 }
 
-// A shardAsk is a query to one shard, and its answer.
-type shardAsk struct {
-	query  *rpc.ShardQuery
-	rooms  []string         // that the query names
-	answer *rpc.ShardAnswer // nil after an error
+// A shardRequest is a query to one shard, and its response.
+type shardRequest struct {
+	query    *rpc.ShardQuery
+	rooms    []string         // that the query names
+	response *rpc.ShardAnswer // nil after an error
 }
 
 // byShard makes one query for each shard of some rooms.
-func byShard(state *rpc.ControlState, rooms []string, query func(rooms []string) *rpc.ShardQuery) (asks []*shardAsk) {
+func byShard(state *rpc.ControlState, rooms []string, query func(rooms []string) *rpc.ShardQuery) (requests []*shardRequest) {
 	names := map[uint32][]string{}
 	for _, name := range rooms {
 		if id, ok := rpc.ShardOf(state, name); ok {
@@ -101,28 +101,28 @@ func byShard(state *rpc.ControlState, rooms []string, query func(rooms []string)
 		}
 	}
 	for id, rooms := range names {
-		a := &shardAsk{query: query(rooms), rooms: rooms}
-		a.query.Shard, asks = id, append(asks, a)
+		a := &shardRequest{query: query(rooms), rooms: rooms}
+		a.query.Shard, requests = id, append(requests, a)
 	}
-	return asks
+	return requests
 }
 
-// askShards sends queries to the nearest replicas at the same time. It returns the first error.
-func (s *Server) askShards(ctx context.Context, state *rpc.ControlState, asks []*shardAsk) error {
-	errs := make([]error, len(asks))
-	var asking sync.WaitGroup
-	for i, a := range asks {
+// queryShards sends queries to the nearest replicas at the same time. It returns the first error.
+func (s *Server) queryShards(ctx context.Context, state *rpc.ControlState, requests []*shardRequest) error {
+	errs := make([]error, len(requests))
+	var calls sync.WaitGroup
+	for i, a := range requests {
 		a.query.Cut = rpc.NewestCut(state)
-		asking.Go(func() {
+		calls.Go(func() {
 			errs[i] = s.atReplica(ctx, state, a.query.GetShard(), func(shard *replica.Shard) (err error) {
-				a.answer, err = s.answer(ctx, shard, a.query)
+				a.response, err = s.runQuery(ctx, shard, a.query)
 				return err
 			}, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-				a.answer, err = rpc.NewPeerClient(conn).QueryShard(ctx, a.query)
+				a.response, err = rpc.NewPeerClient(conn).QueryShard(ctx, a.query)
 				return err
 			})
 			if errs[i] != nil {
-				a.answer = nil
+				a.response = nil
 			}
 			if code := status.Code(errs[i]); code == codes.Unavailable || code == codes.DeadlineExceeded {
 				errs[i] = status.Errorf(code, "%s cannot be read, so the result would be incomplete (%s); %s",
@@ -130,7 +130,7 @@ func (s *Server) askShards(ctx context.Context, state *rpc.ControlState, asks []
 			}
 		})
 	}
-	asking.Wait()
+	calls.Wait()
 	return cmp.Or(errs...)
 }
 
@@ -142,15 +142,15 @@ func nameShard(state *rpc.ControlState, id uint32) string {
 }
 
 // QueryShard answers another node from this node's replica.
-func (p peerService) QueryShard(ctx context.Context, q *rpc.ShardQuery) (answer *rpc.ShardAnswer, _ error) {
+func (p peerService) QueryShard(ctx context.Context, q *rpc.ShardQuery) (response *rpc.ShardAnswer, _ error) {
 	err := p.s.fenced(q.GetShard(), q.GetCut(), func(shard *replica.Shard) (err error) {
-		answer, err = p.s.answer(ctx, shard, q)
+		response, err = p.s.runQuery(ctx, shard, q)
 		return err
 	})
-	return answer, err
+	return response, err
 }
 
-func (s *Server) answer(ctx context.Context, shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnswer, error) {
+func (s *Server) runQuery(ctx context.Context, shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnswer, error) {
 	if q.GetFresh() {
 		if err := s.catchUp(ctx, []*replica.Shard{shard}); err != nil {
 			return nil, status.Error(codes.Unavailable, err.Error())
@@ -187,7 +187,7 @@ func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnsw
 				return false
 			}
 			id, _ := rpc.ShardOf(state, name)
-			return id == shard.ID() // a replica that is behind still has the rooms that a cut has taken
+			return id == shard.ID() // a replica that is behind still has the rooms that a reshard has taken
 		})
 	})
 	out := &rpc.ShardAnswer{}

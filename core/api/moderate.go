@@ -53,14 +53,14 @@ func (c coreService) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.Mo
 // moderate has the room's leader carry out a moderation. It retries while there is no leader, because applying the command
 // twice is harmless.
 func (s *Server) moderate(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
-	res := s.askLeader(ctx, m)
+	res := s.callLeader(ctx, m)
 	if result := res.GetResult(); result.GetItem() != nil && result.GetCode() == 0 && !result.GetDuplicate() {
 		s.noteInFeed(ctx, m, result.GetItem())
 	}
 	return res
 }
 
-func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
+func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateResponse {
 	deadline := m.GetDeadlineMs() // by the time of day
 	minLevel, feature := requiredLevel(m)
 	for {
@@ -79,7 +79,7 @@ func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRe
 			m.DeadlineMs = deadline + now - s.cfg.Clock.Day().UnixMilli()
 		}
 		m.Cut = rpc.NewestCut(state)
-		res, code, err := askLeaderOnce(s, id,
+		res, code, err := callLeaderOnce(s, id,
 			func() (*rpc.Result, error) { return s.moderateHere(ctx, m) },
 			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.ModerateRoom(ctx, m) })
 		switch code = cmp.Or(code, protocol.Code(res.GetCode())); {
@@ -88,7 +88,7 @@ func (s *Server) askLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateRe
 		case err != nil && status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the outcome is unknown; it is safe to repeat the command: "+err.Error())
 		}
-		if !pause(ctx, changed) {
+		if !backoff(ctx, changed) {
 			return moderated(&rpc.Result{Code: uint32(protocol.Unavailable)}, "the room's shard has no leader that responds; try again")
 		}
 	}

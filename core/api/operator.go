@@ -97,14 +97,14 @@ func (o operatorService) GetNode(context.Context, *rpc.StatusRequest) (*rpc.Node
 func (o operatorService) ClusterStatus(ctx context.Context, _ *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
 	out := &rpc.ClusterStatusResponse{}
 	o.s.shards.ViewControl(func(c *control.Control) { out.State = c.State() })
-	out.Nodes, out.Unreachable = o.s.askAll(ctx)
+	out.Nodes, out.Unreachable = o.s.callAll(ctx)
 	now, _ := o.s.shards.Control().Time()
 	out.DrillLeftMs = new(uint32(min(max(rpc.DrillEnd(out.State.GetDrill())-now, 0), math.MaxUint32)))
 	return out, nil
 }
 
-// askAll asks all nodes for their status at the same time, and waits at most call.StatusTimeout.
-func (s *Server) askAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string) {
+// callAll queries all nodes for their status at the same time, and waits at most call.StatusTimeout.
+func (s *Server) callAll(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string) {
 	own := s.status()
 	nodes, unreachable = s.peers.Statuses(ctx)
 	nodes = append(nodes, own)

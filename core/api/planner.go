@@ -88,16 +88,16 @@ func (p planner) count(ctx context.Context, timeout time.Duration, state *rpc.Co
 	defer cancel()
 	counted := map[uint32][]*rpc.PolicyEffect{}
 	err := p.s.reroute(ctx, func(now *rpc.ControlState) error {
-		var asks []*shardAsk
+		var requests []*shardRequest
 		for _, id := range ids {
 			if _, ok := counted[id]; !ok {
-				asks = append(asks, &shardAsk{query: &rpc.ShardQuery{Shard: id, Fresh: true, Query: &rpc.ShardQuery_Plan{Plan: query}}})
+				requests = append(requests, &shardRequest{query: &rpc.ShardQuery{Shard: id, Fresh: true, Query: &rpc.ShardQuery_Plan{Plan: query}}})
 			}
 		}
-		err := p.s.askShards(ctx, state, asks)
-		for _, a := range asks {
-			if a.answer != nil {
-				counted[a.query.GetShard()] = a.answer.GetEffects()
+		err := p.s.queryShards(ctx, state, requests)
+		for _, a := range requests {
+			if a.response != nil {
+				counted[a.query.GetShard()] = a.response.GetEffects()
 			}
 		}
 		if rpc.NewestCut(now) > rpc.NewestCut(state) {

@@ -92,7 +92,7 @@ func (c coreService) ListMembers(_ context.Context, req *rpc.MembersRequest) (*r
 
 func (s *Server) listMembers(req *rpc.MembersRequest) *rpc.MembersResponse {
 	shard, info, code := s.info(req.GetRoom())
-	if code == protocol.NotFound { // a ban outlasts its room, and edges ask for it here on behalf of moderation feeds
+	if code == protocol.NotFound { // a ban outlasts its room, and edges request it here on behalf of moderation feeds
 		info.Room = req.GetRoom()
 		shards.ViewRooms(shard, func(rooms *room.Shard) { info.Moderation = rooms.Moderation(info.Room) })
 	}
@@ -138,7 +138,7 @@ func (s *Server) headHere(ctx context.Context, req *rpc.HeadRequest) (res *rpc.H
 	code, err := s.asLeader(ctx, req.GetRoom(), func(shard *replica.Shard) error {
 		_, info, code := s.info(req.GetRoom())
 		res = &rpc.HeadResponse{
-			Code: uint32(code), Epoch: info.Epoch, Head: info.Head, First: info.First, Index: shard.LastIndex(), Shard: shard.ID(), Cut: shards.LastCut(shard),
+			Code: uint32(code), Epoch: info.Epoch, Head: info.Head, First: info.First, Index: shard.LastIndex(), Shard: shard.ID(), Cut: shards.LastReshard(shard),
 		}
 		return nil
 	})
@@ -148,7 +148,7 @@ func (s *Server) headHere(ctx context.Context, req *rpc.HeadRequest) (res *rpc.H
 	return res, err
 }
 
-// Head answers only if this node leads the room's shard. It does not forward the request.
+// Head responds only if this node leads the room's shard. It does not forward the request.
 func (p peerService) Head(ctx context.Context, req *rpc.HeadRequest) (*rpc.HeadResponse, error) {
 	if id := req.GetShard(); id != 0 || req.GetRoom() == "" {
 		return appliedHere(ctx, p.s.shards.Get(id))

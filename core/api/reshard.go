@@ -15,10 +15,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// startGrowth begins the work on the layout, with the opened replicas.
-func (s *Server) startGrowth() {
-	s.keeper = reshard.NewKeeper(s.node, s.shards, s.peers, s.catchUpWithControl, s.log)
-	s.wg.Go(func() { s.keeper.Run(s.ctx) })
+// startResharding begins the work on the layout, with the opened replicas.
+func (s *Server) startResharding() {
+	s.reconciler = reshard.NewReconciler(s.node, s.shards, s.peers, s.catchUpWithControl, s.log)
+	s.wg.Go(func() { s.reconciler.Run(s.ctx) })
 	s.wg.Go(func() { s.coordinator.Run(s.ctx) })
 }
 
@@ -67,7 +67,7 @@ func (o operatorService) RequestSplit(ctx context.Context, req *rpc.SplitShard) 
 	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: proto.CloneOf(req)}})
 }
 
-// SetLayoutPaused pauses or resumes the cuts and moves.
+// SetLayoutPaused pauses or resumes the reshards and moves.
 func (o operatorService) SetLayoutPaused(ctx context.Context, req *rpc.PauseLayout) (*rpc.ControlResult, error) {
 	return o.s.changeLayout(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: proto.CloneOf(req)}})
 }
@@ -98,16 +98,16 @@ func (s *Server) checkDrill(ctx context.Context, d *rpc.Drill) error {
 	if state.GetLayout() == nil {
 		return nil
 	}
-	nodes, _ := s.askAll(ctx)
+	nodes, _ := s.callAll(ctx)
 	return plan.CheckDrill(state, rpc.AllShards(state, nodes), d)
 }
 
 // MoveReplicas changes the members of a shard that this node leads.
 func (p peerService) MoveReplicas(ctx context.Context, req *rpc.Replicas) (*rpc.StepResult, error) {
-	return p.s.keeper.MoveReplicas(ctx, req)
+	return p.s.reconciler.MoveReplicas(ctx, req)
 }
 
 // CleanUp says whether this node has deleted the replicas that have moved away.
 func (p peerService) CleanUp(ctx context.Context, req *rpc.CleanUpRequest) (*rpc.StepResult, error) {
-	return p.s.keeper.CleanUp(ctx, req)
+	return p.s.reconciler.CleanUp(ctx, req)
 }

@@ -29,12 +29,12 @@ func (p peerService) DecideCut(ctx context.Context, req *rpc.CutShard) (*rpc.Res
 }
 
 // PrepareSplit starts or continues this node's early copy.
-func (p peerService) PrepareSplit(_ context.Context, cut *rpc.Cut) (*rpc.StepResult, error) {
-	shard := p.s.shards.RoomShard(cut.GetFrom())
+func (p peerService) PrepareSplit(_ context.Context, reshard *rpc.Cut) (*rpc.StepResult, error) {
+	shard := p.s.shards.RoomShard(reshard.GetFrom())
 	if shard == nil {
 		return &rpc.StepResult{Waiting: "opening the shard"}, nil
 	}
-	res, err := shard.PrepareSplit(cut)
+	res, err := shard.PrepareSplit(reshard)
 	if err != nil {
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}

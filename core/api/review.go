@@ -101,7 +101,7 @@ func (s *Server) noteInFeed(ctx context.Context, m *rpc.Moderate, item *wire.Rev
 
 	ctx, cancel := context.WithTimeout(ctx, noteFor)
 	defer cancel()
-	res := s.askLeader(ctx, &rpc.Moderate{
+	res := s.callLeader(ctx, &rpc.Moderate{
 		Room: protocol.FeedRoom(m.GetRoom()), Actor: m.GetActor(), Rank: uint32(rpc.Rank_OPERATOR), Action: rpc.ActionNote, Item: item.GetId(), Message: note,
 	})
 	if code := protocol.Code(res.GetResult().GetCode()); code != protocol.OK {

@@ -25,7 +25,7 @@ const rerouteFor = 3 * time.Second
 // errReroute says that a read may have gone to the wrong shard, and must be repeated with newer routes.
 var errReroute = status.Error(codes.Aborted, "rooms are being moved between shards; try again")
 
-// replicaReads are the calls that one replica answers, with their empty responses. Their handlers read from this node;
+// replicaReads are the calls that one replica serves, with their empty responses. Their handlers read from this node;
 // route makes sure that they run on a node that serves the shard.
 var replicaReads = map[string]proto.Message{
 	rpc.Core_ReadHistory_FullMethodName:   &rpc.HistoryPage{},
@@ -109,17 +109,17 @@ func (s *Server) reroute(ctx context.Context, read func(*rpc.ControlState) error
 		if code != codes.Aborted && code != codes.Unavailable || call.Forwarded(ctx) {
 			return err
 		}
-		if time.Since(began) > rerouteFor || !pause(ctx, changed) {
+		if time.Since(began) > rerouteFor || !backoff(ctx, changed) {
 			return status.Error(codes.Unavailable, status.Convert(err).Message())
 		}
 	}
 }
 
-// pause waits before the next attempt, at most until changed is closed. It returns false if ctx has ended.
-func pause(ctx context.Context, changed <-chan struct{}) bool {
+// backoff waits before the next attempt, at most until changed is closed. It returns false if ctx has ended.
+func backoff(ctx context.Context, changed <-chan struct{}) bool {
 	select {
 	case <-changed:
-	case <-time.After(call.RetryPause):
+	case <-time.After(call.RetryBackoff):
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
@@ -148,14 +148,14 @@ func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint
 }
 
 // fenced calls read with this node's replica. It returns errReroute if the result must not be used, because the shard
-// has carried out a newer cut or has left this node.
-func (s *Server) fenced(id uint32, cut uint64, read func(*replica.Shard) error) error {
+// has carried out a newer reshard or has left this node.
+func (s *Server) fenced(id uint32, reshard uint64, read func(*replica.Shard) error) error {
 	shard := s.shards.Serving(id)
 	if shard == nil || id == shards.ControlID {
 		return status.Errorf(codes.Unavailable, "core node %s does not serve shard %d", s.cfg.Self.GetId(), id)
 	}
 	err := read(shard)
-	if shards.Closed(shard) || shards.LastCut(shard) > cut {
+	if shards.Closed(shard) || shards.LastReshard(shard) > reshard {
 		return errReroute
 	}
 	return err
@@ -165,7 +165,7 @@ func (s *Server) fenced(id uint32, cut uint64, read func(*replica.Shard) error) 
 type coded interface{ GetCode() uint32 }
 
 // atLeader asks the leader of a room's shard: this node by here, another one by there. If code is not OK, no leader has
-// answered. In a cluster with a layout, it waits for a split or a move to end.
+// responded. In a cluster with a layout, it waits for a split or a move to end.
 func atLeader[R coded](ctx context.Context, s *Server, room string, here func() (R, error), there func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
 	for began := time.Now(); ; {
 		changed, state := s.directory.Changes(), s.shards.State()
@@ -173,16 +173,16 @@ func atLeader[R coded](ctx context.Context, s *Server, room string, here func() 
 		if !ok {
 			return res, protocol.Unavailable, nil
 		}
-		res, code, err = askLeaderOnce(s, id, here, there)
+		res, code, err = callLeaderOnce(s, id, here, there)
 		again := code != protocol.OK || protocol.Code(res.GetCode()) == protocol.NotLeader
-		if !again || state.GetLayout() == nil || time.Since(began) > rerouteFor || !pause(ctx, changed) {
+		if !again || state.GetLayout() == nil || time.Since(began) > rerouteFor || !backoff(ctx, changed) {
 			return res, code, err
 		}
 	}
 }
 
-// askLeaderOnce asks the leader of a shard. code is NoLeader if this node knows none.
-func askLeaderOnce[R any](s *Server, shard uint32, here func() (R, error), there func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
+// callLeaderOnce calls the leader of a shard. code is NoLeader if this node knows none.
+func callLeaderOnce[R any](s *Server, shard uint32, here func() (R, error), there func(rpc.PeerClient) (R, error)) (res R, code protocol.Code, err error) {
 	if own := s.shards.Get(shard); own != nil && own.IsLeader() {
 		res, err = here()
 		return res, protocol.OK, err
@@ -218,7 +218,7 @@ func (s *Server) asLeader(ctx context.Context, room string, read func(*replica.S
 		return protocol.OK, status.Error(codes.Unavailable, err.Error())
 	}
 	err := read(shard)
-	if cut := rpc.NewestCut(state); shards.Closed(shard) || shards.LastCut(shard) > cut || rpc.NewestCut(s.shards.State()) != cut {
+	if reshard := rpc.NewestCut(state); shards.Closed(shard) || shards.LastReshard(shard) > reshard || rpc.NewestCut(s.shards.State()) != reshard {
 		return protocol.NotLeader, nil
 	}
 	return protocol.OK, err

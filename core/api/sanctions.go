@@ -61,7 +61,7 @@ func (s *Server) moderation(req *rpc.HeadRequest, patterns *rpc.PatternSanctions
 	return pageOf(patterns.In(req.GetRoom(), own), req), nil
 }
 
-// pageOf cuts a page out of sanctions that are sorted by user. All sanctions of a user are on the same page.
+// pageOf returns one page of sanctions that are sorted by user. All sanctions of a user are on the same page.
 func pageOf(m *rpc.Moderation, req *rpc.HeadRequest) *rpc.Moderation {
 	m.Sanctions = slices.DeleteFunc(m.Sanctions, func(x *rpc.Sanction) bool { return x.GetUser() <= req.GetCursor() })
 	for n := int(req.GetLimit()); n > 0 && n < len(m.Sanctions); n++ {

@@ -94,7 +94,7 @@ type Server struct {
 	activity  *activityService
 
 	coordinator *reshard.Coordinator
-	keeper      *reshard.Keeper
+	reconciler  *reshard.Reconciler
 
 	shares atomic.Pointer[share.Table] // nil until followShares has run
 
@@ -128,12 +128,12 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 		return nil, err
 	}
 	s.level = task.NewLevel(task.LevelConfig{
-		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.LevelPinnedBy, Statuses: s.askAll, Member: func() bool { return s.members.Member() },
+		After: cfg.LevelAfter, Actor: self, PinnedBy: cfg.LevelPinnedBy, Statuses: s.callAll, Member: func() bool { return s.members.Member() },
 	}, s.shards, s.control, log, reg)
 	s.clocks = task.NewClocks(cfg.Clock, s.shards, s.peers, reg)
 	s.tables = task.NewTables(s.shards, log)
 	s.members = members.New(members.Config{
-		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.askAll, OtherCluster: s.port.OtherCluster,
+		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
 		Dial: func(address string) (*grpc.ClientConn, error) {
 			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
 		},
@@ -143,7 +143,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.startup = &health.Startup{Shards: s.shards, Peers: s.peers, Joined: func() bool { return s.members.Joined() && s.health.Ready() == nil }}
 	s.feeds = feed.NewServer(s.ctx, feed.Config{
 		Directory: s.directory, Conn: s.peers.Conn, History: s.historyAnywhere,
-		Head: s.head, SendAway: s.health.SendAway, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
+		Head: s.head, DisconnectEdges: s.health.DisconnectEdges, Troubled: s.health.Troubled, Attached: s.lanes.Attached,
 	}, s.shards, reg)
 	s.events = events.NewServer(s.ctx, s.shards, reg)
 	s.activity = &activityService{s: s}
@@ -158,13 +158,13 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	return s, nil
 }
 
-// Start begins the duties of this node, with the opened replicas.
+// Start begins the tasks of this node, with the opened replicas.
 func (s *Server) Start(node *replica.Node) {
 	s.node = node
 	s.shards.Open(node)
-	s.startGrowth()
+	s.startResharding()
 	rpc.RegisterRecoveryServer(s.port, &recovery.Server{
-		Life: s.ctx, Node: node, Shards: s.shards, Peers: s.peers, Control: s.control, Log: s.log, CatchUp: s.catchUpWithControl, Statuses: s.askAll,
+		Life: s.ctx, Node: node, Shards: s.shards, Peers: s.peers, Control: s.control, Log: s.log, CatchUp: s.catchUpWithControl, Statuses: s.callAll,
 	})
 	empty := s.shards.Control().LastIndex() == 0
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
@@ -176,7 +176,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.wg.Go(func() { s.networks.Spread(s.ctx, s.peers) })
 }
 
-// opened begins the duties for a replica. They end with it, or with the server.
+// opened begins the tasks for a replica. They end with it, or with the server.
 func (s *Server) opened(shard *replica.Shard) {
 	s.closing.Lock()
 	defer s.closing.Unlock()
@@ -194,14 +194,14 @@ func (s *Server) opened(shard *replica.Shard) {
 	s.wg.Go(func() {
 		select {
 		case <-s.shards.Opened():
-			s.doDuties(ctx, shard)
+			s.runTasks(ctx, shard)
 		case <-ctx.Done():
 		}
 	})
 }
 
-// doDuties does all recurring work for one shard, until ctx ends.
-func (s *Server) doDuties(ctx context.Context, shard *replica.Shard) {
+// runTasks does all recurring work for one shard, until ctx ends.
+func (s *Server) runTasks(ctx context.Context, shard *replica.Shard) {
 	comparer := task.NewComparer(shard, s.shards, s.peers, s.log)
 	defer comparer.Wait()
 	s.wg.Go(func() { s.shards.Track(ctx, shard) })

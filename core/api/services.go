@@ -130,7 +130,7 @@ func (o operatorService) CompareReplicas(ctx context.Context, req *rpc.BeginChec
 
 // KeepSpans stores the spans of an edge.
 func (c coreService) KeepSpans(ctx context.Context, list *rpc.Spans) (*rpc.SpansKept, error) {
-	return &rpc.SpansKept{}, c.s.tracing.Keep(ctx, list)
+	return &rpc.SpansKept{}, c.s.tracing.Record(ctx, list)
 }
 
 // FindSpans returns this node's spans to another node.

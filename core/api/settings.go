@@ -13,10 +13,10 @@ import (
 )
 
 // catchUpFor is how long a read of settings, a review queue or sanctions waits for what the leader has acknowledged. A
-// moderator then sees its own change. Without a leader, the replica answers with what it has.
+// moderator then sees its own change. Without a leader, the replica responds with what it has.
 const catchUpFor = time.Second
 
-// shardToRead returns the shard of a request's room, or why its user gets no answer.
+// shardToRead returns the shard of a request's room, or why its user gets no response.
 func (s *Server) shardToRead(ctx context.Context, req *rpc.RoomRequest) (*replica.Shard, *rpc.Refusal) {
 	if _, err := protocol.CanonicalRoom(req.GetRoom()); err != nil {
 		return nil, &rpc.Refusal{Code: uint32(protocol.BadRoom), Message: err.Error()}

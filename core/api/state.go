@@ -14,14 +14,14 @@ type stateCursor struct {
 
 	moved   <-chan struct{}  // closed when there is a newer state; nil during the pause
 	changed <-chan struct{}  // becomes moved when the pause ends
-	pause   <-chan time.Time // ends stateEvery after the last state
+	backoff <-chan time.Time // ends stateEvery after the last state
 }
 
 // sendState brings an edge's state up to date.
 func (s *Server) sendState(stream rpc.Core_AttachServer, c *stateCursor) error {
 	before := c.sent
 	c.sent, c.changed = s.shards.ForEdges()
-	c.moved, c.pause = nil, time.After(stateEvery)
+	c.moved, c.backoff = nil, time.After(stateEvery)
 	switch changes, kept := c.sent.Since(before); {
 	case kept && len(changes) == 0:
 		return nil

@@ -3,12 +3,12 @@
 //
 //	"barrage backup\n"
 //	a frame H   the Header, as JSON
-//	frames P    shard (4), then pairs of that shard, compressed with zstd; shards and keys ascend
+//	frames P    shard (4), then KVs of that shard, compressed with zstd; shards and keys ascend
 //	a frame E   empty
 //
 // A frame is its kind (1), the length of its content (4), a checksum (4), the content, and a checksum (4). Numbers are big
 // endian. A checksum is the CRC-32C of all earlier bytes of the file that are not checksums, so frames that are missing or
-// out of order are detected too. A pair is a key and a value, each after its length as a uvarint.
+// out of order are detected too. A KV (key-value entry) is a key and a value, each after its length as a uvarint.
 package backup
 
 import (
@@ -28,9 +28,9 @@ const (
 	// format rises when older versions would misread the frames after the header.
 	format = 1
 
-	kindHeader, kindPairs, kindEnd = 'H', 'P', 'E'
+	kindHeader, kindKVs, kindEnd = 'H', 'P', 'E'
 
-	// frameBytes is the size of pairs at which a frame ends. Compressing it takes less time than a commit.
+	// frameBytes is the size of KVs at which a frame ends. Compressing it takes less time than a commit.
 	frameBytes = 32 << 10
 	// maxFrame bounds a frame, also after decompression. The largest stored value has a few MiB.
 	maxFrame = 64 << 20
@@ -73,8 +73,8 @@ type Writer struct {
 	zstd *zstd.Encoder
 	sum  uint32
 
-	shard              uint32
-	pairs, packed, out []byte
+	shard            uint32
+	kvs, packed, out []byte
 }
 
 // NewWriter writes the header. It sets h.Format.
@@ -93,16 +93,16 @@ func NewWriter(to io.Writer, h Header) (*Writer, error) {
 	return w, w.frame(kindHeader, content)
 }
 
-// Add writes a pair.
+// Add writes a KV.
 func (w *Writer) Add(shard uint32, key, value []byte) error {
-	if shard != w.shard || len(w.pairs) >= frameBytes {
+	if shard != w.shard || len(w.kvs) >= frameBytes {
 		if err := w.flush(); err != nil {
 			return err
 		}
 	}
 	w.shard = shard
-	w.pairs = append(binary.AppendUvarint(w.pairs, uint64(len(key))), key...)
-	w.pairs = append(binary.AppendUvarint(w.pairs, uint64(len(value))), value...)
+	w.kvs = append(binary.AppendUvarint(w.kvs, uint64(len(key))), key...)
+	w.kvs = append(binary.AppendUvarint(w.kvs, uint64(len(value))), value...)
 	return nil
 }
 
@@ -115,12 +115,12 @@ func (w *Writer) End() error {
 }
 
 func (w *Writer) flush() error {
-	if len(w.pairs) == 0 {
+	if len(w.kvs) == 0 {
 		return nil
 	}
-	w.packed = w.zstd.EncodeAll(w.pairs, binary.BigEndian.AppendUint32(w.packed[:0], w.shard))
-	w.pairs = w.pairs[:0]
-	return w.frame(kindPairs, w.packed)
+	w.packed = w.zstd.EncodeAll(w.kvs, binary.BigEndian.AppendUint32(w.packed[:0], w.shard))
+	w.kvs = w.kvs[:0]
+	return w.frame(kindKVs, w.packed)
 }
 
 func (w *Writer) frame(kind byte, content []byte) error {

@@ -14,20 +14,20 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func read(file []byte) (pairs []string, _ error) {
+func read(file []byte) (kvs []string, _ error) {
 	r, err := backup.NewReader(bytes.NewReader(file))
 	for i := 0; err == nil && i < len(r.Header.Shards); i++ {
 		err = r.Each(r.Header.Shards[i].ID, func(key, value []byte) error {
-			pairs = append(pairs, fmt.Sprintf("%d %s %x", i, key, value))
+			kvs = append(kvs, fmt.Sprintf("%d %s %x", i, key, value))
 			return nil
 		})
 	}
-	return pairs, err
+	return kvs, err
 }
 
 func TestEveryChangedByteIsRefusedWithItsPlace(t *testing.T) {
 	whole, err := os.ReadFile("../testdata/backup-level-3/all.backup")
-	if pairs, bad := read(whole); err != nil || bad != nil || len(pairs) == 0 {
+	if kvs, bad := read(whole); err != nil || bad != nil || len(kvs) == 0 {
 		t.Fatal(err, bad)
 	}
 	refused := func(what string, file []byte, at int) {

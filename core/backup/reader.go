@@ -34,8 +34,8 @@ type Reader struct {
 	sum          uint32
 	start, count int64 // where the part that was read last begins, and ends
 
-	kind           byte // of the frame that was read last
-	content, pairs []byte
+	kind         byte // of the frame that was read last
+	content, kvs []byte
 }
 
 // NewReader reads the header, and nothing after it.
@@ -64,18 +64,18 @@ func NewReader(from io.Reader) (*Reader, error) {
 	return r, err
 }
 
-// Each visits the pairs of a shard, and skips those before. Shards must be read in the order of the header. With the last
+// Each visits the KVs of a shard, and skips those before. Shards must be read in the order of the header. With the last
 // one, the end is checked. The slices are valid only during the call.
 func (r *Reader) Each(shard uint32, visit func(key, value []byte) error) error {
 	for r.kind != kindEnd {
-		if r.kind == kindPairs {
+		if r.kind == kindKVs {
 			switch id := binary.BigEndian.Uint32(r.content); {
 			case id > r.Header.Shards[len(r.Header.Shards)-1].ID:
 				return r.damage("the header does not name this shard")
 			case id > shard:
 				return nil
 			case id == shard:
-				if err := r.eachPair(visit); err != nil {
+				if err := r.eachKV(visit); err != nil {
 					return err
 				}
 			}
@@ -87,11 +87,11 @@ func (r *Reader) Each(shard uint32, visit func(key, value []byte) error) error {
 	return nil
 }
 
-func (r *Reader) eachPair(visit func(key, value []byte) error) (err error) {
-	if r.pairs, err = r.zstd.DecodeAll(r.content[4:], r.pairs[:0]); err != nil {
+func (r *Reader) eachKV(visit func(key, value []byte) error) (err error) {
+	if r.kvs, err = r.zstd.DecodeAll(r.content[4:], r.kvs[:0]); err != nil {
 		return r.damage(err.Error())
 	}
-	for rest := r.pairs; len(rest) > 0; {
+	for rest := r.kvs; len(rest) > 0; {
 		key, n := protowire.ConsumeBytes(rest)
 		value, m := protowire.ConsumeBytes(rest[max(n, 0):])
 		if len(key) == 0 || m < 0 {
@@ -111,7 +111,7 @@ func (r *Reader) next() error {
 		return err
 	}
 	kind, size := r.content[0], binary.BigEndian.Uint32(r.content[1:])
-	if valid := kind == kindHeader && r.kind == 0 || kind == kindPairs && size > 4 || kind == kindEnd; !valid || size > maxFrame {
+	if valid := kind == kindHeader && r.kind == 0 || kind == kindKVs && size > 4 || kind == kindEnd; !valid || size > maxFrame {
 		return r.damage("a frame is invalid")
 	}
 	if err := r.readChecked(int(size)); err != nil {

@@ -29,8 +29,8 @@ const (
 	// HandshakeTimeout bounds a TLS handshake. Peers are Barrage processes, with a round trip of at most a few
 	// hundred milliseconds.
 	HandshakeTimeout = 5 * time.Second
-	// RetryPause is the wait before the next request to control's leader.
-	RetryPause = 100 * time.Millisecond
+	// RetryBackoff is the wait before the next request to control's leader.
+	RetryBackoff = 100 * time.Millisecond
 	// MaxMessage bounds a gRPC message, in bytes. Proposals, pages, and the control state with a thousand edges are
 	// all below 1 MiB.
 	MaxMessage = 4 << 20

@@ -230,7 +230,7 @@ func (t *taking) report() error {
 		Bytes   int64   `json:"bytes"`
 		Seconds float64 `json:"seconds"`
 	}{t.source, t.received, t.took.Seconds()}
-	return t.call.Printf(result, "saved and checked %s: %s from node %s in %s\n%s", t.source.Name, human.Size(t.received), t.source.Node, seconds(t.took), holdings(t.source))
+	return t.call.Printf(result, "saved and checked %s: %s from node %s in %s\n%s", t.source.Name, human.Size(t.received), t.source.Node, seconds(t.took), describeContents(t.source))
 }
 
 // explainFull adds the remedy to the error of a full disk.

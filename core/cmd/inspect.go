@@ -132,7 +132,7 @@ func printSources(w io.Writer, list []*restore.Source) error {
 		if s.Directory {
 			kind = "data directory"
 		}
-		fmt.Fprintf(t, "%s: %s, from node %s of cluster %s, level %d\n%s\nSHARD\tTERM\tINDEX\tUP TO\tAGE\tROOMS\tMESSAGES\tCHECK\n", s.Name, kind, s.Node, s.Cluster, s.Level, holdings(s))
+		fmt.Fprintf(t, "%s: %s, from node %s of cluster %s, level %d\n%s\nSHARD\tTERM\tINDEX\tUP TO\tAGE\tROOMS\tMESSAGES\tCHECK\n", s.Name, kind, s.Node, s.Cluster, s.Level, describeContents(s))
 		for _, p := range s.Shards {
 			check := map[bool]string{false: "ok", true: "differed from the other replicas"}[p.Differs]
 			if p.Problem != "" {
@@ -145,8 +145,8 @@ func printSources(w io.Writer, list []*restore.Source) error {
 	return t.Flush()
 }
 
-// holdings says in one line what a source has.
-func holdings(s *restore.Source) string {
+// describeContents says in one line what a source has.
+func describeContents(s *restore.Source) string {
 	n := s.Total()
 	parts := []string{
 		human.Count(n.Sanctions, "sanction", "sanctions"), human.Count(n.Policies, "policy", "policies"), human.Count(n.WordLists, "word list", "word lists"),

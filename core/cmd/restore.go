@@ -112,7 +112,7 @@ func (o *restoreOptions) run(ctx context.Context, c *cli.Call) (r *restored, err
 		return nil, explainFull(err)
 	}
 	err = o.plan(ctx, c, target.Scratch, func(b *restore.Build) error {
-		if err := o.ask(ctx, c, b); err != nil {
+		if err := o.confirm(ctx, c, b); err != nil {
 			return err
 		}
 		c.Progressf("writing %s", o.Data)
@@ -174,7 +174,7 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 	return then(b)
 }
 
-func (o *restoreOptions) ask(ctx context.Context, c *cli.Call, b *restore.Build) error {
+func (o *restoreOptions) confirm(ctx context.Context, c *cli.Call, b *restore.Build) error {
 	if err := printPlan(c.Err, b); err != nil || o.Yes {
 		return err
 	}

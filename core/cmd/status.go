@@ -89,7 +89,7 @@ func printReplicas(w io.Writer, nodes []*rpc.NodeStatus) {
 	}
 }
 
-// entriesBehind says how many entries a replica lacks. Nodes answer at different moments, so it may seem to be ahead.
+// entriesBehind says how many entries a replica lacks. Nodes respond at different moments, so it may seem to be ahead.
 func entriesBehind(s, newest *rpc.ShardStatus) string {
 	switch {
 	case newest.GetState() != "leader":

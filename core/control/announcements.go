@@ -13,7 +13,7 @@ import (
 // Announced events are for the predictors. Control does not interpret them, because time zones differ between
 // versions and machines. They are not part of State, so edges are not sent them.
 
-// Limits of announced events. All of them fit into one answer.
+// Limits of announced events. All of them fit into one response.
 const (
 	MaxAnnouncements = 5_000
 	maxDefinition    = 1 << 10 // in bytes; enough for an event with 50 exceptions

@@ -17,11 +17,11 @@ func TestDeletionRecordsAreBounded(t *testing.T) {
 		cmd := &rpc.ControlCommand{Op: &rpc.ControlCommand_RoomDeletion{RoomDeletion: &rpc.RoomDeletion{Room: room}}}
 		r.must(t, 1000, slices.Repeat([]*rpc.ControlCommand{cmd}, n)...)
 		r.reload(t)
-		census := control.NewCensus()
-		if err := machine.All(&r.store, census.Add); err != nil {
+		counts := control.NewCounts()
+		if err := machine.All(&r.store, counts.Add); err != nil {
 			t.Fatal(err)
 		}
-		return census.Deletions
+		return counts.Deletions
 	}
 	r.must(t, 1000, initCluster(), putNode(levelNode("a", rpc.Level, nil)))
 	if got := add("early", 1); len(got.Records) != 0 {

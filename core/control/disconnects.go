@@ -22,9 +22,9 @@ const (
 	// maxAhead is how far the clocks of issuers and of this cluster may differ, in milliseconds. It is the longest
 	// leeway that edges can be configured with.
 	maxAhead = 300_000
-	// forgetEvery is the precision with which disconnects expire, in milliseconds. Without it, each would need a tick
+	// expireEvery is the precision with which disconnects expire, in milliseconds. Without it, each would need a tick
 	// of its own.
-	forgetEvery = 60_000
+	expireEvery = 60_000
 )
 
 // disconnects has the users whose connections are ended, and whose tokens are revoked. They are not in State, because
@@ -64,8 +64,8 @@ func (d *disconnects) after(version uint64) int {
 	return i
 }
 
-// forget removes the entry of a user, if there is one.
-func (d *disconnects) forget(e *rpc.Disconnect) {
+// remove deletes the entry of a user, if there is one.
+func (d *disconnects) remove(e *rpc.Disconnect) {
 	if e == nil {
 		return
 	}
@@ -112,9 +112,9 @@ func (c *Control) disconnectUser(actor string, in *rpc.DisconnectUser) *protocol
 	d.last++
 	e := &rpc.Disconnect{
 		User: in.User, Reason: in.Reason, Version: d.last, MadeMs: c.time,
-		BeforeMs: max(before, old.GetBeforeMs()), UntilMs: max(forgottenAt(c.time, keep), old.GetUntilMs()),
+		BeforeMs: max(before, old.GetBeforeMs()), UntilMs: max(expiresAt(c.time, keep), old.GetUntilMs()),
 	}
-	d.forget(old)
+	d.remove(old)
 	d.add(e)
 	c.nextExpiry = min(c.nextExpiry, e.UntilMs)
 	c.putMessage(disconnectKey(e.User), e)
@@ -151,9 +151,9 @@ func (c *Control) revokedBefore(in *rpc.DisconnectUser) (int64, *protocol.Error)
 	return max(now-int64(in.LeewayMs), 1), nil
 }
 
-// forgottenAt returns when an entry expires.
-func forgottenAt(now int64, keep time.Duration) int64 {
-	return (now + keep.Milliseconds() + forgetEvery - 1) / forgetEvery * forgetEvery
+// expiresAt returns when an entry expires.
+func expiresAt(now int64, keep time.Duration) int64 {
+	return (now + keep.Milliseconds() + expireEvery - 1) / expireEvery * expireEvery
 }
 
 func (c *Control) expireDisconnects() {

@@ -12,10 +12,10 @@ import (
 )
 
 // drillLead is the time between the command and the beginning of a drill, in milliseconds. It gives all processes
-// time to receive the drill, and the operator time to get the answer.
+// time to receive the drill, and the operator time to get the response.
 const drillLead = 1_000
 
-// putDrill starts a drill. It refuses one that would stop the cluster: a majority of the voters and at least one edge
+// putDrill starts a drill. It refuses one that would stop the cluster: a quorum of the voters and at least one edge
 // for the clients must remain. With a layout, not every voter votes everywhere, and only Raft knows who does. Then the
 // node that proposes the drill has checked the majorities: see layout.CheckDrill.
 func (c *Control) putDrill(actor string, in *rpc.Drill) *protocol.Error {
@@ -117,7 +117,7 @@ func (c *Control) endLinkDrill(actor string, in *rpc.Drill) *protocol.Error {
 	return nil
 }
 
-// servesWithout reports whether the other regions have a majority of the voters, and an edge.
+// servesWithout reports whether the other regions have a quorum of the voters, and an edge.
 func (c *Control) servesWithout(region string) bool {
 	votes, left := 0, 0
 	for _, n := range c.nodes {

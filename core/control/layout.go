@@ -50,8 +50,8 @@ func (c *Control) changeWish(change func(*rpc.Layout)) {
 	})
 }
 
-// cancelCut marks the planned cut, if there is one and it is concerned. If it is still needed, it is planned again.
-func cancelCut(l *rpc.Layout, concerned bool) {
+// cancelReshard marks the planned reshard, if there is one and it is concerned. If it is still needed, it is planned again.
+func cancelReshard(l *rpc.Layout, concerned bool) {
 	if l.Planned != nil && concerned {
 		l.Planned.Cancelled = true
 	}
@@ -87,19 +87,19 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	}
 	c.build()
 	shard := in.GetShard()
-	switch asked := slices.Contains(c.layout.GetSplits(), shard); {
+	switch requested := slices.Contains(c.layout.GetSplits(), shard); {
 	case rpc.PlacementOf(c.state, shard) == nil:
 		return protocol.Errorf(protocol.NotFound, "there is no room shard %d; barrage core status lists the shards", shard)
-	case in.GetCancel() && !asked:
+	case in.GetCancel() && !requested:
 		return protocol.Errorf(protocol.NotFound, "no split of shard %d is waiting; one that is done cannot be taken back", shard)
 	case in.GetCancel():
 		c.changeWish(func(l *rpc.Layout) {
 			l.Splits = except(l.Splits, shard)
-			cancelCut(l, l.GetPlanned().GetCut().GetFrom() == shard)
+			cancelReshard(l, l.GetPlanned().GetCut().GetFrom() == shard)
 		})
 		c.record(actor, "cancel_split", fmt.Sprint("shard ", shard))
 		return nil
-	case asked:
+	case requested:
 		return protocol.Errorf(protocol.Forbidden, "shard %d is already being split: wait until that is done", shard)
 	case len(rpc.RoomShards(c.state))+len(c.layout.GetSplits()) >= maxShards:
 		return errTooManyShards
@@ -117,7 +117,7 @@ func (c *Control) pauseLayout(actor string, paused bool) *protocol.Error {
 	}
 	c.changeWish(func(l *rpc.Layout) {
 		l.Paused = paused
-		cancelCut(l, paused)
+		cancelReshard(l, paused)
 	})
 	action := "resume_placements"
 	if paused {

@@ -32,7 +32,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 	planned := c.layout.Planned
 	switch step := in.Step.(type) {
 	case *rpc.LayoutStep_Plan:
-		return c.planCut(step.Plan)
+		return c.planReshard(step.Plan)
 	case *rpc.LayoutStep_MustSplit:
 		if planned == nil || planned.Cut.Split {
 			return errBadStep
@@ -47,7 +47,7 @@ func (c *Control) layoutStep(in *rpc.LayoutStep) *protocol.Error {
 		}
 		c.changeLayout(func(l *rpc.Layout) { l.Planned.Prepared = true })
 	case *rpc.LayoutStep_Decided:
-		return c.cutDecided(step.Decided)
+		return c.reshardDecided(step.Decided)
 	case *rpc.LayoutStep_Reassign:
 		return c.reassign(step.Reassign)
 	case *rpc.LayoutStep_Want:
@@ -82,22 +82,22 @@ func (c *Control) editPlacement(name string, change func(*rpc.Placement)) {
 	c.editPlacements(func(init *rpc.Init) { change(rpc.FindPlacement(&rpc.ControlState{Placements: init.Placements}, name)) })
 }
 
-func (c *Control) planCut(plan *rpc.PlannedCut) *protocol.Error {
-	cut := plan.GetCut()
+func (c *Control) planReshard(plan *rpc.PlannedCut) *protocol.Error {
+	reshard := plan.GetCut()
 	switch {
-	case c.layout.Planned != nil, rpc.PlacementOf(c.state, cut.GetFrom()) == nil, rpc.FindPlacement(c.state, plan.GetPlacement()) == nil,
-		!cut.Split && (cut.To == cut.From || rpc.PlacementOf(c.state, cut.To).GetName() != plan.Placement):
+	case c.layout.Planned != nil, rpc.PlacementOf(c.state, reshard.GetFrom()) == nil, rpc.FindPlacement(c.state, plan.GetPlacement()) == nil,
+		!reshard.Split && (reshard.To == reshard.From || rpc.PlacementOf(c.state, reshard.To).GetName() != plan.Placement):
 		return errBadStep
-	case proto.Size(c.routes)+proto.Size(cut) > maxRouteBytes:
+	case proto.Size(c.routes)+proto.Size(reshard) > maxRouteBytes:
 		return protocol.Errorf(protocol.Overloaded, "the routes have reached their limit of %d KiB", maxRouteBytes>>10)
 	}
-	if err := c.checkNewShard(); err != nil && cut.Split {
+	if err := c.checkNewShard(); err != nil && reshard.Split {
 		return err
 	}
 	c.changeLayout(func(l *rpc.Layout) {
 		l.LastCut++
-		l.Planned, cut.Id = plan, l.LastCut
-		if cut.Split {
+		l.Planned, reshard.Id = plan, l.LastCut
+		if reshard.Split {
 			reserveShard(l)
 		}
 	})
@@ -111,25 +111,25 @@ func (c *Control) checkNewShard() *protocol.Error {
 	return nil
 }
 
-// reserveShard makes the planned cut a split.
+// reserveShard makes the planned reshard a split.
 func reserveShard(l *rpc.Layout) {
 	l.LastShard++
 	l.Planned.Cut.Split, l.Planned.Cut.To = true, l.LastShard
 }
 
-// cutDecided publishes the route of a cut that its shard has carried out. That may be the handover that was tried
-// first, and a cut that was cancelled too late.
-func (c *Control) cutDecided(d *rpc.CutShard) *protocol.Error {
-	planned, cut := c.layout.Planned, d.GetCut()
-	if planned == nil || cut.GetId() != planned.Cut.Id || cut.From != planned.Cut.From || !d.Cancel && cut.Split && cut.To != planned.Cut.To {
+// reshardDecided publishes the route of a reshard that its shard has carried out. That may be the handover that was tried
+// first, and a reshard that was cancelled too late.
+func (c *Control) reshardDecided(d *rpc.CutShard) *protocol.Error {
+	planned, reshard := c.layout.Planned, d.GetCut()
+	if planned == nil || reshard.GetId() != planned.Cut.Id || reshard.From != planned.Cut.From || !d.Cancel && reshard.Split && reshard.To != planned.Cut.To {
 		return errBadStep
 	}
 	c.changeLayout(func(l *rpc.Layout) {
 		l.Planned = nil
-		if d.Cancel || !cut.Split {
+		if d.Cancel || !reshard.Split {
 			return
 		}
-		r := &rpc.Replicas{Shard: cut.To, Revision: l.Revision}
+		r := &rpc.Replicas{Shard: reshard.To, Revision: l.Revision}
 		for _, m := range d.Members {
 			if i, ok := c.findNode(m.Id); !ok || c.nodes[i].Removed {
 				continue
@@ -141,20 +141,20 @@ func (c *Control) cutDecided(d *rpc.CutShard) *protocol.Error {
 			}
 		}
 		l.Replicas = append(l.Replicas, r) // it has the highest number
-		if cut.Share != 0 {
-			l.Splits = except(l.Splits, cut.From)
+		if reshard.Share != 0 {
+			l.Splits = except(l.Splits, reshard.From)
 		}
 	})
 	if d.Cancel {
 		return nil
 	}
-	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), cut)})
-	if !cut.Split {
-		c.record("control", "hand_over", fmt.Sprintf("names of shard %d go to shard %d of %s", cut.From, cut.To, planned.Placement))
+	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), reshard)})
+	if !reshard.Split {
+		c.record("control", "hand_over", fmt.Sprintf("names of shard %d go to shard %d of %s", reshard.From, reshard.To, planned.Placement))
 		return nil
 	}
-	c.editPlacement(planned.Placement, func(p *rpc.Placement) { p.Shards = append(p.Shards, cut.To) })
-	c.record("control", "split", fmt.Sprintf("rooms of shard %d go to the new shard %d of %s", cut.From, cut.To, planned.Placement))
+	c.editPlacement(planned.Placement, func(p *rpc.Placement) { p.Shards = append(p.Shards, reshard.To) })
+	c.record("control", "split", fmt.Sprintf("rooms of shard %d go to the new shard %d of %s", reshard.From, reshard.To, planned.Placement))
 	return nil
 }
 

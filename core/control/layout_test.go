@@ -28,8 +28,8 @@ func changePlacement(in *rpc.ChangePlacement) *rpc.ControlCommand {
 	return &rpc.ControlCommand{Op: &rpc.ControlCommand_ChangePlacement{ChangePlacement: in}}
 }
 
-// answers applies a command whose result must contain a text, and checks that a restart finds the same state.
-func (r *replica) answers(t *testing.T, want string, cmd *rpc.ControlCommand) {
+// responses applies a command whose result must contain a text, and checks that a restart finds the same state.
+func (r *replica) responses(t *testing.T, want string, cmd *rpc.ControlCommand) {
 	t.Helper()
 	e := r.must(t, 2, cmd)
 	if got := codes(e) + ": " + e.Results[0].Message; !strings.Contains(got, want) {
@@ -44,12 +44,12 @@ func (r *replica) answers(t *testing.T, want string, cmd *rpc.ControlCommand) {
 func (r *replica) step(t *testing.T, want string, step *rpc.LayoutStep) {
 	t.Helper()
 	step.Revision = r.State().GetLayout().GetRevision()
-	r.answers(t, want, &rpc.ControlCommand{Op: &rpc.ControlCommand_LayoutStep{LayoutStep: step}})
+	r.responses(t, want, &rpc.ControlCommand{Op: &rpc.ControlCommand_LayoutStep{LayoutStep: step}})
 }
 
 func TestChangesOfPlacements(t *testing.T) {
 	r := placed(t)
-	r.answers(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "default", Home: new("jp")}))
+	r.responses(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "default", Home: new("jp")}))
 	if state := r.State(); state.GetLayout() != nil || state.GetRoutes() != nil {
 		t.Errorf("a new home has given the cluster a layout: %v", state)
 	}
@@ -64,25 +64,25 @@ func TestChangesOfPlacements(t *testing.T) {
 		"each node has its own":     {Name: "default", Voters: new(uint32(0)), Learners: new(uint32(1))},
 		"default cannot be removed": {Name: "default", Remove: true},
 	} {
-		r.answers(t, want, changePlacement(change))
+		r.responses(t, want, changePlacement(change))
 	}
-	r.answers(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "tokyo", Create: true, Regions: jp}))
-	r.answers(t, "stored where its room is", putPolicies(0, &rpc.Policy{Pattern: "mod:jp-*", Placement: "tokyo"}))
-	r.answers(t, "ok", putPolicies(0, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo"}))
-	r.answers(t, "change the policy first", changePlacement(&rpc.ChangePlacement{Name: "tokyo", Remove: true}))
+	r.responses(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "tokyo", Create: true, Regions: jp}))
+	r.responses(t, "stored where its room is", putPolicies(0, &rpc.Policy{Pattern: "mod:jp-*", Placement: "tokyo"}))
+	r.responses(t, "ok", putPolicies(0, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo"}))
+	r.responses(t, "change the policy first", changePlacement(&rpc.ChangePlacement{Name: "tokyo", Remove: true}))
 
 	confined := func() bool { return rpc.FindPlacement(r.State(), "tokyo").GetConfinedMs() != 0 }
 	r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Confined{Confined: "tokyo"}})
-	r.answers(t, "ok", putPolicies(1, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo", UserRate: 5}, &rpc.Policy{Pattern: "live-*"}))
+	r.responses(t, "ok", putPolicies(1, &rpc.Policy{Pattern: "jp-*", Placement: "tokyo", UserRate: 5}, &rpc.Policy{Pattern: "live-*"}))
 	if !confined() {
 		t.Error("a policy that gives the placement no other rooms has ended its confinement")
 	}
-	r.answers(t, "ok", putNode(&rpc.Node{Id: "c", Address: "c:1", Region: "eu", Voter: true, Level: rpc.Level}))
+	r.responses(t, "ok", putNode(&rpc.Node{Id: "c", Address: "c:1", Region: "eu", Voter: true, Level: rpc.Level}))
 	if confined() {
 		t.Error("the placement counts as confined, although its node is now in another region")
 	}
 	r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Confined{Confined: "tokyo"}})
-	r.answers(t, "ok", putPolicies(2, &rpc.Policy{Pattern: "j*", Placement: "tokyo"}))
+	r.responses(t, "ok", putPolicies(2, &rpc.Policy{Pattern: "j*", Placement: "tokyo"}))
 	if confined() || rpc.Work(r.State(), "tokyo") == nil {
 		t.Error("the placement counts as confined, or as done, although it gets more rooms")
 	}
@@ -91,20 +91,20 @@ func TestChangesOfPlacements(t *testing.T) {
 func TestTheShardsDecisionOfACutCounts(t *testing.T) {
 	r := placed(t)
 	split := &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: &rpc.SplitShard{Shard: 2}}}
-	r.answers(t, "ok", split)
-	r.answers(t, "already being split", split)
+	r.responses(t, "ok", split)
+	r.responses(t, "already being split", split)
 	plan := func() *rpc.Cut {
 		r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Plan{Plan: &rpc.PlannedCut{Cut: &rpc.Cut{From: 2, Split: true, Share: 1 << 31}, Placement: "default"}}})
 		return r.State().GetLayout().GetPlanned().GetCut()
 	}
 	first := plan()
-	r.answers(t, "epoch_changed", &rpc.ControlCommand{Op: &rpc.ControlCommand_LayoutStep{LayoutStep: &rpc.LayoutStep{Revision: 1}}})
+	r.responses(t, "epoch_changed", &rpc.ControlCommand{Op: &rpc.ControlCommand_LayoutStep{LayoutStep: &rpc.LayoutStep{Revision: 1}}})
 	r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Decided{Decided: &rpc.CutShard{Cut: first, Cancel: true}}})
 
 	// The pause comes too late, and a member is removed in between.
 	second := plan()
-	r.answers(t, "ok", &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: &rpc.PauseLayout{Paused: true}}})
-	r.answers(t, "ok", removeNode("b"))
+	r.responses(t, "ok", &rpc.ControlCommand{Op: &rpc.ControlCommand_PauseLayout{PauseLayout: &rpc.PauseLayout{Paused: true}}})
+	r.responses(t, "ok", removeNode("b"))
 	r.step(t, "bad_command", &rpc.LayoutStep{Step: &rpc.LayoutStep_Decided{Decided: &rpc.CutShard{Cut: first}}})
 	r.step(t, "ok", &rpc.LayoutStep{Step: &rpc.LayoutStep_Decided{Decided: &rpc.CutShard{
 		Cut: second, Members: []*rpc.ShardMember{{Id: "c", Voter: true}, {Id: "b", Voter: true}, {Id: "a"}},
@@ -118,7 +118,7 @@ func TestTheShardsDecisionOfACutCounts(t *testing.T) {
 
 func TestANodeIsNotWantedWhileItDeletesItsReplica(t *testing.T) {
 	r := placed(t)
-	r.answers(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "default", Survive: new("zone")}))
+	r.responses(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "default", Survive: new("zone")}))
 	want := func(voters ...string) *rpc.LayoutStep {
 		return &rpc.LayoutStep{Step: &rpc.LayoutStep_Want{Want: &rpc.Replicas{Shard: 1, Voters: voters}}}
 	}

@@ -153,7 +153,7 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 		rehomed.Home = p.GetHome()
 	}
 	if c.layout != nil || !proto.Equal(rehomed, p) { // on all nodes, the leaders move to a new home by themselves
-		c.changeWish(func(l *rpc.Layout) { cancelCut(l, l.GetPlanned().GetPlacement() == in.Name) })
+		c.changeWish(func(l *rpc.Layout) { cancelReshard(l, l.GetPlanned().GetPlacement() == in.Name) })
 	}
 	c.editPlacements(func(init *rpc.Init) {
 		i := slices.IndexFunc(init.Placements, func(q *rpc.Placement) bool { return q.Name == in.Name })
@@ -204,7 +204,7 @@ func (c *Control) patternsChanged(before *rpc.ControlState) {
 		return
 	}
 	c.changeWish(func(l *rpc.Layout) {
-		cancelCut(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
+		cancelReshard(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
 	})
 	c.editPlacements(func(init *rpc.Init) {
 		for _, p := range init.Placements {

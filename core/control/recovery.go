@@ -20,7 +20,7 @@ func CheckRecovery(state *rpc.ControlState, shard uint32) *protocol.Error {
 	case state.GetLevel() < rpc.LevelRecovery:
 		return protocol.Errorf(protocol.Forbidden, "recovering a shard needs level %d, and the cluster uses level %d: see barrage core level, or restore the whole cluster",
 			rpc.LevelRecovery, state.GetLevel())
-	case planned != nil && planned.GetFrom() != shard: // cuts are published in order
+	case planned != nil && planned.GetFrom() != shard: // reshards are published in order
 		return protocol.Errorf(protocol.Forbidden, "shard %d is being split: wait, or run barrage placement pause; if that shard is lost too, recover it first", planned.GetFrom())
 	}
 	return nil
@@ -63,26 +63,26 @@ func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 }
 
 func (c recoveries) commit(actor string, in *rpc.RecoveryStep) *protocol.Error {
-	cut := in.GetCommit()
-	if !cut.GetRecovery() || cut.To == 0 {
+	reshard := in.GetCommit()
+	if !reshard.GetRecovery() || reshard.To == 0 {
 		return errBadStep
 	}
-	if rpc.Successor(c.state, cut.From) == cut.To {
+	if rpc.Successor(c.state, reshard.From) == reshard.To {
 		return nil // a retry
 	}
-	if err := CheckRecovery(c.state, cut.From); err != nil {
+	if err := CheckRecovery(c.state, reshard.From); err != nil {
 		return err
 	}
-	if i, ok := c.findNode(in.Node); !ok || c.nodes[i].Removed || c.layout.GetRecovering() != cut.To || cut.Id != c.layout.LastCut+1 {
+	if i, ok := c.findNode(in.Node); !ok || c.nodes[i].Removed || c.layout.GetRecovering() != reshard.To || reshard.Id != c.layout.LastCut+1 {
 		return errOvertaken
 	}
 	c.changeWish(func(l *rpc.Layout) {
-		l.Recovering, l.Planned, l.LastCut, l.Splits = 0, nil, cut.Id, except(l.Splits, cut.From)
-		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == cut.From })
-		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: cut.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})
+		l.Recovering, l.Planned, l.LastCut, l.Splits = 0, nil, reshard.Id, except(l.Splits, reshard.From)
+		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == reshard.From })
+		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: reshard.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})
 	})
-	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), cut)})
-	c.editPlacement(rpc.PlacementOf(c.state, cut.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, cut.From), cut.To) })
-	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", cut.From, cut.To, in.Node, in.Source))
+	c.storeRoutes(&rpc.Routes{First: c.routes.First, Cuts: append(slices.Clip(c.routes.Cuts), reshard)})
+	c.editPlacement(rpc.PlacementOf(c.state, reshard.From).Name, func(p *rpc.Placement) { p.Shards = append(except(p.Shards, reshard.From), reshard.To) })
+	c.record(actor, "recover_shard", fmt.Sprintf("shard %d is replaced by shard %d on %s; source: %s", reshard.From, reshard.To, in.Node, in.Source))
 	return nil
 }

@@ -34,8 +34,8 @@ func boundReports(reports []*rpc.FilterReport, space int) []*rpc.FilterReport {
 		if i == maxReports {
 			return reports[:i]
 		}
-		r.Name, r.Mode, r.Engine = cut(r.Name, maxSetName), cut(r.Mode, maxReportText), cut(r.Engine, maxReportText)
-		r.Problem = cut(r.Problem, maxProblem)
+		r.Name, r.Mode, r.Engine = truncate(r.Name, maxSetName), truncate(r.Mode, maxReportText), truncate(r.Engine, maxReportText)
+		r.Problem = truncate(r.Problem, maxProblem)
 		if space -= reportSize(r); space < 0 {
 			return reports[:i]
 		}
@@ -43,7 +43,7 @@ func boundReports(reports []*rpc.FilterReport, space int) []*rpc.FilterReport {
 	return reports
 }
 
-func cut(s string, n int) string {
+func truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}

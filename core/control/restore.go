@@ -10,28 +10,28 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A Census collects what the stored pairs of control hold.
-type Census struct {
+// Counts collects what the stored KVs of control hold.
+type Counts struct {
 	Erasures  []*rpc.Erasure // the oldest first
 	Deletions Deletions
 	Audit     uint64
-	Sum       uint64 // of hashes of the pairs; it can be compared within one process
+	Sum       uint64 // of hashes of the KVs; it can be compared within one process
 
 	control *Control
 }
 
-var censusSeed = maphash.MakeSeed()
+var countsSeed = maphash.MakeSeed()
 
-// NewCensus returns an empty census.
-func NewCensus() *Census { return &Census{control: New()} }
+// NewCounts returns empty counts.
+func NewCounts() *Counts { return &Counts{control: New()} }
 
-// Add checks and counts a pair. The pairs must come in order.
-func (c *Census) Add(key, value []byte) error {
+// Add checks and counts a KV. The KVs must come in order.
+func (c *Counts) Add(key, value []byte) error {
 	content, err := machine.OpenValue(key, value)
 	if err != nil {
 		return err
 	}
-	c.Sum += maphash.Comparable(censusSeed, [2]string{string(key), string(content)})
+	c.Sum += maphash.Comparable(countsSeed, [2]string{string(key), string(content)})
 	switch key[0] {
 	case keyAudit:
 		c.Audit++
@@ -47,13 +47,13 @@ func (c *Census) Add(key, value []byte) error {
 		return proto.Unmarshal(content, d)
 	case keyChunk:
 	default:
-		return c.control.loadPair(key, content)
+		return c.control.loadKV(key, content)
 	}
 	return nil
 }
 
-// State returns the state that the pairs make, and the time of day of its last entry.
-func (c *Census) State() (state *rpc.ControlState, dayMS int64) {
+// State returns the state that the KVs make, and the time of day of its last entry.
+func (c *Counts) State() (state *rpc.ControlState, dayMS int64) {
 	c.control.build()
 	return c.control.state, c.control.day.Of(c.control.time)
 }
@@ -67,7 +67,7 @@ type Renewal struct {
 	Detail      string // for the audit log
 	// Tables are the room shards' copies. Control may be older than they are, and they would then ignore its next changes.
 	Tables []*rpc.ControlState
-	// Unpublished is the planned cut, if its shard has carried it out.
+	// Unpublished is the planned reshard, if its shard has carried it out.
 	Unpublished *rpc.CutShard
 }
 
@@ -108,7 +108,7 @@ func (c *Control) renewLayout(r Renewal) error {
 	if d := r.Unpublished; d != nil {
 		c.changeLayout(func(l *rpc.Layout) { l.Planned.Cut, l.LastShard = d.Cut, max(l.LastShard, d.Cut.To) })
 		c.build()
-		if err := c.cutDecided(d); err != nil {
+		if err := c.reshardDecided(d); err != nil {
 			return err
 		}
 	}

@@ -134,7 +134,7 @@ func (c *Control) Load(r machine.Reader) error {
 	visit := func(key, value []byte) bool {
 		var content []byte
 		if content, bad = machine.OpenValue(key, value); bad == nil {
-			bad = c.loadPair(key, content)
+			bad = c.loadKV(key, content)
 		}
 		return bad == nil
 	}
@@ -155,7 +155,7 @@ func (c *Control) Load(r machine.Reader) error {
 	return nil
 }
 
-func (c *Control) loadPair(key, content []byte) error {
+func (c *Control) loadKV(key, content []byte) error {
 	if string(key) == levelKey {
 		return c.loadLevel(content)
 	}

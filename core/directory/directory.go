@@ -1,6 +1,6 @@
 // Package directory knows where a shard's leader and its nearest replica are, also if this node does not have the shard.
 // Every node streams reports about its replicas to the others. In a cluster without a layout there are no such streams,
-// and all answers come from this node's own replicas.
+// and all responses come from this node's own replicas.
 package directory
 
 import (
@@ -31,7 +31,7 @@ func New(set *shards.Set, pool *peers.Pool) *Directory {
 	return &Directory{shards: set, peers: pool, nodes: map[string]*node{}}
 }
 
-// Changes returns a channel that is closed when an answer of the directory, or a route, may have changed. Without a
+// Changes returns a channel that is closed when a response of the directory, or a route, may have changed. Without a
 // layout, that does not include changes of leaders.
 func (d *Directory) Changes() <-chan struct{} { return d.changed.Next() }
 
@@ -70,7 +70,7 @@ func (d *Directory) leading(shard uint32) (leader *node, report *rpc.ReplicaRepo
 // know that one does not.
 func (d *Directory) Current(shard *replica.Shard, member string) bool {
 	if d.shards.State().GetLayout() == nil || member == d.shards.Self().GetId() {
-		return !shard.IsLeader() || shard.Answers(member)
+		return !shard.IsLeader() || shard.Responds(member)
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()

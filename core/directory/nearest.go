@@ -57,7 +57,7 @@ func (d *Directory) Local(shard uint32) *replica.Shard {
 // now, if any. It is kept unless another one has fewer drawbacks.
 func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool) {
 	self, listed := d.shards.Self(), rpc.ReplicasOf(d.shards.State(), shard)
-	var least time.Duration
+	var minDistance time.Duration
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	for id, n := range d.nodes {
@@ -80,8 +80,8 @@ func (d *Directory) Nearest(shard uint32, current string) (best Remote, ok bool)
 		if id == current {
 			distance = -1
 		}
-		if !ok || r.grade < best.grade || r.grade == best.grade && distance < least {
-			best, least, ok = r, distance, true
+		if !ok || r.grade < best.grade || r.grade == best.grade && distance < minDistance {
+			best, minDistance, ok = r, distance, true
 		}
 	}
 	return best, ok

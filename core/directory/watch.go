@@ -14,7 +14,7 @@ import (
 const (
 	// reportEvery is the longest time between two reports of a node.
 	reportEvery = 500 * time.Millisecond
-	// silentAfter is when a node counts as lost. It is shorter than edges wait for an answer before they suspect their
+	// silentAfter is when a node counts as lost. It is shorter than edges wait for a response before they suspect their
 	// own node.
 	silentAfter = 2 * time.Second
 )
@@ -41,7 +41,7 @@ func (d *Directory) Run(ctx context.Context) {
 	for {
 		state, changed := d.shards.Watch()
 		if state.GetLayout() != nil {
-			for _, n := range d.keep(state) {
+			for _, n := range d.syncNodes(state) {
 				ctx, stop := context.WithCancel(ctx)
 				n.stop = stop
 				watching.Go(func() { d.watch(ctx, n) })
@@ -62,8 +62,8 @@ func (d *Directory) Run(ctx context.Context) {
 	}
 }
 
-// keep makes the list of nodes that of the state, and returns the new ones.
-func (d *Directory) keep(state *rpc.ControlState) (added []*node) {
+// syncNodes makes the list of nodes that of the state, and returns the new ones.
+func (d *Directory) syncNodes(state *rpc.ControlState) (added []*node) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id, n := range d.nodes {
@@ -98,7 +98,7 @@ func (d *Directory) watch(ctx context.Context, n *node) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(call.RetryPause):
+		case <-time.After(call.RetryBackoff):
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // Follow reads one queue of a shard for one webhook. It ends without an error when this node no longer leads the shard,
-// after a replay, an erasure or a cut, and when another reader has taken over: a service mesh would count an error against the node.
+// after a replay, an erasure or a reshard, and when another reader has taken over: a service mesh would count an error against the node.
 func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
@@ -154,17 +154,17 @@ func (f *eventStream) awaitWebhook(ctx context.Context) error {
 		}
 		known := slices.ContainsFunc(f.s.shards.State().GetWebhooks().GetWebhooks(), func(w *rpc.Webhook) bool { return w.GetName() == f.webhook && w.GetOff() == "" })
 		if !known {
-			return f.gone()
+			return f.checkRemoved()
 		}
 		select {
-		case <-time.After(call.RetryPause):
+		case <-time.After(call.RetryBackoff):
 		case <-ctx.Done():
 			return status.Errorf(codes.Unavailable, "shard %d does not have webhook %.80q yet: try again", f.at.shard, f.webhook)
 		}
 	}
 }
 
-func (f *eventStream) gone() error {
+func (f *eventStream) checkRemoved() error {
 	return status.Errorf(codes.NotFound, "there is no webhook %.80q, or it is off", f.webhook)
 }
 
@@ -213,7 +213,7 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	w, _, replays := f.hook()
 	if w == nil {
-		return false, f.gone()
+		return false, f.checkRemoved()
 	}
 	if replays != f.round.replays {
 		return false, errReplayed
@@ -243,7 +243,7 @@ func (f *eventStream) send() error {
 	for len(f.pending) > 0 && len(f.sent) < maxOpenEvents {
 		b := f.pending[0]
 		if len(f.sent) == 0 {
-			f.s.readers.setUnanswered(f.reader, true)
+			f.s.readers.setUnacked(f.reader, true)
 		}
 		f.pending, f.sent, f.last = f.pending[1:], append(f.sent, b.GetCursor()), b.GetCursor()
 		if err := f.stream.Send(&rpc.FollowResponse{Frame: &rpc.FollowResponse_Events{Events: b}}); err != nil {
@@ -257,7 +257,7 @@ func (f *eventStream) send() error {
 func (f *eventStream) acknowledge(cursor uint64) {
 	f.sent = slices.DeleteFunc(f.sent, func(c uint64) bool { return c <= cursor })
 	f.s.readers.receive(f.at, f.round, cursor)
-	f.s.readers.setUnanswered(f.reader, len(f.sent) > 0)
+	f.s.readers.setUnacked(f.reader, len(f.sent) > 0)
 	f.settle()
 }
 

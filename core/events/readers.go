@@ -32,7 +32,7 @@ type eventReader struct {
 	evicted chan struct{} // closed when this stream must end, usually because another one replaces it
 	ended   chan struct{} // closed when this one has ended
 
-	unanswered time.Time // since when events are sent and nothing is acknowledged; zero: all are acknowledged
+	unacked time.Time // since when events are sent and nothing is acknowledged; zero: all are acknowledged
 }
 
 func newEventReaders() *eventReaders {
@@ -66,8 +66,8 @@ func (e *eventReaders) tryAdmit(at eventQueue, webhook string, now time.Time) (r
 	defer e.mu.Unlock()
 	if other = e.active[at][webhook]; other != nil {
 		wait = takeOverAfter
-		if !other.unanswered.IsZero() {
-			wait -= now.Sub(other.unanswered)
+		if !other.unacked.IsZero() {
+			wait -= now.Sub(other.unacked)
 		}
 		if wait > 0 {
 			return nil, other, wait
@@ -92,13 +92,13 @@ func (e *eventReaders) leave(at eventQueue, webhook string, r *eventReader) {
 	close(r.ended)
 }
 
-// setUnanswered records whether a reader has sent events that are not acknowledged. Every call restarts the timeout.
-func (e *eventReaders) setUnanswered(r *eventReader, unanswered bool) {
+// setUnacked records whether a reader has sent events that are not acknowledged. Every call restarts the timeout.
+func (e *eventReaders) setUnacked(r *eventReader, unacked bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	r.unanswered = time.Time{}
-	if unanswered {
-		r.unanswered = time.Now()
+	r.unacked = time.Time{}
+	if unacked {
+		r.unacked = time.Now()
 	}
 }
 
@@ -123,7 +123,7 @@ func (e *eventReaders) evict(shard uint32, all bool) {
 	for q := range uint32(rpc.EventQueues) {
 		readers := e.active[eventQueue{shard, q}]
 		for webhook, r := range readers {
-			if all || !r.unanswered.IsZero() {
+			if all || !r.unacked.IsZero() {
 				close(r.evicted)
 				delete(readers, webhook)
 			}
@@ -170,8 +170,8 @@ func (e *eventReaders) unlogged(shard uint32, stored func(r round, queue uint32)
 	return cursors
 }
 
-// forget forgets the cursors of a shard that this node no longer leads. Some events are sent again by the next leader.
-func (e *eventReaders) forget(shard uint32) {
+// removeShard drops the cursors of a shard that this node no longer leads. Some events are sent again by the next leader.
+func (e *eventReaders) removeShard(shard uint32) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for q := range uint32(rpc.EventQueues) {

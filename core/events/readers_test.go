@@ -31,9 +31,9 @@ func TestOneReaderForEachWebhookAndQueue(t *testing.T) {
 		if len(waiting) > 0 {
 			t.Fatal("two readers at the same time")
 		}
-		e.setUnanswered(first, true)
+		e.setUnacked(first, true)
 		time.Sleep(takeOverAfter - time.Second)
-		e.setUnanswered(first, true) // it has acknowledged some of its events
+		e.setUnacked(first, true) // it has acknowledged some of its events
 		time.Sleep(takeOverAfter - time.Second)
 		synctest.Wait()
 		if len(waiting) > 0 {

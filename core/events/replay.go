@@ -35,7 +35,7 @@ func (s *Server) Replay(ctx context.Context, req *rpc.ReplayRequest) (*rpc.Repla
 	case err != nil:
 		return nil, err
 	case code == protocol.NotFound:
-		return nil, f.gone()
+		return nil, f.checkRemoved()
 	case code != protocol.OK:
 		return nil, status.Errorf(codes.Unavailable, "%s cannot write to shard %d: %s", s.shards.Self().GetId(), req.GetShard(), code)
 	}

@@ -79,7 +79,7 @@ func (s *Server) Applied(shard uint32, e *room.Effects) {
 // LogDelivered logs how far webhooks have received a shard's events, if this node leads the shard.
 func (s *Server) LogDelivered(shard *replica.Shard) {
 	if !shard.IsLeader() {
-		s.readers.forget(shard.ID())
+		s.readers.removeShard(shard.ID())
 		return
 	}
 	var cursors []*rpc.EventsCursor

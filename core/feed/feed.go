@@ -23,29 +23,29 @@ type cursor struct {
 	source
 
 	// Owned by the feed's sender.
-	ask         rpc.Subscribe // the edge's request
-	routes      *routes       // the newest ones that lead to source
-	answered    bool          // whether Subscribed was sent for epoch
-	early       bool          // subscribed before the room existed: send all messages
-	origin      origin        // whether the epoch in ask belongs to this cluster
-	originAsked time.Time     // when origin was first needed
-	toldAbsent  bool          // a mirror was told that the room does not exist
-	updated     time.Time     // when the last update was sent
-	heldUntil   time.Time     // do not send an update before this time
-	corrupt     int           // consecutive reads that found damaged records
-	members     uint64        // as last sent
-	countsOnly  bool          // the same
-	survive     string        // the same
-	moderation  moderationCursor
-	postponed   bool // it is in feedWriter.bulk
-	behind      bool // it is in feedWriter.behind, or its page is being read
+	request         rpc.Subscribe // the edge's request
+	routes          *routes       // the newest ones that lead to source
+	responded       bool          // whether Subscribed was sent for epoch
+	early           bool          // subscribed before the room existed: send all messages
+	origin          origin        // whether the epoch in request belongs to this cluster
+	originRequested time.Time     // when origin was first needed
+	reportedAbsent  bool          // a mirror was told that the room does not exist
+	updated         time.Time     // when the last update was sent
+	delayedUntil    time.Time     // do not send an update before this time
+	corrupt         int           // consecutive reads that found damaged records
+	members         uint64        // as last sent
+	countsOnly      bool          // the same
+	survive         string        // the same
+	moderation      moderationCursor
+	postponed       bool // it is in feedWriter.bulk
+	behind          bool // it is in feedWriter.behind, or its page is being read
 
 	// Guarded by tails.mu. The sender writes epoch and next, the tail cache writes update.
 	epoch  uint64
 	next   uint64 // the seq to be sent next
 	update update
 
-	leaderSays atomic.Int32 // an origin, for the room of a mirror
+	leaderOrigin atomic.Int32 // an origin, for the room of a mirror
 
 	// Guarded by feed.mu.
 	dirty bool
@@ -116,8 +116,8 @@ func (f *feed) read(recv func() (*rpc.FeedRequest, error), greeted chan<- struct
 }
 
 // subscribe adds a cursor. It replaces the room's previous one, if there is one.
-func (f *feed) subscribe(ask *rpc.Subscribe) error {
-	name := ask.GetRoom()
+func (f *feed) subscribe(request *rpc.Subscribe) error {
+	name := request.GetRoom()
 	if _, err := protocol.CanonicalRoom(name); err != nil {
 		return status.Error(codes.InvalidArgument, err.Error())
 	}
@@ -134,15 +134,15 @@ func (f *feed) subscribe(ask *rpc.Subscribe) error {
 	if full {
 		return status.Errorf(codes.ResourceExhausted, "a feed can have at most %d rooms", limit)
 	}
-	f.put(f.newCursor(name, ask, f.s.routes.Load()), nil)
+	f.put(f.newCursor(name, request, f.s.routes.Load()), nil)
 	return nil
 }
 
 // newCursor returns a cursor that its source already knows. It must be passed to put.
-func (f *feed) newCursor(name string, ask *rpc.Subscribe, r *routes) *cursor {
-	c := &cursor{feed: f, room: name, source: f.sourceOf(r, name, ask.GetCut()), routes: r}
-	c.ask.Epoch, c.ask.After, c.ask.Recent = ask.GetEpoch(), ask.GetAfter(), min(ask.GetRecent(), protocol.MaxRecent)
-	c.ask.Resume, c.ask.Sanctions, c.ask.Cut = ask.GetResume(), ask.GetSanctions(), ask.GetCut()
+func (f *feed) newCursor(name string, request *rpc.Subscribe, r *routes) *cursor {
+	c := &cursor{feed: f, room: name, source: f.sourceOf(r, name, request.GetCut()), routes: r}
+	c.request.Epoch, c.request.After, c.request.Recent = request.GetEpoch(), request.GetAfter(), min(request.GetRecent(), protocol.MaxRecent)
+	c.request.Resume, c.request.Sanctions, c.request.Cut = request.GetResume(), request.GetSanctions(), request.GetCut()
 	c.tails.watch(c)
 	if c.mirror != nil {
 		c.mirror.acquire(name)

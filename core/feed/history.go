@@ -45,11 +45,11 @@ func (w *feedWriter) readNext(ctx context.Context) {
 }
 
 func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
-	r, cut := storeRead{cursor: c}, shards.LastCut(c.shard)
-	if info, _ := c.look(c.room, cut, false); info.exists && info.Epoch == epoch {
+	r, reshard := storeRead{cursor: c}, shards.LastReshard(c.shard)
+	if info, _ := c.look(c.room, reshard, false); info.exists && info.Epoch == epoch {
 		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, false)
 	}
-	if shards.Closed(c.shard) || shards.LastCut(c.shard) != cut { // messages that have moved would look trimmed
+	if shards.Closed(c.shard) || shards.LastReshard(c.shard) != reshard { // messages that have moved would look trimmed
 		return storeRead{cursor: c}
 	}
 	return r
@@ -84,7 +84,7 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	if c.mirror == nil {
 		w.reading = false
 	} else if w.remoteReads--; r.page.Count == 0 && r.refusal == nil {
-		c.heldUntil, w.later = time.Now().Add(updateEvery), append(w.later, c)
+		c.delayedUntil, w.later = time.Now().Add(updateEvery), append(w.later, c)
 		return nil
 	}
 	w.feed.mark(c)

@@ -17,7 +17,7 @@ const (
 	maxTailsBytes = 16 << 20
 	// feedRound is the number of bytes that a feed sends for one room before it continues with the next room.
 	feedRound = 256 << 10
-	// bulkRound is the number of new subscriptions that a feed answers before it serves the live rooms again: about a
+	// bulkRound is the number of new subscriptions that a feed responds to before it serves the live rooms again: about a
 	// millisecond of work. A page of sanctions counts as sanctionsCost more.
 	bulkRound     = 64
 	sanctionsCost = 16

@@ -22,14 +22,14 @@ type mirror struct {
 	once  sync.Once
 	s     *Server
 	shard uint32
-	wake  chan struct{} // capacity 1: ask is not empty
+	wake  chan struct{} // capacity 1: request is not empty
 
 	tails tailCache
 
 	mu      sync.Mutex // guards the fields below, and the rooms. It is never held together with another lock
 	rooms   map[string]*mirrored
 	peak    shrink.Peak         // of rooms
-	ask     map[string]struct{} // rooms whose subscription, or its end, has to be sent
+	request map[string]struct{} // rooms whose subscription, or its end, has to be sent
 	running bool                // whether run has been started and will look at rooms again
 	survive string
 }
@@ -46,7 +46,7 @@ func (m *mirror) acquire(name string) {
 	defer m.mu.Unlock()
 	if m.rooms[name] == nil {
 		m.rooms[name] = &mirrored{}
-		m.askLocked(name)
+		m.requestLocked(name)
 		m.s.metrics.mirrored.Inc()
 	}
 	m.rooms[name].cursors++
@@ -61,14 +61,14 @@ func (m *mirror) release(name string) {
 	defer m.mu.Unlock()
 	if m.rooms[name].cursors--; m.rooms[name].cursors == 0 {
 		shrink.Delete(&m.rooms, &m.peak, name)
-		m.askLocked(name)
+		m.requestLocked(name)
 		m.s.metrics.mirrored.Dec()
 	}
 }
 
-func (m *mirror) askLocked(name string) {
-	if m.ask != nil { // nil without a stream; a new one asks for all rooms
-		m.ask[name] = struct{}{}
+func (m *mirror) requestLocked(name string) {
+	if m.request != nil { // nil without a stream; a new one requests all rooms
+		m.request[name] = struct{}{}
 	}
 	signal(m.wake)
 }
@@ -82,14 +82,14 @@ func (m *mirror) run(ctx context.Context) {
 		}
 		m.mu.Lock()
 		idle := len(m.rooms) == 0
-		m.ask, m.running = nil, !idle
+		m.request, m.running = nil, !idle
 		m.mu.Unlock()
 		if idle {
 			return
 		}
 		select {
 		case <-changed:
-		case <-time.After(call.RetryPause):
+		case <-time.After(call.RetryBackoff):
 		case <-ctx.Done():
 		}
 	}
@@ -142,8 +142,8 @@ func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 	state := m.s.shards.State()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	names := maps.Keys(m.ask)
-	if m.ask == nil {
+	names := maps.Keys(m.request)
+	if m.request == nil {
 		names = maps.Keys(m.rooms)
 	}
 	for name := range names {
@@ -152,11 +152,11 @@ func (m *mirror) requests() (requests []*rpc.FeedRequest, needed bool) {
 			requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: name}}})
 			continue
 		}
-		ask := &rpc.Subscribe{Room: name, Epoch: r.Epoch, After: r.Head, Sanctions: r.Moderation.Digest()}
-		_, ask.Cut, _ = rpc.RouteOf(state, name)
-		requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: ask}})
+		request := &rpc.Subscribe{Room: name, Epoch: r.Epoch, After: r.Head, Sanctions: r.Moderation.Digest()}
+		_, request.Cut, _ = rpc.RouteOf(state, name)
+		requests = append(requests, &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: request}})
 	}
-	m.ask = map[string]struct{}{}
+	m.request = map[string]struct{}{}
 	return requests, len(m.rooms) > 0
 }
 
@@ -189,7 +189,7 @@ func (m *mirror) take(frame *rpc.FeedResponse) {
 	if r := m.rooms[name]; r != nil {
 		var fits bool
 		if restart, fits = r.take(frame, &effects); !fits {
-			m.askLocked(name)
+			m.requestLocked(name)
 		}
 	}
 	m.mu.Unlock()

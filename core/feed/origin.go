@@ -15,10 +15,10 @@ import (
 type origin int
 
 const (
-	originUnknown origin = iota
-	thisCluster          // this replica will reach it
-	otherCluster         // the edge has it from another cluster, or from an earlier room of this name in another shard
-	originAsking         // only in cursor.leaderSays
+	originUnknown  origin = iota
+	thisCluster           // this replica will reach it
+	otherCluster          // the edge has it from another cluster, or from an earlier room of this name in another shard
+	originFetching        // only in cursor.leaderOrigin
 )
 
 // maxLag is the largest number of entries that a replica can be behind: about one month of them. It says nothing
@@ -33,18 +33,18 @@ type frontiers struct {
 }
 
 type frontier struct {
-	index  uint64    // 0: unknown
-	since  time.Time // when the leader that reported index was asked
-	asking time.Time // when a leader was last asked
+	index    uint64    // 0: unknown
+	since    time.Time // when the leader that reported index was asked
+	fetching time.Time // when a leader was last queried
 }
 
-// originOf reports whether the epoch that a cursor asks for belongs to this cluster. If only the shard's leader can
+// originOf reports whether the epoch that a cursor requests belongs to this cluster. If only the shard's leader can
 // know, originOf asks it in the background and returns originUnknown, and the cursor must try again later. So other
 // cursors do not wait.
 func (s *Server) originOf(c *cursor) origin {
-	now, epoch := time.Now(), c.ask.GetEpoch()
-	if c.originAsked.IsZero() {
-		c.originAsked = now
+	now, epoch := time.Now(), c.request.GetEpoch()
+	if c.originRequested.IsZero() {
+		c.originRequested = now
 	}
 	if c.mirror != nil {
 		return s.originByRoom(c)
@@ -57,25 +57,25 @@ func (s *Server) originOf(c *cursor) origin {
 		return otherCluster
 	case epoch <= known.index:
 		return thisCluster
-	case known.index > 0 && !known.since.Before(c.originAsked): // the leader was asked after the edge had the epoch
+	case known.index > 0 && !known.since.Before(c.originRequested): // the leader was asked after the edge had the epoch
 		return otherCluster
-	case now.Sub(known.asking) >= updateEvery: // at most one request per updateEvery, however many cursors need it
-		known.asking = now
+	case now.Sub(known.fetching) >= updateEvery: // at most one request per updateEvery, however many cursors need it
+		known.fetching = now
 		s.frontiers.by[c.shard.ID()] = known
-		s.wg.Go(func() { s.askFrontier(c.shard, c.room, now) })
+		s.wg.Go(func() { s.fetchFrontier(c.shard, c.room, now) })
 	}
 	return originUnknown
 }
 
-func (s *Server) askFrontier(shard *replica.Shard, room string, now time.Time) {
+func (s *Server) fetchFrontier(shard *replica.Shard, room string, now time.Time) {
 	ctx, cancel := context.WithTimeout(s.ctx, call.StatusTimeout)
 	defer cancel()
 	head, err := s.cfg.Head(ctx, &rpc.HeadRequest{Room: room})
 	if err != nil || head.GetIndex() == 0 {
 		return // there is no leader, or its version is older
 	}
-	if head.GetShard() != 0 && head.GetShard() != shard.ID() || head.GetCut() > shards.LastCut(shard) {
-		return // the epoch may be of the shard that a cut has given the room to
+	if head.GetShard() != 0 && head.GetShard() != shard.ID() || head.GetCut() > shards.LastReshard(shard) {
+		return // the epoch may be of the shard that a reshard has given the room to
 	}
 	s.frontiers.mu.Lock()
 	defer s.frontiers.mu.Unlock()
@@ -88,30 +88,30 @@ func (s *Server) askFrontier(shard *replica.Shard, room string, now time.Time) {
 
 // originByRoom is originOf for a mirror, which has no log to compare with. It asks the leader for the room's epoch.
 func (s *Server) originByRoom(c *cursor) origin {
-	if said := origin(c.leaderSays.Load()); said == originAsking {
+	if reported := origin(c.leaderOrigin.Load()); reported == originFetching {
 		return originUnknown
-	} else if said != originUnknown {
-		return said
+	} else if reported != originUnknown {
+		return reported
 	}
 	select {
 	case s.heads <- struct{}{}:
 	default:
 		return originUnknown
 	}
-	c.leaderSays.Store(int32(originAsking))
-	epoch := c.ask.GetEpoch()
+	c.leaderOrigin.Store(int32(originFetching))
+	epoch := c.request.GetEpoch()
 	s.wg.Go(func() {
 		defer s.heads.Release()
 		ctx, cancel := context.WithTimeout(s.ctx, call.StatusTimeout)
 		defer cancel()
 		head, err := s.cfg.Head(ctx, &rpc.HeadRequest{Room: c.room})
-		said := otherCluster
+		reported := otherCluster
 		if err != nil || head.GetIndex() == 0 {
-			said = originUnknown
+			reported = originUnknown
 		} else if head.GetEpoch() == epoch {
-			said = thisCluster
+			reported = thisCluster
 		}
-		c.leaderSays.Store(int32(said))
+		c.leaderOrigin.Store(int32(reported))
 	})
 	return originUnknown
 }

@@ -17,7 +17,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		for now := time.Now(); len(w.later) > 0 && !w.later[0].heldUntil.After(now); {
+		for now := time.Now(); len(w.later) > 0 && !w.later[0].delayedUntil.After(now); {
 			f.mark(w.later.pop())
 		}
 		round = f.take(round)
@@ -33,7 +33,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 		if len(w.bulk) > 0 {
 			signal(f.wake)
 		} else if len(w.later) > 0 {
-			timer.Reset(time.Until(w.later[0].heldUntil))
+			timer.Reset(time.Until(w.later[0].delayedUntil))
 			due = timer.C
 		}
 		select {
@@ -53,7 +53,7 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 
 func (w *feedWriter) serveRound(round []*cursor) error {
 	for _, c := range round {
-		if !c.answered {
+		if !c.responded {
 			w.postpone(c)
 		} else if err := w.step(c); err != nil {
 			return err
@@ -65,7 +65,7 @@ func (w *feedWriter) serveRound(round []*cursor) error {
 		var err error
 		switch {
 		case w.feed.isGone(c):
-		case c.answered && c.moderation.more:
+		case c.responded && c.moderation.more:
 			left -= sanctionsCost
 			err = w.sendSanctions(c)
 			w.feed.mark(c) // its step postpones the next page
@@ -81,14 +81,14 @@ func (w *feedWriter) serveRound(round []*cursor) error {
 
 // step serves a cursor once, and queues it for what is left.
 func (w *feedWriter) step(c *cursor) error {
-	again, hold, err := w.serve(c)
+	again, delay, err := w.serve(c)
 	if again {
 		w.feed.mark(c)
 	}
-	if hold {
+	if delay {
 		w.later = append(w.later, c)
 	}
-	if c.answered && c.moderation.more {
+	if c.responded && c.moderation.more {
 		w.postpone(c)
 	}
 	return err

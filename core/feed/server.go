@@ -35,8 +35,8 @@ type Config struct {
 	History func(context.Context, *rpc.HistoryRequest) (*rpc.HistoryPage, error)
 	// Head asks the leader of a room's shard.
 	Head func(context.Context, *rpc.HeadRequest) (*rpc.HeadResponse, error)
-	// SendAway returns an error if this node must not serve edges at all.
-	SendAway func() error
+	// DisconnectEdges returns an error if this node must not serve edges at all.
+	DisconnectEdges func() error
 	// Troubled reports whether this node may lack new messages.
 	Troubled func() bool
 	// Attached reports whether an edge is attached to this node.
@@ -115,11 +115,11 @@ func (s *Server) serve(stream rpc.Core_FeedServer, mirrors bool) error {
 	case <-s.ctx.Done():
 		return call.ErrClosing
 	}
-	if err := s.cfg.SendAway(); err != nil && !mirrors {
+	if err := s.cfg.DisconnectEdges(); err != nil && !mirrors {
 		return err
 	}
 	s.watch(f, broken)
-	defer s.forget(f)
+	defer s.remove(f)
 	// An edge that connects through a mesh cannot know which node it has reached. The header confirms that this node
 	// serves the feed.
 	if err := stream.SendHeader(nil); err != nil {
@@ -140,14 +140,14 @@ type watchedFeed struct {
 // Sweep ends all feeds of a node that is unfit, and the stray feeds of a node with problems. A feed is stray if a
 // mesh has sent its edge's attach to another node. That edge is not told this node's health, so it would never leave.
 func (s *Server) Sweep(now time.Time) {
-	away := s.cfg.SendAway()
+	away := s.cfg.DisconnectEdges()
 	troubled := s.cfg.Troubled()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for f, w := range s.feeds {
 		err := away
 		switch {
-		case f.mirrors: // the other node judges each replica by its report
+		case f.mirrors: // the other node evaluates each replica by its report
 			continue
 		case err != nil:
 		case !troubled || s.cfg.Attached(f.incarnation):
@@ -164,14 +164,14 @@ func (s *Server) Sweep(now time.Time) {
 	}
 }
 
-// watch lets Sweep end a feed, until forget is called. Sweep sends at most one error to end.
+// watch lets Sweep end a feed, until remove is called. Sweep sends at most one error to end.
 func (s *Server) watch(f *feed, end chan<- error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.feeds[f] = &watchedFeed{end: end}
 }
 
-func (s *Server) forget(f *feed) {
+func (s *Server) remove(f *feed) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.feeds, f)

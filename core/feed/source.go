@@ -53,7 +53,7 @@ func (s *Server) Reroute() {
 	}
 }
 
-// sourceOf returns where a feed is to read a room. needs is a cut that the subscriber knows.
+// sourceOf returns where a feed is to read a room. needs is a reshard that the subscriber knows.
 func (f *feed) sourceOf(r *routes, name string, needs uint64) source {
 	switch id, ok := rpc.ShardOf(r.state, name); {
 	case !ok || rpc.NewestCut(r.state) < needs:
@@ -77,20 +77,20 @@ func (w *feedWriter) follow(c *cursor) (moved bool, err error) {
 	if r == c.routes {
 		return false, nil
 	}
-	if w.feed.sourceOf(r, c.room, c.ask.GetCut()) == c.source {
+	if w.feed.sourceOf(r, c.room, c.request.GetCut()) == c.source {
 		c.routes = r
 		return false, nil
 	}
-	ask := proto.CloneOf(&c.ask)
-	if c.answered {
+	request := proto.CloneOf(&c.request)
+	if c.responded {
 		if !c.moderation.more {
 			c.updated = time.Time{}
 			_, err = w.sendUpdate(c) // Subscribed does not say who has come and gone
 		}
-		ask = &rpc.Subscribe{Epoch: c.epoch, After: c.next - 1, Sanctions: c.moderation.sent.Digest(), Cut: ask.GetCut()}
+		request = &rpc.Subscribe{Epoch: c.epoch, After: c.next - 1, Sanctions: c.moderation.sent.Digest(), Cut: request.GetCut()}
 	}
-	next := w.feed.newCursor(c.room, ask, r)
-	next.early = c.early && !c.answered
+	next := w.feed.newCursor(c.room, request, r)
+	next.early = c.early && !c.responded
 	w.feed.put(next, c)
 	return true, err
 }
@@ -105,9 +105,9 @@ type roomView struct {
 	review   *wire.ReviewState
 }
 
-// look reads a cursor's room. With stored, that includes what a replica has only in the store. cut is the newest one
+// look reads a cursor's room. With stored, that includes what a replica has only in the store. reshard is the newest one
 // of the routes.
-func (s source) look(name string, cut uint64, stored bool) (v roomView, err error) {
+func (s source) look(name string, reshard uint64, stored bool) (v roomView, err error) {
 	switch {
 	case s.mirror != nil:
 		return s.mirror.look(name), nil
@@ -118,7 +118,7 @@ func (s source) look(name string, cut uint64, stored bool) (v roomView, err erro
 	s.shard.View(func(m machine.Machine, r machine.Reader) {
 		rooms := m.(*room.Shard)
 		v.Info, v.exists = rooms.Info(name)
-		v.known = v.exists || !rooms.CutSince(cut) // otherwise the room may be in another shard
+		v.known = v.exists || !rooms.CutSince(reshard) // otherwise the room may be in another shard
 		if stored && (v.Configured || v.Reviewed) {
 			if v.settings, err = room.ReadSettings(r, name); err == nil && v.Reviewed {
 				v.review, err = room.ReadReviewState(r, name)

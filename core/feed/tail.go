@@ -208,14 +208,14 @@ func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPositio
 
 // passLocked removes the blocks that all cursors have passed.
 func (tc *tailCache) passLocked(t *tail) {
-	least := t.head + 1
+	minNext := t.head + 1
 	for c := range t.subs {
 		if c.epoch == t.epoch {
-			least = min(least, c.next)
+			minNext = min(minNext, c.next)
 		}
 	}
 	n := 0
-	for n < len(t.blocks) && end(&t.blocks[n]) <= least {
+	for n < len(t.blocks) && end(&t.blocks[n]) <= minNext {
 		t.bytes -= len(t.blocks[n].Records)
 		tc.bytes -= len(t.blocks[n].Records)
 		n++

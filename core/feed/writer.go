@@ -20,8 +20,8 @@ type feedWriter struct {
 	stream feedPacker
 	blocks []room.Block
 
-	later       line // cursors that wait for heldUntil, in the order in which they were delayed; no delay is longer than updateEvery
-	bulk        line // cursors that wait for their answer, or for their next page of sanctions
+	later       line // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
+	bulk        line // cursors that wait for their response, or for their next page of sanctions
 	behind      line // cursors that wait for a read from the store
 	reading     bool
 	remote      line // the same for reads from other nodes
@@ -29,58 +29,58 @@ type feedWriter struct {
 	read        chan storeRead // the reads that have ended; it has space for all
 }
 
-// serve sends the next part of one cursor's data. again: there is more to send. hold: an update has to wait until
-// heldUntil.
-func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
+// serve sends the next part of one cursor's data. again: there is more to send. delay: an update has to wait until
+// delayedUntil.
+func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	if moved, err := w.follow(c); moved || c.behind {
 		return false, false, err
 	}
 	blocks, r := c.tails.read(c, w.blocks[:0])
 	w.blocks = blocks
-	if c.answered && (r == inTail || r == atHead) {
+	if c.responded && (r == inTail || r == atHead) {
 		if err := w.sendBlocks(c, blocks); err != nil {
 			return false, false, err
 		}
 		clear(blocks)
 		if r == atHead && !c.moderation.more {
-			hold, err = w.sendUpdate(c)
+			delay, err = w.sendUpdate(c)
 		}
-		return r == inTail, hold, err
+		return r == inTail, delay, err
 	}
-	if !c.answered {
+	if !c.responded {
 		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
 	}
-	info, err := c.look(c.room, rpc.NewestCut(c.routes.state), !c.answered)
+	info, err := c.look(c.room, rpc.NewestCut(c.routes.state), !c.responded)
 	if err != nil || !info.known {
 		return false, false, err
 	}
 	exists, index := info.exists, info.index
-	if !c.answered && c.ask.Epoch > index && c.origin == originUnknown {
+	if !c.responded && c.request.Epoch > index && c.origin == originUnknown {
 		if c.origin = w.s.originOf(c); c.origin == originUnknown {
-			c.heldUntil = time.Now().Add(updateEvery)
+			c.delayedUntil = time.Now().Add(updateEvery)
 			return false, true, nil
 		}
 	}
 	other := c.origin == otherCluster
 	switch {
-	case c.answered && (!exists || info.Epoch != c.epoch):
+	case c.responded && (!exists || info.Epoch != c.epoch):
 		// The room was dropped. If it was created again, it is a new room, and all of its messages are new.
-		c.answered, c.early, c.ask.Epoch, c.ask.After = false, true, 0, 0
+		c.responded, c.early, c.request.Epoch, c.request.After = false, true, 0, 0
 		old := c.epoch
 		c.tails.place(c, 0, 0, 0)
 		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
-	case !c.answered && exists && (info.Epoch >= c.ask.Epoch || other):
-		return true, false, w.answer(c, &info)
-	case !c.answered && c.ask.Epoch != 0 && (index >= c.ask.Epoch || other):
+	case !c.responded && exists && (info.Epoch >= c.request.Epoch || other):
+		return true, false, w.respond(c, &info)
+	case !c.responded && c.request.Epoch != 0 && (index >= c.request.Epoch || other):
 		// This replica has applied the entry that created the edge's room, and the room no longer exists. Or the
 		// epoch is of another cluster, so this replica will never reach it.
-		old := c.ask.Epoch
-		c.early, c.ask.Epoch, c.ask.After = true, 0, 0
+		old := c.request.Epoch
+		c.early, c.request.Epoch, c.request.After = true, 0, 0
 		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
-	case !c.answered:
-		c.early = c.early || !exists && c.ask.Epoch == 0
-		if c.early && c.feed.mirrors && !c.toldAbsent {
-			c.toldAbsent = true
+	case !c.responded:
+		c.early = c.early || !exists && c.request.Epoch == 0
+		if c.early && c.feed.mirrors && !c.reportedAbsent {
+			c.reportedAbsent = true
 			return false, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room}}})
 		}
 		return false, false, nil // the tail cache marks the cursor when the room is created
@@ -100,23 +100,23 @@ func (w *feedWriter) serve(c *cursor) (again, hold bool, err error) {
 	return false, false, nil
 }
 
-// answer sends Subscribed, and a gap if the edge has missed messages that are no longer available.
-func (w *feedWriter) answer(c *cursor, info *roomView) error {
-	ask := &c.ask
-	start := ask.GetAfter()
+// respond sends Subscribed, and a gap if the edge has missed messages that are no longer available.
+func (w *feedWriter) respond(c *cursor, info *roomView) error {
+	request := &c.request
+	start := request.GetAfter()
 	switch {
 	case c.early:
 		start = info.First - 1
-	case ask.GetEpoch() == 0:
-		recent := uint64(ask.GetRecent())
-		if r := ask.GetResume(); r != nil && (r.GetEpoch() == 0 || r.GetEpoch() == info.Epoch) {
+	case request.GetEpoch() == 0:
+		recent := uint64(request.GetRecent())
+		if r := request.GetResume(); r != nil && (r.GetEpoch() == 0 || r.GetEpoch() == info.Epoch) {
 			recent = max(recent, min(info.Head-min(info.Head, r.GetAfter()), protocol.MaxRecent))
 		}
 		start = max(info.Head-min(info.Head, recent), info.First-1)
-	case ask.GetEpoch() != info.Epoch, start < info.First-1:
+	case request.GetEpoch() != info.Epoch, start < info.First-1:
 		start = info.First - 1
 	}
-	c.answered, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
+	c.responded, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
 	c.tails.place(c, info.Epoch, start+1, info.Head)
 	c.survive = w.s.survives(c)
 	m := &rpc.Subscribed{
@@ -124,20 +124,20 @@ func (w *feedWriter) answer(c *cursor, info *roomView) error {
 		Policy: info.Policy, Survive: c.survive, Start: start, Reactions: info.Reactions, Settings: info.settings, Review: info.review,
 	}
 	if c.feed.moderationChanges {
-		m.ModerationChanges = c.moderation.start(info.Moderation, ask.GetSanctions())
-		ask.Sanctions = 0 // it says nothing about a later epoch
+		m.ModerationChanges = c.moderation.start(info.Moderation, request.GetSanctions())
+		request.Sanctions = 0 // it says nothing about a later epoch
 	} else if info.Moderation != nil {
 		m.Moderation = info.Moderation.Whole()
 	}
 	err := w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Subscribed{Subscribed: m}})
-	if err != nil || ask.GetEpoch() == 0 {
+	if err != nil || request.GetEpoch() == 0 {
 		return err
 	}
 	switch {
-	case ask.GetEpoch() != info.Epoch:
-		return w.sendGap(c, ask.GetEpoch(), ask.GetAfter()+1, 0, "epoch")
-	case ask.GetAfter() < start:
-		return w.sendGap(c, info.Epoch, ask.GetAfter()+1, start, "trimmed")
+	case request.GetEpoch() != info.Epoch:
+		return w.sendGap(c, request.GetEpoch(), request.GetAfter()+1, 0, "epoch")
+	case request.GetAfter() < start:
+		return w.sendGap(c, info.Epoch, request.GetAfter()+1, start, "trimmed")
 	}
 	return nil
 }
@@ -189,17 +189,17 @@ func (w *feedWriter) sendBlock(c *cursor, m *rpc.Block) error {
 }
 
 // sendUpdate sends member counts, policy, moderation and reactions, at most once per updateEvery. New settings do not wait.
-func (w *feedWriter) sendUpdate(c *cursor) (hold bool, err error) {
+func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 	if !c.tails.hasUpdate(c) {
 		return false, nil
 	}
 	now := time.Now()
 	if due := c.updated.Add(updateEvery); due.After(now) && !c.tails.hasUrgentUpdate(c) {
-		hold = c.heldUntil.Before(now) // otherwise the cursor is already in the list of delayed ones
-		if hold {
-			c.heldUntil = due
+		delay = c.delayedUntil.Before(now) // otherwise the cursor is already in the list of delayed ones
+		if delay {
+			c.delayedUntil = due
 		}
-		return hold, nil
+		return delay, nil
 	}
 	u, ok := c.tails.takeUpdate(c)
 	if !ok {

@@ -31,10 +31,10 @@ type Monitor struct {
 	notJoined  func() error
 	log        *slog.Logger
 
-	wg      sync.WaitGroup
-	removed atomic.Bool // the other nodes have removed this one from the cluster
-	wasFit  atomic.Bool // this node has once had no problem that made it unready
-	asking  atomic.Bool // askIfRemoved is running
+	wg       sync.WaitGroup
+	removed  atomic.Bool // the other nodes have removed this one from the cluster
+	wasFit   atomic.Bool // this node has once had no problem that made it unready
+	checking atomic.Bool // checkRemoved is running
 }
 
 // NewMonitor returns a monitor. relayFails reports whether commands cannot be sent to the node at an address.
@@ -86,8 +86,8 @@ func (m *Monitor) unfit() error {
 	return nil
 }
 
-// SendAway returns the status that ends or refuses an edge's stream, or nil if the stream may go on.
-func (m *Monitor) SendAway() error {
+// DisconnectEdges returns the status that ends or refuses an edge's stream, or nil if the stream may go on.
+func (m *Monitor) DisconnectEdges() error {
 	if err := m.unfit(); err != nil {
 		return status.Errorf(codes.Unavailable, "core node %s serves no edges: %v", m.shards.Self().GetId(), err)
 	}
@@ -108,26 +108,26 @@ func (m *Monitor) Check(ctx context.Context) {
 	}
 	if len(leaderless) == 0 {
 		m.removed.Store(false)
-	} else if !m.removed.Load() && m.asking.CompareAndSwap(false, true) {
+	} else if !m.removed.Load() && m.checking.CompareAndSwap(false, true) {
 		m.wg.Go(func() {
-			defer m.asking.Store(false)
-			m.askIfRemoved(ctx, leaderless)
+			defer m.checking.Store(false)
+			m.checkRemoved(ctx, leaderless)
 		})
 	}
 }
 
-// askIfRemoved asks the other nodes, because a leader stops sending its log to a node that it removes. So the node's
+// checkRemoved asks the other nodes, because a leader stops sending its log to a node that it removes. So the node's
 // own replica may never say it. A removal or replacement that was interrupted counts too: the control state still
 // has the node then, but the leaders of some shards do not.
-func (m *Monitor) askIfRemoved(ctx context.Context, leaderless []uint32) {
+func (m *Monitor) checkRemoved(ctx context.Context, leaderless []uint32) {
 	self, state := m.shards.Self().GetId(), m.shards.State()
 	// A node that is still joining has no members in its replica.
 	joined := slices.DeleteFunc(leaderless, func(id uint32) bool {
 		shard := m.shards.Get(id)
 		return shard == nil || len(shard.Peers()) == 0
 	})
-	answers, _ := m.peers.Statuses(ctx)
-	for _, other := range answers {
+	responses, _ := m.peers.Statuses(ctx)
+	for _, other := range responses {
 		dropped := slices.ContainsFunc(other.GetShards(), func(sh *rpc.ShardStatus) bool {
 			return sh.GetLeader() == other.GetNode().GetId() && slices.Contains(joined, sh.GetShard()) &&
 				!slices.Contains(sh.GetVoters(), self) && !slices.Contains(sh.GetNonvoters(), self)

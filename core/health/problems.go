@@ -19,7 +19,7 @@ type problem struct {
 
 // problems lists the shards that this node cannot serve well, control first.
 //
-// Without a layout, every problem makes the node unready. With one, shards fail independently: a region that is cut off
+// Without a layout, every problem makes the node unready. With one, shards fail independently: a region that is partitioned
 // goes on with the shards whose voters it has, and the other regions with the rest. So a node that is on a working side
 // stays ready, whatever it cannot reach.
 func (m *Monitor) problems() (list []problem) {
@@ -86,12 +86,12 @@ func (m *Monitor) Problems() *rpc.Health {
 }
 
 // Objection returns the problem because of which an edge that accepts at most so many should use another node, or nil.
-// An edge of another region must not come here at the cost of its own region's rooms, or of control's majority.
-func (m *Monitor) Objection(h *rpc.Health, most uint32, region string) *rpc.ShardProblem {
+// An edge of another region must not come here at the cost of its own region's rooms, or of control's quorum.
+func (m *Monitor) Objection(h *rpc.Health, maxProblems uint32, region string) *rpc.ShardProblem {
 	state := m.shards.State()
 	foreign := state.GetLayout() != nil && region != m.shards.Self().GetRegion()
 	for _, p := range h.GetProblems() {
-		if uint32(len(h.GetProblems())) > most || foreign && (p.GetShard() == shards.ControlID || votesIn(state, p.GetShard(), region)) {
+		if uint32(len(h.GetProblems())) > maxProblems || foreign && (p.GetShard() == shards.ControlID || votesIn(state, p.GetShard(), region)) {
 			return p
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The pause between two checks of a Startup grows from the first value to the second.
-const minStartupPause, maxStartupPause = 5 * time.Millisecond, 250 * time.Millisecond
+// The interval between two checks of a Startup grows from the first value to the second.
+const minStartupBackoff, maxStartupBackoff = 5 * time.Millisecond, 250 * time.Millisecond
 
 // A Startup keeps a node unready until it votes in the shards that need it, because automation stops the next node when
 // this one is ready. It passes once: later moves must not take serving nodes out of their load balancers.
@@ -39,24 +39,24 @@ func (s *Startup) Err() error {
 // Run checks until the node has its votes, or ctx ends. empty says that the node has started without data.
 func (s *Startup) Run(ctx context.Context, empty bool) {
 	id := s.Shards.Self().GetId()
-	for pause := minStartupPause; ; {
+	for backoff := minStartupBackoff; ; {
 		if s.Joined() {
 			err := s.check(ctx, empty && shards.BaseName(id) != id)
 			s.result.Store(&err)
 			if err == nil {
 				return
 			}
-			pause = min(2*pause, maxStartupPause)
+			backoff = min(2*backoff, maxStartupBackoff)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		}
 	}
 }
 
-// check asks the other nodes only if necessary, because one that is down delays the answer.
+// check queries the other nodes only if necessary, because one that is down delays the response.
 func (s *Startup) check(ctx context.Context, replaces bool) error {
 	state, self := s.Shards.State(), &rpc.NodeStatus{Node: s.Shards.Self()}
 	for _, shard := range s.Shards.All() {

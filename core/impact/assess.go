@@ -29,11 +29,11 @@ type possibility struct {
 func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 	out := &rpc.PolicyImpact{Warnings: unreachable(c.after.policies)}
 	possible, complete := c.possibilities()
-	asked := slices.DeleteFunc(slices.Clone(rpc.RoomShards(c.before.state)), func(shard uint32) bool {
+	requested := slices.DeleteFunc(slices.Clone(rpc.RoomShards(c.before.state)), func(shard uint32) bool {
 		return complete && !slices.ContainsFunc(possible, func(p possibility) bool { return slices.Contains(p.shards, shard) })
 	})
-	tally, counted := Tally{}, count(asked)
-	for _, shard := range asked {
+	tally, counted := Tally{}, count(requested)
+	for _, shard := range requested {
 		effects, ok := counted[shard]
 		if !ok {
 			out.UncountedShards = append(out.UncountedShards, shard)

@@ -45,7 +45,7 @@ func compareLimit[T uint32 | uint64](c *Change, t *transition, key string, limit
 	return limit(t.old)
 }
 
-// mayNeedConfirmation reports whether an effect can delete messages although nobody has asked for that.
+// mayNeedConfirmation reports whether an effect can delete messages although nobody has requested that.
 func (t *transition) mayNeedConfirmation(e *rpc.PolicyEffect) bool {
 	if e.GetEndsForever() {
 		return t.to.GetKeep() != rpc.KeepRetention || rpc.IsPattern(t.to.GetPattern())

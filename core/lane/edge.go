@@ -12,7 +12,7 @@ type Edge struct {
 	identity    string
 	lanes       *lanes
 	fenced      chan struct{}
-	batch       []answer // owned by Flush
+	batch       []respond // owned by Flush
 }
 
 // NewEdge returns an edge that is not attached yet. identity is from its certificate.
@@ -26,13 +26,13 @@ func (e *Edge) Propose(ctx context.Context, incarnation uint64, p *rpc.Proposal)
 	return e.lanes.propose(ctx, incarnation, p)
 }
 
-// Answered returns a channel that receives a value when Flush has something to send.
-func (e *Edge) Answered() <-chan struct{} { return e.lanes.out.wake }
+// Responded returns a channel that receives a value when Flush has something to send.
+func (e *Edge) Responded() <-chan struct{} { return e.lanes.out.wake }
 
 // Fenced returns a channel that is closed when a newer edge of the same incarnation is attached.
 func (e *Edge) Fenced() <-chan struct{} { return e.fenced }
 
-// Flush sends the queued answers and releases their memory budget.
+// Flush sends the queued responses and releases their memory budget.
 func (e *Edge) Flush(stream rpc.Core_AttachServer) error {
 	e.batch = e.lanes.out.take(e.batch)
 	cost := 0

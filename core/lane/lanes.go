@@ -27,7 +27,7 @@ type laneKey struct {
 	shard uint32
 }
 
-// pendingProposal is a proposal that has no answer yet.
+// pendingProposal is a proposal that has no response yet.
 type pendingProposal struct {
 	generation, first uint64
 	count             int
@@ -38,7 +38,7 @@ type pendingProposal struct {
 // lane is the state of a lane in one stream.
 type lane struct {
 	pending          []pendingProposal // oldest first, without gaps
-	closedGeneration uint64            // the highest generation that was reset or replaced; its answers no longer count
+	closedGeneration uint64            // the highest generation that was reset or replaced; its responses no longer count
 	used             time.Time         // when it last had a proposal
 }
 
@@ -52,8 +52,8 @@ type lanes struct {
 
 	mu    sync.Mutex // guards the fields below
 	byKey map[laneKey]*lane
-	swept time.Time     // when idle lanes were last forgotten
-	bytes int           // cost of pending proposals and of answers in out; <= limit, unless it is a single proposal
+	swept time.Time     // when idle lanes last expired
+	bytes int           // cost of pending proposals and of responses in out; <= limit, unless it is a single proposal
 	freed chan struct{} // capacity 1: bytes has decreased
 }
 
@@ -131,7 +131,7 @@ func (l *lanes) propose(ctx context.Context, edge uint64, p *rpc.Proposal) error
 		l.router.cfg.SubmitTraced(shard, edge, p, done)
 		return nil
 	}
-	shard.SubmitLater(renewalWait(shard, edge, p), room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
+	shard.SubmitDelayed(renewalWait(shard, edge, p), room.AppendSection(nil, edge, generation, first, p.GetCommands()), done)
 	return nil
 }
 
@@ -199,7 +199,7 @@ func (l *lanes) wait(ctx context.Context, cost int) error {
 	}
 }
 
-// release returns the cost of answers that were sent.
+// release returns the cost of responses that were sent.
 func (l *lanes) release(cost int) {
 	l.mu.Lock()
 	l.bytes -= cost
@@ -249,12 +249,12 @@ func (l *lanes) applied(key laneKey, generation, first uint64, count, i int, eff
 		l.reset(key, generation, r.Reset, resetWait())
 		return
 	}
-	l.answer(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: r.Results, TimeMs: did.Time})
+	l.respond(key, &rpc.ProposalResults{Shard: key.shard, Generation: generation, First: first, Results: r.Results, TimeMs: did.Time})
 }
 
-// answer queues results for the stream if they are for the oldest pending proposal. Results may cover several
+// respond queues results for the stream if they are for the oldest pending proposal. Results may cover several
 // proposals.
-func (l *lanes) answer(key laneKey, r *rpc.ProposalResults) {
+func (l *lanes) respond(key laneKey, r *rpc.ProposalResults) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ln := l.byKey[key]
@@ -272,7 +272,7 @@ func (l *lanes) answer(key laneKey, r *rpc.ProposalResults) {
 		return
 	}
 	ln.pending = slices.Delete(ln.pending, 0, n)
-	l.out.put(answer{edge: key.edge, results: r, cost: cost})
+	l.out.put(respond{edge: key.edge, results: r, cost: cost})
 }
 
 // reset ends a generation, once. The edge then sends all unanswered commands again in the next generation.
@@ -297,12 +297,12 @@ func (l *lanes) resetLocked(key laneKey, ln *lane, generation uint64, code proto
 	l.leaveLocked(ln, generation)
 	l.bytes += resetCost
 	l.router.metrics.resets.WithLabelValues(code.Name()).Inc()
-	l.out.put(answer{edge: key.edge, cost: resetCost, reset: &rpc.LaneReset{
+	l.out.put(respond{edge: key.edge, cost: resetCost, reset: &rpc.LaneReset{
 		Shard: key.shard, Generation: generation, Code: uint32(code), RetryAfterMs: uint64(wait.Milliseconds()),
 	}})
 }
 
-// leaveLocked forgets the pending proposals of generations up to the given one.
+// leaveLocked drops the pending proposals of generations up to the given one.
 func (l *lanes) leaveLocked(ln *lane, generation uint64) {
 	n := 0
 	for n < len(ln.pending) && ln.pending[n].generation <= generation {

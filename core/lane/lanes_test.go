@@ -53,8 +53,8 @@ func TestResultsThatContinueLeaveTogether(t *testing.T) {
 	for i := range uint64(3) {
 		l.add(key, pendingProposal{generation: 1, first: 1 + 2*i, count: 2, cost: 10})
 	}
-	l.answer(key, results(1, 1, 2))
-	l.answer(key, results(1, 3, 4)) // for two proposals that were merged in the relay
+	l.respond(key, results(1, 1, 2))
+	l.respond(key, results(1, 3, 4)) // for two proposals that were merged in the relay
 	got := l.out.take(nil)
 	if len(got) != 1 || got[0].results.GetFirst() != 1 || len(got[0].results.GetResults()) != 6 || got[0].cost != 30 {
 		t.Fatalf("%+v", got)
@@ -66,10 +66,10 @@ func TestResultsOfAGenerationThatWasResetAreDropped(t *testing.T) {
 	l.add(key, pendingProposal{generation: 1, first: 1, count: 2, cost: 10})
 	l.reset(key, 1, protocol.NoLeader, resetWait())
 	l.reset(key, 1, protocol.NoLeader, resetWait()) // reported only once
-	l.answer(key, results(1, 1, 2))
+	l.respond(key, results(1, 1, 2))
 	l.add(key, pendingProposal{generation: 2, first: 1, count: 1, cost: 10})
-	l.answer(key, results(1, 1, 1))
-	l.answer(key, results(2, 1, 1))
+	l.respond(key, results(1, 1, 1))
+	l.respond(key, results(2, 1, 1))
 	got := l.out.take(nil)
 	if len(got) != 2 || got[0].reset.GetGeneration() != 1 || got[1].results.GetGeneration() != 2 {
 		t.Fatalf("%+v", got)
@@ -119,7 +119,7 @@ func TestAStreamWithTooMuchUnansweredIsNotRead(t *testing.T) {
 	}
 	waited := make(chan error, 1)
 	go func() { waited <- l.wait(t.Context(), 20) }()
-	l.answer(key, results(1, 1, 1))
+	l.respond(key, results(1, 1, 1))
 	select {
 	case err := <-waited:
 		t.Fatal("the budget was released before the answer was sent", err)

@@ -5,7 +5,7 @@ import "time"
 const (
 	// maxEdges bounds the edges attached to one node.
 	maxEdges = 1024
-	// maxEdgeBytes bounds an edge's commands without a sent answer, in bytes. At the limit the stream is not read, so
+	// maxEdgeBytes bounds an edge's commands without a sent response, in bytes. At the limit the stream is not read, so
 	// the edge's own queues fill up.
 	maxEdgeBytes = 16 << 20
 	// maxRelayBytes is the same limit for all edges of another node together. It also bounds the proposals that are
@@ -17,7 +17,7 @@ const (
 	maxMergedBytes = 64 << 10
 	// commandOverhead is the memory that a command needs in addition to its own bytes, including its result.
 	commandOverhead = 160
-	// maxLanes is the number of lanes per stream above which idle ones are forgotten. The state machine still
+	// maxLanes is the number of lanes per stream above which idle ones expire. The state machine still
 	// remembers them.
 	maxLanes = 16 << 10
 	// laneLasts is how long a relay remembers a lane without proposals. An edge that still runs renews its lease sooner.

@@ -6,8 +6,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// An answer is sent back to a lane's edge: results, or the lane's reset.
-type answer struct {
+// A response is sent back to a lane's edge: results, or the lane's reset.
+type respond struct {
 	edge    uint64
 	results *rpc.ProposalResults
 	reset   *rpc.LaneReset
@@ -17,32 +17,32 @@ type answer struct {
 // resetCost is the cost of an unsent reset, in bytes.
 const resetCost = 64
 
-// An outbox queues the answers of a stream for its single sender. The lanes' budget bounds it: the cost of an answer
+// An outbox queues the responses of a stream for its single sender. The lanes' budget bounds it: the cost of a response
 // is released after it was sent.
 type outbox struct {
-	mu      sync.Mutex // guards answers
-	answers []answer
+	mu        sync.Mutex // guards responses
+	responses []respond
 
-	wake chan struct{} // capacity 1: answers is not empty
+	wake chan struct{} // capacity 1: responses is not empty
 }
 
 func newOutbox() *outbox { return &outbox{wake: make(chan struct{}, 1)} }
 
-func (o *outbox) put(a answer) {
+func (o *outbox) put(a respond) {
 	o.mu.Lock()
 	if !o.mergeLocked(a) {
-		o.answers = append(o.answers, a)
+		o.responses = append(o.responses, a)
 	}
 	o.mu.Unlock()
 	signal(o.wake)
 }
 
-// mergeLocked appends results to the last queued answer, if they continue it.
-func (o *outbox) mergeLocked(a answer) bool {
-	if len(o.answers) == 0 || a.results == nil {
+// mergeLocked appends results to the last queued response, if they continue it.
+func (o *outbox) mergeLocked(a respond) bool {
+	if len(o.responses) == 0 || a.results == nil {
 		return false
 	}
-	last := &o.answers[len(o.answers)-1]
+	last := &o.responses[len(o.responses)-1]
 	r := last.results
 	if r == nil || last.edge != a.edge || r.GetShard() != a.results.GetShard() ||
 		r.GetGeneration() != a.results.GetGeneration() ||
@@ -56,12 +56,12 @@ func (o *outbox) mergeLocked(a answer) bool {
 	return true
 }
 
-// take returns the queued answers in order, and reuses the given slice for the next ones.
-func (o *outbox) take(empty []answer) []answer {
+// take returns the queued responses in order, and reuses the given slice for the next ones.
+func (o *outbox) take(empty []respond) []respond {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	taken := o.answers
-	o.answers = empty[:0]
+	taken := o.responses
+	o.responses = empty[:0]
 	return taken
 }
 

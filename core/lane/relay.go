@@ -181,7 +181,7 @@ func (l *relay) stream(ctx context.Context) error {
 	}
 }
 
-// receive handles answers until the stream ends.
+// receive handles responses until the stream ends.
 func (l *relay) receive(recv func() (*rpc.RelayResponse, error)) error {
 	for {
 		m, err := recv()
@@ -194,7 +194,7 @@ func (l *relay) receive(recv func() (*rpc.RelayResponse, error)) error {
 		}
 		switch f := m.GetFrame().(type) {
 		case *rpc.RelayResponse_Results:
-			e.lanes.answer(laneKey{m.GetEdge(), f.Results.GetShard()}, f.Results)
+			e.lanes.respond(laneKey{m.GetEdge(), f.Results.GetShard()}, f.Results)
 		case *rpc.RelayResponse_Reset_:
 			e.lanes.relayReset(laneKey{m.GetEdge(), f.Reset_.GetShard()}, f.Reset_)
 		}
@@ -219,7 +219,7 @@ func (r *Router) ServeRelay(stream rpc.Peer_RelayServer) error {
 			}
 		}
 	})
-	var batch []answer
+	var batch []respond
 	for {
 		select {
 		case <-l.out.wake:

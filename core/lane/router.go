@@ -129,7 +129,7 @@ func (r *Router) RelayFails(address string) bool {
 }
 
 // ResetStale resets the lanes whose proposals were sent to a node that is no longer the shard's leader. It does not
-// wait for the relay to break, because the connections to a node that was cut off stay open for a while.
+// wait for the relay to break, because the connections to a node that was partitioned stay open for a while.
 func (r *Router) ResetStale(shard uint32) {
 	_, address, ok := r.cfg.Shards.Leader(shard)
 	if !ok {

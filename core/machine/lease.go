@@ -14,5 +14,5 @@ func RenewalWait(ttl, left int64) time.Duration {
 	return min(time.Duration(ttl)*time.Millisecond/renewalShare, maxRenewalWait)
 }
 
-// maxRenewalWait is far below the time after which an edge gives up a node that does not answer.
+// maxRenewalWait is far below the time after which an edge gives up a node that does not respond.
 const maxRenewalWait = 500 * time.Millisecond

@@ -58,16 +58,16 @@ type Verifying interface {
 }
 
 // Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastCut, and
-// Decision is then a split, the replica passes all pairs through Divide, and calls FinishSplit and LoadDivided.
+// Decision is then a split, the replica passes all KVs through Divide, and calls FinishSplit and LoadDivided.
 type Splitting interface {
-	// LastCut returns the id of the last cut that was carried out, or 0.
+	// LastCut returns the id of the last reshard that was carried out, or 0.
 	LastCut() uint64
-	// Decision returns the command that has decided the newest cut, or nil.
+	// Decision returns the command that has decided the newest reshard, or nil.
 	Decision() *rpc.CutShard
 	// Divide returns the values that the two shards store under a key; nil: none. It uses no state, so it may overlap
 	// with everything, and may be called before the entry.
-	Divide(cut *rpc.Cut, key, value []byte) (parent, child []byte, err error)
-	// FinishSplit writes what depends on more than one pair. divided has the parent's pairs from Divide. The machine
+	Divide(reshard *rpc.Cut, key, value []byte) (parent, child []byte, err error)
+	// FinishSplit writes what depends on more than one KV. divided has the parent's KVs from Divide. The machine
 	// still has the whole state.
 	FinishSplit(divided Reader, parent, child Batch) error
 	// LoadDivided is Load for both results. It may use what this machine has in memory. child is a new machine, or nil.
@@ -96,11 +96,11 @@ type Store interface {
 	Batch
 	// Commit makes the writes visible to the Reader.
 	Commit() error
-	// Put is Set for many pairs: it commits from time to time.
+	// Put is Set for many KVs: it commits from time to time.
 	Put(key, value []byte) error
 }
 
-// Each visits the pairs with lo <= key < hi in order, up to the first error.
+// Each visits the KVs with lo <= key < hi in order, up to the first error.
 func Each(r Reader, lo, hi byte, visit func(key, value []byte) error) error {
 	var bad error
 	err := r.Scan([]byte{lo}, []byte{hi}, false, func(key, value []byte) bool {

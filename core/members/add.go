@@ -98,8 +98,8 @@ func (m *Manager) join(ctx context.Context, node *rpc.Node, actor string) error 
 	return nil
 }
 
-// reach returns an error unless a node answers at its address. With a wrong address, a voter that restarts would
-// take itself out of the majority, and perhaps leave too few voters to correct that.
+// reach returns an error unless a node responds at its address. With a wrong address, a voter that restarts would
+// take itself out of the quorum, and perhaps leave too few voters to correct that.
 func (m *Manager) reach(ctx context.Context, node *rpc.Node) error {
 	if node.GetId() == m.shards.Self().GetId() || shards.NodeOf(m.shards.State(), node.GetId()).GetAddress() == node.GetAddress() {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Drop removes a node from every shard and from the control state. It refuses if a shard would lose its majority.
+// Drop removes a node from every shard and from the control state. It refuses if a shard would lose its quorum.
 func (m *Manager) Drop(ctx context.Context, req *rpc.RemoveNode) (*rpc.ControlResult, error) {
 	id := req.GetId()
 	if call.Forwarded(ctx) {
@@ -132,13 +132,13 @@ func (m *Manager) isGone(id string, lost bool) bool {
 	return true
 }
 
-// refilled returns an error if a node that answers has a shard that is still being copied to replace another voter. A
+// refilled returns an error if a node that responds has a shard that is still being copied to replace another voter. A
 // script that removes several nodes would otherwise leave one copy of it.
-func refilled(state *rpc.ControlState, answered []*rpc.NodeStatus, id string) error {
-	if !slices.ContainsFunc(answered, func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }) {
+func refilled(state *rpc.ControlState, responded []*rpc.NodeStatus, id string) error {
+	if !slices.ContainsFunc(responded, func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }) {
 		return nil
 	}
-	for _, shard := range rpc.NewestShards(answered) {
+	for _, shard := range rpc.NewestShards(responded) {
 		r, p := rpc.ReplicasOf(state, shard.GetShard()), rpc.PlacementOf(state, shard.GetShard())
 		if voters := shard.GetVoters(); r != nil && slices.Contains(voters, id) && len(voters) < int(p.GetVoters()) {
 			return fmt.Errorf("shard %d has only %d of its %d voters: wait until barrage placement show %s says that it has all, or add a node for it",
@@ -150,24 +150,24 @@ func refilled(state *rpc.ControlState, answered []*rpc.NodeStatus, id string) er
 
 // safeToDrop returns an error if a node cannot be removed safely. Each of its shards needs a quorum now, and another one
 // without the node and without those that the drill hits. drill may be nil.
-func safeToDrop(state *rpc.ControlState, answered []*rpc.NodeStatus, req *rpc.RemoveNode, drill *rpc.Drill) error {
+func safeToDrop(state *rpc.ControlState, responded []*rpc.NodeStatus, req *rpc.RemoveNode, drill *rpc.Drill) error {
 	id := req.GetId()
 	isNode := func(n *rpc.NodeStatus) bool { return n.GetNode().GetId() == id }
-	if req.GetLost() && slices.ContainsFunc(answered, isNode) {
+	if req.GetLost() && slices.ContainsFunc(responded, isNode) {
 		return fmt.Errorf("%s responds, so it is not lost: check the id, or remove it without --lost", id)
 	}
-	spared := slices.DeleteFunc(slices.Clone(answered), func(n *rpc.NodeStatus) bool {
-		_, cut := rpc.DrillFarEnd(drill, n.GetNode().GetRegion())
-		return isNode(n) || cut || rpc.DrillHits(drill, n.GetNode().GetRegion(), rpc.PartCore, n.GetNode().GetId())
+	spared := slices.DeleteFunc(slices.Clone(responded), func(n *rpc.NodeStatus) bool {
+		_, partitioned := rpc.DrillFarEnd(drill, n.GetNode().GetRegion())
+		return isNode(n) || partitioned || rpc.DrillHits(drill, n.GetNode().GetRegion(), rpc.PartCore, n.GetNode().GetId())
 	})
-	for _, shard := range rpc.AllShards(state, answered) {
+	for _, shard := range rpc.AllShards(state, responded) {
 		number, left, up := shard.GetShard(), len(shard.GetVoters()), len(plan.UpVoters(shard, spared))
 		if slices.Contains(shard.GetVoters(), id) {
 			left--
 		} else if !slices.Contains(shard.GetNonvoters(), id) && !rpc.ReplicasOf(state, number).Holds(id) {
 			continue
 		}
-		switch quorum := plan.HasQuorum(shard, answered); {
+		switch quorum := plan.HasQuorum(shard, responded); {
 		case !quorum && number == shards.ControlID:
 			return errors.New("the control shard has no quorum: start its other nodes first, or if they are lost follow the runbook lost-majority")
 		case !quorum && req.GetLost():

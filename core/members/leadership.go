@@ -61,7 +61,7 @@ func (m *Manager) StepDown(ctx context.Context, timeout time.Duration) {
 				case <-ctx.Done():
 					m.log.Warn("could not transfer leadership", "shard", shard.ID(), "error", err)
 					return
-				case <-time.After(transferPause):
+				case <-time.After(transferBackoff):
 				}
 			}
 		})

@@ -26,8 +26,8 @@ import (
 )
 
 const (
-	// transferPause is the wait between two attempts to transfer a shard's leadership.
-	transferPause = 50 * time.Millisecond
+	// transferBackoff is the wait between two attempts to transfer a shard's leadership.
+	transferBackoff = 50 * time.Millisecond
 	// memberTimeout bounds one change of a shard's members.
 	memberTimeout = 10 * time.Second
 	// maxSeeds bounds the addresses that one attempt to join tries.
@@ -39,7 +39,7 @@ type Config struct {
 	Actor string // this node, in the audit log
 	// Record returns this node's record as it should be.
 	Record func() *rpc.Node
-	// Statuses asks all nodes for their status, this one included.
+	// Statuses queries all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
 	// Leader returns the leader of any shard, also of one that this node does not have.
 	Leader func(shard uint32) (id, address string, ok bool)
@@ -83,8 +83,8 @@ func (m *Manager) Member() bool {
 	})
 }
 
-// Joined is Member, but also false while the cluster still has an earlier ID of this node. That remains if a join has
-// failed after it added this one.
+// Joined reports whether this node is a member and its old IDs have been removed. An old ID remains if a join has
+// failed after it added the new one.
 func (m *Manager) Joined() bool { return m.Member() && len(m.predecessors(m.shards.Self())) == 0 }
 
 // missing returns the entry for a node that a shard's members lack. With a layout, joining only adds a node to control,
@@ -122,18 +122,18 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	if shard.IsLeader() {
 		return m.join(ctx, m.cfg.Record(), m.cfg.Actor)
 	}
-	ask := slices.Clone(seeds)
+	request := slices.Clone(seeds)
 	if _, leader, ok := shard.Leader(); ok && leader != m.shards.Self().GetAddress() {
-		ask = slices.Insert(ask, 0, leader)
+		request = slices.Insert(request, 0, leader)
 	}
 	var errs []error
-	for i := 0; i < len(ask) && i < maxSeeds; i++ {
-		leader, err := m.joinAt(ctx, ask[i], cluster)
+	for i := 0; i < len(request) && i < maxSeeds; i++ {
+		leader, err := m.joinAt(ctx, request[i], cluster)
 		if err == nil && leader == "" {
 			return nil
 		}
-		if leader != "" && !slices.Contains(ask, leader) {
-			ask = slices.Insert(ask, i+1, leader)
+		if leader != "" && !slices.Contains(request, leader) {
+			request = slices.Insert(request, i+1, leader)
 		}
 		errs = append(errs, err)
 	}

@@ -11,9 +11,9 @@ func TestNodesAreOnlyDroppedWhileAMajorityRemains(t *testing.T) {
 		return &rpc.NodeStatus{Node: &rpc.Node{Id: id}, Shards: []*rpc.ShardStatus{{Shard: 1, AppliedIndex: applied, Voters: voters}}}
 	}
 	for _, c := range []struct {
-		answered []*rpc.NodeStatus
-		drop     string
-		safe     bool
+		responded []*rpc.NodeStatus
+		drop      string
+		safe      bool
 	}{
 		{[]*rpc.NodeStatus{status("a", 1, "a", "b", "c"), status("b", 1, "a", "b", "c"), status("c", 1, "a", "b", "c")}, "a", true},
 		{[]*rpc.NodeStatus{status("a", 1, "a", "b", "c"), status("b", 1, "a", "b", "c")}, "c", true},
@@ -21,8 +21,8 @@ func TestNodesAreOnlyDroppedWhileAMajorityRemains(t *testing.T) {
 		{[]*rpc.NodeStatus{status("a", 1, "a")}, "a", false},
 		{[]*rpc.NodeStatus{status("a", 9, "a", "b"), status("b", 1, "a", "b", "c")}, "a", true}, // b has not received the change yet
 	} {
-		if err := safeToDrop(nil, c.answered, &rpc.RemoveNode{Id: c.drop}, nil); (err == nil) != c.safe {
-			t.Errorf("drop %s of %v: %v", c.drop, c.answered, err)
+		if err := safeToDrop(nil, c.responded, &rpc.RemoveNode{Id: c.drop}, nil); (err == nil) != c.safe {
+			t.Errorf("drop %s of %v: %v", c.drop, c.responded, err)
 		}
 	}
 }

@@ -17,8 +17,8 @@ import (
 // searchGrace is how long Search waits for the other seeds after one has named a cluster. They may name another one.
 const searchGrace = call.StatusTimeout + time.Second
 
-// An Answer is what a seed has told a node without data. One of State, Empty and Err is set.
-type Answer struct {
+// A SeedResponse is what a seed has told a node without data. One of State, Empty and Err is set.
+type SeedResponse struct {
 	Address string
 	State   *rpc.ControlState // of the cluster that the seed belongs to
 	Empty   *rpc.NodeStatus   // the seed has no data either
@@ -26,39 +26,39 @@ type Answer struct {
 }
 
 // Search asks all seeds at the same time to which cluster they belong.
-func Search(ctx context.Context, seeds []string, creds *pki.Credentials, dial dialer.Dial) []Answer {
+func Search(ctx context.Context, seeds []string, creds *pki.Credentials, dial dialer.Dial) []SeedResponse {
 	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
 	defer cancel()
-	answers := make([]Answer, len(seeds))
+	responses := make([]SeedResponse, len(seeds))
 	grace := time.AfterFunc(call.HandshakeTimeout, cancel)
 	defer grace.Stop()
 	found := sync.OnceFunc(func() { grace.Reset(searchGrace) })
 	var wg sync.WaitGroup
 	for i, address := range seeds {
 		wg.Go(func() {
-			if answers[i] = askSeed(ctx, address, creds, dial); answers[i].State != nil {
+			if responses[i] = querySeed(ctx, address, creds, dial); responses[i].State != nil {
 				found()
 			}
 		})
 	}
 	wg.Wait()
-	return answers
+	return responses
 }
 
-func askSeed(ctx context.Context, address string, creds *pki.Credentials, dial dialer.Dial) Answer {
+func querySeed(ctx context.Context, address string, creds *pki.Credentials, dial dialer.Dial) SeedResponse {
 	conn, err := peers.Dial(address, creds, dial, peers.Naming(clusterid.None))
 	if err != nil {
-		return Answer{Address: address, Err: err}
+		return SeedResponse{Address: address, Err: err}
 	}
 	defer func() { _ = conn.Close() }()
 	res, err := rpc.NewOperatorClient(conn).ClusterStatus(ctx, &rpc.StatusRequest{})
 	switch {
 	case err != nil:
-		return Answer{Address: address, Err: fmt.Errorf("%s does not answer (%s)", address, rpc.Detail(err))}
+		return SeedResponse{Address: address, Err: fmt.Errorf("%s does not answer (%s)", address, rpc.Detail(err))}
 	case res.GetState().GetCluster() != "":
-		return Answer{Address: address, State: res.GetState()}
+		return SeedResponse{Address: address, State: res.GetState()}
 	case len(res.GetNodes()) == 1 && res.GetNodes()[0].GetEmpty():
-		return Answer{Address: address, Empty: res.GetNodes()[0]}
+		return SeedResponse{Address: address, Empty: res.GetNodes()[0]}
 	}
-	return Answer{Address: address, Err: fmt.Errorf("%s belongs to a cluster, but does not have its state yet", address)}
+	return SeedResponse{Address: address, Err: fmt.Errorf("%s belongs to a cluster, but does not have its state yet", address)}
 }

@@ -158,7 +158,7 @@ func (n *Store) Spread(ctx context.Context, pool *peers.Pool) {
 		case <-time.After(networksEvery + rand.N(networksEvery)):
 		}
 		for _, share := range n.news(time.Now()) {
-			peers.AskOthers(ctx, pool, func(ctx context.Context, peer rpc.PeerClient) (*rpc.HeartbeatShare, error) {
+			peers.CallOthers(ctx, pool, func(ctx context.Context, peer rpc.PeerClient) (*rpc.HeartbeatShare, error) {
 				return peer.ShareHeartbeats(ctx, share)
 			})
 		}

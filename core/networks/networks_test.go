@@ -87,16 +87,16 @@ func TestAnEdgeReceivesOnlyChangedClasses(t *testing.T) {
 		add(fmt.Sprint("ws/v4/any/", i))
 	}
 	known, memory, version := map[string]bool{}, uint64(0), uint64(0)
-	asks := 0
-	for more := true; more; asks++ {
+	requests := 0
+	for more := true; more; requests++ {
 		s := n.Since(memory, version, 10)
 		memory, version, more = s.GetMemory(), s.GetVersion(), s.GetMore()
 		for _, c := range s.GetClasses() {
 			known[c.GetClass()] = true
 		}
 	}
-	if len(known) != 25 || asks != 3 {
-		t.Errorf("%d classes after %d requests, want 25 after 3", len(known), asks)
+	if len(known) != 25 || requests != 3 {
+		t.Errorf("%d classes after %d requests, want 25 after 3", len(known), requests)
 	}
 	add("ws/v4/any/3")
 	if s := n.Since(memory, version, 10); len(s.GetClasses()) != 1 || s.GetClasses()[0].GetClass() != "ws/v4/any/3" {

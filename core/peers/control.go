@@ -57,7 +57,7 @@ func (c *Control) Propose(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.Co
 		}
 		select {
 		case <-moved:
-		case <-time.After(call.RetryPause):
+		case <-time.After(call.RetryBackoff):
 		case <-ctx.Done():
 			if err == nil {
 				err = errors.New("control has no leader")
@@ -98,20 +98,20 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 		err error
 	}
 	done := make(chan outcome, 1)
-	answered := func() {}
+	responded := func() {}
 	if cmd.GetPutNode() != nil {
 		if !c.registering.TryRLock() {
 			return &rpc.ControlResult{Code: uint32(protocol.NoLeader), Message: "the level of the cluster is being raised; try again"}, nil
 		}
-		answered = c.registering.RUnlock
+		responded = c.registering.RUnlock
 	}
 	var wait time.Duration
 	if e := cmd.GetPutEdge().GetEdge(); e != nil {
 		now, _ := c.shards.Control().Time()
 		c.shards.ViewControl(func(state *control.Control) { wait = state.RenewalWait(e, now) })
 	}
-	c.shards.Control().SubmitLater(wait, shards.ControlSection(cmd), func(i int, effects any, err error) {
-		answered()
+	c.shards.Control().SubmitDelayed(wait, shards.ControlSection(cmd), func(i int, effects any, err error) {
+		responded()
 		switch {
 		case errors.Is(err, replica.ErrNotLeader):
 			done <- outcome{res: &rpc.ControlResult{Code: uint32(protocol.NotLeader)}}
@@ -131,9 +131,9 @@ func (c *Control) ProposeHere(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 	}
 }
 
-// PauseRegistration makes ProposeHere refuse node records until resume is called. It returns false if one is pending.
+// BlockRegistration makes ProposeHere refuse node records until resume is called. It returns false if one is pending.
 // resume may be called more than once.
-func (c *Control) PauseRegistration() (resume func(), ok bool) {
+func (c *Control) BlockRegistration() (resume func(), ok bool) {
 	if !c.registering.TryLock() {
 		return nil, false
 	}

@@ -1,4 +1,4 @@
-// Package peers is how a core node calls the other nodes: it keeps one gRPC connection to each, asks all of them at
+// Package peers is how a core node calls the other nodes: it keeps one gRPC connection to each, queries all of them at
 // once, and sends commands to control's leader.
 package peers
 
@@ -71,16 +71,16 @@ func (p *Pool) Prune(state *rpc.ControlState) {
 // Close closes all connections.
 func (p *Pool) Close() { p.Prune(nil) }
 
-// Statuses asks all other nodes for their status: see AskOthers.
+// Statuses queries all other nodes for their status: see CallOthers.
 func (p *Pool) Statuses(ctx context.Context) (nodes []*rpc.NodeStatus, unreachable []string) {
-	return AskOthers(ctx, p, func(ctx context.Context, peer rpc.PeerClient) (*rpc.NodeStatus, error) {
+	return CallOthers(ctx, p, func(ctx context.Context, peer rpc.PeerClient) (*rpc.NodeStatus, error) {
 		return peer.Status(ctx, &rpc.StatusRequest{})
 	})
 }
 
-// AskOthers calls ask for all other nodes at the same time, and waits at most call.StatusTimeout. It returns the answers,
+// CallOthers calls request for all other nodes at the same time, and waits at most call.StatusTimeout. It returns the responses,
 // and the sorted ids of the nodes that gave none.
-func AskOthers[T any](ctx context.Context, p *Pool, ask func(context.Context, rpc.PeerClient) (T, error)) (answers []T, unreachable []string) {
+func CallOthers[T any](ctx context.Context, p *Pool, request func(context.Context, rpc.PeerClient) (T, error)) (responses []T, unreachable []string) {
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards the results
@@ -90,10 +90,10 @@ func AskOthers[T any](ctx context.Context, p *Pool, ask func(context.Context, rp
 			continue
 		}
 		wg.Go(func() {
-			var answer T
+			var response T
 			conn, err := p.Conn(n.GetAddress())
 			if err == nil {
-				answer, err = ask(ctx, rpc.NewPeerClient(conn))
+				response, err = request(ctx, rpc.NewPeerClient(conn))
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -102,12 +102,12 @@ func AskOthers[T any](ctx context.Context, p *Pool, ask func(context.Context, rp
 				unreachable = append(unreachable, n.GetId())
 				return
 			}
-			answers = append(answers, answer)
+			responses = append(responses, response)
 		})
 	}
 	wg.Wait()
 	slices.Sort(unreachable)
-	return answers, unreachable
+	return responses, unreachable
 }
 
 // Dial makes a gRPC connection to a core node, which reconnects by itself. A nil dial means TCP.

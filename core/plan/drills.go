@@ -9,7 +9,7 @@ import (
 )
 
 // CheckDrill returns an error that names what a drill would stop, given the voters that control and the shards have now.
-// When a link is cut, each of them may go on at either end. Control needs an edge on its side.
+// When a link is down, each of them may go on at either end. Control needs an edge on its side.
 func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill) error {
 	outages, during := []*rpc.Drill{d}, fmt.Sprintf("without %s %s", d.GetPart(), d.GetName())
 	if rpc.IsLinkDrill(d) { // a long delay works like a partition
@@ -18,9 +18,9 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 	}
 	var stopped, placements []string
 	for _, s := range shards {
-		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasMajority(state, s.GetVoters(), o) })
+		survived := slices.DeleteFunc(slices.Clone(outages), func(o *rpc.Drill) bool { return !hasQuorum(state, s.GetVoters(), o) })
 		switch placement := rpc.PlacementOf(state, s.GetShard()); {
-		case !hasMajority(state, s.GetVoters(), nil): // it has stopped already
+		case !hasQuorum(state, s.GetVoters(), nil): // it has stopped already
 		case len(survived) == 0 && placement == nil:
 			stopped = append(stopped, "control")
 		case len(survived) == 0:
@@ -40,8 +40,8 @@ func CheckDrill(state *rpc.ControlState, shards []*rpc.ShardStatus, d *rpc.Drill
 	return nil
 }
 
-// hasMajority reports whether most voters are neither in a lost region nor hit by an outage, which may be nil.
-func hasMajority(state *rpc.ControlState, voters []string, outage *rpc.Drill) bool {
+// hasQuorum reports whether most voters are neither in a lost region nor hit by an outage, which may be nil.
+func hasQuorum(state *rpc.ControlState, voters []string, outage *rpc.Drill) bool {
 	left := 0
 	for _, n := range state.GetNodes() {
 		lost := slices.ContainsFunc(state.GetRegions(), func(r *rpc.Region) bool { return r.GetName() == n.GetRegion() && r.GetState() == rpc.RegionLost })

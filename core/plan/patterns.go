@@ -15,12 +15,12 @@ func Samples(state *rpc.ControlState, patterns []string) (map[string][]uint32, e
 	for _, pattern := range patterns {
 		set[pattern] = true
 	}
-	for _, cut := range state.GetRoutes().GetCuts() {
-		for _, rule := range cut.GetRules() {
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		for _, rule := range reshard.GetRules() {
 			set[feedPrefix+rule.GetPattern()] = true
 		}
 	}
-	names, err := samplesWithCuts(state, set)
+	names, err := samplesWithReshards(state, set)
 	all := map[string][]uint32{}
 	for _, name := range names {
 		all[name] = shardsLike(state, name)

@@ -58,8 +58,8 @@ func TestEveryRoomEndsInThePlacementOfItsPolicy(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		word := func(letters string, most int) string {
-			b := make([]byte, 1+r.IntN(most))
+		word := func(letters string, limit int) string {
+			b := make([]byte, 1+r.IntN(limit))
 			for i := range b {
 				b[i] = letters[r.IntN(len(letters))]
 			}
@@ -120,8 +120,8 @@ func TestAPolicyThatIsTakenBackAndSetAgainAddsNoShard(t *testing.T) {
 		state.Policies.Policies = nil
 		carryOut(t, state, always)
 	}
-	if cuts := state.Routes.Cuts; len(cuts) != 2 || len(cuts[0].Rules) != 2 {
-		t.Errorf("want one cut for each first shard, with the two rules for jp-: %v", cuts)
+	if reshards := state.Routes.Cuts; len(reshards) != 2 || len(reshards[0].Rules) != 2 {
+		t.Errorf("want one cut for each first shard, with the two rules for jp-: %v", reshards)
 	}
 }
 

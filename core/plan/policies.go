@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// CheckPolicies returns an error if no cuts could be planned for the policies of a state, or if a policy that is silent
+// CheckPolicies returns an error if no reshards could be planned for the policies of a state, or if a policy that is silent
 // about placements would take rooms out of the regions to which a later one confines them.
 func CheckPolicies(state *rpc.ControlState) error {
 	if _, err := Changes(state); err != nil {

@@ -19,14 +19,14 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 		return rpc.RoomShards(state)
 	}
 	subjects := subjectsOf(pattern)
-	names, err := samplesWithCuts(state, maps.Clone(subjects))
+	names, err := samplesWithReshards(state, maps.Clone(subjects))
 	if err != nil {
 		return rpc.RoomShards(state)
 	}
 	for _, name := range names {
 		for subject := range subjects {
 			if protocol.MatchPattern(subject, name) {
-				shards = append(shards, shardsLike(state, feedPrefix+name)...) // a cut removes the prefix, and no more
+				shards = append(shards, shardsLike(state, feedPrefix+name)...) // a reshard removes the prefix, and no more
 			}
 		}
 	}
@@ -36,7 +36,7 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 
 var feedPrefix = protocol.FeedRoom("")
 
-// subjectsOf returns patterns for the names by which cuts judge those of a pattern. A moderation feed is judged by the
+// subjectsOf returns patterns for the names by which reshards evaluate those of a pattern. A moderation feed is evaluated by the
 // name of its room.
 func subjectsOf(pattern string) map[string]bool {
 	for strings.Contains(pattern, "**") {
@@ -54,10 +54,10 @@ func subjectsOf(pattern string) map[string]bool {
 	return subjects
 }
 
-// samplesWithCuts adds the patterns of all cuts to a set, and returns its samples.
-func samplesWithCuts(state *rpc.ControlState, patterns map[string]bool) ([]string, error) {
-	for _, cut := range state.GetRoutes().GetCuts() {
-		for _, rule := range cut.GetRules() {
+// samplesWithReshards adds the patterns of all reshards to a set, and returns its samples.
+func samplesWithReshards(state *rpc.ControlState, patterns map[string]bool) ([]string, error) {
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		for _, rule := range reshard.GetRules() {
 			patterns[rule.GetPattern()] = true
 		}
 	}
@@ -70,10 +70,10 @@ func shardsLike(state *rpc.ControlState, sample string) []uint32 {
 	for _, shard := range rpc.FirstShards(state) {
 		in[shard] = true
 	}
-	for _, cut := range state.GetRoutes().GetCuts() {
-		if byHash := cut.GetShare() != 0; in[cut.GetFrom()] && (byHash || cut.Moves(sample)) {
-			if in[cut.GetTo()] = true; !byHash {
-				delete(in, cut.GetFrom())
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		if byHash := reshard.GetShare() != 0; in[reshard.GetFrom()] && (byHash || reshard.Moves(sample)) {
+			if in[reshard.GetTo()] = true; !byHash {
+				delete(in, reshard.GetFrom())
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func MayStore(p *rpc.Placement, n *rpc.Node) bool {
 	return !n.GetRemoved() && (len(p.GetRegions()) == 0 || slices.Contains(p.GetRegions(), n.GetRegion()))
 }
 
-// Needed returns the nodes that a shard's placement asks for, or nil if the shard has them. While the placement lacks
+// Needed returns the nodes that a shard's placement requests, or nil if the shard has them. While the placement lacks
 // nodes, the shard keeps voters that should go.
 func (c *Chooser) Needed(now *rpc.Replicas) *rpc.Replicas {
 	p := rpc.PlacementOf(c.state, now.GetShard())

@@ -1,4 +1,4 @@
-// Package plan decides where rooms and shards should be: which cuts the policies and placements need, and which nodes
+// Package plan decides where rooms and shards should be: which reshards the policies and placements need, and which nodes
 // should have each shard. It is pure. core/reshard carries its decisions out.
 package plan
 
@@ -59,7 +59,7 @@ func namesByShard(state *rpc.ControlState) (map[uint32][]string, error) {
 			patterns[rule.GetPattern()] = true
 		}
 	}
-	all, err := samplesWithCuts(state, patterns)
+	all, err := samplesWithReshards(state, patterns)
 	names := map[uint32][]string{}
 	for _, name := range all {
 		for _, shard := range shardsLike(state, name) {
@@ -75,13 +75,13 @@ func weightsOf(state *rpc.ControlState) map[uint32]float64 {
 	for _, shard := range rpc.FirstShards(state) {
 		weights[shard] = 1
 	}
-	for _, cut := range state.GetRoutes().GetCuts() {
-		moved := weights[cut.GetFrom()]
-		if cut.GetShare() != 0 {
-			moved *= float64(cut.GetShare()) / (1 << 32)
-			weights[cut.GetFrom()] -= moved
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		moved := weights[reshard.GetFrom()]
+		if reshard.GetShare() != 0 {
+			moved *= float64(reshard.GetShare()) / (1 << 32)
+			weights[reshard.GetFrom()] -= moved
 		}
-		weights[cut.GetTo()] += moved
+		weights[reshard.GetTo()] += moved
 	}
 	return weights
 }
@@ -99,17 +99,17 @@ func strayNames(state *rpc.ControlState, shard uint32, names []string, weights m
 		case !wanted[own]:
 			return []Change{{Shard: shard, Placement: name}}
 		default:
-			cut := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}
-			if !cut.Split {
-				cut.To = slices.MinFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
+			reshard := &rpc.Cut{From: shard, Split: len(p.GetShards()) == 0, Rules: neededRules(rpc.PlacementRules(policies, name), names)}
+			if !reshard.Split {
+				reshard.To = slices.MinFunc(p.GetShards(), func(a, b uint32) int { return cmp.Compare(weights[a], weights[b]) })
 			}
-			changes = append(changes, Change{shard, name, cut})
+			changes = append(changes, Change{shard, name, reshard})
 		}
 	}
 	return changes
 }
 
-// neededRules leaves out the rules that make no difference for the names. A cut stays in the routes for ever, and edges
+// neededRules leaves out the rules that make no difference for the names. A reshard stays in the routes for ever, and edges
 // go through its rules for each message.
 func neededRules(rules []*rpc.CutRule, names []string) []*rpc.CutRule {
 	needed := map[*rpc.CutRule]bool{}

@@ -79,7 +79,7 @@ func (p *Port) CheckCall(ctx context.Context, from pki.Identity, method string) 
 	default:
 		err := p.OtherCluster(describe(from), id)
 		if from.Role == pki.Core && method == rpc.Operator_GetNode_FullMethodName {
-			return nil // the answer tells a node that wants to join that this is another cluster
+			return nil // the response tells a node that wants to join that this is another cluster
 		}
 		return err
 	}

@@ -18,11 +18,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// AnswerEmpty serves the port of a node without data: it tells other such nodes that this one is empty, and all other
+// ServeEmpty serves the port of a node without data: it tells other such nodes that this one is empty, and all other
 // callers why it cannot serve them. stop ends that, and returns the listener to use from then on instead of ln.
-func AnswerEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bootstraps bool, why func() error, log *slog.Logger) (stop func() net.Listener) {
+func ServeEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, bootstraps bool, why func() error, log *slog.Logger) (stop func() net.Listener) {
 	self := &rpc.NodeStatus{Node: &rpc.Node{Id: creds.Identity().Name}, Empty: true, Bootstraps: bootstraps, Level: rpc.Level}
-	answer := func(_ any, stream grpc.ServerStream) error { //nolint:contextcheck // a call has its own context
+	response := func(_ any, stream grpc.ServerStream) error { //nolint:contextcheck // a call has its own context
 		from, _ := call.Caller(stream.Context())
 		method, _ := grpc.MethodFromServerStream(stream)
 		searches := slices.Contains(metadata.ValueFromIncomingContext(stream.Context(), clusterid.Key), clusterid.None)
@@ -31,7 +31,7 @@ func AnswerEmpty(ctx context.Context, ln net.Listener, creds *pki.Credentials, b
 		}
 		return stream.SendMsg(&rpc.ClusterStatusResponse{Nodes: []*rpc.NodeStatus{self}})
 	}
-	server := grpc.NewServer(grpc.Creds(verifiedCreds{}), grpc.UnknownServiceHandler(answer), grpc.MaxConcurrentStreams(maxStreams),
+	server := grpc.NewServer(grpc.Creds(verifiedCreds{}), grpc.UnknownServiceHandler(response), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.MaxHeaderListSize(maxHeaders), grpc.ConnectionTimeout(call.HandshakeTimeout), grpc.WaitForHandlers(true))
 	ctx, cancel := context.WithCancel(ctx)
 	shared := &sharedPort{Listener: ln, accepted: make(chan accepted), closed: make(chan struct{})}

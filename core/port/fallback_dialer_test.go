@@ -20,10 +20,10 @@ func testFallback(t *testing.T) {
 	state := func() *rpc.ControlState {
 		return &rpc.ControlState{Version: 1, Nodes: []*rpc.Node{{Id: "core-eu-1-0.2", Address: name}}}
 	}
-	// find dials the node. answers has the connection for each address; nil: the address does not respond.
-	find := func(answers map[string]net.Conn, learned bool) (net.Conn, error) {
+	// find dials the node. responses has the connection for each address; nil: the address does not respond.
+	find := func(responses map[string]net.Conn, learned bool) (net.Conn, error) {
 		f := &fallbackDialer{state: state, seen: map[string]string{}, dial: func(ctx context.Context, address string) (net.Conn, error) {
-			conn, is := answers[address]
+			conn, is := responses[address]
 			if !is {
 				return nil, errors.New("refused by " + address)
 			}

@@ -56,7 +56,7 @@ func newListener(ctx context.Context, ln net.Listener, config *tls.Config, log *
 func (l *listener) run() error {
 	defer close(l.ended)
 	defer l.wg.Wait()
-	pause := 5 * time.Millisecond
+	backoff := 5 * time.Millisecond
 	for {
 		select {
 		case l.handshakes <- struct{}{}:
@@ -78,14 +78,14 @@ func (l *listener) run() error {
 			l.refused("accept")
 			l.log.Warn("accept", "error", err)
 			select {
-			case <-time.After(pause):
+			case <-time.After(backoff):
 			case <-l.closed:
 				return nil
 			}
-			pause = min(2*pause, time.Second)
+			backoff = min(2*backoff, time.Second)
 			continue
 		}
-		pause = 5 * time.Millisecond
+		backoff = 5 * time.Millisecond
 		if l.conns.Add(1) > maxConns {
 			<-l.handshakes
 			l.conns.Add(-1)
@@ -126,7 +126,7 @@ func (l *listener) admit(raw net.Conn) {
 }
 
 // aboutCertificate reports whether a handshake has failed because the peer's certificate has expired, is from an
-// unknown authority, or has the wrong name.
+// unknown CA, or has the wrong name.
 func aboutCertificate(err error) bool {
 	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)

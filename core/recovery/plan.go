@@ -66,9 +66,9 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 
 // earlierCopies returns a hint if the shard itself comes from a recovery, or "".
 func earlierCopies(state *rpc.ControlState, shard uint32) string {
-	for _, cut := range state.GetRoutes().GetCuts() {
-		if cut.GetRecovery() && cut.GetTo() == shard {
-			return fmt.Sprintf(". The nodes of the earlier shard %d may still have its rooms: stop one, and name its directory with --from", cut.GetFrom())
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		if reshard.GetRecovery() && reshard.GetTo() == shard {
+			return fmt.Sprintf(". The nodes of the earlier shard %d may still have its rooms: stop one, and name its directory with --from", reshard.GetFrom())
 		}
 	}
 	return ""

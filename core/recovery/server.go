@@ -33,7 +33,7 @@ type Server struct {
 	Log     *slog.Logger
 	// CatchUp waits until this node has all that control has committed.
 	CatchUp func(context.Context) error
-	// Statuses asks all nodes for their status, this one included.
+	// Statuses queries all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
 
 	building sync.Mutex // one recovery at a time
@@ -107,7 +107,7 @@ func (s *Server) forward(ctx context.Context, to *rpc.Node, req *rpc.RecoveryReq
 	})
 }
 
-// recover changes nothing that clients see until its last step. If it fails, growth.Keeper deletes the new shard.
+// recover changes nothing that clients see until its last step. If it fails, reshard.Reconciler deletes the new shard.
 func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryRequest, recv func() (*rpc.RecoveryChunk, error)) (*rpc.RecoveryPlan, error) {
 	if !s.building.TryLock() {
 		return nil, errors.New("this node is still recovering a shard: wait, and see barrage core status")
@@ -118,33 +118,33 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 		return nil, err
 	}
 	p.NewShard = control.NextShard(state)
-	cut := &rpc.Cut{
+	reshard := &rpc.Cut{
 		Id: max(state.GetLayout().GetLastCut(), rpc.NewestCut(state)) + 1, From: p.Shard, To: p.NewShard,
 		Split: true, Recovery: true, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}},
 	}
-	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: cut.To}}); err != nil {
+	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: reshard.To}}); err != nil {
 		return nil, err
 	}
-	err = s.Node.SeedShard(cut.To, func(draft *replica.Draft) error {
+	err = s.Node.SeedShard(reshard.To, func(draft *replica.Draft) error {
 		switch p.Source {
 		case rpc.FromReplica:
-			return s.fillFromReplica(ctx, draft, cut, state)
+			return s.fillFromReplica(ctx, draft, reshard, state)
 		case rpc.FromBackup:
-			return s.fill(ctx, draft, cut, receive(req.GetBackup(), recv))
+			return s.fill(ctx, draft, reshard, receive(req.GetBackup(), recv))
 		}
-		return s.fill(ctx, draft, cut, &restore.ShardData{})
+		return s.fill(ctx, draft, reshard, &restore.ShardData{})
 	})
 	if err == nil {
 		_, _, err = s.makePlan(ctx, req) // the old shard may be back
 	}
 	if err == nil {
-		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: cut}, Node: p.Node, Source: p.Source})
+		err = s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Commit{Commit: reshard}, Node: p.Node, Source: p.Source})
 	}
 	if err != nil {
 		s.Log.Warn("could not recover a shard", "shard", p.Shard, "error", err)
-		return nil, cmp.Or(err, s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: cut.To}}))
+		return nil, cmp.Or(err, s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Abort{Abort: reshard.To}}))
 	}
-	s.Log.Info("recovered a shard", "shard", p.Shard, "new", cut.To, "source", p.Source, "actor", actor)
+	s.Log.Info("recovered a shard", "shard", p.Shard, "new", reshard.To, "source", p.Source, "actor", actor)
 	return p, nil
 }
 
@@ -154,44 +154,44 @@ func (s *Server) record(ctx context.Context, actor string, step *rpc.RecoverySte
 	return s.Control.Change(ctx, &rpc.ControlCommand{Actor: actor, Op: &rpc.ControlCommand_RecoveryStep{RecoveryStep: step}}).Err()
 }
 
-func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, cut *rpc.Cut, state *rpc.ControlState) error {
-	shard := s.Node.Shard(cut.From)
+func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, state *rpc.ControlState) error {
+	shard := s.Node.Shard(reshard.From)
 	if shard == nil {
 		return replica.ErrClosed
 	}
 	frozen := shard.Freeze(ctx)
 	defer func() { _ = frozen.Close() }()
-	source, err := restore.ReplicaSource(state, cut.From, frozen)
+	source, err := restore.ReplicaSource(state, reshard.From, frozen)
 	if err != nil {
 		return err
 	}
-	data, err := restore.ChooseShard(ctx, state, cut.From, []*restore.Source{source})
+	data, err := restore.ChooseShard(ctx, state, reshard.From, []*restore.Source{source})
 	if err != nil {
 		return err
 	}
-	return s.fill(ctx, draft, cut, data)
+	return s.fill(ctx, draft, reshard, data)
 }
 
 // fill writes the new shard, with the tables, erasures and deletions that control has now.
-func (s *Server) fill(ctx context.Context, draft *replica.Draft, cut *rpc.Cut, data *restore.ShardData) error {
-	x := &room.Restore{ID: cut.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastCut: cut}
+func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, data *restore.ShardData) error {
+	x := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastCut: reshard}
 	if x.OldIndex != 0 {
-		if err := cmp.Or(room.DividePairs(cut, cut.To, data.History, x.AddHistory), draft.Commit()); err != nil {
+		if err := cmp.Or(room.DividePairs(reshard, reshard.To, data.History, x.AddHistory), draft.Commit()); err != nil {
 			return err
 		}
 	}
 	if x.NewerSettings {
-		if err := cmp.Or(room.DividePairs(cut, cut.To, data.Settings, x.AddSetting), draft.Commit()); err != nil {
+		if err := cmp.Or(room.DividePairs(reshard, reshard.To, data.Settings, x.AddSetting), draft.Commit()); err != nil {
 			return err
 		}
 	}
-	census, frozen := control.NewCensus(), s.Shards.Control().Freeze(ctx)
-	if err := errors.Join(machine.All(frozen, census.Add), frozen.Close()); err != nil {
+	counts, frozen := control.NewCounts(), s.Shards.Control().Freeze(ctx)
+	if err := errors.Join(machine.All(frozen, counts.Add), frozen.Close()); err != nil {
 		return err
 	}
-	x.Control, _ = census.State()
-	if known := census.Deletions; known.Dropped && x.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
-		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", cut.From, "recorded_since", day(known.Records[0].GetTimeMs()))
+	x.Control, _ = counts.State()
+	if known := counts.Deletions; known.Dropped && x.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
+		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", day(known.Records[0].GetTimeMs()))
 	}
-	return x.Finish(census.Erasures, census.Deletions.Records)
+	return x.Finish(counts.Erasures, counts.Deletions.Records)
 }

@@ -98,20 +98,20 @@ func reachesEnd(req *raft.AppendEntriesRequest) bool {
 	return len(req.Leader) > 0 && req.PrevLogEntry > 0 && len(req.Entries) < appendEntries //nolint:staticcheck // Raft still sets Leader
 }
 
-// watchRefill passes Raft's answer on, and ends the abstention if it is a success.
+// watchRefill passes Raft's response on, and ends the abstention if it is a success.
 func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse {
-	answer := make(chan raft.RPCResponse, 1)
+	response := make(chan raft.RPCResponse, 1)
 	s.run(func(ctx context.Context) {
 		select {
-		case a := <-answer:
+		case a := <-response:
 			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				s.endAbstention()
 			}
-			to <- a // it has room for one answer
+			to <- a // it has room for one response
 		case <-ctx.Done():
 		}
 	})
-	return answer
+	return response
 }
 
 // RequestPreVote is sent even by a replica that abstains, because it tells the others where its log ends.

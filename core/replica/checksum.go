@@ -25,8 +25,8 @@ type Checksum struct {
 
 // checksums is a replica's part in comparing the states.
 type checksums struct {
-	differs  flagFile    // a majority had another checksum
-	disputed atomic.Bool // another replica had another checksum, and there was no majority
+	differs  flagFile    // a quorum had another checksum
+	disputed atomic.Bool // another replica had another checksum, and there was no quorum
 
 	wanted atomic.Uint64 // index of the newest checksumEntry; an earlier calculation ends
 	newest atomic.Pointer[Checksum]
@@ -92,9 +92,9 @@ type Verdict int
 
 // The verdicts.
 const (
-	Agrees   Verdict = iota // a majority has the same checksum
-	Differs                 // a majority has another one: the replica stops serving, until it agrees again
-	Disputed                // the checksums differ, and none has a majority
+	Agrees   Verdict = iota // a quorum has the same checksum
+	Differs                 // a quorum has another one: the replica stops serving, until it agrees again
+	Disputed                // the checksums differ, and none has a quorum
 )
 
 // SetVerdict records the result of a comparison at an index.

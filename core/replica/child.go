@@ -21,12 +21,12 @@ const probeEvery = 15 * time.Millisecond
 
 // children are the shards that splits on this node are writing, or have written and that are not open yet.
 type children struct {
-	mu   sync.Mutex          // guards the field below, and the keys of shards that this node does not have
-	byID map[uint32]*newborn // nil: it is still being written
+	mu   sync.Mutex               // guards the field below, and the keys of shards that this node does not have
+	byID map[uint32]*pendingChild // nil: it is still being written
 }
 
-// A newborn is what a split passes on to the replica of its child.
-type newborn struct {
+// A pendingChild is what a split passes on to the replica of its child.
+type pendingChild struct {
 	machine  machine.Machine // loaded
 	parent   *Shard
 	repeated bool // this node may have had the child before
@@ -41,7 +41,7 @@ func (n *Node) expectChild(id uint32) (bool, error) {
 		return false, err
 	}
 	if n.children.byID == nil {
-		n.children.byID = map[uint32]*newborn{}
+		n.children.byID = map[uint32]*pendingChild{}
 	}
 	n.children.byID[id] = nil
 	return true, nil
@@ -55,14 +55,14 @@ func (n *Node) abandonChild(id uint32) error {
 	return n.discard(store.ShardRange(id))
 }
 
-func (n *Node) bearChild(id uint32, child *newborn) {
+func (n *Node) addChild(id uint32, child *pendingChild) {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
 	n.children.byID[id] = child
 }
 
-// takeNewborn returns what a split in this process has left for a shard, once; otherwise nil.
-func (n *Node) takeNewborn(id uint32) *newborn {
+// takePendingChild returns what a split in this process has left for a shard, once; otherwise nil.
+func (n *Node) takePendingChild(id uint32) *pendingChild {
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
 	child := n.children.byID[id]
@@ -81,9 +81,9 @@ func (s *Shard) inheritClock(parent *Shard) {
 	}
 }
 
-// markBirth gives a shard that a split has made its first members, as if it had installed a snapshot. child is nil
+// bootstrapChild gives a shard that a split has made its first members, as if it had installed a snapshot. child is nil
 // if the split was before a restart.
-func (s *Shard) markBirth(child *newborn) error {
+func (s *Shard) bootstrapChild(child *pendingChild) error {
 	stored, born, err := s.node.store.Origin(s.id)
 	if err != nil || !born {
 		return err
@@ -128,14 +128,14 @@ func (s *Shard) afterSplit(id uint32) {
 	}
 }
 
-// campaign starts a new shard's first election as soon as a majority has opened the shard. Raft would first wait for a
+// campaign starts a new shard's first election as soon as a quorum has opened the shard. Raft would first wait for a
 // leader that does not exist, and an election that is too early costs as much time.
 func (s *Shard) campaign(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
 	term, peers := s.raft.CurrentTerm(), s.Peers()
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(s.node.cfg.Node), Addr: []byte(s.node.cfg.Address)}
-	ask := &raft.RequestPreVoteRequest{RPCHeader: header, Term: term + 1, LastLogIndex: s.LastIndex(), LastLogTerm: 1}
+	request := &raft.RequestPreVoteRequest{RPCHeader: header, Term: term + 1, LastLogIndex: s.LastIndex(), LastLogTerm: 1}
 	voters, granted := 0, make(chan struct{}, len(peers))
 	for _, p := range peers {
 		if !p.Voter {
@@ -143,7 +143,7 @@ func (s *Shard) campaign(ctx context.Context) {
 		}
 		voters++
 		s.run(func(context.Context) {
-			if p.ID == s.node.cfg.Node || s.awaitPreVote(ctx, p, ask) {
+			if p.ID == s.node.cfg.Node || s.awaitPreVote(ctx, p, request) {
 				granted <- struct{}{}
 			}
 		})
@@ -159,17 +159,17 @@ func (s *Shard) campaign(ctx context.Context) {
 		return // another voter was faster
 	}
 	select {
-	case s.screened <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)}:
+	case s.inbound <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-ctx.Done():
 	}
 }
 
-// awaitPreVote waits until a voter answers, and reports whether it would give its vote.
-func (s *Shard) awaitPreVote(ctx context.Context, p Peer, ask *raft.RequestPreVoteRequest) bool {
+// awaitPreVote waits until a voter responds, and reports whether it would give its vote.
+func (s *Shard) awaitPreVote(ctx context.Context, p Peer, request *raft.RequestPreVoteRequest) bool {
 	for {
-		var answer raft.RequestPreVoteResponse
-		if s.trans.NetworkTransport.RequestPreVote(p.server().ID, p.server().Address, ask, &answer) == nil {
-			return answer.Granted
+		var response raft.RequestPreVoteResponse
+		if s.trans.NetworkTransport.RequestPreVote(p.server().ID, p.server().Address, request, &response) == nil {
+			return response.Granted
 		}
 		select {
 		case <-time.After(probeEvery):

@@ -44,8 +44,8 @@ func (n *Node) readClocks() map[uint32]int64 {
 	return was.Zeros
 }
 
-// keepClocks is the goroutine that writes the file again when it is no longer accurate.
-func (n *Node) keepClocks(ctx context.Context) {
+// persistClocks is the goroutine that writes the file again when it is no longer accurate.
+func (n *Node) persistClocks(ctx context.Context) {
 	if n.cfg.Clock.Boot == "" {
 		return
 	}

@@ -91,23 +91,23 @@ func tallySection(body string) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
-// cluster is a set of nodes in this process that connect over loopback, unless they are cut off.
+// cluster is a set of nodes in this process that connect over loopback, unless they are partitioned.
 type cluster struct {
-	t      testing.TB
-	dir    string
-	mu     sync.Mutex
-	nodes  map[string]*member
-	cut    map[string]bool          // nodes without any connection
-	frozen map[string]chan struct{} // connections ("from>to") whose writes wait until the channel is closed
-	shards []uint32
-	tune   func(*Config)
+	t           testing.TB
+	dir         string
+	mu          sync.Mutex
+	nodes       map[string]*member
+	partitioned map[string]bool          // nodes without any connection
+	frozen      map[string]chan struct{} // connections ("from>to") whose writes wait until the channel is closed
+	shards      []uint32
+	tune        func(*Config)
 }
 
-// patient is a heartbeat that is long enough that no leader is replaced, even on a busy machine.
-const patient = 2 * time.Second
+// longHeartbeat is a heartbeat that is long enough that no leader is replaced, even on a busy machine.
+const longHeartbeat = 2 * time.Second
 
 // steadyLeader tunes a cluster for tests that cannot handle an unexpected election.
-func steadyLeader(cfg *Config) { cfg.Heartbeat = patient }
+func steadyLeader(cfg *Config) { cfg.Heartbeat = longHeartbeat }
 
 type member struct {
 	*Node
@@ -128,7 +128,7 @@ func newCluster(t testing.TB, tune func(*Config), shards ...uint32) *cluster {
 	if len(shards) == 0 {
 		shards = []uint32{1}
 	}
-	c := &cluster{t: t, dir: t.TempDir(), nodes: map[string]*member{}, cut: map[string]bool{}, frozen: map[string]chan struct{}{}, shards: shards, tune: tune}
+	c := &cluster{t: t, dir: t.TempDir(), nodes: map[string]*member{}, partitioned: map[string]bool{}, frozen: map[string]chan struct{}{}, shards: shards, tune: tune}
 	t.Cleanup(func() {
 		for id := range c.nodes {
 			c.stop(id)
@@ -137,20 +137,20 @@ func newCluster(t testing.TB, tune func(*Config), shards ...uint32) *cluster {
 	return c
 }
 
-func (c *cluster) isCut(id string) bool {
+func (c *cluster) isPartitioned(id string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.cut[id]
+	return c.partitioned[id]
 }
 
-// setCut isolates a node or connects it again. It closes the node's existing connections.
-func (c *cluster) setCut(id string, cut bool) {
+// setPartitioned isolates a node or connects it again. It closes the node's existing connections.
+func (c *cluster) setPartitioned(id string, partitioned bool) {
 	c.mu.Lock()
-	c.cut[id] = cut
+	c.partitioned[id] = partitioned
 	c.mu.Unlock()
 	for _, m := range c.nodes {
 		m.conns.Range(func(conn, from any) bool {
-			if cut && (m.cfg.Node == id || from == id) {
+			if partitioned && (m.cfg.Node == id || from == id) {
 				conn.(net.Conn).Close()
 			}
 			return true
@@ -216,7 +216,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 			}
 		},
 		Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-			if c.isCut(id) || c.isCut(c.idAt(addr)) {
+			if c.isPartitioned(id) || c.isPartitioned(c.idAt(addr)) {
 				return nil, errors.New("cut")
 			}
 			var d net.Dialer
@@ -267,7 +267,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 				continue
 			}
 			from := string(name[1 : 1+name[0]])
-			if c.isCut(id) || c.isCut(from) {
+			if c.isPartitioned(id) || c.isPartitioned(from) {
 				conn.Close()
 				continue
 			}
@@ -383,7 +383,7 @@ func (c *cluster) leader(shard uint32) *member {
 	var found *member
 	eventually(c.t, "a leader", func() bool {
 		for id, m := range c.nodes {
-			if !c.isCut(id) && m.Shard(shard).Verify(c.t.Context()) == nil {
+			if !c.isPartitioned(id) && m.Shard(shard).Verify(c.t.Context()) == nil {
 				found = m
 				return true
 			}
@@ -403,16 +403,16 @@ func (c *cluster) followers(shard uint32) (out []*member) {
 	return out
 }
 
-type answer struct {
+type response struct {
 	i       int
 	effects any
 	err     error
 }
 
 // submit proposes one section on m and waits for the outcome.
-func submit(m *member, shard uint32, body string) answer {
-	got := make(chan answer, 2)
-	m.Shard(shard).Submit(tallySection(body), func(i int, effects any, err error) { got <- answer{i, effects, err} })
+func submit(m *member, shard uint32, body string) response {
+	got := make(chan response, 2)
+	m.Shard(shard).Submit(tallySection(body), func(i int, effects any, err error) { got <- response{i, effects, err} })
 	return <-got
 }
 

@@ -42,12 +42,12 @@ func (s *Shard) notifyCommit() {
 
 // notifyPeer notifies one follower until it knows the last commit, or until an error.
 func (s *Shard) notifyPeer(ctx context.Context, peer raft.Server) {
-	pause := notifyPause
+	backoff := notifyBackoff
 	for again := true; again; {
 		took, err := s.sendCommitIndex(peer)
 		s.notifier.mu.Lock()
 		newer := s.notifier.busy[peer.ID]
-		if again = err == nil && (newer || !took && pause < commitTimeout/2); again {
+		if again = err == nil && (newer || !took && backoff < commitTimeout/2); again {
 			s.notifier.busy[peer.ID] = false
 		} else {
 			delete(s.notifier.busy, peer.ID)
@@ -56,9 +56,9 @@ func (s *Shard) notifyPeer(ctx context.Context, peer raft.Server) {
 		if again && !took { // the entry has not arrived there yet
 			select {
 			case <-ctx.Done():
-			case <-time.After(pause):
+			case <-time.After(backoff):
 			}
-			pause *= 2
+			backoff *= 2
 		}
 	}
 }
@@ -73,12 +73,12 @@ func (s *Shard) sendCommitIndex(peer raft.Server) (took bool, err error) {
 		return false, ErrNotLeader
 	}
 	s.metrics.notified.Inc()
-	var answer raft.AppendEntriesResponse
+	var response raft.AppendEntriesResponse
 	err = s.trans.NetworkTransport.AppendEntries(peer.ID, peer.Address, &raft.AppendEntriesRequest{
 		RPCHeader: s.header(),
 		Term:      at.Term, PrevLogEntry: at.Index, PrevLogTerm: at.Term, LeaderCommitIndex: at.Index,
-	}, &answer)
-	return answer.Success, err
+	}, &response)
+	return response.Success, err
 }
 
 // header begins the requests that this package sends in Raft's name.

@@ -97,44 +97,44 @@ func TestANodeThatMayHaveLostAnEntryGivesNoVote(t *testing.T) {
 			c.put(1, "early")
 			c.equal(1)
 			leader, followers := c.leader(1), c.followers(1)
-			forgets, away := followers[0], followers[1]
-			c.stop(away.cfg.Node)
+			amnesiac, offline := followers[0], followers[1]
+			c.stop(offline.cfg.Node)
 			older := filepath.Join(t.TempDir(), "older")
-			if err := os.CopyFS(older, os.DirFS(forgets.cfg.Dir)); err != nil {
+			if err := os.CopyFS(older, os.DirFS(amnesiac.cfg.Dir)); err != nil {
 				t.Fatal(err)
 			}
 			c.put(1, "acknowledged")
 			c.stop(leader.cfg.Node)
-			c.losePower(forgets)
+			c.losePower(amnesiac)
 			if how == "older copy" {
-				forgets.cfg.Dir = older
+				amnesiac.cfg.Dir = older
 			} else {
-				damageLastWrite(t, forgets)
+				damageLastWrite(t, amnesiac)
 			}
 			for range 2 { // a restart must not end the abstention
-				c.stop(forgets.cfg.Node)
-				forgets = c.must(c.restart(forgets, func(cfg *Config) { cfg.Heartbeat = minHeartbeat }))
+				c.stop(amnesiac.cfg.Node)
+				amnesiac = c.must(c.restart(amnesiac, func(cfg *Config) { cfg.Heartbeat = minHeartbeat }))
 			}
-			away = c.must(c.restart(away, func(cfg *Config) { cfg.Heartbeat = minHeartbeat }))
+			offline = c.must(c.restart(offline, func(cfg *Config) { cfg.Heartbeat = minHeartbeat }))
 			for end := time.Now().Add(20 * minHeartbeat); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-				if id, _, ok := away.Shard(1).Leader(); ok {
+				if id, _, ok := offline.Shard(1).Leader(); ok {
 					t.Fatalf("%s was elected without the entry", id)
 				}
 			}
-			if why := forgets.Shard(1).Abstains(); why == "" {
+			if why := amnesiac.Shard(1).Abstains(); why == "" {
 				t.Error("the node does not say that it abstains")
 			}
-			for _, m := range []*member{forgets, away, leader} {
+			for _, m := range []*member{amnesiac, offline, leader} {
 				c.stop(m.cfg.Node)
 				c.must(c.restart(m, nil))
 			}
 			c.put(1, "later")
 			c.equal(1)
-			forgets = c.nodes[forgets.cfg.Node]
-			if !has(forgets, "acknowledged") {
+			amnesiac = c.nodes[amnesiac.cfg.Node]
+			if !has(amnesiac, "acknowledged") {
 				t.Error("the acknowledged entry is lost")
 			}
-			eventually(t, "the node to vote again", func() bool { return forgets.Shard(1).Abstains() == "" })
+			eventually(t, "the node to vote again", func() bool { return amnesiac.Shard(1).Abstains() == "" })
 		})
 	}
 }

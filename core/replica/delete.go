@@ -67,7 +67,7 @@ func (n *Node) stopShard(id uint32) (*Shard, error) {
 	s.view.Lock()
 	s.broken, s.unstored.err = ErrClosed, ErrClosed
 	s.view.Unlock()
-	n.metrics.forget(id)
+	n.metrics.remove(id)
 	return s, nil
 }
 
@@ -111,8 +111,8 @@ func (n *Node) finishDeletion(id uint32) (lastTerm uint64, deleted bool, _ error
 	return lastTerm, true, err
 }
 
-// comeBack prepares the empty log of a replica that was deleted earlier.
-func (s *Shard) comeBack(lastTerm uint64) error {
+// restoreTerm prepares the empty log of a replica that was deleted earlier.
+func (s *Shard) restoreTerm(lastTerm uint64) error {
 	if plantedForgottenVotes {
 		return os.Remove(deletedFile(s.node.cfg.Dir, s.id))
 	}

@@ -74,7 +74,7 @@ func TestOnlyTheFirstShardsAreBootstrapped(t *testing.T) {
 	}
 }
 
-// A voter misses that a second one is replaced. If that one comes back empty, the two are a majority of the old members.
+// A voter misses that a second one is replaced. If that one comes back empty, the two are a quorum of the old members.
 func TestAReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
@@ -82,14 +82,14 @@ func TestAReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
 	c.equal(1)
 	followers := c.followers(1)
 	stale, back := followers[0], followers[1]
-	c.setCut(stale.cfg.Node, true)
+	c.setPartitioned(stale.cfg.Node, true)
 	d := c.must(c.open("d", "", nil))
 	c.addPeer(c.leader(1), Peer{ID: "d", Address: d.cfg.Address})
 	c.addPeer(c.leader(1), Peer{ID: "d", Address: d.cfg.Address, Voter: true})
 	c.put(1, "acknowledged")
 	eventually(t, "the removal", func() bool { return c.leader(1).Shard(1).RemovePeer(t.Context(), back.cfg.Node) == nil })
 	for id, m := range c.nodes {
-		c.setCut(id, m != back)
+		c.setPartitioned(id, m != back)
 	}
 	if err := back.DeleteShard(1); err != nil {
 		t.Fatal(err)
@@ -97,14 +97,14 @@ func TestAReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
 	if _, err := back.OpenShard(1); err != nil {
 		t.Fatal(err)
 	}
-	c.setCut(stale.cfg.Node, false)
+	c.setPartitioned(stale.cfg.Node, false)
 	for end := time.Now().Add(8 * stale.cfg.Heartbeat); time.Now().Before(end); time.Sleep(10 * time.Millisecond) { // several elections
 		if stale.Shard(1).IsLeader() {
 			t.Fatal("a replica that lacks an acknowledged entry was elected")
 		}
 	}
 	for id := range c.nodes {
-		c.setCut(id, false)
+		c.setPartitioned(id, false)
 	}
 	c.addPeer(c.leader(1), Peer{ID: back.cfg.Node, Address: back.cfg.Address})
 	c.put(1, "after")

@@ -84,8 +84,8 @@ func (d *diskGuard) layBallast() error {
 }
 
 func (d *diskGuard) statfs() (free, total uint64, err error) {
-	if ask := d.node.cfg.Disk.Measure; ask != nil {
-		free, total = ask()
+	if request := d.node.cfg.Disk.Measure; request != nil {
+		free, total = request()
 		return free, total, nil
 	}
 	var st unix.Statfs_t
@@ -122,7 +122,7 @@ func (d *diskGuard) measure() (stop bool) {
 
 // check is called by Node.watch.
 func (d *diskGuard) check() {
-	if why := d.gone(); why != nil {
+	if why := d.checkDir(); why != nil {
 		d.node.fatal(why)
 		return
 	}
@@ -135,9 +135,9 @@ func (d *diskGuard) check() {
 	}
 }
 
-// gone returns an error if the data directory is no longer the one that was opened: it was removed, or its volume was
+// checkDir returns an error if the data directory is no longer the one that was opened: it was removed, or its volume was
 // unmounted. Open files can still be written then, but the data is lost.
-func (d *diskGuard) gone() error {
+func (d *diskGuard) checkDir() error {
 	dir := d.node.cfg.Dir
 	now, err := os.Stat(dir)
 	switch {

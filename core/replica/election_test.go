@@ -13,7 +13,7 @@ func TestAVoteIsNotLostOnAConnectionFromBeforeARestart(t *testing.T) {
 	candidate, voter := followers[0].Shard(1), followers[1]
 	over := candidate.trans
 	id, address := raft.ServerID(voter.cfg.Node), raft.ServerAddress(voter.cfg.Address)
-	for name, ask := range map[string]func() error{
+	for name, request := range map[string]func() error{
 		"pre-vote": func() error {
 			return over.RequestPreVote(id, address, &raft.RequestPreVoteRequest{RPCHeader: candidate.header()}, &raft.RequestPreVoteResponse{})
 		},
@@ -21,12 +21,12 @@ func TestAVoteIsNotLostOnAConnectionFromBeforeARestart(t *testing.T) {
 			return over.RequestVote(id, address, &raft.RequestVoteRequest{RPCHeader: candidate.header()}, &raft.RequestVoteResponse{})
 		},
 	} {
-		if err := ask(); err != nil { // leaves a connection in the pool
+		if err := request(); err != nil { // leaves a connection in the pool
 			t.Fatal(err)
 		}
 		c.stop(voter.cfg.Node)
 		voter = c.must(c.restart(voter, voter.tune))
-		if err := ask(); err != nil {
+		if err := request(); err != nil {
 			t.Errorf("a %s after the restart: %v", name, err)
 		}
 	}

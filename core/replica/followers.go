@@ -31,7 +31,7 @@ func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() boo
 	}
 }
 
-// awaitCaughtUp returns a member that wanted accepts, that answers now, and that has all entries that were committed
+// awaitCaughtUp returns a member that wanted accepts, that responds now, and that has all entries that were committed
 // before the call. If there is none soon, it returns ErrNotCaughtUp.
 func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(Peer, raftnet.Follower) bool) (found Peer, err error) {
 	term, committed, began := s.raft.CurrentTerm(), s.raft.CommitIndex(), time.Now()
@@ -51,8 +51,8 @@ func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(Peer, raftnet.Fol
 	return found, err
 }
 
-// awaitVoters waits until a majority of the voters has accepted a request that was sent after a time.
-func (s *Shard) awaitVoters(ctx context.Context, term uint64, since time.Time) error {
+// awaitQuorum waits until a quorum of the voters has accepted a request that was sent after a time.
+func (s *Shard) awaitQuorum(ctx context.Context, term uint64, since time.Time) error {
 	return s.awaitFollowers(ctx, term, func() bool {
 		voters, confirmed := 0, 0
 		for _, p := range s.Peers() {
@@ -68,7 +68,7 @@ func (s *Shard) awaitVoters(ctx context.Context, term uint64, since time.Time) e
 	})
 }
 
-// awaitReturn waits until a follower answers heartbeats, or is no longer a member.
+// awaitReturn waits until a follower responds to heartbeats, or is no longer a member.
 func (s *Shard) awaitReturn(ctx context.Context, term uint64, id string) error {
 	if !s.followers.Get(term, id).Unreachable {
 		return nil

@@ -23,7 +23,7 @@ func TestANodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 	t.Parallel()
 	c, a := one(t, nil)
 	b := c.must(c.open("b", "", nil))
-	c.setCut("b", true)
+	c.setPartitioned("b", true)
 	peer := Peer{ID: "b", Address: b.cfg.Address, Voter: true}
 	if err := a.Shard(1).AddPeer(t.Context(), peer); !errors.Is(err, ErrNotCaughtUp) {
 		t.Fatalf("got %v, want %v", err, ErrNotCaughtUp)
@@ -31,7 +31,7 @@ func TestANodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 	if got := submit(a, 1, "alone"); got.err != nil {
 		t.Fatalf("the node that nobody reaches has taken the majority away: %v", got.err)
 	}
-	c.setCut("b", false)
+	c.setPartitioned("b", false)
 	c.addPeer(a, peer)
 	if !slices.Contains(a.Shard(1).Peers(), peer) {
 		t.Errorf("the members are %v", a.Shard(1).Peers())
@@ -63,35 +63,35 @@ func TestLearnersDoNotConfirmALeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, m := range voters {
-		c.setCut(m.cfg.Node, true)
+		c.setPartitioned(m.cfg.Node, true)
 	}
 	if err := leader.Shard(1).Verify(t.Context()); !errors.Is(err, ErrNotLeader) {
 		t.Fatalf("a leader that reaches only a learner: got %v, want %v", err, ErrNotLeader)
 	}
 }
 
-// Raft pauses longer after each request that has failed, so none may fail while the follower is away.
+// Raft backs off longer after each request that has failed, so none may fail while the follower is away.
 func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
-	s, away := c.leader(1).Shard(1), c.followers(1)[0]
+	s, offline := c.leader(1).Shard(1), c.followers(1)[0]
 	c.equal(1)
-	c.setCut(away.cfg.Node, true)
+	c.setPartitioned(offline.cfg.Node, true)
 	term := s.raft.CurrentTerm()
-	eventually(t, "a heartbeat to fail", func() bool { return s.followers.Get(term, away.cfg.Node).Unreachable })
+	eventually(t, "a heartbeat to fail", func() bool { return s.followers.Get(term, offline.cfg.Node).Unreachable })
 	trans := shardTransport{Transport: s.trans, shard: s}
 	ended := make(chan error, 1)
 	go func() {
-		request := &raft.AppendEntriesRequest{RPCHeader: s.header(), Term: term, PrevLogEntry: away.Shard(1).LastIndex(), PrevLogTerm: term}
-		ended <- trans.AppendEntries(raft.ServerID(away.cfg.Node), raft.ServerAddress(away.cfg.Address), request, &raft.AppendEntriesResponse{})
+		request := &raft.AppendEntriesRequest{RPCHeader: s.header(), Term: term, PrevLogEntry: offline.Shard(1).LastIndex(), PrevLogTerm: term}
+		ended <- trans.AppendEntries(raft.ServerID(offline.cfg.Node), raft.ServerAddress(offline.cfg.Address), request, &raft.AppendEntriesResponse{})
 	}()
 	select {
 	case err := <-ended:
 		t.Fatalf("the request has ended while the follower was away: %v", err)
-	case <-time.After(patient / 4):
+	case <-time.After(longHeartbeat / 4):
 	}
-	c.setCut(away.cfg.Node, false)
+	c.setPartitioned(offline.cfg.Node, false)
 	t.Log(<-ended) // it may meet a connection that was closed meanwhile
 	c.put(1, "back")
 	c.equal(1)
@@ -213,7 +213,7 @@ func TestLagIsTheAgeOfTheOldestMissingEntry(t *testing.T) {
 	start := time.Now()
 	at := func(seconds int) time.Time { return start.Add(time.Duration(seconds) * time.Second) }
 	for i := range 5 {
-		l.hear(uint64(100+10*i), 0, at(i))
+		l.observe(uint64(100+10*i), 0, at(i))
 	}
 	for _, k := range []struct {
 		applied  uint64
@@ -304,7 +304,7 @@ func TestASnapshotForARemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 	c.put(1, "after the snapshot")
 	c.equal(1)
 
-	if _, err := holdSnapshot(t, leader)("removed", successor); err == nil {
+	if _, err := delaySnapshot(t, leader)("removed", successor); err == nil {
 		t.Error("the snapshot was sent")
 	}
 	c.put(1, "later")
@@ -389,7 +389,7 @@ func TestAHeartbeatDoesNotMakeALeaderlessReplicaHealthy(t *testing.T) {
 	c.stop("a")
 	eventually(t, "b to report that it has no leader", leaderless)
 	now := time.Now()
-	s.lag.hear(s.AppliedIndex()+100, s.AppliedIndex(), now)
+	s.lag.observe(s.AppliedIndex()+100, s.AppliedIndex(), now)
 	if !s.behind(now) {
 		t.Error("it lacks 100 entries, and counts as caught up")
 	}

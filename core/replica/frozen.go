@@ -13,7 +13,7 @@ import (
 const (
 	scanBurst = 250 * time.Microsecond
 	scanPause = 2  // times the length of the burst
-	scanCheck = 16 // pairs between two looks at the clock
+	scanCheck = 16 // KVs between two looks at the clock
 	// maxScanPause bounds a pause, because a long burst has waited for its visitor and not worked.
 	maxScanPause = 10 * time.Millisecond
 )
@@ -47,9 +47,9 @@ func (f *Frozen) Verify() error {
 // Scan implements machine.Reader.
 func (f *Frozen) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
 	var stopped error
-	pairs, since := 0, time.Now()
+	kvs, since := 0, time.Now()
 	err := f.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool {
-		if pairs++; pairs%scanCheck == 0 && time.Since(since) > scanBurst {
+		if kvs++; kvs%scanCheck == 0 && time.Since(since) > scanBurst {
 			f.shard.node.cfg.announceWork()
 			select {
 			case <-f.stop:

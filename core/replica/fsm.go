@@ -122,12 +122,12 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 				return nil, err
 			}
 		default:
-			lastCut := s.lastCut()
+			lastReshard := s.lastReshard()
 			effects, err := s.apply(l.Index, l.Data)
 			if err != nil {
 				return nil, &applyError{s.id, l.Index, err}
 			}
-			if err := s.splitIfCut(lastCut, &pos); err != nil {
+			if err := s.splitIfDecided(lastReshard, &pos); err != nil {
 				return nil, err
 			}
 			out[i] = effects
@@ -231,11 +231,11 @@ func (s *Shard) restore(src io.Reader) error {
 		return s.snaps.installed()
 	}
 	next := store.Position{Generation: old.Generation + 1, Index: h.Applied, Term: h.Term, Restored: h.Applied}
-	// A failed restore may have left pairs there.
+	// A failed restore may have left KVs there.
 	if err := s.node.store.DeleteRange(s.space(next.Generation).Range()); err != nil {
 		return err
 	}
-	if err := s.loadAside(src, next.Generation); err != nil {
+	if err := s.loadGeneration(src, next.Generation); err != nil {
 		return errors.Join(err, s.node.store.Purge(s.id, old.Generation))
 	}
 	if err := s.verify(s.node.store.Reader(s.space(next.Generation))); err != nil {
@@ -285,7 +285,7 @@ func (s *Shard) switchTo(next store.Position) error {
 	return s.node.store.Purge(s.id, next.Generation)
 }
 
-func (s *Shard) loadAside(src io.Reader, generation uint32) error {
+func (s *Shard) loadGeneration(src io.Reader, generation uint32) error {
 	b := s.node.store.NewBatch()
 	w := b.Writer(s.space(generation))
 	defer func() { _ = b.Close() }() // an abandoned batch has no resources to release

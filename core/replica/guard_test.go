@@ -117,7 +117,7 @@ func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Pointer[string]
 	c := three(t, func(cfg *Config) {
-		cfg.Heartbeat = patient
+		cfg.Heartbeat = longHeartbeat
 		cfg.hooks.store = func() error {
 			if b := broken.Load(); b != nil && *b == cfg.Node {
 				return unix.EIO
@@ -158,8 +158,8 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 		}
 	})
 	hanging.Store(true)
-	answered := make(chan answer, 1)
-	m.Shard(1).Submit(tallySection("x"), func(i int, e any, err error) { answered <- answer{i, e, err} })
+	responded := make(chan response, 1)
+	m.Shard(1).Submit(tallySection("x"), func(i int, e any, err error) { responded <- response{i, e, err} })
 	eventually(t, "the write to hang", hangs.Load)
 	eventually(t, "the hanging write to be noticed", func() bool { return len(m.fatal) > 0 })
 	if err := <-m.fatal; !strings.Contains(err.Error(), "hanging") {
@@ -176,7 +176,7 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 		t.Fatalf("a section above the limit: %v", err)
 	}
 	close(hang)
-	<-answered
+	<-responded
 }
 
 func TestASectionThatIsTooLargeIsRefused(t *testing.T) {
@@ -288,10 +288,10 @@ func TestAStoppingReplicaAnswersItsProposals(t *testing.T) {
 	})
 	slow.Store(true)
 	const n = 10
-	answers := make(chan error, n)
+	responses := make(chan error, n)
 	for i := range n { // one entry each; Raft has committed most of them, but they are not applied
 		before := m.Shard(1).raft.CommitIndex()
-		m.Shard(1).Submit(tallySection(fmt.Sprint(i)), func(_ int, _ any, err error) { answers <- err })
+		m.Shard(1).Submit(tallySection(fmt.Sprint(i)), func(_ int, _ any, err error) { responses <- err })
 		eventually(t, "a separate entry for the section", func() bool { return m.Shard(1).raft.CommitIndex() > before })
 	}
 	<-applying
@@ -310,7 +310,7 @@ func TestAStoppingReplicaAnswersItsProposals(t *testing.T) {
 	close(release)
 	for range n {
 		select {
-		case err := <-answers:
+		case err := <-responses:
 			if err != nil {
 				t.Errorf("a committed proposal failed: %v", err)
 			}

@@ -9,9 +9,9 @@ import (
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
-// screen is the goroutine that passes requests on to Raft. It answers those that Raft would get wrong: requests for a
+// intercept is the goroutine that passes requests on to Raft. It answers those that Raft would get wrong: requests for a
 // vote during an abstention (abstain.go), and repetitions of what this replica already has.
-func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
+func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}
 	for {
 		var call raft.RPC
@@ -43,7 +43,7 @@ func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
 				call.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: err == nil}, err)
 				continue
 			}
-			if ctx.Err() != nil { // Raft has not answered
+			if ctx.Err() != nil { // Raft has not responded
 				return
 			}
 		}
@@ -55,7 +55,7 @@ func (s *Shard) screen(ctx context.Context, to chan<- raft.RPC) {
 	}
 }
 
-// hasSnapshot reports whether this replica has the entry at which a snapshot ends. It asks Raft, so that the answer
+// hasSnapshot reports whether this replica has the entry at which a snapshot ends. It asks Raft, so that the response
 // includes the requests that Raft is still working on.
 func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.InstallSnapshotRequest) bool {
 	if req.LastLogIndex == 0 {
@@ -65,14 +65,14 @@ func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.I
 	for range 2 {
 		probe := &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term, PrevLogEntry: req.LastLogIndex, PrevLogTerm: req.LastLogTerm}
 		s.skipTruncated(probe)
-		answer := make(chan raft.RPCResponse, 1)
+		response := make(chan raft.RPCResponse, 1)
 		select {
-		case to <- raft.RPC{Command: probe, RespChan: answer}:
+		case to <- raft.RPC{Command: probe, RespChan: response}:
 		case <-ctx.Done():
 			return false
 		}
 		select {
-		case a := <-answer:
+		case a := <-response:
 			if resp, ok := a.Response.(*raft.AppendEntriesResponse); !ok || resp.Success || resp.LastLog < req.LastLogIndex {
 				return ok && resp.Success
 			}
@@ -85,7 +85,7 @@ func (s *Shard) hasSnapshot(ctx context.Context, to chan<- raft.RPC, req *raft.I
 
 // skipTruncated removes the part of a request that lies before the log, in this replica's snapshot. That part is
 // committed, so it equals the leader's. Raft would refuse the request, because it cannot compare it. This happens when
-// the answer to the first entries after a snapshot is lost.
+// the response to the first entries after a snapshot is lost.
 func (s *Shard) skipTruncated(req *raft.AppendEntriesRequest) {
 	if req.PrevLogEntry >= s.raft.LastIndex() {
 		return

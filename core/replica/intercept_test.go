@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// holdSnapshot reads the leader's snapshot now, and returns the function that sends it later.
-func holdSnapshot(t *testing.T, leader *member) func(id string, to *member) (bool, error) {
+// delaySnapshot reads the leader's snapshot now, and returns the function that sends it later.
+func delaySnapshot(t *testing.T, leader *member) func(id string, to *member) (bool, error) {
 	s := leader.Shard(1)
 	all, _ := s.snaps.List()
 	meta, stream, err := s.snaps.Open(all[0].ID)
@@ -48,9 +48,9 @@ func joinedBySnapshot(t *testing.T) (c *cluster, leader, learner *member) {
 func TestALateSnapshotErasesNoEntry(t *testing.T) {
 	t.Parallel()
 	c, leader, learner := joinedBySnapshot(t)
-	beforeTheLog := holdSnapshot(t, leader)
+	beforeTheLog := delaySnapshot(t, leader)
 	c.snapshot(leader)
-	withinTheLog := holdSnapshot(t, leader)
+	withinTheLog := delaySnapshot(t, leader)
 	c.put(1, "confirmed")
 	c.equal(1)
 	confirmed := learner.Shard(1).AppliedIndex()
@@ -66,7 +66,7 @@ func TestALateSnapshotErasesNoEntry(t *testing.T) {
 	c.equal(1)
 }
 
-// A leader repeats them if the answer is lost. After a refusal it would go back to the snapshot, again and again.
+// A leader repeats them if the response is lost. After a refusal it would go back to the snapshot, again and again.
 func TestTheFirstEntriesAfterASnapshotCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	c, leader, learner := joinedBySnapshot(t)

@@ -20,8 +20,8 @@ type lagSample struct {
 	heard time.Time
 }
 
-// hear notes the last index that the leader has applied.
-func (l *lag) hear(index, applied uint64, now time.Time) {
+// observe notes the last index that the leader has applied.
+func (l *lag) observe(index, applied uint64, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := len(l.waiting); n == 0 || n < maxLagSamples && index > l.waiting[n-1].index {
@@ -30,7 +30,7 @@ func (l *lag) hear(index, applied uint64, now time.Time) {
 	l.drop(applied)
 }
 
-// lostLeader ends the time that a lag may last unnoticed. A replica whose answers are lost hears a heartbeat now and
+// lostLeader ends the time that a lag may last unnoticed. A replica whose responses are lost hears a heartbeat now and
 // then, and must not look healthy after each one.
 func (l *lag) lostLeader() {
 	l.mu.Lock()

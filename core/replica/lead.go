@@ -196,30 +196,30 @@ func (s *Shard) checkStuck(ctx context.Context) {
 	if since == 0 {
 		return
 	}
-	patience := 2 * s.node.cfg.Heartbeat
-	if !s.majorityWithoutSelf() {
-		patience = stuckAlone
+	timeout := 2 * s.node.cfg.Heartbeat
+	if !s.quorumWithoutSelf() {
+		timeout = stuckAlone
 	}
-	if d := time.Since(steady.Time(since)); d > patience {
+	if d := time.Since(steady.Time(since)); d > timeout {
 		s.node.fatal(fmt.Errorf("shard %d: a leadership transfer has been stuck for %s, because of a bug in hashicorp/raft: restart this node", s.id, d.Round(time.Millisecond)))
 		return
 	}
 	s.transferSeen(s.proposeEmpty(ctx))
 }
 
-// majorityWithoutSelf reports whether the voters that respond are a majority even without this node.
-func (s *Shard) majorityWithoutSelf() bool {
-	voters, answer := 0, 0
+// quorumWithoutSelf reports whether the voters that respond are a quorum even without this node.
+func (s *Shard) quorumWithoutSelf() bool {
+	voters, response := 0, 0
 	for _, p := range s.Peers() {
 		if !p.Voter {
 			continue
 		}
 		voters++
 		if p.ID != s.node.cfg.Node && s.trans.Responds(p.Address) {
-			answer++
+			response++
 		}
 	}
-	return answer > voters/2
+	return response > voters/2
 }
 
 // proposeEmpty proposes an empty entry, to check whether Raft accepts entries.
@@ -246,7 +246,7 @@ func (s *Shard) Verify(ctx context.Context) error {
 	term, began := s.raft.CurrentTerm(), time.Now()
 	err := s.await(ctx, s.raft.VerifyLeader())
 	if err == nil && slices.ContainsFunc(s.Peers(), func(p Peer) bool { return !p.Voter }) {
-		err = s.awaitVoters(ctx, term, began) // Raft counts the answers of learners too
+		err = s.awaitQuorum(ctx, term, began) // Raft counts the responses of learners too
 	}
 	if err == nil || ctx.Err() != nil {
 		return err

@@ -33,13 +33,13 @@ func TestLeadershipMovesToThePreferredNode(t *testing.T) {
 	c.put(1, "x")
 
 	// If that node is gone, another one must lead, and keep the leadership.
-	c.setCut("b", true)
+	c.setPartitioned("b", true)
 	other := c.leader(1)
 	c.put(1, "y")
 	if err := other.Shard(1).Verify(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	c.setCut("b", false)
+	c.setPartitioned("b", false)
 	eventually(t, "b to lead again", func() bool { return c.nodes["b"].Shard(1).Verify(t.Context()) == nil })
 }
 
@@ -220,10 +220,10 @@ func TestTransfersToAHangingVoter(t *testing.T) {
 		cancel()
 		t.Logf("transfer %d from %s to %s: %v", i, id, target, err)
 	}
-	c.setCut(id, true)
+	c.setPartitioned(id, true)
 	c.put(1, "meanwhile")
 	c.freeze(id, target, false)
-	c.setCut(id, false)
+	c.setPartitioned(id, false)
 	c.put(1, "healed")
 
 	ended := false

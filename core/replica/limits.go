@@ -21,7 +21,7 @@ const (
 	// regions, it allows 26 MB/s per shard.
 	maxInFlight = 32
 	// farInFlight bounds the requests in flight to a follower in another region: one for every entry in flight, one
-	// of Raft's own, and one that waits for an answer.
+	// of Raft's own, and one that waits for a response.
 	farInFlight = maxInFlight + 2
 	// batchDelayFar is when an entry that is not full is proposed although others are in flight. It is used where a
 	// commit takes at least farCommit: between regions, waiting for the previous entry would double the latency of a
@@ -31,7 +31,7 @@ const (
 	// the next one gets fuller. Only a commit that takes unusually long is not waited for.
 	batchDelayNear = 25 * time.Millisecond
 	farCommit      = 10 * time.Millisecond
-	// After the answers of an entry were sent, a busy shard waits for the next publishes, which need some time to
+	// After the responses of an entry were sent, a busy shard waits for the next publishes, which need some time to
 	// arrive. It waits for half of a commit's duration, within these bounds. Without the wait, every other entry
 	// would contain only the first publish.
 	gatherMin = time.Millisecond
@@ -39,7 +39,7 @@ const (
 	// contentionMax bounds the additional wait while other shards are busy. With eight shards and 256 publishes
 	// outstanding, an entry then has 26 of the possible 32, and a longer wait saves nothing.
 	contentionMax = 15 * time.Millisecond
-	// contentionLasts is the pause after which a shard forgets that others were busy. So one long message in a quiet
+	// contentionLasts is the idle time after which a shard forgets that others were busy. So one long message in a quiet
 	// shard does not wait for a load that has ended.
 	contentionLasts = 4 * (gatherMax + contentionMax)
 	// paceEvery is the time between two entries of less than paceBytes, while the pacer is on. So a shard with a
@@ -60,8 +60,8 @@ const (
 	// last commit. While other shards are busy too, it is up to contentionMax longer.
 	quietFor = 2 * time.Millisecond
 
-	// notifyPause is the first wait before a follower that did not have the entry yet is notified again.
-	notifyPause = 2 * time.Millisecond
+	// notifyBackoff is the first wait before a follower that did not have the entry yet is notified again.
+	notifyBackoff = 2 * time.Millisecond
 	// commitTimeout is how often Raft sends the commit index to idle followers. The proposer notifies them itself
 	// (quietFor), so this is only for entries that the proposer does not write, such as membership changes. Every
 	// shard sends these messages to every follower, even when it is idle.
@@ -70,14 +70,14 @@ const (
 	// appendEntries bounds the entries of one Raft message: 8 MiB with 64 KiB each.
 	appendEntries = 128
 	// minRequest is the size of the first requests to a follower that catches up, in bytes. It is enough for a link of
-	// 26 KB/s, as Raft allows for snapshots. Requests grow while their answers come soon.
+	// 26 KB/s, as Raft allows for snapshots. Requests grow while their responses come soon.
 	minRequest = 256 << 10
 	// logCache is the number of recent entries that a shard keeps in memory for followers.
 	logCache = 64
 	// maxRequest bounds one Raft request, in bytes: appendEntries entries, each of entryBytes plus one MaxSection.
 	// Snapshots are not included.
 	maxRequest = appendEntries * (entryBytes + MaxSection)
-	// rpcTimeout bounds the wait for a peer's answer.
+	// rpcTimeout bounds the wait for a peer's response.
 	rpcTimeout = raftnet.RPCTimeout
 
 	// unstoredBytes bounds the writes of all room shards together that are not in the store yet. A shard applies no
@@ -133,9 +133,9 @@ const (
 	settleWaits = 15
 	// diskEvery is how often the free disk space is checked.
 	diskEvery = time.Second
-	// answerTimeout bounds the wait for the outcome of proposals when a shard closes. A leader without a majority
-	// steps down, and answers, after one heartbeat.
-	answerTimeout = 5 * time.Second
+	// outcomeTimeout bounds the wait for the outcome of proposals when a shard closes. A leader without a quorum
+	// steps down, and responds, after one heartbeat.
+	outcomeTimeout = 5 * time.Second
 	// stuckAlone is how long a leader that is stuck in a transfer waits if the other voters could not elect a leader
 	// without it. It covers two requests to the transfer's target.
 	stuckAlone = 2 * rpcTimeout

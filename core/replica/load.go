@@ -28,7 +28,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 		id: id, node: n, log: n.log, codec: n.cfg.Codec(id),
 		metrics: n.metrics.shard(id), notify: make(chan bool, 16), halted: make(chan struct{}),
 	}
-	born := n.takeNewborn(id)
+	born := n.takePendingChild(id)
 	if born != nil {
 		s.machine = born.machine
 	} else {
@@ -44,7 +44,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if err := errors.Join(s.abstention.open(filepath.Join(dir, abstainFile)), s.differs.open(filepath.Join(dir, differsFile))); err != nil {
 		return nil, err
 	}
-	if err := s.forgotten.open(filepath.Join(dir, forgottenFile)); err != nil {
+	if err := s.wiped.open(filepath.Join(dir, wipedFile)); err != nil {
 		return nil, err
 	}
 	if s.logs, err = raftlog.Open(s.logOptions(walDir)); err != nil {
@@ -59,7 +59,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 		return nil, err
 	}
 	if deleted {
-		if err := s.comeBack(lastTerm); err != nil {
+		if err := s.restoreTerm(lastTerm); err != nil {
 			return nil, fmt.Errorf("shard %d: %w", id, err)
 		}
 	}
@@ -71,7 +71,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 			return nil, fmt.Errorf("bootstrap shard %d: %w", id, store.WrapCorruption(err))
 		}
 	}
-	if err := s.markBirth(born); err != nil {
+	if err := s.bootstrapChild(born); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", id, store.WrapCorruption(err))
 	}
 	if plantedSecondGroup && !slices.Contains(n.cfg.Shards, id) {
@@ -111,7 +111,7 @@ func (s *Shard) replay(upTo uint64) error {
 // loadState checks the log, the snapshot mark and the state against each other, and loads the state. After a crash,
 // one of them may be behind the others, within the bounds that follow from the order of writes. Beyond these bounds,
 // data was lost or damaged.
-func (s *Shard) loadState(born *newborn) error {
+func (s *Shard) loadState(born *pendingChild) error {
 	pos, err := s.node.store.Position(s.id)
 	if err != nil {
 		return err

@@ -63,7 +63,7 @@ func (l hcLog) Log(level hclog.Level, msg string, args ...any) {
 		to = slog.LevelDebug
 	}
 	if l.log.Enabled(context.Background(), to) {
-		l.log.Log(context.Background(), to, msg, append(args, l.args...)...) //nolint:sloglint // the pairs are from Raft
+		l.log.Log(context.Background(), to, msg, append(args, l.args...)...) //nolint:sloglint // the attributes are from Raft
 	}
 }
 

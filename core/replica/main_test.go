@@ -7,7 +7,7 @@ import (
 )
 
 // All goroutines of a node must end with it. Exceptions are the two goroutines that a bug in hashicorp/raft leaves
-// behind (TestTransfersToAHangingVoter causes it), and those that wait for answers that Raft does not send when it
+// behind (TestTransfersToAHangingVoter causes it), and those that wait for responses that Raft does not send when it
 // stops.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,

@@ -41,7 +41,7 @@ func (s *Shard) hasPeers() bool {
 
 // AddPeer makes a node a member of the shard, or changes its vote or address. Leader only.
 //
-// A new voter raises the majority, so it is a learner until it has caught up. If that does not happen soon, AddPeer
+// A new voter raises the quorum, so it is a learner until it has caught up. If that does not happen soon, AddPeer
 // returns ErrNotCaughtUp, and can be called again.
 func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
 	id, address := raft.ServerID(p.ID), raft.ServerAddress(p.Address)
@@ -106,7 +106,7 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
 			s.transferSeen(s.proposeEmpty(life))
 		}
-		s.transfers.Unlock() // before the answer, so that the caller can begin the next transfer
+		s.transfers.Unlock() // before the response, so that the caller can begin the next transfer
 		done <- err
 	})
 	if !started {
@@ -138,13 +138,13 @@ func (s *Shard) transferTarget(ctx context.Context, id string) (Peer, error) {
 // Barrier waits until all earlier entries are committed. Leader only.
 func (s *Shard) Barrier(ctx context.Context) error { return s.change(ctx, s.raft.Barrier(rpcTimeout)) }
 
-// Answers reports whether a member has answered this leader's latest heartbeat. This node always has.
-func (s *Shard) Answers(id string) bool {
+// Responds reports whether a member has answered this leader's latest heartbeat. This node always has.
+func (s *Shard) Responds(id string) bool {
 	f := s.followers.Get(s.raft.CurrentTerm(), id)
 	return id == s.node.cfg.Node || !f.Unreachable && !f.Confirmed.IsZero()
 }
 
-// AwaitCaughtUp waits a moment for a member to answer with all committed entries, or returns ErrNotCaughtUp. Leader only.
+// AwaitCaughtUp waits a moment for a member to respond with all committed entries, or returns ErrNotCaughtUp. Leader only.
 func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
 	if id != s.node.cfg.Node {
 		_, err = s.awaitCaughtUp(ctx, func(p Peer, _ raftnet.Follower) bool { return p.ID == id })

@@ -106,8 +106,8 @@ func (m *metrics) shard(id uint32) *shardMetrics {
 	}
 }
 
-// forget removes the gauges of a replica that was deleted, so that no alert sees their last values.
-func (m *metrics) forget(id uint32) {
+// remove deletes the gauges of a replica that was deleted, so that no alert sees their last values.
+func (m *metrics) remove(id uint32) {
 	for _, vec := range []*prometheus.GaugeVec{m.leader, m.known, m.unreachable, m.pending, m.lag, m.problem, m.rooms} {
 		vec.DeletePartialMatch(prometheus.Labels{"shard": strconv.FormatUint(uint64(id), 10)})
 	}

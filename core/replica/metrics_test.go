@@ -25,13 +25,13 @@ func TestMetricsCountUnreachablePeers(t *testing.T) {
 	t.Parallel()
 	c := three(t, steadyLeader)
 	leader, lost := c.leader(1), c.followers(1)[0]
-	c.setCut(lost.cfg.Node, true)
+	c.setPartitioned(lost.cfg.Node, true)
 	eventually(t, "the leader to report an unreachable peer", func() bool { return value(t, leader.Shard(1).metrics.unreachable) == 1 })
 	eventually(t, "the isolated node to know no leader", func() bool { return value(t, lost.Shard(1).metrics.known) == 0 })
 	if value(t, leader.Shard(1).metrics.known) != 1 {
 		t.Error("the leader does not know itself")
 	}
-	c.setCut(lost.cfg.Node, false)
+	c.setPartitioned(lost.cfg.Node, false)
 	eventually(t, "all nodes to be connected", func() bool {
 		missed := 0.0
 		for _, m := range c.nodes {

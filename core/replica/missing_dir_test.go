@@ -11,12 +11,12 @@ import (
 // retry, so the directory must exist again before they end.
 func moveAway(t *testing.T, m *member) {
 	t.Helper()
-	away := m.cfg.Dir + ".away"
-	if err := os.Rename(m.cfg.Dir, away); err != nil {
+	moved := m.cfg.Dir + ".away"
+	if err := os.Rename(m.cfg.Dir, moved); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := os.Rename(away, m.cfg.Dir); err != nil {
+		if err := os.Rename(moved, m.cfg.Dir); err != nil {
 			t.Error(err)
 		}
 		m.writing.Wait()
@@ -50,7 +50,7 @@ func TestANodeIsStoppedInTimeWhenItCannotWrite(t *testing.T) {
 		if err == nil {
 			t.Error("Close returned no error, although the state could not be written")
 		}
-	case <-time.After(answerTimeout + 3*closeTimeout):
+	case <-time.After(outcomeTimeout + 3*closeTimeout):
 		t.Fatal("the node does not close")
 	}
 }

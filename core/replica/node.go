@@ -48,7 +48,7 @@ type Node struct {
 
 	children  children
 	leftovers flagFile
-	scrubbing chore
+	scrubbing job
 
 	mu     sync.Mutex // guards the fields below
 	closed bool
@@ -84,7 +84,7 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 		}
 	}
 	n.run(n.watch)
-	n.run(n.keepClocks)
+	n.run(n.persistClocks)
 	n.run(n.scrubDaily)
 	n.run(n.reclaimWhenFull)
 	return n, nil
@@ -355,12 +355,12 @@ func (n *Node) closeStore() error {
 		}
 		done <- n.store.Close()
 	})
-	patience := time.NewTimer(flushTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(flushTimeout)
+	defer timeout.Stop()
 	select {
 	case err := <-done:
 		return err
-	case <-patience.C:
+	case <-timeout.C:
 		return fmt.Errorf("state store: %w: writing it to disk takes longer than %s: check the disk", errAbandoned, flushTimeout)
 	case <-n.dead:
 	}

@@ -20,11 +20,11 @@ import (
 	"github.com/barrage-im/barrage/core/replica/store"
 )
 
-// offlineMemory is the size of an Offline's memory table. It reads and writes each pair once, in order.
-const offlineMemory = 8 << 20
+// offlineMemTableBytes is the memtable size of an Offline, which visits each key once.
+const offlineMemTableBytes = 8 << 20
 
-// ErrNoMember is an error of Offline.Replay.
-var ErrNoMember = errors.New("this node was not a member of the shard when it stopped")
+// ErrNotMember is returned by Offline.Replay if the node had left the Raft group.
+var ErrNotMember = errors.New("this node was not a member of the shard when it stopped")
 
 // An Offline is a data directory that is open without Raft, for a restore. Its methods must not overlap.
 type Offline struct {
@@ -59,7 +59,7 @@ func Create(cfg Config, log *slog.Logger) (*Offline, error) {
 func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 	cfg.Fatal = func(error) {} // see watched
 	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
-	cfg.CacheBytes, cfg.memTableBytes = 3*offlineMemory, offlineMemory // two memory tables count against the cache
+	cfg.CacheBytes, cfg.memTableBytes = 3*offlineMemTableBytes, offlineMemTableBytes // two memory tables count against the cache
 	n, err := openDir(cfg, log, nil)
 	return &Offline{node: n}, err
 }
@@ -78,11 +78,11 @@ type Replayed struct {
 	machine.Reader
 	Index, Term uint64
 	Address     string // of the node, in the newest list of members
-	Differs     bool   // a majority of the replicas had another state
+	Differs     bool   // a quorum of the replicas had another state
 	Stopped     string // why the end of the log was not applied; empty: it was
 }
 
-// Replay applies all entries of a shard's log, even those that may not have reached a majority, and verifies the state.
+// Replay applies all entries of a shard's log, even those that may not have reached a quorum, and verifies the state.
 // It stops before an entry that cannot be applied, unless a newer version could apply it.
 func (o *Offline) Replay(id uint32) (*Replayed, error) {
 	r, err := o.replay(id, math.MaxUint64)
@@ -229,5 +229,5 @@ func (s *Shard) lastAddress() (address string, err error) {
 			return string(m.Address), nil
 		}
 	}
-	return "", ErrNoMember
+	return "", ErrNotMember
 }

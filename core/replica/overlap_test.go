@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// slowDisks lets a test hold the writes of one node, or those of all others.
+// slowDisks lets a test block the writes of one node, or those of all others.
 type slowDisks struct {
 	node    atomic.Pointer[string]
 	others  bool
@@ -19,7 +19,7 @@ type slowDisks struct {
 }
 
 func (d *slowDisks) tune(cfg *Config) {
-	cfg.Heartbeat = patient
+	cfg.Heartbeat = longHeartbeat
 	id := cfg.Node
 	cfg.hooks.store = func() error {
 		if slow := d.node.Load(); slow != nil && (*slow == id) != d.others {
@@ -47,24 +47,24 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 			before := s.LastIndex()
 			disks.node.Store(&leader.cfg.Node)
 			if reconnect { // Raft sends single requests until one has succeeded
-				c.setCut(leader.cfg.Node, true)
-				c.setCut(leader.cfg.Node, false)
+				c.setPartitioned(leader.cfg.Node, true)
+				c.setPartitioned(leader.cfg.Node, false)
 			}
-			answered := make(chan error, 1)
-			s.Submit(tallySection("slow"), func(_ int, _ any, err error) { answered <- err })
+			responded := make(chan error, 1)
+			s.Submit(tallySection("slow"), func(_ int, _ any, err error) { responded <- err })
 			for _, f := range c.followers(1) {
 				await.True(t, "a follower has stored the entry", func() bool { return f.Shard(1).LastIndex() > before })
 			}
 			select {
-			case err := <-answered:
+			case err := <-responded:
 				t.Fatalf("answered before the leader has the entry: %v", err)
-			case <-time.After(200 * time.Millisecond): // the followers have answered long ago
+			case <-time.After(200 * time.Millisecond): // the followers have responded long ago
 			}
 			if commit := s.Status().GetCommitIndex(); commit > before {
 				t.Fatalf("entry %d is committed, but the leader's disk ends at %d", commit, before)
 			}
 			disks.free()
-			if err := <-answered; err != nil {
+			if err := <-responded; err != nil {
 				t.Fatal(err)
 			}
 			c.equal(1)
@@ -72,7 +72,7 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 	}
 }
 
-// No follower's answer is needed for a commit, so none could be held back.
+// No follower's response is needed for a commit, so none could be held back.
 func TestTheOnlyVoterCommitsNothingBeforeItHasWritten(t *testing.T) {
 	t.Parallel()
 	disks := &slowDisks{release: make(chan struct{})}
@@ -81,15 +81,15 @@ func TestTheOnlyVoterCommitsNothingBeforeItHasWritten(t *testing.T) {
 	learner := c.must(c.open("learner", "", disks.tune))
 	c.addPeer(m, Peer{ID: "learner", Address: learner.cfg.Address})
 	disks.node.Store(&m.cfg.Node)
-	answered := make(chan error, 1)
-	m.Shard(1).Submit(tallySection("slow"), func(_ int, _ any, err error) { answered <- err })
+	responded := make(chan error, 1)
+	m.Shard(1).Submit(tallySection("slow"), func(_ int, _ any, err error) { responded <- err })
 	select {
-	case err := <-answered:
+	case err := <-responded:
 		t.Fatalf("answered before the entry is on disk: %v", err)
 	case <-time.After(200 * time.Millisecond):
 	}
 	disks.free()
-	if err := <-answered; err != nil {
+	if err := <-responded; err != nil {
 		t.Fatal(err)
 	}
 }

@@ -4,7 +4,7 @@ import "time"
 
 // A pacer decides whether small entries are kept paceEvery apart. Every entry costs the same syncs and
 // messages, even a small one. So waiting helps when many senders publish independently of each other. It does not help
-// in a quiet shard, or when the senders wait for their answers. The pacer checks whether recent waits collected more
+// in a quiet shard, or when the senders wait for their responses. The pacer checks whether recent waits collected more
 // sections.
 type pacer struct {
 	credit int // how many more useless waits are allowed; 0: entries are not paced

@@ -7,7 +7,7 @@ import (
 )
 
 // paceLoad runs a pacer in virtual time, with commits of 1 ms. next returns when the next section arrives, after one
-// that arrived at a time. If waiting is not 0, so many senders wait for their answers. It returns the share of the
+// that arrived at a time. If waiting is not 0, so many senders wait for their responses. It returns the share of the
 // entries that were paced.
 func paceLoad(waiting int, next func(time.Duration) time.Duration) float64 {
 	const commit, entries = time.Millisecond, 10_000

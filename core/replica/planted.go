@@ -13,7 +13,7 @@ import (
 // plantedbugs, and are active only if BARRAGE_PLANT names one.
 //
 // ack-before-commit violates the guarantee that no acknowledged message is lost (C4). The leader applies and
-// acknowledges an entry as soon as its own log has it, without waiting for a majority.
+// acknowledges an entry as soon as its own log has it, without waiting for a quorum.
 //
 // second-group: a node that gets a shard later bootstraps it, and does not wait for the shard's leader.
 //
@@ -61,7 +61,7 @@ func (f *earlyFuture) Error() error {
 
 func (f *earlyFuture) Response() any { return f.got }
 
-// plantEarlyAck replaces the future of an entry by one that does not wait for a majority.
+// plantEarlyAck replaces the future of an entry by one that does not wait for a quorum.
 func plantEarlyAck(future *raft.ApplyFuture, payload []byte) {
 	if plantedAck {
 		*future = &earlyFuture{ApplyFuture: *future, payload: payload, effects: earlyEffects(payload)}
@@ -95,7 +95,7 @@ func plantEarlyApply(s *Shard, logs []*raft.Log) {
 		return
 	}
 	for i, effects := range s.applyBatch(kept.logs) {
-		if effects != nil { // nil: Raft was faster, and answers
+		if effects != nil { // nil: Raft was faster, and responds
 			earlyEffects(kept.logs[i].Data) <- effects
 		}
 	}

@@ -16,14 +16,14 @@ import (
 //
 //   - entryBytes are queued.
 //   - The shard was idle, and no entry is in flight.
-//   - The shard is busy, and half of a commit's duration has passed since the last answers were sent. So the next
+//   - The shard is busy, and half of a commit's duration has passed since the last responses were sent. So the next
 //     publishes are included. It waits longer while other shards of the node are busy too.
 //   - Other entries are in flight, and the previous one was proposed batchDelayFar ago, or batchDelayNear within a
 //     region.
 //
 // While the pacer is on, a small entry also waits until paceEvery has passed since the previous one.
 //
-// Sections from SubmitLater do not count until their wait has ended.
+// Sections from SubmitDelayed do not count until their wait has ended.
 //
 // Its two goroutines run from start until wait returns.
 type proposer struct {
@@ -40,7 +40,7 @@ type proposer struct {
 	last       time.Time // when an entry was last proposed
 	arrived    time.Time // when a section was last queued
 	pacer      pacer
-	later      waiting
+	delayed    waiting
 	busy       bool          // whether the last entry had busyBytes or more
 	large      bool          // whether it had paceBytes or more
 	ended      time.Time     // when the last entry had its outcome
@@ -61,7 +61,7 @@ type section struct {
 	bytes  []byte
 	done   Done
 	traced *Traced       // nil: the section has no traced messages
-	wait   time.Duration // see SubmitLater
+	wait   time.Duration // see SubmitDelayed
 }
 
 type proposal struct {
@@ -287,7 +287,7 @@ func (p *proposer) follow(why error) {
 	p.leading = false
 	queue := p.queue
 	p.queue = nil
-	p.later.end()
+	p.delayed.end()
 	p.grow(-p.bytes)
 	p.mu.Unlock()
 	for _, sec := range queue {
@@ -335,7 +335,7 @@ func (p *proposer) next() ([]section, bool) {
 	}
 	take := p.queue[:n:n]
 	p.queue = p.queue[n:]
-	p.later.end()
+	p.delayed.end()
 	p.grow(-size)
 	p.inFlight++
 	p.shard.node.inFlight.Add(1)

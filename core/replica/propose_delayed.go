@@ -2,16 +2,16 @@ package replica
 
 import "time"
 
-// SubmitLater is Submit for a section that is in no hurry, such as the renewal of a lease. It causes no entry of its
+// SubmitDelayed is Submit for a section that is in no hurry, such as the renewal of a lease. It causes no entry of its
 // own: it goes into the next entry that has other sections, and after wait at the latest. Waits end at their multiples,
 // so there is at most one entry per wait, however many sections come.
-func (s *Shard) SubmitLater(wait time.Duration, bytes []byte, done Done) {
+func (s *Shard) SubmitDelayed(wait time.Duration, bytes []byte, done Done) {
 	if err := s.proposer.submit(section{bytes: bytes, done: done, wait: wait}); err != nil {
 		s.refuse(err, done)
 	}
 }
 
-// waiting counts the queued sections from SubmitLater whose wait has not ended. proposer.mu guards it.
+// waiting counts the queued sections from SubmitDelayed whose wait has not ended. proposer.mu guards it.
 type waiting struct {
 	sections int
 	until    time.Time // the earliest end of a wait
@@ -19,13 +19,13 @@ type waiting struct {
 }
 
 // urgent reports whether a queued section needs an entry.
-func (p *proposer) urgent() bool { return len(p.queue) > p.later.sections }
+func (p *proposer) urgent() bool { return len(p.queue) > p.delayed.sections }
 
 // delay notes that a section may wait. mu is held.
 func (p *proposer) delay(wait time.Duration) {
 	now := time.Now()
 	until := now.Add(wait - now.Sub(p.made)%wait)
-	w := &p.later
+	w := &p.delayed
 	if w.sections++; w.sections > 1 && !until.Before(w.until) {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The distance of a majority decides whether an entry waits for the one in flight.
+// The distance of a quorum decides whether an entry waits for the one in flight.
 func TestAnEntryWaitsForTheOneInFlightOnlyWhereAMajorityIsNear(t *testing.T) {
 	synctest.Test(t, testEntryWaits)
 }
@@ -71,10 +71,10 @@ func TestABusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 }
 
 func TestAShardForgetsBusyOthersInAPause(t *testing.T) {
-	for pause, want := range map[time.Duration]float64{gatherMax + contentionMax: 7, time.Second: 0} {
+	for backoff, want := range map[time.Duration]float64{gatherMax + contentionMax: 7, time.Second: 0} {
 		p := &proposer{others: 8, ended: time.Now()}
-		if p.countOthers(0, p.ended.Add(pause)); p.others != want {
-			t.Errorf("after a pause of %s, it counts %g entries of others; want %g", pause, p.others, want)
+		if p.countOthers(0, p.ended.Add(backoff)); p.others != want {
+			t.Errorf("after a pause of %s, it counts %g entries of others; want %g", backoff, p.others, want)
 		}
 	}
 }
@@ -82,10 +82,10 @@ func TestAShardForgetsBusyOthersInAPause(t *testing.T) {
 // Sections that wait for the entry in flight must be proposed soon after it is answered, even if no more sections
 // arrive. They must not wait for the later time at which they would have overtaken it.
 func TestAnAnswerBringsTheNextEntryForward(t *testing.T) {
-	synctest.Test(t, testAnswerBringsForward)
+	synctest.Test(t, testResponseBringsForward)
 }
 
-func testAnswerBringsForward(t *testing.T) {
+func testResponseBringsForward(t *testing.T) {
 	p := newProposer(nil)
 	p.mu.Lock() // blocks the timer's function
 	defer p.mu.Unlock()
@@ -108,7 +108,7 @@ func testAnswerBringsForward(t *testing.T) {
 // BenchmarkFollowerDelay measures how long it takes.
 func TestFollowersAreNotifiedOfACommit(t *testing.T) {
 	t.Parallel()
-	c := three(t, func(cfg *Config) { cfg.Heartbeat, cfg.hooks.commit = patient, time.Hour })
+	c := three(t, func(cfg *Config) { cfg.Heartbeat, cfg.hooks.commit = longHeartbeat, time.Hour })
 	for i := range 5 {
 		c.put(1, fmt.Sprint(i))
 		want := c.leader(1).Shard(1).AppliedIndex()

@@ -8,20 +8,20 @@ import (
 )
 
 const (
-	// reclaimEvery is the least pause between two attempts to free space on a nearly full disk.
+	// reclaimEvery is the minimum interval between two attempts to free space on a nearly full disk.
 	reclaimEvery = 10 * time.Second
-	// reclaimPause stretches that pause to a multiple of the time that the last attempt took.
-	reclaimPause = 10
+	// reclaimCooldown stretches that interval to a multiple of the time that the last attempt took.
+	reclaimCooldown = 10
 )
 
 // reclaimWhenFull is the goroutine that frees what has expired while the disk is nearly full. Logs are truncated and
 // tables are merged as a result of writes, and there are hardly any then.
 func (n *Node) reclaimWhenFull(ctx context.Context) {
-	for pause := reclaimEvery; ; {
+	for interval := reclaimEvery; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(interval):
 		}
 		began := time.Now()
 		if n.disk.refusing() && !n.disk.stopped.Load() {
@@ -29,7 +29,7 @@ func (n *Node) reclaimWhenFull(ctx context.Context) {
 				n.log.Warn("could not free disk space; retrying", "error", err)
 			}
 		}
-		pause = max(reclaimEvery, reclaimPause*time.Since(began))
+		interval = max(reclaimEvery, reclaimCooldown*time.Since(began))
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package replica replicates one machine.Machine per shard over several nodes. It packs sections into log entries,
-// has a majority store them, and applies them. It checks everything that it reads from the disk. It does not depend on
+// has a quorum store them, and applies them. It checks everything that it reads from the disk. It does not depend on
 // what the machines do.
 //
 // A Node has a Shard for each Raft group. A Shard connects hashicorp/raft and its machine to three packages, which know
@@ -134,7 +134,7 @@ type Config struct {
 	SegmentAge time.Duration // default 1 h
 	SilentFor  time.Duration // default 20 s
 
-	// Older entries than TrailingEntries are kept too, so that a follower that was away needs no snapshot.
+	// Older entries than TrailingEntries are kept too, so that a follower that was offline needs no snapshot.
 	LogBytes int64         // for all shards together, and at most a tenth of the disk; default 1 GiB
 	LogAge   time.Duration // unless a follower needs them; default 1 h
 

@@ -82,13 +82,13 @@ func TestLeaderLossAnswersEverythingOnceAndTheRestGoesOn(t *testing.T) {
 	c := three(t, nil)
 	c.put(1, "before")
 	old := c.leader(1)
-	c.setCut(old.cfg.Node, true)
-	answers := make(chan answer, 200)
+	c.setPartitioned(old.cfg.Node, true)
+	responses := make(chan response, 200)
 	for i := range 100 {
-		old.Shard(1).Submit(tallySection(fmt.Sprint("lost", i)), func(i int, e any, err error) { answers <- answer{i, e, err} })
+		old.Shard(1).Submit(tallySection(fmt.Sprint("lost", i)), func(i int, e any, err error) { responses <- response{i, e, err} })
 	}
 	for range 100 {
-		a := <-answers
+		a := <-responses
 		if !errors.Is(a.err, ErrUnknown) && !errors.Is(a.err, ErrNotLeader) {
 			t.Fatalf("without a majority: %v", a.err)
 		}
@@ -96,11 +96,11 @@ func TestLeaderLossAnswersEverythingOnceAndTheRestGoesOn(t *testing.T) {
 	for i := range 20 {
 		c.put(1, fmt.Sprint("after", i))
 	}
-	c.setCut(old.cfg.Node, false)
+	c.setPartitioned(old.cfg.Node, false)
 	c.put(1, "healed")
 	c.equal(1)
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		t.Fatalf("answered twice: %v", a)
 	default:
 	}
@@ -154,7 +154,7 @@ func TestRestartAppliesEntriesThatTheStoreLost(t *testing.T) {
 func TestNewNodeCatchesUpBySnapshotAfterTruncation(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	c := three(t, func(cfg *Config) { cfg.TrailingEntries, cfg.Heartbeat = 10, patient })
+	c := three(t, func(cfg *Config) { cfg.TrailingEntries, cfg.Heartbeat = 10, longHeartbeat })
 	for i := range 300 {
 		c.put(1, fmt.Sprint(i))
 	}
@@ -234,7 +234,7 @@ func TestEntriesAreProposedWhileOthersAreInFlight(t *testing.T) {
 	}
 }
 
-// After a restart, a node's state may be older than its earlier answers. It catches up when it has applied its log,
+// After a restart, a node's state may be older than its earlier responses. It catches up when it has applied its log,
 // which is possible only after it has contact with a leader.
 func TestARestartedNodeCatchesUp(t *testing.T) {
 	t.Parallel()
@@ -248,11 +248,11 @@ func TestARestartedNodeCatchesUp(t *testing.T) {
 		t.Error("a node that has applied everything has not caught up")
 	}
 	c.stop(f.cfg.Node)
-	c.setCut(f.cfg.Node, true)
+	c.setPartitioned(f.cfg.Node, true)
 	f = c.must(c.restart(f, nil))
 	if f.Shard(1).CaughtUp() {
 		t.Error("an isolated node has caught up after its restart")
 	}
-	c.setCut(f.cfg.Node, false)
+	c.setPartitioned(f.cfg.Node, false)
 	eventually(t, "the node to catch up", f.Shard(1).CaughtUp)
 }

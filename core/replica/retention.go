@@ -25,7 +25,7 @@ func retainFrom(files []raftlog.File, need uint64, budget int64, age time.Durati
 	return from
 }
 
-// truncatable returns up to which index the log is truncated, when Raft asks for the indexes from lo to hi.
+// truncatable returns up to which index the log is truncated, when Raft requests the indexes from lo to hi.
 func (s *Shard) truncatable(lo, hi uint64) (uint64, error) {
 	files, err := s.logs.Files(time.Now())
 	if err != nil {

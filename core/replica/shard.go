@@ -25,22 +25,22 @@ import (
 // A Shard is this node's replica of one Raft group.
 type Shard struct {
 	// Set by openShard, never changed.
-	id       uint32
-	node     *Node
-	log      *slog.Logger
-	codec    Codec
-	machine  machine.Machine
-	metrics  *shardMetrics
-	raft     *raft.Raft
-	start    uint64 // the last index in the log when raft started
-	logs     *raftlog.Log
-	snaps    *snapshots
-	trans    *raftnet.Transport
-	screened chan raft.RPC      // requests for Raft: see intercept.go
-	notify   chan bool          // whether this node leads, from Raft
-	halted   chan struct{}      // closed when Raft is asked to stop
-	halt     func() raft.Future // stops Raft; its future is done when Raft has stopped
-	beating  sync.RWMutex       // read-locked while Raft handles a heartbeat
+	id      uint32
+	node    *Node
+	log     *slog.Logger
+	codec   Codec
+	machine machine.Machine
+	metrics *shardMetrics
+	raft    *raft.Raft
+	start   uint64 // the last index in the log when raft started
+	logs    *raftlog.Log
+	snaps   *snapshots
+	trans   *raftnet.Transport
+	inbound chan raft.RPC      // requests for Raft: see intercept.go
+	notify  chan bool          // whether this node leads, from Raft
+	halted  chan struct{}      // closed when Raft is asked to stop
+	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
+	beating sync.RWMutex       // read-locked while Raft handles a heartbeat
 
 	life
 	proposer   *proposer
@@ -58,8 +58,8 @@ type Shard struct {
 	unstored unstored
 	splits   []uint32 // the children that the current batch of entries has made
 
-	forgotten  flagFile
-	forgetting chore
+	wiped  flagFile
+	wiping job
 
 	clock    shardClock
 	applied  atomic.Uint64 // position.Index, for readers without the lock
@@ -114,7 +114,7 @@ func (s *Shard) setPosition(p store.Position) {
 func (s *Shard) startRaft() (err error) {
 	n := s.node
 	logger := hcLog{log: n.log, args: []any{"shard", s.id}, dedup: &logDedup{at: map[string]time.Time{}}}
-	s.screened = make(chan raft.RPC)
+	s.inbound = make(chan raft.RPC)
 	s.trans = n.network.NewTransport(raftnet.Options{
 		Shard: s.id, Logger: logger, Followers: &s.followers, Halted: s.halted, Far: s.proposer.far, AwaitLog: s.logs.Await,
 	})
@@ -153,7 +153,7 @@ func (s *Shard) startRaft() (err error) {
 	trans := shardTransport{
 		Transport: s.trans,
 		shard:     s,
-		screened:  s.screened,
+		inbound:   s.inbound,
 	}
 	if s.raft, err = raft.NewRaft(cfg, fsm{s}, cache, s.logs, s.snaps, trans); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (s *Shard) startRaft() (err error) {
 	})
 	s.start = s.raft.LastIndex()
 	s.abstention.upTo.Store(s.start)
-	s.run(func(ctx context.Context) { s.screen(ctx, trans.screened) })
+	s.run(func(ctx context.Context) { s.intercept(ctx, trans.inbound) })
 	return nil
 }
 
@@ -178,16 +178,16 @@ func (s *Shard) closeTransport() {
 var errAbandoned = errors.New("not stopped")
 
 // leave stops the proposer with the error why. It stops Raft when all proposals have their outcome, because Raft does
-// not report entries that it commits while it stops. It waits at most answerTimeout, and does not wait until Raft has
+// not report entries that it commits while it stops. It waits at most outcomeTimeout, and does not wait until Raft has
 // stopped.
-func (s *Shard) leave(why error) (answered <-chan struct{}) {
+func (s *Shard) leave(why error) (responded <-chan struct{}) {
 	s.proposer.stop(why)
 	ended := make(chan struct{})
 	go func() { s.proposer.wait(); close(ended) }()
 	select {
 	case <-ended:
 	case <-s.node.dead:
-	case <-time.After(answerTimeout):
+	case <-time.After(outcomeTimeout):
 	}
 	s.halt()
 	return ended
@@ -195,7 +195,7 @@ func (s *Shard) leave(why error) (answered <-chan struct{}) {
 
 // shutdown stops Raft and waits for it, unless a fatal error has stopped the shard.
 func (s *Shard) shutdown() error {
-	answered := s.leave(ErrClosed)
+	responded := s.leave(ErrClosed)
 	s.closeTransport()
 	done := make(chan error, 1)
 	go func() {
@@ -218,7 +218,7 @@ func (s *Shard) shutdown() error {
 		}
 	}
 	select {
-	case <-answered:
+	case <-responded:
 	case <-time.After(closeTimeout):
 		s.log.Warn("some proposals did not get an answer", "shard", s.id)
 	}
@@ -257,7 +257,7 @@ func (s *Shard) readerLocked() (machine.Reader, io.Closer) {
 }
 
 // CaughtUp reports whether this node has applied all entries that its log had when the node started. Before that, the
-// state may be older than answers that this node has given earlier.
+// state may be older than responses that this node has given earlier.
 func (s *Shard) CaughtUp() bool {
 	return s.raft.AppliedIndex() >= min(s.start, s.raft.LastIndex()) // a new leader may have truncated the log's end
 }

@@ -14,18 +14,18 @@ import (
 )
 
 // shardTransport adds to raftnet what depends on the state of the shard: abstentions (abstain.go), waiting for a
-// follower that is away, the size of requests, when heartbeats are sent, and two values in them.
+// follower that is offline, the size of requests, when heartbeats are sent, and two values in them.
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
 // Leader has a zero byte and the last index that the leader has applied, from which a follower knows its lag. The
-// answer's NoRetryBackoff says that the follower would be a bad leader.
+// response's NoRetryBackoff says that the follower would be a bad leader.
 type shardTransport struct {
 	*raftnet.Transport
-	shard    *Shard
-	screened chan raft.RPC // see intercept.go
+	shard   *Shard
+	inbound chan raft.RPC // see intercept.go
 }
 
-func (t shardTransport) Consumer() <-chan raft.RPC { return t.screened }
+func (t shardTransport) Consumer() <-chan raft.RPC { return t.inbound }
 
 func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if raftnet.IsHeartbeat(args) {
@@ -34,7 +34,7 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		beat.Leader = binary.BigEndian.AppendUint64([]byte{0}, t.shard.AppliedIndex()) //nolint:staticcheck // see shardTransport
 		return t.Transport.AppendEntries(id, target, &beat, resp)
 	}
-	// After each failure Raft pauses longer, up to 10 s, even if the follower has returned meanwhile.
+	// After each failure Raft backs off longer, up to 10 s, even if the follower has returned meanwhile.
 	if err := t.shard.awaitReturn(t.shard.ctx, args.Term, string(id)); err != nil {
 		return err
 	}
@@ -69,19 +69,19 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.Transport.SetHeartbeatHandler(func(call raft.RPC) {
 		t.shard.beating.RLock()
 		defer t.shard.beating.RUnlock()
-		answer := make(chan raft.RPCResponse, 1)
-		handle(raft.RPC{Command: call.Command, RespChan: answer})
+		response := make(chan raft.RPCResponse, 1)
+		handle(raft.RPC{Command: call.Command, RespChan: response})
 		select {
-		case a := <-answer:
+		case a := <-response:
 			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				now := time.Now()
 				if says := call.Command.(*raft.AppendEntriesRequest).Leader; len(says) == 9 && says[0] == 0 { //nolint:staticcheck // see shardTransport
-					t.shard.lag.hear(binary.BigEndian.Uint64(says[1:]), t.shard.AppliedIndex(), now)
+					t.shard.lag.observe(binary.BigEndian.Uint64(says[1:]), t.shard.AppliedIndex(), now)
 				}
 				resp.NoRetryBackoff = t.shard.unfitToLead(now)
 			}
 			call.RespChan <- a
-		default: // Raft has stopped, and does not answer
+		default: // Raft has stopped, and does not respond
 		}
 	})
 }

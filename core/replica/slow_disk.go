@@ -39,7 +39,7 @@ func (n *Node) WriteTime() time.Duration {
 	return n.writes.latest[0]
 }
 
-// unit is the time by which a replica is judged to be slow. Who sets a longer heartbeat expects longer delays.
+// unit is the time by which a replica is considered slow. An operator who sets a longer heartbeat expects longer delays.
 func (n *Node) unit() time.Duration { return max(n.cfg.Heartbeat, time.Second) }
 
 func (s *Shard) slowDisk(now time.Time) bool {
@@ -87,7 +87,7 @@ func (s *Shard) leaveIfUseless(now time.Time) {
 // hasFitVoter reports whether another voter responds to this leader and is fit to lead.
 func (s *Shard) hasFitVoter() bool {
 	return slices.ContainsFunc(s.Peers(), func(p Peer) bool {
-		return p.Voter && p.ID != s.node.cfg.Node && s.Answers(p.ID) && !s.followers.Get(s.raft.CurrentTerm(), p.ID).Unfit
+		return p.Voter && p.ID != s.node.cfg.Node && s.Responds(p.ID) && !s.followers.Get(s.raft.CurrentTerm(), p.ID).Unfit
 	})
 }
 
@@ -100,12 +100,12 @@ func (s *Shard) checkAddress() (wrong bool) {
 	return wrong
 }
 
-// fasterVoter returns the voter that should lead, if a majority is fit and has all entries without this node. If a write
+// fasterVoter returns the voter that should lead, if a quorum is fit and has all entries without this node. If a write
 // hangs, nothing is lost by trying with fewer: the others may reach a voter that this node does not.
 func (s *Shard) fasterVoter(now time.Time) (best Peer, ok bool) {
 	term, last := s.raft.CurrentTerm(), s.raft.LastIndex()
 	if first, ok := s.logs.LastOverlap(); ok {
-		last = min(last, first) // answers to later entries are held behind this one
+		last = min(last, first) // responses to later entries wait behind this one
 	}
 	voters, fit := 0, 0
 	for _, p := range s.Peers() {

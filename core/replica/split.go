@@ -16,17 +16,17 @@ import (
 // child. The entry's own writes go only there. One durable write then switches both positions, and stores the child's
 // members. After a crash before that write, the entry is applied again; after it, the child is opened: see child.go.
 
-// lastCut returns the id of the last cut that the machine has carried out, or 0. view is held.
-func (s *Shard) lastCut() uint64 {
+// lastReshard returns the id of the last reshard that the machine has carried out, or 0. view is held.
+func (s *Shard) lastReshard() uint64 {
 	if m, ok := s.machine.(machine.Splitting); ok {
 		return m.LastCut()
 	}
 	return 0
 }
 
-// splitIfCut carries out the split of the entry that was just applied, if it has one, and moves at to the new
-// generation. before is lastCut before the entry. view is held to write.
-func (s *Shard) splitIfCut(before uint64, at *store.Position) error {
+// splitIfDecided carries out the split of the entry that was just applied, if it has one, and moves at to the new
+// generation. before is lastReshard before the entry. view is held to write.
+func (s *Shard) splitIfDecided(before uint64, at *store.Position) error {
 	m, ok := s.machine.(machine.Splitting)
 	if !ok || m.LastCut() == before || !m.Decision().GetCut().GetSplit() {
 		return nil
@@ -53,7 +53,7 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 	}
 	c := u.copy
 	var child machine.Machine
-	if c.bears {
+	if c.writesChild {
 		child = n.cfg.Machine(id)
 	}
 	if err := n.store.StartFlush(); err != nil { // so that the switch has little to write
@@ -68,7 +68,7 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 
 	u.copy = nil // from here on, the copy may be the valid state
 	c.batch.SwitchTo(s.id, next)
-	if c.bears {
+	if c.writesChild {
 		members, err := proto.Marshal(cmd)
 		c.batch.SetErr(err)
 		c.batch.SwitchTo(id, store.Position{Generation: childGeneration, Index: cmd.GetFirstIndex(), Term: 1, Restored: cmd.GetFirstIndex()})
@@ -79,8 +79,8 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 	}
 	s.setPosition(next)
 	s.noteTime()
-	if c.bears {
-		n.bearChild(id, &newborn{machine: child, parent: s, repeated: s.abstention.covers(next.Index)})
+	if c.writesChild {
+		n.addChild(id, &pendingChild{machine: child, parent: s, repeated: s.abstention.covers(next.Index)})
 	}
 	if err := n.cfg.hooks.at("split: switched"); err != nil {
 		return err
@@ -89,16 +89,16 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 }
 
 // divide leaves both complete states in unstored.copy. It does whatever an early copy has not done.
-func (s *Shard) divide(m machine.Splitting, cut *rpc.Cut) error {
+func (s *Shard) divide(m machine.Splitting, reshard *rpc.Cut) error {
 	u := &s.unstored
 	if u.err != nil {
 		return u.err
 	}
-	if !u.copy.isOf(cut) || u.copy.batch.Err() != nil {
+	if !u.copy.isOf(reshard) || u.copy.batch.Err() != nil {
 		if err := s.dropCopy(); err != nil {
 			return err
 		}
-		if err := s.beginCopy(m, cut); err != nil {
+		if err := s.beginCopy(m, reshard); err != nil {
 			return err
 		}
 	}
@@ -121,7 +121,7 @@ func (s *Shard) divide(m machine.Splitting, cut *rpc.Cut) error {
 	u.batch.Reset()
 	u.writer, u.entries = nil, false
 	child := c.child
-	if !c.bears {
+	if !c.writesChild {
 		child = s.node.store.NewBatch().Writer(c.childSpace) // never committed
 	}
 	if err := m.FinishSplit(s.node.store.Reader(c.parentSpace), c.parent, child); err != nil {

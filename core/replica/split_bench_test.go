@@ -31,7 +31,7 @@ func benchmarkSplit(b *testing.B, early bool) {
 	filled(c).leaderOf(other)
 	for n := range 10 {
 		for from := 0; from < half; from += 500 {
-			c.say(1, fmt.Sprintf("%080d", n), append(numbered("away", from, from+500), numbered("stay", from, from+500)...)...)
+			c.publish(1, fmt.Sprintf("%080d", n), append(numbered("away", from, from+500), numbered("stay", from, from+500)...)...)
 		}
 	}
 
@@ -63,14 +63,14 @@ func benchmarkSplit(b *testing.B, early bool) {
 	loads.Go(func() { load(3, 1, 2, "away", &child) })
 	loads.Go(func() { load(4, other, other, "other", &elsewhere) })
 	if began := time.Now(); early {
-		for res, _ := m.Shard(1).PrepareSplit(awayCut); res.GetWaiting() != ""; res, _ = m.Shard(1).PrepareSplit(awayCut) {
+		for res, _ := m.Shard(1).PrepareSplit(splitOff); res.GetWaiting() != ""; res, _ = m.Shard(1).PrepareSplit(splitOff) {
 			time.Sleep(100 * time.Millisecond)
 		}
 		b.ReportMetric(time.Since(began).Seconds(), "copy-s")
 	}
 	split.Store(true)
 	c.split()
-	c.say(2, "after", "away7")
+	c.publish(2, "after", "away7")
 	stop()
 	loads.Wait()
 	b.ReportMetric(max(parent, child).Seconds(), "pause-s")

@@ -34,29 +34,29 @@ const (
 type splitCopy struct {
 	shard         *Shard
 	machine       machine.Splitting
-	cut           *rpc.Cut
+	reshard       *rpc.Cut
 	batch         *store.Batch  // after an error in it, the copy is useless
 	parent, child machine.Batch // add to batch
-	bears         bool          // whether the child is written: this node has never had it
+	writesChild   bool          // whether the child is written: this node has never had it
 
 	source, parentSpace, childSpace store.Space
 
-	next     []byte // the keys before it are copied
-	complete bool   // all keys are copied
-	flushed  bool   // and the copy is on the disk, so that the split has little to wait for
-	asked    time.Time
+	next      []byte // the keys before it are copied
+	complete  bool   // all keys are copied
+	flushed   bool   // and the copy is on the disk, so that the split has little to wait for
+	requested time.Time
 }
 
-// PrepareSplit copies the state in the background, so that the entry with the cut has little left to do. It returns at
+// PrepareSplit copies the state in the background, so that the entry with the reshard has little left to do. It returns at
 // once, and must be repeated until that entry is applied. An empty result means that the copy is ready.
-func (s *Shard) PrepareSplit(cut *rpc.Cut) (*rpc.StepResult, error) {
+func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 	s.view.RLock()
 	defer s.view.RUnlock()
 	m, ok := s.machine.(machine.Splitting)
 	switch {
-	case !ok || cut.GetFrom() != s.id || cut.GetTo() == s.id || cut.GetTo() == 0 || cut.GetTo() >= maxShard:
-		return nil, fmt.Errorf("shard %d cannot be split from shard %d", cut.GetTo(), s.id)
-	case m.Decision().GetCut().GetId() >= cut.GetId():
+	case !ok || reshard.GetFrom() != s.id || reshard.GetTo() == s.id || reshard.GetTo() == 0 || reshard.GetTo() >= maxShard:
+		return nil, fmt.Errorf("shard %d cannot be split from shard %d", reshard.GetTo(), s.id)
+	case m.Decision().GetCut().GetId() >= reshard.GetId():
 		return &rpc.StepResult{}, nil
 	}
 	if err := s.storeLocked(); err != nil {
@@ -72,7 +72,7 @@ func (s *Shard) PrepareSplit(cut *rpc.Cut) (*rpc.StepResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !u.copy.isOf(cut) {
+	if !u.copy.isOf(reshard) {
 		if err := s.dropCopy(); err != nil {
 			return nil, err
 		}
@@ -81,46 +81,46 @@ func (s *Shard) PrepareSplit(cut *rpc.Cut) (*rpc.StepResult, error) {
 			why := fmt.Sprintf("the disk needs %d MiB more free space for a second copy of shard %d; free some space, or enlarge the disk", lacks>>20+1, s.id)
 			return &rpc.StepResult{Waiting: why, Blocked: true}, nil
 		}
-		if err := s.beginCopy(m, cut); err != nil {
+		if err := s.beginCopy(m, reshard); err != nil {
 			return nil, err
 		}
 		if c := u.copy; !s.run(func(ctx context.Context) { s.copyEarly(ctx, c) }) {
 			return nil, errors.Join(ErrClosed, s.dropCopy())
 		}
 	}
-	if u.copy.asked = time.Now(); u.copy.flushed {
+	if u.copy.requested = time.Now(); u.copy.flushed {
 		return &rpc.StepResult{}, nil
 	}
 	copied, err := s.node.store.DiskUsage(u.copy.source.Before(u.copy.next))
 	return &rpc.StepResult{Waiting: fmt.Sprintf("copying, %d %%", min(copied*100/(size+1), 90)/10*10)}, err
 }
 
-// isOf reports whether there is a copy, and it is for a cut.
-func (c *splitCopy) isOf(cut *rpc.Cut) bool {
+// isOf reports whether there is a copy, and it is for a reshard.
+func (c *splitCopy) isOf(reshard *rpc.Cut) bool {
 	if c == nil {
 		return false
 	}
-	same := proto.CloneOf(cut)
-	same.Split = c.cut.GetSplit()
-	return proto.Equal(c.cut, same)
+	same := proto.CloneOf(reshard)
+	same.Split = c.reshard.GetSplit()
+	return proto.Equal(c.reshard, same)
 }
 
 // beginCopy sets unstored.copy. view and unstored.mu are held.
-func (s *Shard) beginCopy(m machine.Splitting, cut *rpc.Cut) error {
-	bears, err := s.node.expectChild(cut.GetTo())
+func (s *Shard) beginCopy(m machine.Splitting, reshard *rpc.Cut) error {
+	writesChild, err := s.node.expectChild(reshard.GetTo())
 	if err != nil {
 		return err
 	}
 	generation := s.position.Generation
 	c := &splitCopy{
-		shard: s, machine: m, cut: cut, bears: bears, batch: s.node.store.NewBatch(),
+		shard: s, machine: m, reshard: reshard, writesChild: writesChild, batch: s.node.store.NewBatch(),
 		source:      s.space(generation),
 		parentSpace: s.space(generation + 1),
-		childSpace:  store.Space{Shard: cut.GetTo(), Generation: childGeneration},
+		childSpace:  store.Space{Shard: reshard.GetTo(), Generation: childGeneration},
 	}
 	c.parent, c.child = c.batch.Writer(c.parentSpace), c.batch.Writer(c.childSpace)
 	s.unstored.copy = c
-	return s.node.store.Purge(s.id, generation) // a failed restore may have left pairs
+	return s.node.store.Purge(s.id, generation) // a failed restore may have left KVs
 }
 
 // dropCopy deletes the copy, if there is one. unstored.mu is held.
@@ -131,8 +131,8 @@ func (s *Shard) dropCopy() error {
 	}
 	s.unstored.copy = nil
 	err := s.node.store.DeleteRange(c.parentSpace.Range())
-	if c.bears {
-		err = errors.Join(err, s.node.abandonChild(c.cut.GetTo()))
+	if c.writesChild {
+		err = errors.Join(err, s.node.abandonChild(c.reshard.GetTo()))
 	}
 	return err
 }
@@ -147,13 +147,13 @@ func (s *Shard) setRestoring(on bool) error {
 
 // copyEarly is the goroutine that makes a copy, and drops it if no split has taken it in time.
 func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
-	pause, err := time.Duration(0), error(nil)
+	delay, err := time.Duration(0), error(nil)
 	for wanted := true; wanted && err == nil; {
 		select {
 		case <-ctx.Done():
 			wanted = false
-		case <-time.After(pause):
-			pause, wanted, err = s.continueCopy(c)
+		case <-time.After(delay):
+			delay, wanted, err = s.continueCopy(c)
 		}
 	}
 	s.unstored.mu.Lock()
@@ -167,15 +167,15 @@ func (s *Shard) copyEarly(ctx context.Context, c *splitCopy) {
 }
 
 // continueCopy does one step of copyEarly, and returns when the next one is due.
-func (s *Shard) continueCopy(c *splitCopy) (pause time.Duration, wanted bool, err error) {
+func (s *Shard) continueCopy(c *splitCopy) (delay time.Duration, wanted bool, err error) {
 	u := &s.unstored
 	s.view.RLock()
-	decided := c.machine.Decision().GetCut().GetId() >= c.cut.GetId()
+	decided := c.machine.Decision().GetCut().GetId() >= c.reshard.GetId()
 	s.view.RUnlock()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	switch began := time.Now(); {
-	case u.copy != c || decided || began.Sub(c.asked) > copyLasts:
+	case u.copy != c || decided || began.Sub(c.requested) > copyLasts:
 		return 0, false, nil
 	case s.node.disk.refusing():
 		return 0, false, ErrDiskFull
@@ -211,12 +211,12 @@ func (c *splitCopy) step() error {
 }
 
 func (c *splitCopy) set(key, value []byte) {
-	parent, child, err := c.machine.Divide(c.cut, key, value)
+	parent, child, err := c.machine.Divide(c.reshard, key, value)
 	c.batch.SetErr(err)
 	if parent != nil {
 		c.parent.Set(key, parent)
 	}
-	if child != nil && c.bears {
+	if child != nil && c.writesChild {
 		c.child.Set(key, child)
 	}
 }
@@ -242,7 +242,7 @@ func (c copiedKeys) Delete(key []byte) {
 		return
 	}
 	c.parent.Delete(key)
-	if c.bears {
+	if c.writesChild {
 		c.child.Delete(key)
 	}
 }
@@ -252,7 +252,7 @@ func (c copiedKeys) DeleteRange(lo, hi []byte) {
 		return
 	}
 	c.parent.DeleteRange(lo, hi)
-	if c.bears {
+	if c.writesChild {
 		c.child.DeleteRange(lo, hi)
 	}
 }

@@ -41,8 +41,8 @@ func commands(edge, generation uint64, all ...*rpc.Command) []byte {
 }
 
 func commit(s *Shard, section []byte) (room.SectionResult, error) {
-	got := make(chan answer, 1)
-	s.Submit(section, func(i int, effects any, err error) { got <- answer{i, effects, err} })
+	got := make(chan response, 1)
+	s.Submit(section, func(i int, effects any, err error) { got <- response{i, effects, err} })
 	a := <-got
 	if a.err != nil {
 		return room.SectionResult{}, a.err
@@ -50,14 +50,14 @@ func commit(s *Shard, section []byte) (room.SectionResult, error) {
 	return a.effects.(*room.Effects).Sections[a.i], nil
 }
 
-// awayCut moves the rooms whose names begin with "away" from shard 1 to shard 2.
-var awayCut = &rpc.Cut{Id: 1, From: 1, To: 2, Split: true, Rules: []*rpc.CutRule{{Pattern: "away*", Moves: true}}}
+// splitOff moves the rooms whose names begin with "away" from shard 1 to shard 2.
+var splitOff = &rpc.Cut{Id: 1, From: 1, To: 2, Split: true, Rules: []*rpc.CutRule{{Pattern: "away*", Moves: true}}}
 
 var generations atomic.Uint64
 
 // publishes returns a section that publishes a text once to each room.
 func publishes(edge uint64, text string, rooms ...string) []byte {
-	all := []*rpc.Command{{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: 60_000, Cut: awayCut.Id}}}}
+	all := []*rpc.Command{{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: 60_000, Cut: splitOff.Id}}}}
 	key := fmt.Sprintf("%x", sha256.Sum256([]byte(text)))[:16]
 	for _, name := range rooms {
 		p := &rpc.Publish{Room: name, User: "ann", Key: key, Body: protocol.AppendBody(nil, "ann", "", "", text, nil)}
@@ -97,8 +97,8 @@ func (c *cluster) commit(shard uint32, section func() []byte) (res room.SectionR
 	return res
 }
 
-// say returns the seq that a text has in the last of the rooms.
-func (c *cluster) say(shard uint32, text string, rooms ...string) uint64 {
+// publish returns the seq that a text has in the last of the rooms.
+func (c *cluster) publish(shard uint32, text string, rooms ...string) uint64 {
 	c.t.Helper()
 	res := c.commit(shard, func() []byte { return publishes(1, text, rooms...) })
 	if res.Reset != protocol.OK || res.Results[len(rooms)].Code != 0 {
@@ -113,23 +113,23 @@ func filled(c *cluster) *cluster {
 		return commands(0, 0, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}})
 	})
 	for _, prefix := range []string{"away", "stay"} {
-		c.say(1, string(bytes.Repeat([]byte("x"), 1500)), numbered(prefix, 0, 100)...)
+		c.publish(1, string(bytes.Repeat([]byte("x"), 1500)), numbered(prefix, 0, 100)...)
 	}
 	return c
 }
 
 func splitSection(s *Shard) []byte {
-	cmd := &rpc.CutShard{Cut: awayCut}
+	cmd := &rpc.CutShard{Cut: splitOff}
 	cmd.FirstIndex, cmd.Members = s.PlanChild()
 	return commands(0, 0, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: cmd}})
 }
 
 func (c *cluster) split() { c.commit(1, func() []byte { return splitSection(c.leaderOf(1)) }) }
 
-func (c *cluster) prepare(m *member, cut *rpc.Cut) {
+func (c *cluster) prepare(m *member, reshard *rpc.Cut) {
 	c.t.Helper()
 	eventually(c.t, "the early copy", func() bool {
-		res, err := m.Shard(1).PrepareSplit(cut)
+		res, err := m.Shard(1).PrepareSplit(reshard)
 		if err != nil || res.Blocked {
 			c.t.Fatal(res, err)
 		}
@@ -137,11 +137,11 @@ func (c *cluster) prepare(m *member, cut *rpc.Cut) {
 	})
 }
 
-// wantSplit checks that both shards go on from the messages of filled, and that all replicas have the same pairs.
+// wantSplit checks that both shards go on from the messages of filled, and that all replicas have the same KVs.
 func (c *cluster) wantSplit(messages uint64) {
 	c.t.Helper()
 	for shard, name := range map[uint32]string{1: "stay7", 2: "away7"} {
-		if seq := c.say(shard, "after", name); seq != messages+1 {
+		if seq := c.publish(shard, "after", name); seq != messages+1 {
 			c.t.Errorf("the next message of %s is number %d, want %d", name, seq, messages+1)
 		}
 		eventually(c.t, fmt.Sprint("equal replicas of shard ", shard), func() bool {
@@ -169,15 +169,15 @@ func TestASplitIsTheSameWithAndWithoutAnEarlyCopy(t *testing.T) {
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.Heartbeat = 500 * time.Millisecond }))
 	retain := &rpc.Policies{Version: 1, Policies: []*rpc.Policy{{Pattern: "*", RetainMessages: 1, PublishRate: 1000, PublishBurst: 1000}}}
 	c.commit(1, func() []byte { return commands(0, 0, &rpc.Command{Op: &rpc.Command_Policies{Policies: retain}}) })
-	other := proto.CloneOf(awayCut)
+	other := proto.CloneOf(splitOff)
 	other.To, other.Rules[0].Pattern = 3, "stay*"
-	c.prepare(c.nodes["a"], awayCut)
+	c.prepare(c.nodes["a"], splitOff)
 	c.prepare(c.nodes["b"], other)
 	sent := uint64(1)
 	for ready := false; !ready; sent++ { // writes before and after the place that the copy has reached
-		res, err := c.nodes["b"].Shard(1).PrepareSplit(awayCut)
+		res, err := c.nodes["b"].Shard(1).PrepareSplit(splitOff)
 		ready = err != nil || res.Waiting == ""
-		c.say(1, fmt.Sprint(sent), "away7", "stay7")
+		c.publish(1, fmt.Sprint(sent), "away7", "stay7")
 		// The end of a mute deletes a key.
 		for _, action := range []string{protocol.Mute, protocol.Unmute} {
 			c.commit(1, func() []byte {
@@ -268,14 +268,14 @@ func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
 	t.Parallel()
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.TrailingEntries = 1 }))
 	late := c.followers(1)[0]
-	c.prepare(late, awayCut)
-	c.setCut(late.cfg.Node, true)
+	c.prepare(late, splitOff)
+	c.setPartitioned(late.cfg.Node, true)
 	for i := range 2*logCache + 1 {
 		if i == logCache { // later than the request that waits for the follower, and before the entries in the cache
 			eventually(t, "the leader to miss the follower", func() bool { return !c.leaderOf(1).trans.Responds(late.cfg.Address) })
 			c.split()
 		}
-		c.say(1, fmt.Sprint(i), fmt.Sprint("stay", 10+i%50))
+		c.publish(1, fmt.Sprint(i), fmt.Sprint("stay", 10+i%50))
 	}
 	for _, m := range c.nodes {
 		if m != late {
@@ -283,7 +283,7 @@ func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
 			c.snapshot(m)
 		}
 	}
-	c.setCut(late.cfg.Node, false)
+	c.setPartitioned(late.cfg.Node, false)
 	eventually(t, "the snapshot", func() bool { return late.Shard(1).AppliedIndex() == c.leaderOf(1).AppliedIndex() })
 	if empty, err := late.store.Empty(store.ShardRange(2)); !empty || err != nil || late.Shard(2) != nil {
 		t.Fatalf("the early copy is left, or the child is open: %v", err)
@@ -305,13 +305,13 @@ func TestASplitNeedsFreeSpace(t *testing.T) {
 	c.snapshot(filled(c).nodes["a"])
 	free.Store(1<<30/10 + 1000)
 	m.disk.check()
-	if res, err := m.Shard(1).PrepareSplit(awayCut); err != nil || !res.Blocked || !bytes.Contains([]byte(res.Waiting), []byte("1 MiB more free space")) {
+	if res, err := m.Shard(1).PrepareSplit(splitOff); err != nil || !res.Blocked || !bytes.Contains([]byte(res.Waiting), []byte("1 MiB more free space")) {
 		t.Fatalf("got %v, %v", res, err)
 	}
-	c.say(1, "meanwhile", "away7", "stay7")
+	c.publish(1, "meanwhile", "away7", "stay7")
 	free.Store(1 << 30)
 	m.disk.check()
-	c.prepare(m, awayCut)
+	c.prepare(m, splitOff)
 	c.split()
 	c.wantSplit(2)
 }
@@ -335,10 +335,10 @@ func TestNoFileKeepsWhatHasLeftTheNode(t *testing.T) {
 	t.Parallel()
 	const secret = "Zq8#mK2$vX9!pL4&" // nothing in it repeats, so compression leaves it as it is
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.LogBytes = 0 }))
-	c.say(1, secret, "away7")
-	c.say(1, "public", "stay7")
+	c.publish(1, secret, "away7")
+	c.publish(1, "public", "stay7")
 	for _, m := range c.nodes {
-		c.prepare(m, awayCut)
+		c.prepare(m, splitOff)
 	}
 	c.split()
 	c.wantSplit(2)
@@ -356,12 +356,12 @@ func TestNoFileKeepsWhatHasLeftTheNode(t *testing.T) {
 	c.stop("c")
 	for n := range 2 {
 		for id, m := range c.nodes {
-			eventually(t, id+" to forget", func() bool { return m.Shard(1).Forget(t.Context()) == nil && m.Scrub(t.Context()) == nil })
+			eventually(t, id+" to forget", func() bool { return m.Shard(1).Wipe(t.Context()) == nil && m.Scrub(t.Context()) == nil })
 			if found := filesWith(t, m.cfg.Dir, secret); len(found) > 0 {
 				t.Errorf("%s has the text in %v", id, found)
 			}
 		}
-		if seq := c.say(1, fmt.Sprint(n), "stay7"); seq != uint64(4+n) {
+		if seq := c.publish(1, fmt.Sprint(n), "stay7"); seq != uint64(4+n) {
 			t.Errorf("the next message is number %d", seq)
 		}
 		m := c.nodes["a"]
@@ -369,7 +369,7 @@ func TestNoFileKeepsWhatHasLeftTheNode(t *testing.T) {
 		m = c.must(c.restart(m, nil))
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := errors.Join(m.Shard(1).Forget(over), m.Scrub(over)); err != nil {
+		if err := errors.Join(m.Shard(1).Wipe(over), m.Scrub(over)); err != nil {
 			t.Errorf("after a restart there is work again: %v", err)
 		}
 	}

@@ -117,14 +117,14 @@ func TestClosingDoesNotWaitForASilentPeer(t *testing.T) {
 	eventually(t, "the node to close", stopped.Load)
 }
 
-// Another node now has the address of a stopped one. Its answers must not count as answers of the stopped node.
+// Another node now has the address of a stopped one. Its responses must not count as responses of the stopped node.
 // Otherwise an entry could be acknowledged that two of three nodes have never received.
 func TestANodeAnswersForNobodyElse(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	leader := c.leader(1)
 	others := c.followers(1)
-	c.setCut(others[0].cfg.Node, true)
+	c.setPartitioned(others[0].cfg.Node, true)
 	gone := others[1].cfg
 	c.stop(gone.Node)
 	ln, err := net.Listen("tcp", gone.Address)
@@ -165,7 +165,7 @@ func TestANodeStopsWhileAHeartbeatRaisesItsTerm(t *testing.T) {
 	address := raft.ServerAddress(b.cfg.Address)
 	sending.Go(func() {
 		_ = a.Shard(1).trans.NetworkTransport.AppendEntries("b", address, beat, &raft.AppendEntriesResponse{})
-	}) // b stops without an answer
+	}) // b stops without a response
 	<-held
 	go func() { c.stop("b"); close(stopped) }()
 	select {

@@ -22,7 +22,7 @@ func BenchmarkFar(b *testing.B) {
 	link := &delay.Link{Send: there, Receive: there}
 	b.Cleanup(link.Close)
 	c := three(b, func(cfg *Config) {
-		cfg.Heartbeat = patient
+		cfg.Heartbeat = longHeartbeat
 		cfg.Machine = func(uint32) machine.Machine { return &tally{} }
 		dial := cfg.Dial
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {

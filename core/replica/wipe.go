@@ -12,38 +12,38 @@ import (
 )
 
 // Data that has left a node is still in its files: in the log until that is truncated, and in the store until it merges
-// its tables. Forget and Scrub do both at once, for placements that confine their rooms.
+// its tables. Wipe and Scrub do both at once, for placements that confine their rooms.
 
 const (
-	// forgottenFile has the id of the last cut whose names are in no file any more.
-	forgottenFile = "forgotten"
-	// leftoversFile exists while the store's tables may have pairs of shards that this node does not have.
+	// wipedFile has the id of the last reshard whose names are in no file any more.
+	wipedFile = "forgotten"
+	// leftoversFile exists while the store's tables may have KVs of shards that this node does not have.
 	leftoversFile = "LEFTOVERS"
 
-	// choreWait is how long a call waits for its chore, and chorePoll how often a chore checks what it waits for.
-	choreWait = time.Second
-	chorePoll = 50 * time.Millisecond
+	// jobWait is how long a call waits for its job, and jobPoll how often a job checks what it waits for.
+	jobWait = time.Second
+	jobPoll = 50 * time.Millisecond
 )
 
-// Forget returns nil when no log file and no table of the store has what the shard had stored for the names that its
-// cuts took away. Until then it works in the background, and returns an error that says what it is doing.
-func (s *Shard) Forget(ctx context.Context) error {
+// Wipe returns nil when no log file and no table of the store has what the shard had stored for the names that its
+// reshards took away. Until then it works in the background, and returns an error that says what it is doing.
+func (s *Shard) Wipe(ctx context.Context) error {
 	for {
 		s.view.RLock()
-		cut, index := s.lastCut(), s.position.Index
+		reshard, index := s.lastReshard(), s.position.Index
 		s.view.RUnlock()
-		id := strconv.FormatUint(cut, 10)
-		if done := s.forgotten.why.Load(); cut == 0 || done != nil && *done == id {
+		id := strconv.FormatUint(reshard, 10)
+		if done := s.wiped.why.Load(); reshard == 0 || done != nil && *done == id {
 			return nil
 		}
-		err := s.forgetting.await(ctx, s.run, func(ctx context.Context) error {
-			if err := s.forgetLog(ctx, index); err != nil {
+		err := s.wiping.await(ctx, s.run, func(ctx context.Context) error {
+			if err := s.wipeLog(ctx, index); err != nil {
 				return err
 			}
-			if err := s.forgetState(ctx); err != nil {
+			if err := s.wipeState(ctx); err != nil {
 				return err
 			}
-			return s.forgotten.set(id)
+			return s.wiped.set(id)
 		})
 		if err != nil {
 			return err
@@ -51,10 +51,10 @@ func (s *Shard) Forget(ctx context.Context) error {
 	}
 }
 
-// forgetLog deletes the log's files that have entries up to an index.
-func (s *Shard) forgetLog(ctx context.Context, index uint64) error {
+// wipeLog deletes the log's files that have entries up to an index.
+func (s *Shard) wipeLog(ctx context.Context, index uint64) error {
 	s.logs.Rotate() // only whole files are deleted
-	return s.forgetting.poll(ctx, "truncating the log", func() (bool, error) {
+	return s.wiping.poll(ctx, "truncating the log", func() (bool, error) {
 		end, err := s.logs.LastIndex()
 		files, errList := s.logs.Files(time.Now())
 		if err = errors.Join(err, errList); err != nil || len(files) == 0 || files[len(files)-1].First > index {
@@ -80,27 +80,27 @@ func (s *Shard) forgetLog(ctx context.Context, index uint64) error {
 	})
 }
 
-// followerNeeds reports whether this node leads, and a follower that answers still lacks an entry.
+// followerNeeds reports whether this node leads, and a follower that responds still lacks an entry.
 func (s *Shard) followerNeeds(index uint64) bool {
 	return s.IsLeader() && slices.ContainsFunc(s.Peers(), func(p Peer) bool {
 		return p.ID != s.node.cfg.Node && s.trans.Responds(p.Address) && s.followers.Get(s.raft.CurrentTerm(), p.ID).Match < index
 	})
 }
 
-func (s *Shard) forgetState(ctx context.Context) error {
+func (s *Shard) wipeState(ctx context.Context) error {
 	if err := s.storeApplied(); err != nil {
 		return err
 	}
 	s.view.RLock()
 	old := store.Between(s.space(0), s.space(s.position.Generation))
 	s.view.RUnlock()
-	return s.node.wipe(ctx, &s.forgetting, func() ([]store.Range, error) {
+	return s.node.wipe(ctx, &s.wiping, func() ([]store.Range, error) {
 		// A handover leaves deleted records in the current generation.
 		return []store.Range{store.ShardRange(s.id)}, s.node.store.DeleteRange(old)
 	})
 }
 
-// Scrub is Forget for the replicas that this node has deleted, and for the copies of splits that did not happen.
+// Scrub is Wipe for the replicas that this node has deleted, and for the copies of splits that did not happen.
 func (n *Node) Scrub(ctx context.Context) error {
 	for n.leftovers.isSet() {
 		err := n.scrubbing.await(ctx, n.run, func(ctx context.Context) error {
@@ -126,7 +126,7 @@ func (n *Node) Scrub(ctx context.Context) error {
 	return nil
 }
 
-// discard deletes the pairs of shards that this node does not have, and leaves the rest to Scrub. children.mu is held.
+// discard deletes the KVs of shards that this node does not have, and leaves the rest to Scrub. children.mu is held.
 func (n *Node) discard(r store.Range) error {
 	if err := n.leftovers.set("the store's files may have deleted shards"); err != nil {
 		return err
@@ -161,7 +161,7 @@ func (n *Node) eachUnused(visit func(store.Range) error) error {
 	}
 	n.children.mu.Lock()
 	defer n.children.mu.Unlock()
-	for id := range n.children.byID { // a child leaves this map only while changing is held, or with its pairs
+	for id := range n.children.byID { // a child leaves this map only while changing is held, or with its KVs
 		used = append(used, id)
 	}
 	slices.Sort(used)
@@ -177,7 +177,7 @@ func (n *Node) eachUnused(visit func(store.Range) error) error {
 
 // wipe removes from the disk what has been deleted in some ranges. ranges returns them. It should delete them once more:
 // the store rewrites a table of its lowest level only if something newer overlaps it.
-func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]store.Range, error)) error {
+func (n *Node) wipe(ctx context.Context, c *job, ranges func() ([]store.Range, error)) error {
 	readersClosed, err := n.store.WatchSnapshots()
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]store.Range,
 	if err != nil {
 		return err
 	}
-	c.say("rewriting the store's files")
+	c.setStatus("rewriting the store's files")
 	all, err := ranges()
 	for _, r := range all {
 		if err == nil {
@@ -205,16 +205,16 @@ func (n *Node) wipe(ctx context.Context, c *chore, ranges func() ([]store.Range,
 	return c.poll(ctx, "deleting the store's old files", deleted)
 }
 
-// A chore is work that takes longer than its callers wait. One runs at a time.
-type chore struct {
+// A job is work that takes longer than its callers wait. One runs at a time.
+type job struct {
 	mu      sync.Mutex    // guards the fields below
 	running chan struct{} // closed at its end; nil: none runs
-	doing   string        // for people
+	status  string        // for people
 	err     error         // of the last one, until a caller has got it
 }
 
-// await starts work unless the chore is running, and waits a moment for its end.
-func (c *chore) await(ctx context.Context, run func(func(context.Context)) bool, work func(context.Context) error) error {
+// await starts work unless the job is running, and waits a moment for its end.
+func (c *job) await(ctx context.Context, run func(func(context.Context)) bool, work func(context.Context) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running == nil && c.err == nil {
@@ -229,17 +229,17 @@ func (c *chore) await(ctx context.Context, run func(func(context.Context)) bool,
 		if !started {
 			return ErrClosed
 		}
-		c.running, c.doing = done, "removing old data from the disk"
+		c.running, c.status = done, "removing old data from the disk"
 	}
 	if done := c.running; done != nil {
 		c.mu.Unlock()
 		select {
 		case <-done:
 		case <-ctx.Done():
-		case <-time.After(choreWait):
+		case <-time.After(jobWait):
 		}
 		if c.mu.Lock(); c.running != nil {
-			return errors.New(c.doing)
+			return errors.New(c.status)
 		}
 	}
 	err := c.err
@@ -247,20 +247,20 @@ func (c *chore) await(ctx context.Context, run func(func(context.Context)) bool,
 	return err
 }
 
-func (c *chore) say(doing string) {
+func (c *job) setStatus(status string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.doing = doing
+	c.status = status
 }
 
 // poll repeats a step until it is done or fails.
-func (c *chore) poll(ctx context.Context, doing string, step func() (done bool, err error)) error {
-	for c.say(doing); ; {
+func (c *job) poll(ctx context.Context, status string, step func() (done bool, err error)) error {
+	for c.setStatus(status); ; {
 		if done, err := step(); done || err != nil {
 			return err
 		}
 		select {
-		case <-time.After(chorePoll):
+		case <-time.After(jobPoll):
 		case <-ctx.Done():
 			return ErrClosed
 		}

@@ -1,5 +1,5 @@
-// Package reshard makes the placements true: it cuts shards, and moves their replicas. A Coordinator works on control's
-// leader, and a Keeper on every node. core/plan decides what is needed.
+// Package reshard carries out the placements: it splits shards, and moves their replicas. A Coordinator works on control's
+// leader, and a Reconciler on every node. core/plan decides what is needed.
 //
 // Every step may be repeated, and is recorded in control before the next one. So a new leader goes on where the old one
 // stopped. In a cluster without a layout, nothing here does anything.
@@ -27,17 +27,17 @@ import (
 )
 
 const (
-	// A step that is waited for is repeated after a pause that doubles from minPause to maxPause.
-	minPause = 20 * time.Millisecond
-	maxPause = time.Second
+	// A step that is waited for is repeated after a backoff that doubles from minBackoff to maxBackoff.
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = time.Second
 	// checkEvery is how often the Raft groups are compared with the layout while nothing changes.
 	checkEvery = 30 * time.Second
-	// patience is how long a step may fail before it is said to need an operator. A restart takes less.
-	patience = time.Minute
+	// blockedTimeout is how long a step may fail before it is said to need an operator. A restart takes less.
+	blockedTimeout = time.Minute
 )
 
-// A Coordinator does the work of control's leader. Cuts, moves and the checks of confinement each have a goroutine, and
-// so has each shard that moves: a region that is cut off holds up only its own steps.
+// A Coordinator does the work of control's leader. Reshards, moves and the checks of confinement each have a goroutine, and
+// so has each shard that moves: a region that is partitioned delays only its own steps.
 type Coordinator struct {
 	// Set by NewCoordinator, never changed.
 	shards         *shards.Set
@@ -95,14 +95,14 @@ func (c *Coordinator) lead(ctx context.Context) {
 	defer c.steps.Reset()
 	defer c.blocked.Reset()
 	for c.shards.Control().Verify(ctx) != nil { // from then on, the state has the steps of earlier leaders
-		if !sleep(ctx, minPause, nil) {
+		if !sleep(ctx, minBackoff, nil) {
 			return
 		}
 	}
 	c.notes = map[string]*note{}
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	jobs.Go(func() { c.repeat(ctx, "cut", c.cut) })
+	jobs.Go(func() { c.repeat(ctx, "cut", c.reshard) })
 	jobs.Go(func() { c.repeat(ctx, "confine", c.confine) })
 	jobs.Go(func() { c.repeat(ctx, "control", c.spreadControl) })
 	moving, chooser := map[uint32]bool{}, chooser{Coordinator: c}
@@ -144,28 +144,28 @@ func failed(err error) *note {
 
 // repeat does a job whenever the layout changes, and again and again while it returns a note.
 func (c *Coordinator) repeat(ctx context.Context, name string, job func(context.Context, *rpc.ControlState) *note) {
-	for pause := minPause; ctx.Err() == nil; {
+	for backoff := minBackoff; ctx.Err() == nil; {
 		state := c.state()
 		n := job(ctx, state)
 		c.mu.Lock()
 		if old := c.notes[name]; n != nil && old != nil && !n.failing.IsZero() && !old.failing.IsZero() {
-			n.failing, n.blocked = old.failing, time.Since(old.failing) > patience
+			n.failing, n.blocked = old.failing, time.Since(old.failing) > blockedTimeout
 		}
 		c.notes[name] = n
 		c.mu.Unlock()
 		if n == nil {
-			pause = minPause
+			backoff = minBackoff
 			c.awaitChange(ctx, state, checkEvery)
 			continue
 		}
-		c.awaitChange(ctx, state, pause)
-		pause = min(pause+pause/2, maxPause)
+		c.awaitChange(ctx, state, backoff)
+		backoff = min(backoff+backoff/2, maxBackoff)
 	}
 }
 
 // awaitChange waits for a layout that is newer than that of a state.
-func (c *Coordinator) awaitChange(ctx context.Context, old *rpc.ControlState, most time.Duration) {
-	for end := time.Now().Add(most); time.Now().Before(end); {
+func (c *Coordinator) awaitChange(ctx context.Context, old *rpc.ControlState, timeout time.Duration) {
+	for end := time.Now().Add(timeout); time.Now().Before(end); {
 		state, changed := c.shards.Watch()
 		if state.GetLayout().GetRevision() > old.GetLayout().GetRevision() || !sleep(ctx, time.Until(end), changed) {
 			return

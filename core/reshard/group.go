@@ -14,15 +14,15 @@ import (
 
 // MoveReplicas changes the Raft group of a shard that this node leads. It adds all new members before it removes one, so
 // the shard never has fewer copies than it is to have.
-func (k *Keeper) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*rpc.StepResult, error) {
-	shard, state := k.node.Shard(want.GetShard()), k.shards.State()
+func (rec *Reconciler) MoveReplicas(ctx context.Context, want *rpc.Replicas) (*rpc.StepResult, error) {
+	shard, state := rec.node.Shard(want.GetShard()), rec.shards.State()
 	if shard == nil || !shard.IsLeader() {
 		return nil, errNotLeader
 	}
 	if rpc.ReplicasOf(state, want.GetShard()).GetRevision() != want.GetRevision() { // the caller may be a former leader of control
 		return &rpc.StepResult{Waiting: "its leader does not have the newest layout yet"}, nil
 	}
-	res, err := move(ctx, shard, state, want, k.space)
+	res, err := move(ctx, shard, state, want, rec.space)
 	if err == nil && res.GetWaiting() == "" && !want.GetSettled() {
 		// An earlier call may have left a change that is not committed. Former members must not delete anything before it is.
 		err = shard.Barrier(ctx)
@@ -54,7 +54,7 @@ func move(ctx context.Context, shard *replica.Shard, state *rpc.ControlState, wa
 }
 
 // addMembers returns a result unless all wanted nodes are members, and the voters among them vote. It fills one voter at a
-// time. A node that is down or lacks space does not hold up the others.
+// time. A node that is down or lacks space does not delay the others.
 func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer, space *spaceCheck) (blocked *rpc.StepResult, _ error) {
 	peers := shard.Peers()
 	index := func(p replica.Peer) int {
@@ -75,7 +75,7 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 		case err == nil:
 		case !errors.Is(err, replica.ErrNotCaughtUp):
 			return nil, err
-		case shard.Answers(p.ID):
+		case shard.Responds(p.ID):
 			return copying(shard, p), nil
 		default:
 			blocked = cmp.Or(blocked, silent(p))
@@ -85,7 +85,7 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 }
 
 func copying(shard *replica.Shard, to replica.Peer) *rpc.StepResult {
-	if !shard.Answers(to.ID) {
+	if !shard.Responds(to.ID) {
 		return silent(to)
 	}
 	return &rpc.StepResult{Waiting: "copying to " + to.ID}
@@ -116,8 +116,8 @@ func removeMembers(ctx context.Context, shard *replica.Shard, wanted []replica.P
 		}
 		return &rpc.StepResult{Waiting: fmt.Sprintf("%s takes over as leader", to.ID)}, nil
 	}
-	// Those that are down go first: every voter that goes then leaves a majority that is up.
-	slices.SortStableFunc(extra, func(a, b replica.Peer) int { return rank(shard.Answers(a.ID)) - rank(shard.Answers(b.ID)) })
+	// Those that are down go first: every voter that goes then leaves a quorum that is up.
+	slices.SortStableFunc(extra, func(a, b replica.Peer) int { return rank(shard.Responds(a.ID)) - rank(shard.Responds(b.ID)) })
 	for _, p := range extra {
 		var err error
 		if i := slices.IndexFunc(wanted, func(w replica.Peer) bool { return w.ID == p.ID }); i >= 0 {

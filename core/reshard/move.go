@@ -24,24 +24,24 @@ const (
 // A chooser records which nodes the shards are to have. One goroutine owns it.
 type chooser struct {
 	*Coordinator
-	down  []string
-	asked time.Time
+	down      []string
+	requested time.Time
 }
 
 func (c *chooser) choose(ctx context.Context, state *rpc.ControlState) {
 	if c.nextMove(state, nil) == nil {
 		return
 	}
-	if time.Since(c.asked) > downFor {
+	if time.Since(c.requested) > downFor {
 		_, c.down = c.pool.Statuses(ctx)
-		c.asked = time.Now()
+		c.requested = time.Now()
 	}
 	if err := c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep { return c.nextMove(state, c.down) }); err != nil && ctx.Err() == nil {
 		c.log.Warn("could not record where a shard is to move; retrying", "error", err)
 	}
 }
 
-// nextMove returns the first shard that should have other nodes. A shard is cut before it moves, unless it waits for
+// nextMove returns the first shard that should have other nodes. A shard is resharded before it moves, unless it waits for
 // nodes anyway: its parts may have different ways to go.
 func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.LayoutStep {
 	l := state.GetLayout()
@@ -55,10 +55,10 @@ func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.Layo
 		if !r.GetSettled() {
 			moving++
 		}
-		cutting := slices.ContainsFunc(changes, func(ch plan.Change) bool {
+		resharding := slices.ContainsFunc(changes, func(ch plan.Change) bool {
 			return ch.Shard == r.GetShard() || ch.Cut.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
 		})
-		if l.GetPlanned().GetCut().GetFrom() == r.GetShard() || cutting && len(r.GetLeaving()) == 0 {
+		if l.GetPlanned().GetCut().GetFrom() == r.GetShard() || resharding && len(r.GetLeaving()) == 0 {
 			continue
 		}
 		if next := chooser.Needed(r); next != nil {
@@ -95,13 +95,13 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 		return nil
 	}
 	if due := !r.GetSettled() || time.Since(m.checked) >= checkEvery; due && !l.GetPaused() && l.GetPlanned().GetCut().GetFrom() != m.shard {
-		res, err := askLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+		res, err := callLeader(ctx, m.Coordinator, state, m.shard, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
 			return p.MoveReplicas(ctx, r)
 		})
 		switch {
 		case err != nil:
 			return failed(err)
-		case res.GetBlocked(): // for now: a node that does not answer may be restarting
+		case res.GetBlocked(): // for now: a node that does not respond may be restarting
 			return &note{text: res.GetWaiting(), failing: time.Now()}
 		case res.GetWaiting() != "":
 			return waiting(res)
@@ -118,7 +118,7 @@ func (m *mover) move(ctx context.Context, state *rpc.ControlState) *note {
 	for _, id := range r.GetDeleting() {
 		nodes = append(nodes, shards.NodeOf(state, id))
 	}
-	done, n := m.askAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+	done, n := m.callAll(ctx, nodes, func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
 		return p.CleanUp(ctx, &rpc.CleanUpRequest{Revision: l.GetRevision()})
 	})
 	for _, id := range done {

@@ -39,32 +39,32 @@ func (r remote) CleanUp(ctx context.Context, in *rpc.CleanUpRequest) (*rpc.StepR
 	return r.to.CleanUp(ctx, in)
 }
 
-// askEach calls ask for all nodes at the same time, and returns their errors.
-func (c *Coordinator) askEach(ctx context.Context, nodes []*rpc.Node, ask func(ctx context.Context, i int, p Peer) error) []error {
+// callEach calls request for all nodes at the same time, and returns their errors.
+func (c *Coordinator) callEach(ctx context.Context, nodes []*rpc.Node, request func(ctx context.Context, i int, p Peer) error) []error {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
 	errs := make([]error, len(nodes))
-	var asking sync.WaitGroup
+	var calls sync.WaitGroup
 	for i, n := range nodes {
-		asking.Go(func() {
+		calls.Go(func() {
 			if n.GetId() == c.shards.Self().GetId() { // behind a load balancer, a node may not reach its own address
-				errs[i] = ask(ctx, i, c.self)
+				errs[i] = request(ctx, i, c.self)
 			} else if conn, err := c.pool.Conn(n.GetAddress()); err != nil {
 				errs[i] = err
 			} else {
-				errs[i] = ask(ctx, i, remote{rpc.NewPeerClient(conn)})
+				errs[i] = request(ctx, i, remote{rpc.NewPeerClient(conn)})
 			}
 		})
 	}
-	asking.Wait()
+	calls.Wait()
 	return errs
 }
 
-// askAll returns the nodes that have done a step, and what one of the others is waiting for.
-func (c *Coordinator) askAll(ctx context.Context, nodes []*rpc.Node, ask func(context.Context, Peer) (*rpc.StepResult, error)) (done []string, n *note) {
+// callAll returns the nodes that have done a step, and what one of the others is waiting for.
+func (c *Coordinator) callAll(ctx context.Context, nodes []*rpc.Node, request func(context.Context, Peer) (*rpc.StepResult, error)) (done []string, n *note) {
 	results := make([]*rpc.StepResult, len(nodes))
-	errs := c.askEach(ctx, nodes, func(ctx context.Context, i int, p Peer) (err error) {
-		results[i], err = ask(ctx, p)
+	errs := c.callEach(ctx, nodes, func(ctx context.Context, i int, p Peer) (err error) {
+		results[i], err = request(ctx, p)
 		return err
 	})
 	for i, res := range results {
@@ -84,22 +84,22 @@ func (c *Coordinator) askAll(ctx context.Context, nodes []*rpc.Node, ask func(co
 
 var errNotLeader = status.Error(codes.FailedPrecondition, "this node does not lead the shard")
 
-// askLeader makes a call that only a shard's leader answers. It asks all replicas, so it need not know the leader.
-func askLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlState, shard uint32, ask func(context.Context, Peer) (*T, error)) (answer *T, _ error) {
+// callLeader makes a call that only a shard's leader serves. It queries all replicas, so it need not know the leader.
+func callLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlState, shard uint32, request func(context.Context, Peer) (*T, error)) (response *T, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var first sync.Once
-	errs := c.askEach(ctx, rpc.Holders(state, shard), func(ctx context.Context, _ int, p Peer) error {
-		res, err := ask(ctx, p)
+	errs := c.callEach(ctx, rpc.Holders(state, shard), func(ctx context.Context, _ int, p Peer) error {
+		res, err := request(ctx, p)
 		if err == nil {
-			first.Do(func() { answer = res })
+			first.Do(func() { response = res })
 			cancel()
 		}
 		return err
 	})
-	if answer == nil {
+	if response == nil {
 		c.log.Debug("no leader has answered a step of the placements", "shard", shard, "error", errors.Join(errs...))
 		return nil, fmt.Errorf("shard %d has no leader that answers: see barrage core status", shard)
 	}
-	return answer, nil
+	return response, nil
 }

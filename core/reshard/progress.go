@@ -55,7 +55,7 @@ func (n note) after(step string) string {
 	return step + ": " + n.text
 }
 
-// stepsOf lists the cuts and moves that a placement needs. Those that need an operator come first.
+// stepsOf lists the reshards and moves that a placement needs. Those that need an operator come first.
 func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps []string, blocked bool) {
 	add := func(n note, format string, args ...any) {
 		at := len(steps)
@@ -72,8 +72,8 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 		add(c.noteOf("control"), "choosing the voters of control")
 	}
 	planned := state.GetLayout().GetPlanned()
-	if cut := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
-		add(c.noteOf("cut"), "cancelling the cut of shard %d", cut.GetFrom())
+	if reshard := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
+		add(c.noteOf("cut"), "cancelling the cut of shard %d", reshard.GetFrom())
 	}
 	for _, ch := range changes {
 		var n note
@@ -123,7 +123,7 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		for _, node := range rpc.Holders(state, shards.ControlID) {
 			if !slices.Contains(p.GetRegions(), node.GetRegion()) {
 				outside = append(outside, node)
-			} else if holdsCutShard(state, node.GetId()) {
+			} else if hasReshardedShard(state, node.GetId()) {
 				inside = append(inside, node)
 			}
 		}
@@ -133,10 +133,10 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 		scrub := func(ctx context.Context, peer Peer) (*rpc.StepResult, error) {
 			return peer.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision(), Scrub: true})
 		}
-		// A leader inside would send its old log, with the rooms that were cut off, to the next node that joins.
-		_, left := c.askAll(ctx, inside, scrub)
+		// A leader inside would send its old log, with the rooms that were split off, to the next node that joins.
+		_, left := c.callAll(ctx, inside, scrub)
 		if left == nil {
-			_, left = c.askAll(ctx, outside, scrub)
+			_, left = c.callAll(ctx, outside, scrub)
 		}
 		if left == nil {
 			left = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
@@ -151,6 +151,6 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 	return n
 }
 
-func holdsCutShard(state *rpc.ControlState, node string) bool {
-	return slices.ContainsFunc(state.GetRoutes().GetCuts(), func(cut *rpc.Cut) bool { return rpc.ReplicasOf(state, cut.GetFrom()).Holds(node) })
+func hasReshardedShard(state *rpc.ControlState, node string) bool {
+	return slices.ContainsFunc(state.GetRoutes().GetCuts(), func(reshard *rpc.Cut) bool { return rpc.ReplicasOf(state, reshard.GetFrom()).Holds(node) })
 }

@@ -12,42 +12,42 @@ import (
 
 // A plan is the result of plan.Changes, which can take a second with hundreds of patterns.
 type cachedPlan struct {
-	wish, cut  uint64
-	placements *rpc.Placement // the first one: control replaces all of them together
-	changes    []plan.Change
-	err        error
+	wish, reshard uint64
+	placements    *rpc.Placement // the first one: control replaces all of them together
+	changes       []plan.Change
+	err           error
 }
 
 // changes is plan.Changes, calculated once for each state in which it may differ.
 func (c *Coordinator) changes(state *rpc.ControlState) ([]plan.Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := cachedPlan{wish: state.GetLayout().GetWish(), cut: rpc.NewestCut(state), placements: state.GetPlacements()[0]}
-	if p.wish != c.cached.wish || p.cut != c.cached.cut || p.placements != c.cached.placements {
+	p := cachedPlan{wish: state.GetLayout().GetWish(), reshard: rpc.NewestCut(state), placements: state.GetPlacements()[0]}
+	if p.wish != c.cached.wish || p.reshard != c.cached.reshard || p.placements != c.cached.placements {
 		p.changes, p.err = plan.Changes(state)
 		c.cached = p
 	}
 	return c.cached.changes, c.cached.err
 }
 
-// cut does the next step of the planned cut, or plans one.
-func (c *Coordinator) cut(ctx context.Context, state *rpc.ControlState) *note {
+// reshard does the next step of the planned reshard, or plans one.
+func (c *Coordinator) reshard(ctx context.Context, state *rpc.ControlState) *note {
 	planned := state.GetLayout().GetPlanned()
-	cut := planned.GetCut()
+	reshard := planned.GetCut()
 	switch {
 	case planned == nil:
-		return failed(c.record(ctx, c.nextCut))
-	case cut.GetSplit() && !planned.GetPrepared() && !planned.GetCancelled():
-		_, n := c.askAll(ctx, rpc.Holders(state, cut.GetFrom()), func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
-			return p.PrepareSplit(ctx, cut)
+		return failed(c.record(ctx, c.nextReshard))
+	case reshard.GetSplit() && !planned.GetPrepared() && !planned.GetCancelled():
+		_, n := c.callAll(ctx, rpc.Holders(state, reshard.GetFrom()), func(ctx context.Context, p Peer) (*rpc.StepResult, error) {
+			return p.PrepareSplit(ctx, reshard)
 		})
 		if n != nil {
 			return n
 		}
-		return c.recordOfCut(ctx, cut, &rpc.LayoutStep{Step: &rpc.LayoutStep_Prepared{Prepared: true}})
+		return c.recordReshardStep(ctx, reshard, &rpc.LayoutStep{Step: &rpc.LayoutStep_Prepared{Prepared: true}})
 	}
-	res, err := askLeader(ctx, c, state, cut.GetFrom(), func(ctx context.Context, p Peer) (*rpc.Result, error) {
-		res, err := p.DecideCut(ctx, &rpc.CutShard{Cut: cut, Cancel: planned.GetCancelled()})
+	res, err := callLeader(ctx, c, state, reshard.GetFrom(), func(ctx context.Context, p Peer) (*rpc.Result, error) {
+		res, err := p.DecideCut(ctx, &rpc.CutShard{Cut: reshard, Cancel: planned.GetCancelled()})
 		if code := protocol.Code(res.GetCode()); code == protocol.NotLeader || code == protocol.NoLeader || code == protocol.Unavailable {
 			return nil, errNotLeader
 		}
@@ -57,24 +57,24 @@ func (c *Coordinator) cut(ctx context.Context, state *rpc.ControlState) *note {
 	case err != nil:
 		return failed(err)
 	case res.GetCut() != nil:
-		return c.recordOfCut(ctx, cut, &rpc.LayoutStep{Step: &rpc.LayoutStep_Decided{Decided: res.GetCut()}})
-	case res.GetCode() == 0 && !cut.GetSplit():
-		return c.recordOfCut(ctx, cut, &rpc.LayoutStep{Step: &rpc.LayoutStep_MustSplit{MustSplit: true}})
+		return c.recordReshardStep(ctx, reshard, &rpc.LayoutStep{Step: &rpc.LayoutStep_Decided{Decided: res.GetCut()}})
+	case res.GetCode() == 0 && !reshard.GetSplit():
+		return c.recordReshardStep(ctx, reshard, &rpc.LayoutStep{Step: &rpc.LayoutStep_MustSplit{MustSplit: true}})
 	}
 	return failed(fmt.Errorf("the shard's leader refuses: %s", protocol.Code(res.GetCode()).Name()))
 }
 
-func (c *Coordinator) recordOfCut(ctx context.Context, cut *rpc.Cut, step *rpc.LayoutStep) *note {
+func (c *Coordinator) recordReshardStep(ctx context.Context, reshard *rpc.Cut, step *rpc.LayoutStep) *note {
 	return failed(c.record(ctx, func(state *rpc.ControlState) *rpc.LayoutStep {
-		if state.GetLayout().GetPlanned().GetCut().GetId() != cut.GetId() {
+		if state.GetLayout().GetPlanned().GetCut().GetId() != reshard.GetId() {
 			return nil
 		}
 		return step
 	}))
 }
 
-// nextCut returns the first change that can begin. The replicas of a shard stay where they are while it is cut.
-func (c *Coordinator) nextCut(state *rpc.ControlState) *rpc.LayoutStep {
+// nextReshard returns the first change that can begin. The replicas of a shard stay where they are while it is resharded.
+func (c *Coordinator) nextReshard(state *rpc.ControlState) *rpc.LayoutStep {
 	changes, _ := c.changes(state) // progress reports the error
 	i := slices.IndexFunc(changes, func(ch plan.Change) bool { return ch.Cut == nil || rpc.ReplicasOf(state, ch.Shard).GetSettled() })
 	switch {

@@ -36,7 +36,7 @@ func newSpaceCheck(pool *peers.Pool) *spaceCheck {
 
 // objection returns why a shard cannot be copied to a node now, or nil.
 func (c *spaceCheck) objection(ctx context.Context, shard *replica.Shard, to replica.Peer) *rpc.StepResult {
-	var unreachable *rpc.StepResult // a learner that is down must not hold up the move; it checks its disk while it receives
+	var unreachable *rpc.StepResult // a learner that is down must not delay the move; it checks its disk while it receives
 	if to.Voter {
 		unreachable = silent(to)
 	}

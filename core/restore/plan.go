@@ -23,7 +23,7 @@ type Plan struct {
 
 	clusters    []string      // the line of descent, the oldest first
 	ids         []uint32      // of the room shards
-	cuts        []*rpc.Cut    // of the new cluster's routes
+	reshards    []*rpc.Cut    // of the new cluster's routes
 	unpublished *rpc.CutShard // the last of them, if control does not know that it was carried out
 }
 
@@ -162,7 +162,7 @@ func (p *Plan) add(c Choice, problems []string) {
 }
 
 // better reports whether a has more than b, which may be nil. Within a cluster, that is the rule of Raft's elections, so
-// clocks decide only between equal parts. The last cut comes first, because a part may be from the log of the shard's parent.
+// clocks decide only between equal parts. The last reshard comes first, because a part may be from the log of the shard's parent.
 func (p *Plan) better(a, b *Part) bool {
 	if b == nil || a.Differs != b.Differs {
 		return b == nil || b.Differs

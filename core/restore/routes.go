@@ -13,41 +13,41 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The new cluster has the routes of the newest control. A source may be from before some of their cuts. Then these are
+// The new cluster has the routes of the newest control. A source may be from before some of their reshards. Then these are
 // carried out on its shards while they are read.
 
-// findRoutes sets the routes. A cut that one of its two shards has gone through counts, even if control has not
+// findRoutes sets the routes. A reshard that one of its two shards has gone through counts, even if control has not
 // published it.
 func (p *Plan) findRoutes(sources []*Source) {
 	state := p.control().state
-	p.cuts, p.ids = state.GetRoutes().GetCuts(), rpc.RoomShards(state)
+	p.reshards, p.ids = state.GetRoutes().GetCuts(), rpc.RoomShards(state)
 	planned := state.GetLayout().GetPlanned().GetCut()
 	for _, s := range sources {
 		i := slices.IndexFunc(s.Shards, func(part *Part) bool { return part.Problem == "" && part.carriedOut().GetId() == planned.GetId() })
 		if planned == nil || s.Cluster != state.GetCluster() || i < 0 {
 			continue
 		}
-		cut := s.Shards[i].carriedOut()
-		if p.unpublished, p.cuts = s.Shards[i].decided, append(slices.Clip(p.cuts), cut); cut.GetSplit() {
-			p.ids = append(p.ids, cut.GetTo())
+		reshard := s.Shards[i].carriedOut()
+		if p.unpublished, p.reshards = s.Shards[i].decided, append(slices.Clip(p.reshards), reshard); reshard.GetSplit() {
+			p.ids = append(p.ids, reshard.GetTo())
 		}
 		return
 	}
 }
 
-// carriedOut returns the last cut of a part; nil if there is none, or a later one was cancelled.
+// carriedOut returns the last reshard of a part; nil if there is none, or a later one was cancelled.
 func (p *Part) carriedOut() *rpc.Cut {
-	if cut := p.decided.GetCut(); cut.GetId() == p.LastCut {
-		return cut
+	if reshard := p.decided.GetCut(); reshard.GetId() == p.LastCut {
+		return reshard
 	}
 	return nil
 }
 
-// lastCut returns the newest cut that a shard must have carried out, or that has made it; nil if there is none.
-func (p *Plan) lastCut(shard uint32) *rpc.Cut {
-	for _, cut := range slices.Backward(p.cuts) {
-		if cut.GetFrom() == shard || cut.GetSplit() && cut.GetTo() == shard {
-			return cut
+// lastReshard returns the newest reshard that a shard must have carried out, or that has made it; nil if there is none.
+func (p *Plan) lastReshard(shard uint32) *rpc.Cut {
+	for _, reshard := range slices.Backward(p.reshards) {
+		if reshard.GetFrom() == shard || reshard.GetSplit() && reshard.GetTo() == shard {
+			return reshard
 		}
 	}
 	return nil
@@ -59,41 +59,41 @@ func (p *Plan) partOf(s *Source, shard uint32) *Part {
 	if part != nil && part.Problem == "" && !p.fits(part) {
 		return &Part{Problem: "it has gone through a cut that the newest control data does not have"}
 	}
-	if born := slices.IndexFunc(p.cuts, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard }); born >= 0 && (part == nil || part.Problem != "") {
-		cut := p.cuts[born]
-		earlier := Plan{cuts: p.cuts[:born]}
-		if parent := earlier.partOf(s, cut.GetFrom()); parent != nil && parent.Problem == "" {
-			part = parent.divided(cut, shard)
+	if born := slices.IndexFunc(p.reshards, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard }); born >= 0 && (part == nil || part.Problem != "") {
+		reshard := p.reshards[born]
+		earlier := Plan{reshards: p.reshards[:born]}
+		if parent := earlier.partOf(s, reshard.GetFrom()); parent != nil && parent.Problem == "" {
+			part = parent.divided(reshard, shard)
 		}
 	}
-	for _, cut := range p.cuts {
-		if part != nil && part.Problem == "" && cut.GetFrom() == shard && cut.GetId() > part.LastCut {
-			part = part.divided(cut, shard)
+	for _, reshard := range p.reshards {
+		if part != nil && part.Problem == "" && reshard.GetFrom() == shard && reshard.GetId() > part.LastCut {
+			part = part.divided(reshard, shard)
 		}
 	}
 	return part
 }
 
-// fits reports whether the cuts that a part has gone through are those of the routes. After an earlier restore, two
-// different cuts may have the same id.
+// fits reports whether the reshards that a part has gone through are those of the routes. After an earlier restore, two
+// different reshards may have the same id.
 func (p *Plan) fits(part *Part) bool {
-	known := func(cut *rpc.Cut) bool {
-		return cut.GetId() > part.LastCut || slices.ContainsFunc(p.cuts, func(c *rpc.Cut) bool { return proto.Equal(c, cut) })
+	known := func(reshard *rpc.Cut) bool {
+		return reshard.GetId() > part.LastCut || slices.ContainsFunc(p.reshards, func(c *rpc.Cut) bool { return proto.Equal(c, reshard) })
 	}
-	for _, cut := range part.source.Shards[0].state.GetRoutes().GetCuts() {
-		if !known(cut) {
+	for _, reshard := range part.source.Shards[0].state.GetRoutes().GetCuts() {
+		if !known(reshard) {
 			return false
 		}
 	}
 	// The source's control may be damaged, or behind the shard.
-	return part.LastCut <= p.lastCut(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
+	return part.LastCut <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
 }
 
-// divided returns the side of a cut that belongs to a shard. Its counts are missing until recount.
-func (p *Part) divided(cut *rpc.Cut, shard uint32) *Part {
+// divided returns the side of a reshard that belongs to a shard. Its counts are missing until recount.
+func (p *Part) divided(reshard *rpc.Cut, shard uint32) *Part {
 	side := *p
 	side.ID, side.uncounted = shard, true
-	side.read = func(visit visitor) error { return room.DividePairs(cut, shard, p.read, visit) }
+	side.read = func(visit visitor) error { return room.DividePairs(reshard, shard, p.read, visit) }
 	return &side
 }
 
@@ -101,9 +101,9 @@ func (p *Part) recount(ctx context.Context) error {
 	if p == nil || !p.uncounted {
 		return nil
 	}
-	at, lastCut := p.Time, p.LastCut
+	at, lastReshard := p.Time, p.LastCut
 	err := p.count(func(visit visitor) error { return p.each(ctx, visit) })
-	p.Time, p.LastCut, p.uncounted = at, lastCut, false
+	p.Time, p.LastCut, p.uncounted = at, lastReshard, false
 	return err
 }
 
@@ -127,8 +127,8 @@ func (p *Plan) emptyPart(shard uint32) *Part {
 // whereIs says where the data of a shard was.
 func (p *Plan) whereIs(shard uint32) string {
 	state := p.control().state
-	if cut := p.unpublished.GetCut(); cut.GetSplit() && cut.GetTo() == shard {
-		shard = cut.GetFrom()
+	if reshard := p.unpublished.GetCut(); reshard.GetSplit() && reshard.GetTo() == shard {
+		shard = reshard.GetFrom()
 	}
 	var nodes []string
 	for _, n := range rpc.Holders(state, shard) {

@@ -13,28 +13,28 @@ import (
 var split = &rpc.Cut{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}
 
 // controlWith returns the state of a cluster that began with the shards 1 and 2.
-func controlWith(cluster string, planned *rpc.Cut, cuts ...*rpc.Cut) *rpc.ControlState {
+func controlWith(cluster string, planned *rpc.Cut, reshards ...*rpc.Cut) *rpc.ControlState {
 	ids := []uint32{1, 2}
-	for _, cut := range cuts {
-		ids = append(ids, cut.To)
+	for _, reshard := range reshards {
+		ids = append(ids, reshard.To)
 	}
 	return &rpc.ControlState{
 		Cluster: cluster, Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: ids}},
-		Routes: &rpc.Routes{First: []uint32{1, 2}, Cuts: cuts}, Layout: &rpc.Layout{Planned: &rpc.PlannedCut{Cut: planned}},
+		Routes: &rpc.Routes{First: []uint32{1, 2}, Cuts: reshards}, Layout: &rpc.Layout{Planned: &rpc.PlannedCut{Cut: planned}},
 	}
 }
 
-// source returns a source of empty shards, each with the last cut that it has gone through. Without a state, its control
+// source returns a source of empty shards, each with the last reshard that it has gone through. Without a state, its control
 // is damaged.
 func source(name, cluster string, state *rpc.ControlState, shards map[uint32]*rpc.Cut) *Source {
 	s := &Source{Name: name, Cluster: cluster, Content: backup.All}
 	if s.Shards = []*Part{{source: s, state: state}}; state == nil {
 		s.Shards[0].Problem = "damaged"
 	}
-	for id, cut := range shards {
+	for id, reshard := range shards {
 		s.Shards = append(s.Shards, &Part{
 			Shard: backup.Shard{ID: id}, Time: time.Unix(1e9, 0), source: s,
-			LastCut: cut.GetId(), decided: &rpc.CutShard{Cut: cut}, read: func(visitor) error { return nil },
+			LastCut: reshard.GetId(), decided: &rpc.CutShard{Cut: reshard}, read: func(visitor) error { return nil },
 		})
 	}
 	return s

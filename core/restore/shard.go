@@ -24,7 +24,7 @@ type ShardData struct {
 
 // ChooseShard is NewPlan for one shard, by the routes of a running cluster.
 func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sources []*Source) (*ShardData, error) {
-	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), cuts: state.GetRoutes().GetCuts()}
+	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), reshards: state.GetRoutes().GetCuts()}
 	for _, s := range sources {
 		if !slices.Contains(p.clusters, s.Cluster) {
 			return nil, fmt.Errorf("%s belongs to cluster %s, and this is cluster %s: name a backup of this one", s.Name, s.Cluster, state.GetCluster())

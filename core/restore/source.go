@@ -1,5 +1,5 @@
 // Package restore makes a new cluster of one node from backups and from the data directories of stopped nodes. Both are
-// sources, which give the stored pairs of each shard. Sources are only read.
+// sources, which give the stored KVs of each shard. Sources are only read.
 package restore
 
 import (
@@ -217,9 +217,9 @@ func (all *Sources) addDirectory(ctx context.Context, dir string) error {
 			err = p.count(func(visit visitor) error { return p.each(ctx, visit) })
 		}
 		switch {
-		case errors.Is(err, replica.ErrNoMember) && id != shards.ControlID && s.Shards[0].state.GetLayout() != nil:
+		case errors.Is(err, replica.ErrNotMember) && id != shards.ControlID && s.Shards[0].state.GetLayout() != nil:
 			continue // the replica was about to be filled, or deleted
-		case errors.Is(err, replica.ErrCorrupt), errors.Is(err, machine.ErrCorrupt), errors.Is(err, replica.ErrNoMember), errors.Is(err, errNoCluster):
+		case errors.Is(err, replica.ErrCorrupt), errors.Is(err, machine.ErrCorrupt), errors.Is(err, replica.ErrNotMember), errors.Is(err, errNoCluster):
 			p.Problem = err.Error()
 		case err != nil:
 			return fmt.Errorf("%s: %w", dir, err)
@@ -246,7 +246,7 @@ func (p *Part) each(ctx context.Context, visit visitor) error {
 
 var errNoCluster = errors.New("the cluster had not been created yet")
 
-// count fills in what follows from the pairs.
+// count fills in what follows from the KVs.
 func (p *Part) count(each func(visitor) error) error {
 	if p.ID != shards.ControlID {
 		var c room.Census
@@ -256,7 +256,7 @@ func (p *Part) count(each func(visitor) error) error {
 		p.LastCut, p.decided = c.LastCut, c.Decided
 		return err
 	}
-	c := control.NewCensus()
+	c := control.NewCounts()
 	if err := each(c.Add); err != nil {
 		return err
 	}

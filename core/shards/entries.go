@@ -27,7 +27,7 @@ func NewCodec(shard uint32) replica.Codec {
 			Tick: func() []byte {
 				return ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_Tick{Tick: &rpc.ControlTick{}}})
 			},
-			Leap: keepEdges,
+			Leap: renewEdges,
 		}
 	}
 	term := func(node string) []byte {
@@ -40,8 +40,8 @@ func NewCodec(shard uint32) replica.Codec {
 	}
 }
 
-// keepEdges renews the lease of every edge. Otherwise the leases would expire when the shard's time leaps.
-func keepEdges(m machine.Machine) (sections []byte) {
+// renewEdges renews the lease of every edge. Otherwise the leases would expire when the shard's time leaps.
+func renewEdges(m machine.Machine) (sections []byte) {
 	for _, e := range m.(*control.Control).State().GetEdges() {
 		sections = append(sections, ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_PutEdge{PutEdge: &rpc.PutEdge{Edge: e}}})...)
 	}

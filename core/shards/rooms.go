@@ -70,9 +70,9 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 	}
 }
 
-// LastCut returns the id of the last cut that a replica has carried out. If that is above the newest cut of the routes
+// LastReshard returns the id of the last reshard that a replica has carried out. If that is above the newest reshard of the routes
 // that led to it, what was read from it before may be of the wrong shard.
-func LastCut(shard *replica.Shard) (id uint64) {
+func LastReshard(shard *replica.Shard) (id uint64) {
 	ViewRooms(shard, func(rooms *room.Shard) { id = rooms.LastCut() })
 	return id
 }

@@ -76,7 +76,7 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 		moved := shard.LeaderChanges()
 		state, changed := s.Watch()
 		filled = filled || shard.AppliedIndex() > 0 && (state.GetLayout() == nil || shard.Problem() == nil)
-		report := s.judge(state, shard, filled)
+		report := s.evaluate(state, shard, filled)
 		if !proto.Equal(report, s.standing(shard)) {
 			s.standings.by.Store(shard, report)
 			s.standings.changed.Wake()
@@ -100,7 +100,7 @@ func (s *Set) Track(ctx context.Context, shard *replica.Shard) {
 	}
 }
 
-func (s *Set) judge(state *rpc.ControlState, shard *replica.Shard, filled bool) *rpc.ReplicaReport {
+func (s *Set) evaluate(state *rpc.ControlState, shard *replica.Shard, filled bool) *rpc.ReplicaReport {
 	r := &rpc.ReplicaReport{Shard: shard.ID(), Serves: filled}
 	if state.GetLayout() == nil {
 		return r // Serves is for the moment at which the cluster gets a layout

@@ -14,7 +14,7 @@ type state struct {
 	reached uint32        // the level that all shards have reached on this node
 	changed chan struct{} // closed at the next change
 
-	brief      *EdgeState // built when an edge asks for it
+	brief      *EdgeState // built when an edge requests it
 	briefStale bool
 }
 

@@ -22,7 +22,7 @@ const (
 	// a shard's time.
 	clockEvery = 4 * time.Second
 	clockSoon  = time.Second
-	// If all nodes were down, the shards' time is set from the clocks of a majority. clockAgree is the largest
+	// If all nodes were down, the shards' time is set from the clocks of a quorum. clockAgree is the largest
 	// difference between these clocks, and clockSettle is how long they must have agreed. So a time server that is
 	// wrong for a moment has no effect.
 	clockAgree  = 2 * time.Second
@@ -38,7 +38,7 @@ type Clocks struct {
 	ahead  atomic.Pointer[time.Duration] // nil: unknown
 }
 
-// NewClocks returns the duty for the clock that the replicas use.
+// NewClocks returns the task for the clock that the replicas use.
 func NewClocks(clock replica.Clock, set *shards.Set, pool *peers.Pool, reg prometheus.Registerer) *Clocks {
 	return &Clocks{clock: clock, shards: set, peers: pool, gauge: promauto.With(reg).NewGauge(prometheus.GaugeOpts{
 		Name: "barrage_core_clock_ahead_seconds",
@@ -46,7 +46,7 @@ func NewClocks(clock replica.Clock, set *shards.Set, pool *peers.Pool, reg prome
 	})}
 }
 
-// Ahead returns how far this node's time of day is ahead of the other nodes, if any has answered.
+// Ahead returns how far this node's time of day is ahead of the other nodes, if any has responded.
 func (c *Clocks) Ahead() (time.Duration, bool) {
 	if ahead := c.ahead.Load(); ahead != nil {
 		return *ahead, true
@@ -56,11 +56,11 @@ func (c *Clocks) Ahead() (time.Duration, bool) {
 
 // Run compares this node's clocks with those of the other nodes. After a restart, this node learns a shard's
 // time from a node that has counted it meanwhile. If all nodes were down, the shard's time is set from the time of
-// day, once a majority of the voters has agreed on it for clockSettle.
+// day, once a quorum of the voters has agreed on it for clockSettle.
 func (c *Clocks) Run(ctx context.Context) {
 	var agreed agreement
 	for {
-		voters, ahead := c.askClocks(ctx)
+		voters, ahead := c.fetchClocks(ctx)
 		if len(ahead) > 0 {
 			off := ownOffset(ahead)
 			c.ahead.Store(&off)
@@ -75,14 +75,14 @@ func (c *Clocks) Run(ctx context.Context) {
 				shard.LearnTime(day.UnixMilli())
 			}
 		}
-		pause := clockEvery
+		backoff := clockEvery
 		if len(unsure) > 0 {
-			pause = clockSoon
+			backoff = clockSoon
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		}
 	}
 }
@@ -96,16 +96,16 @@ func (c *Clocks) unsure() (out []*replica.Shard) {
 	return out
 }
 
-// voterClocks holds by how much the clocks of the voters that answered are ahead of this node's clock, and the number
+// voterClocks holds by how much the clocks of the voters that responded are ahead of this node's clock, and the number
 // of all voters. This node is included if it is a voter.
 type voterClocks struct {
 	ahead []time.Duration
 	all   int
 }
 
-// askClocks asks all other nodes at once, and learns the shard times that they know. ahead says by how much their
+// fetchClocks queries all other nodes at once, and learns the shard times that they know. ahead says by how much their
 // clocks are ahead of this node's clock.
-func (c *Clocks) askClocks(ctx context.Context) (voters voterClocks, ahead []time.Duration) {
+func (c *Clocks) fetchClocks(ctx context.Context) (voters voterClocks, ahead []time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards the results
@@ -126,7 +126,7 @@ func (c *Clocks) askClocks(ctx context.Context) (voters voterClocks, ahead []tim
 			continue
 		}
 		wg.Go(func() {
-			off, err := c.askClock(ctx, n)
+			off, err := c.fetchClock(ctx, n)
 			if err != nil {
 				return // it is down, or of an older version
 			}
@@ -142,7 +142,7 @@ func (c *Clocks) askClocks(ctx context.Context) (voters voterClocks, ahead []tim
 	return voters, ahead
 }
 
-func (c *Clocks) askClock(ctx context.Context, n *rpc.Node) (ahead time.Duration, err error) {
+func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Duration, err error) {
 	conn, err := c.peers.Conn(n.GetAddress())
 	if err != nil {
 		return 0, err
@@ -175,7 +175,7 @@ func median(of []time.Duration) time.Duration {
 	return (of[(len(of)-1)/2] + of[len(of)/2]) / 2
 }
 
-// An agreement is a time of day on which a majority of the voters agrees. It ends when that time jumps.
+// An agreement is a time of day on which a quorum of the voters agrees. It ends when that time jumps.
 type agreement struct {
 	began time.Duration // when the agreement began, by the monotonic counter
 	zero  time.Time     // the agreed time of day at which the counter was 0
@@ -183,9 +183,9 @@ type agreement struct {
 }
 
 // check returns the agreed time of day once the agreement has lasted for clockSettle. ahead says by how much the
-// clocks of the voters that answered are ahead of day.
+// clocks of the voters that responded are ahead of day.
 func (a *agreement) check(day time.Time, count time.Duration, ahead []time.Duration, voters int) (time.Time, bool) {
-	off, ok := majority(ahead, voters)
+	off, ok := quorumOffset(ahead, voters)
 	if !ok {
 		a.holds = false
 		return time.Time{}, false
@@ -198,8 +198,8 @@ func (a *agreement) check(day time.Time, count time.Duration, ahead []time.Durat
 	return day, count-a.began >= clockSettle
 }
 
-// majority returns the median of the clocks that agree, if they are a majority of the voters.
-func majority(ahead []time.Duration, voters int) (time.Duration, bool) {
+// quorumOffset returns the median of the clocks that agree, if they are a quorum of the voters.
+func quorumOffset(ahead []time.Duration, voters int) (time.Duration, bool) {
 	sorted, need := slices.Sorted(slices.Values(ahead)), voters/2+1
 	for i := 0; i+need <= len(sorted); i++ {
 		if group := sorted[i : i+need]; group[need-1]-group[0] <= clockAgree {

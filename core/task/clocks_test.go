@@ -31,7 +31,7 @@ func TestAMajorityOfClocksAgrees(t *testing.T) {
 		"this node is not a voter":    {seconds(7, 7), 3, 7 * time.Second, true},
 		"no known voters":             {nil, 0, 0, false},
 	} {
-		if got, ok := majority(c.ahead, c.voters); ok != c.ok || (got-c.want).Abs() > time.Second {
+		if got, ok := quorumOffset(c.ahead, c.voters); ok != c.ok || (got-c.want).Abs() > time.Second {
 			t.Errorf("%s: %s, %t", what, got, ok)
 		}
 	}
@@ -53,7 +53,7 @@ func TestAWrongClockIsShownInFull(t *testing.T) {
 	}
 }
 
-// A comparison waits for the nodes that do not answer, and the one under way may have just missed the change.
+// A comparison waits for the nodes that do not respond, and the one under way may have just missed the change.
 func TestAWrongClockIsShownWithinTenSecondsWhileANodeIsSilent(t *testing.T) {
 	if longest := call.StatusTimeout + clockEvery + call.StatusTimeout; longest >= 10*time.Second {
 		t.Errorf("it may take %s", longest)
@@ -74,7 +74,7 @@ func TestAnAgreementTakesTime(t *testing.T) {
 	for _, breach := range []func(){
 		func() {},
 		func() { day = day.Add(time.Hour) }, // all clocks jump
-		func() { check(0) },                 // the others do not answer
+		func() { check(0) },                 // the others do not respond
 		func() { check(0, time.Hour, -time.Hour) },
 	} {
 		breach()

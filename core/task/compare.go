@@ -21,8 +21,8 @@ const (
 	compareEvery = 6 * time.Hour
 	// compareFor bounds the wait for the checksums of the other replicas.
 	compareFor = 30 * time.Minute
-	// maxComparePause bounds the pause between two requests for them.
-	maxComparePause = 30 * time.Second
+	// maxCompareBackoff bounds the interval between two requests for them.
+	maxCompareBackoff = 30 * time.Second
 )
 
 // A Comparer compares this node's replica of one shard with the other replicas. One goroutine owns it.
@@ -39,7 +39,7 @@ type Comparer struct {
 	cancel context.CancelFunc
 }
 
-// NewComparer returns the duty for one shard.
+// NewComparer returns the task for one shard.
 func NewComparer(shard *replica.Shard, set *shards.Set, pool *peers.Pool, log *slog.Logger) *Comparer {
 	return &Comparer{shard: shard, shards: set, peers: pool, log: log, began: time.Now(), cancel: func() {}}
 }
@@ -66,11 +66,11 @@ func (c *Comparer) Check(ctx context.Context) {
 	}
 }
 
-// awaitVerdict asks the other nodes for their checksums, until a majority has the same one.
+// awaitVerdict queries the other nodes for their checksums, until a quorum has the same one.
 func (c *Comparer) awaitVerdict(ctx context.Context, shard *replica.Shard, own replica.Checksum) {
-	for pause := call.RetryPause; ; pause = min(2*pause, maxComparePause) {
+	for backoff := call.RetryBackoff; ; backoff = min(2*backoff, maxCompareBackoff) {
 		others, _ := c.peers.Statuses(ctx)
-		verdict, known, final := judge(c.shards.Self(), rpc.Holders(c.shards.State(), shard.ID()), others, shard.ID(), own)
+		verdict, known, final := evaluate(c.shards.Self(), rpc.Holders(c.shards.State(), shard.ID()), others, shard.ID(), own)
 		if known && ctx.Err() == nil {
 			if err := shard.SetVerdict(verdict, own.Index); err != nil {
 				c.log.Error("could not store the result of comparing the replicas", "shard", shard.ID(), "error", err)
@@ -86,26 +86,26 @@ func (c *Comparer) awaitVerdict(ctx context.Context, shard *replica.Shard, own r
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		}
 	}
 }
 
-// judge compares a checksum with those of the nodes that run the same version; another version may store the same
-// state in other bytes. known is false if nothing can be said yet, and final is true if no later answer can change it.
-func judge(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, shard uint32, own replica.Checksum) (v replica.Verdict, known, final bool) {
+// evaluate compares a checksum with those of the nodes that run the same version; another version may store the same
+// state in other bytes. known is false if nothing can be said yet, and final is true if no later response can change it.
+func evaluate(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, shard uint32, own replica.Checksum) (v replica.Verdict, known, final bool) {
 	replicas := 1
 	for _, n := range members {
 		if !n.GetRemoved() && n.GetId() != self.GetId() && n.GetVersion() == self.GetVersion() {
 			replicas++
 		}
 	}
-	votes, answered := map[string]int{string(own.Sum[:]): 1}, 1
+	votes, responded := map[string]int{string(own.Sum[:]): 1}, 1
 	for _, n := range others {
 		i := slices.IndexFunc(n.GetShards(), func(st *rpc.ShardStatus) bool { return st.GetShard() == shard })
 		if i >= 0 && n.GetNode().GetVersion() == self.GetVersion() && n.GetShards()[i].GetChecksumIndex() == own.Index {
 			votes[string(n.GetShards()[i].GetChecksum())]++
-			answered++
+			responded++
 		}
 	}
 	for sum, n := range votes {
@@ -117,7 +117,7 @@ func judge(self *rpc.Node, members []*rpc.Node, others []*rpc.NodeStatus, shard 
 			return replica.Differs, true, true
 		}
 	}
-	return replica.Disputed, len(votes) > 1, answered >= replicas
+	return replica.Disputed, len(votes) > 1, responded >= replicas
 }
 
 // BeginChecksum has the replicas of a shard that this node leads calculate their checksums. shard may be nil.

@@ -41,7 +41,7 @@ func TestWhichReplicaDiffers(t *testing.T) {
 			}
 			members, statuses = append(members, node), append(statuses, &rpc.NodeStatus{Node: node, Shards: []*rpc.ShardStatus{shard}})
 		}
-		verdict, known, final := judge(self, members, statuses, 1, replica.Checksum{Index: 7, Sum: [32]byte{'a'}})
+		verdict, known, final := evaluate(self, members, statuses, 1, replica.Checksum{Index: 7, Sum: [32]byte{'a'}})
 		got := map[replica.Verdict]string{replica.Agrees: "agrees", replica.Differs: "differs", replica.Disputed: "disputed"}[verdict]
 		if !known {
 			got = "unknown"

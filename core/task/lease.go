@@ -39,7 +39,7 @@ func StartLease(ctx context.Context, proposer *peers.Control, log *slog.Logger, 
 	l := &Lease{control: proposer, log: log, actor: actor, hello: clamp(hello), news: make(chan *rpc.Edge, 1), cancel: cancel, done: make(chan struct{})}
 	go func() {
 		defer close(l.done)
-		l.keep(ctx)
+		l.keepAlive(ctx)
 	}()
 	return l
 }
@@ -52,20 +52,20 @@ func clamp(h *rpc.Edge) *rpc.Edge {
 	return h
 }
 
-func (l *Lease) keep(ctx context.Context) {
+func (l *Lease) keepAlive(ctx context.Context) {
 	hello := l.hello
 	for {
 		ttl := time.Duration(hello.GetTtlMs()) * time.Millisecond
-		pause := ttl / 3
+		backoff := ttl / 3
 		if err := l.put(ctx, hello, ttl/3); err != nil && ctx.Err() == nil {
 			l.log.Warn("could not renew the edge's lease", "edge", hello.GetName(), "error", err)
-			pause = call.RetryPause
+			backoff = call.RetryBackoff
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case hello = <-l.news:
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		}
 	}
 }

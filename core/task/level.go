@@ -40,7 +40,7 @@ type LevelConfig struct {
 	PinnedBy func() string
 	// Member reports whether this node is a member of its cluster.
 	Member func() bool
-	// Statuses asks all nodes for their status, this one included.
+	// Statuses queries all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
 }
 
@@ -54,7 +54,7 @@ type Level struct {
 	log     *slog.Logger
 	metrics *metrics
 
-	asked sync.Map // has a shard's number while a level is being written to its log
+	requested sync.Map // has a shard's number while a level is being written to its log
 
 	// Owned by the goroutine that checks control.
 	wait  levelWait
@@ -64,14 +64,14 @@ type Level struct {
 	newest *rpc.LevelDecision
 }
 
-// NewLevel returns the duty for all shards of a node.
+// NewLevel returns the task for all shards of a node.
 func NewLevel(cfg LevelConfig, set *shards.Set, proposer *peers.Control, log *slog.Logger, reg prometheus.Registerer) *Level {
 	l := &Level{cfg: cfg, shards: set, control: proposer, log: log, metrics: newMetrics(reg)}
 	l.metrics.understood.Set(float64(rpc.AsLevel(set.Self().GetLevel())))
 	return l
 }
 
-// Check does the duty for one shard. Each shard has one goroutine that calls it.
+// Check does the task for one shard. Each shard has one goroutine that calls it.
 func (l *Level) Check(ctx context.Context, shard *replica.Shard) {
 	if shard.ID() != shards.ControlID {
 		l.raiseShardLevel(shard)
@@ -228,7 +228,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 	if time.Now().Before(l.check) {
 		return
 	}
-	l.check = time.Now().Add(dutyEvery / 2) // the state may change thousands of times a second
+	l.check = time.Now().Add(checkInterval / 2) // the state may change thousands of times a second
 	ready, pinned := l.allReady(ctx, next)
 	waited := l.wait.over(pinned, l.cfg.After, time.Now())
 	var first uint32
@@ -237,7 +237,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 	if !ready || !released && !waited {
 		return
 	}
-	resume, ok := l.control.PauseRegistration()
+	resume, ok := l.control.BlockRegistration()
 	if !ok {
 		return
 	}
@@ -263,7 +263,7 @@ func (l *Level) raiseLevel(ctx context.Context, shard *replica.Shard) {
 	})
 }
 
-// allReady asks every node whether it is ready for a level. The nodes' records do not suffice, because a record may
+// allReady queries every node whether it is ready for a level. The nodes' records do not suffice, because a record may
 // have been written by the previous version. pinned reports whether a node pins the level.
 func (l *Level) allReady(ctx context.Context, level uint32) (ready, pinned bool) {
 	nodes, unreachable := l.cfg.Statuses(ctx)
@@ -281,12 +281,12 @@ func (l *Level) raiseShardLevel(shard *replica.Shard) {
 	if !shard.IsLeader() || shard.Allows(level) {
 		return
 	}
-	if _, asked := l.asked.LoadOrStore(shard.ID(), true); asked {
+	if _, requested := l.requested.LoadOrStore(shard.ID(), true); requested {
 		return
 	}
 	section := shards.LeaderSection(&rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: level}}})
 	shard.Submit(section, func(_ int, _ any, err error) {
-		l.asked.Delete(shard.ID()) // applied, or to be retried
+		l.requested.Delete(shard.ID()) // applied, or to be retried
 		if err != nil {
 			l.log.Warn("could not raise a shard's level; retrying", "shard", shard.ID(), "level", level, "error", err)
 		}

@@ -14,11 +14,11 @@ import (
 type Tables struct {
 	shards    *shards.Set
 	log       *slog.Logger
-	asked     sync.Map // tableCopy → the version that is being written to the shard's log
+	requested sync.Map // tableCopy → the version that is being written to the shard's log
 	reclaimed sync.Map // shard → the version of the policies that its idle rooms were told to adopt
 }
 
-// NewTables returns the duty for all shards of a node.
+// NewTables returns the task for all shards of a node.
 func NewTables(set *shards.Set, log *slog.Logger) *Tables { return &Tables{shards: set, log: log} }
 
 // A controlTable is a part of the control state that each room shard has a copy of.
@@ -86,12 +86,12 @@ func (d *Tables) syncTable(shard *replica.Shard, t controlTable) {
 		return
 	}
 	key := tableCopy{shard.ID(), t.name}
-	if asked, ok := d.asked.Load(key); ok && asked.(uint64) >= t.version {
+	if requested, ok := d.requested.Load(key); ok && requested.(uint64) >= t.version {
 		return
 	}
-	d.asked.Store(key, t.version)
+	d.requested.Store(key, t.version)
 	shard.Submit(shards.LeaderSection(t.command), func(_ int, _ any, err error) {
-		d.asked.Delete(key) // applied, or to be retried
+		d.requested.Delete(key) // applied, or to be retried
 		if err != nil {
 			d.log.Warn("could not write a table to the shard's log", "table", t.name, "shard", shard.ID(), "version", t.version, "error", err)
 		}

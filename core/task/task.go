@@ -1,8 +1,8 @@
-// Package task is the work that a core node does without being asked. Each duty has its own type: Level raises the
+// Package task is the background work of a core node. Each task has its own type: Level raises the
 // cluster's level, Clocks compares the nodes' clocks, a Lease keeps an edge in the control state, Tables copies
 // control's tables to the room shards, and a Comparer compares the replicas of a shard.
 //
-// A duty compares what is with what should be, and proposes the difference. So it may be repeated at any time, and a
+// A task compares what is with what should be, and proposes the difference. So it may be repeated at any time, and a
 // new leader continues where the old one stopped.
 package task
 
@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// dutyEvery is how often a leader checks its duties when nothing has changed.
-	dutyEvery = time.Second
+	// checkInterval is how often a leader checks its tasks when nothing has changed.
+	checkInterval = time.Second
 )
 
 // Repeat calls check until ctx ends: whenever the shard's leader or the control state changes, and every second.
 func Repeat(ctx context.Context, set *shards.Set, shard *replica.Shard, check func()) {
-	tick := time.NewTicker(dutyEvery)
+	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
 	for {
 		moved := shard.LeaderChanges()

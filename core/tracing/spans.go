@@ -16,7 +16,7 @@ const (
 	maxSpans = 8192
 	// maxSpanBytes bounds one span. A typical one has a few hundred bytes.
 	maxSpanBytes = 4 << 10
-	// maxFound bounds the spans in one answer.
+	// maxFound bounds the spans in one response.
 	maxFound = 1024
 	// maxTraces bounds the traced messages of one proposal.
 	maxTraces = 64
@@ -29,8 +29,8 @@ type spans struct {
 	next int // index of the oldest span, once the ring is full
 }
 
-// Keep stores spans in place of the oldest ones. It never fails.
-func (r *Recorder) Keep(_ context.Context, list *rpc.Spans) error {
+// Record stores spans in place of the oldest ones. It never fails.
+func (r *Recorder) Record(_ context.Context, list *rpc.Spans) error {
 	k := &r.kept
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -70,7 +70,7 @@ func (r *Recorder) Find(q *rpc.TraceRequest) *rpc.Spans {
 	return out
 }
 
-// Search asks every node twice: first for the traces of the message, and then for all spans of these traces.
+// Search queries every node twice: first for the traces of the message, and then for all spans of these traces.
 // The second round is needed because the span of a failed commit does not name the message.
 func (r *Recorder) Search(ctx context.Context, q *rpc.TraceRequest) *rpc.Spans {
 	named := r.findAll(ctx, q)
@@ -86,13 +86,13 @@ func (r *Recorder) Search(ctx context.Context, q *rpc.TraceRequest) *rpc.Spans {
 	return r.findAll(ctx, again)
 }
 
-// findAll asks all nodes at the same time, and waits at most call.StatusTimeout.
+// findAll queries all nodes at the same time, and waits at most call.StatusTimeout.
 func (r *Recorder) findAll(ctx context.Context, q *rpc.TraceRequest) *rpc.Spans {
 	out := r.Find(q)
-	answers, unreachable := peers.AskOthers(ctx, r.peers, func(ctx context.Context, peer rpc.PeerClient) (*rpc.Spans, error) {
+	responses, unreachable := peers.CallOthers(ctx, r.peers, func(ctx context.Context, peer rpc.PeerClient) (*rpc.Spans, error) {
 		return peer.FindSpans(ctx, q)
 	})
-	for _, found := range answers {
+	for _, found := range responses {
 		out.Spans = append(out.Spans, found.GetSpans()...)
 	}
 	out.Unreachable = unreachable

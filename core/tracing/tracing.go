@@ -31,7 +31,7 @@ func Start(set *shards.Set, pool *peers.Pool, log *slog.Logger, reg prometheus.R
 	self := set.Self()
 	r = &Recorder{shards: set, peers: pool, log: log}
 	r.tracer, err = trace.Start(trace.Options{
-		Service: "barrage-core", Instance: self.GetId(), Region: self.GetRegion(), Version: self.GetVersion(), Keep: r.Keep,
+		Service: "barrage-core", Instance: self.GetId(), Region: self.GetRegion(), Version: self.GetVersion(), Keep: r.Record,
 	}, log, reg)
 	if err != nil {
 		return nil, err

@@ -74,7 +74,7 @@ func checksums(data []byte) minio.PutObjectPartOptions {
 	}
 }
 
-// A partWriter cuts a stream into parts of its buffer's capacity. It sends nothing more after an error.
+// A partWriter splits a stream into parts of its buffer's capacity. It sends nothing more after an error.
 type partWriter struct {
 	buf  []byte
 	send func([]byte) error

@@ -70,7 +70,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 	}
 	req.ContentLength = size
 	req.Header.Set("X-Ms-Blob-Type", "BlockBlob") // Azure demands it, and others ignore it
-	// A redirected PUT would become a GET, and its answer would look like success.
+	// A redirected PUT would become a GET, and its response would look like success.
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return Public(req.URL.String()), request(client, req, func(io.Reader) error { return nil })
 }
@@ -89,7 +89,7 @@ func download(ctx context.Context, address string, read func(io.Reader) error) e
 	})
 }
 
-// errorCode finds the cause in an answer of object storage. The rest of the answer may repeat the signature.
+// errorCode finds the cause in a response of object storage. The rest of the response may repeat the signature.
 var errorCode = regexp.MustCompile(`<Code>(\w+)</Code>`)
 
 func request(client *http.Client, req *http.Request, read func(io.Reader) error) (err error) {

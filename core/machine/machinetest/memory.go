@@ -10,35 +10,35 @@ import (
 // Memory is a key space in memory, for tests and simulations. It is a Batch whose writes take effect at once, and the
 // Reader of the result. The zero value is empty. Reads may overlap; a write must not overlap with anything.
 type Memory struct {
-	pairs []*pair // sorted by key, without duplicates; pointers, so that an insertion moves few bytes
+	kvs []*kv // sorted by key, without duplicates; pointers, so that an insertion moves few bytes
 }
 
-type pair struct{ key, value []byte }
+type kv struct{ key, value []byte }
 
 func (m *Memory) find(key []byte) (int, bool) {
-	return slices.BinarySearchFunc(m.pairs, key, func(p *pair, k []byte) int { return bytes.Compare(p.key, k) })
+	return slices.BinarySearchFunc(m.kvs, key, func(p *kv, k []byte) int { return bytes.Compare(p.key, k) })
 }
 
 // Set stores a copy of value under key.
 func (m *Memory) Set(key, value []byte) {
 	i, ok := m.find(key)
 	if !ok {
-		m.pairs = slices.Insert(m.pairs, i, &pair{key: bytes.Clone(key)})
+		m.kvs = slices.Insert(m.kvs, i, &kv{key: bytes.Clone(key)})
 	}
-	m.pairs[i].value = append([]byte{}, value...)
+	m.kvs[i].value = append([]byte{}, value...)
 }
 
 // Delete removes key, if it is there.
 func (m *Memory) Delete(key []byte) {
 	if i, ok := m.find(key); ok {
-		m.pairs = slices.Delete(m.pairs, i, i+1)
+		m.kvs = slices.Delete(m.kvs, i, i+1)
 	}
 }
 
 // DeleteRange removes lo <= key < hi.
 func (m *Memory) DeleteRange(lo, hi []byte) {
 	i, j := m.bounds(lo, hi)
-	m.pairs = slices.Delete(m.pairs, i, j)
+	m.kvs = slices.Delete(m.kvs, i, j)
 }
 
 func (m *Memory) bounds(lo, hi []byte) (int, int) {
@@ -53,13 +53,13 @@ func (m *Memory) Get(key []byte) (value []byte, ok bool, err error) {
 	if !ok {
 		return nil, false, nil
 	}
-	return append([]byte{}, m.pairs[i].value...), true, nil
+	return append([]byte{}, m.kvs[i].value...), true, nil
 }
 
 // Scan visits lo <= key < hi in order, or backwards.
 func (m *Memory) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
 	i, j := m.bounds(lo, hi)
-	part := m.pairs[i:j]
+	part := m.kvs[i:j]
 	for n := range part {
 		at := n
 		if reverse {
@@ -73,13 +73,13 @@ func (m *Memory) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte)
 }
 
 // Len returns the number of keys.
-func (m *Memory) Len() int { return len(m.pairs) }
+func (m *Memory) Len() int { return len(m.kvs) }
 
 // Clone returns an independent copy: a snapshot.
 func (m *Memory) Clone() *Memory {
-	c := &Memory{pairs: make([]*pair, len(m.pairs))}
-	for i, p := range m.pairs {
-		c.pairs[i] = &pair{bytes.Clone(p.key), append([]byte{}, p.value...)}
+	c := &Memory{kvs: make([]*kv, len(m.kvs))}
+	for i, p := range m.kvs {
+		c.kvs[i] = &kv{bytes.Clone(p.key), append([]byte{}, p.value...)}
 	}
 	return c
 }
@@ -88,14 +88,14 @@ func (m *Memory) Clone() *Memory {
 func (m *Memory) Diff(other *Memory) []byte {
 	for i := 0; ; i++ {
 		switch {
-		case i == len(m.pairs) && i == len(other.pairs):
+		case i == len(m.kvs) && i == len(other.kvs):
 			return nil
-		case i == len(m.pairs):
-			return other.pairs[i].key
-		case i == len(other.pairs):
-			return m.pairs[i].key
+		case i == len(m.kvs):
+			return other.kvs[i].key
+		case i == len(other.kvs):
+			return m.kvs[i].key
 		}
-		a, b := m.pairs[i], other.pairs[i]
+		a, b := m.kvs[i], other.kvs[i]
 		if c := bytes.Compare(a.key, b.key); c != 0 || !bytes.Equal(a.value, b.value) {
 			if c > 0 {
 				return b.key

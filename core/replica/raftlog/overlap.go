@@ -12,12 +12,12 @@ import (
 // hashicorp/raft sends an entry only after StoreLogs has returned, and from then on counts the leader as one of its
 // copies. So StoreLogs returns early, and three rules keep that count true:
 //
-//   - Raft sees a follower's answer only when the leader has the same entries on disk: see Await. With two voters
-//     or more, nothing is committed without such an answer.
+//   - Raft sees a follower's response only when the leader has the same entries on disk: see Await. With two voters
+//     or more, nothing is committed without such a response.
 //   - Only commands overlap, and only with two voters or more. So a change of members, which may leave the leader as
 //     the only voter, finds all earlier entries on disk.
 //   - A node that has lost the leadership meanwhile waits for that write before it stores, truncates or applies
-//     anything. A new leader commits nothing until a majority has stored an entry of its own term.
+//     anything. A new leader commits nothing until a quorum has stored an entry of its own term.
 
 // An overlappingWrite stores entries that Raft already sends to the followers.
 type overlappingWrite struct {

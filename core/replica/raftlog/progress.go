@@ -109,7 +109,7 @@ func (p *progress) enteredTerm(term uint64) error {
 	return p.write()
 }
 
-// beforeTruncate durably forgets the last entry, before Raft removes the end of the log.
+// beforeTruncate durably clears the last entry, before Raft removes the end of the log.
 func (p *progress) beforeTruncate() error { return errors.Join(p.stored(EntryID{}), p.f.Sync()) }
 
 // write is called with mu held.

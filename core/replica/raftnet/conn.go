@@ -21,7 +21,7 @@ import (
 
 // streamLayer opens and accepts the connections of one shard's Raft transport. A connection begins with the shard's
 // number and the length of the intended node's ID, both as uvarints, and the ID. The rest is Raft's protocol. Raft
-// itself does not check which node answers. Without the ID, an address that now belongs to another node, or a node
+// itself does not check which node responds. Without the ID, an address that now belongs to another node, or a node
 // that has lost its data, could confirm entries and votes in the name of the old node.
 type streamLayer struct {
 	network  *Network
@@ -54,7 +54,7 @@ type raftConn struct {
 	layer        *streamLayer
 	in           bool         // whether the connection was accepted
 	to           string       // the address that was dialled
-	lastResponse atomic.Int64 // steady.Nano of the last answer; only for dialled connections
+	lastResponse atomic.Int64 // steady.Nano of the last response; only for dialled connections
 
 	// Owned by the goroutine of Raft's transport that reads and writes.
 	budget int64 // bytes that the current request may still have
@@ -190,7 +190,7 @@ func (l *streamLayer) memberAt(address raft.ServerAddress) (string, error) {
 	return "", fmt.Errorf("no member of shard %d is at %s", l.shard, address)
 }
 
-// responds reports whether the member at an address has answered within the last heartbeat, and this node is not
+// responds reports whether the member at an address has responded within the last heartbeat, and this node is not
 // trying to connect to it.
 func (l *streamLayer) responds(address string) bool {
 	l.mu.Lock()

@@ -34,12 +34,12 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, arg
 // TimeoutNow asks a voter to take over the leadership. Raft accepts no entries until this returns, so it returns
 // after one heartbeat at the latest. A voter that receives the request later still takes over, as after any election.
 func (t *Transport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, _ *raft.TimeoutNowResponse) error {
-	answer := make(chan error, 1)
+	response := make(chan error, 1)
 	t.network.cfg.Go(func(context.Context) { // until RPCTimeout, or until the shard closes its connections
-		answer <- t.SendTimeoutNow(id, target, args)
+		response <- t.SendTimeoutNow(id, target, args)
 	})
 	select {
-	case err := <-answer:
+	case err := <-response:
 		return err
 	case <-time.After(t.network.cfg.Heartbeat):
 		return fmt.Errorf("no answer within %s", t.network.cfg.Heartbeat)

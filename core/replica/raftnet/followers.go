@@ -21,7 +21,7 @@ type Follower struct {
 	PendingSnapshot uint64    // the index of the snapshot that it is being sent; 0: none
 	Confirmed       time.Time // when the latest request was sent that it has accepted
 	MaxRequest      int       // bytes of entries that one request may have while it catches up
-	Unreachable     bool      // the latest heartbeat got no answer
+	Unreachable     bool      // the latest heartbeat got no response
 	Unfit           bool      // it asks not to be made the leader
 }
 

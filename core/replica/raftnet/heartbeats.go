@@ -21,7 +21,7 @@ type beats struct {
 
 	mu      sync.Mutex                      // guards the fields below
 	sent    map[raft.ServerID]time.Duration // when the last heartbeat was sent, after origin
-	urgent  int                             // callers that wait for the answers to heartbeats
+	urgent  int                             // callers that wait for the responses to heartbeats
 	hurried chan struct{}                   // closed while urgent > 0
 }
 

@@ -53,7 +53,7 @@ func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
 	if err := send(); err != nil {
 		t.Fatal(err)
 	}
-	<-p.Consumer() // the last answer that Raft reads
+	<-p.Consumer() // the last response that Raft reads
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -103,7 +103,7 @@ func silentPipeline(t *testing.T, far bool) *pipeline {
 	return p.(*pipeline)
 }
 
-// sendAll sends maxInFlight entries. It returns how many of them did not have to wait for an answer.
+// sendAll sends maxInFlight entries. It returns how many of them did not have to wait for a response.
 func sendAll(p *pipeline) <-chan int {
 	sent := make(chan int, 1)
 	go func() {
@@ -128,7 +128,7 @@ func TestBetweenRegionsNoEntryWaitsForTheAnswerToAnother(t *testing.T) {
 	}
 }
 
-// Within a region, answers arrive soon, so the third request waits and includes the entries that are proposed
+// Within a region, responses arrive soon, so the third request waits and includes the entries that are proposed
 // meanwhile.
 func TestWithinARegionTwoRequestsAreInFlight(t *testing.T) {
 	t.Parallel()

@@ -10,12 +10,12 @@ import (
 
 // Transport is Raft's transport with these changes:
 //
-//   - A follower's answer waits until the leader has written the same entries (see package raftlog).
+//   - A follower's response waits until the leader has written the same entries (see package raftlog).
 //   - A leadership transfer does not wait for a voter that does not respond.
 //   - The requests of an election are not lost on old connections (election.go).
 //   - A pipeline ends when a follower refuses a request.
 //
-// At the first refusal, which happens at every change of leaders, Raft stops reading the answers of a pipeline but
+// At the first refusal, which happens at every change of leaders, Raft stops reading the responses of a pipeline but
 // may still send requests. Its pipeline then waits for ever for a reader. That follower would get heartbeats but no
 // entries, and the shard could not be closed.
 //
@@ -78,8 +78,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 // errSuperseded: a follower has accepted entries, but has gone on to a newer term since.
 var errSuperseded = errors.New("the follower has a newer term")
 
-// awaitLocalWrite delays a follower's answer to a request until this leader has the same entries on disk. After an error, Raft
-// must not see the answer.
+// awaitLocalWrite delays a follower's response to a request until this leader has the same entries on disk. After an error, Raft
+// must not see the response.
 func (t *Transport) awaitLocalWrite(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest) error {
 	if len(req.Entries) == 0 {
 		return nil
@@ -88,10 +88,10 @@ func (t *Transport) awaitLocalWrite(id raft.ServerID, target raft.ServerAddress,
 	if err := t.opts.AwaitLog(req.Entries[len(req.Entries)-1].Index); err != nil || time.Since(began) < t.beats.every {
 		return err
 	}
-	// Raft takes every answer as proof that this node still leads. After a long wait, the follower must confirm that.
-	var answer raft.AppendEntriesResponse
-	err := t.NetworkTransport.AppendEntries(id, target, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, &answer)
-	if err == nil && !answer.Success {
+	// Raft takes every response as proof that this node still leads. After a long wait, the follower must confirm that.
+	var response raft.AppendEntriesResponse
+	err := t.NetworkTransport.AppendEntries(id, target, &raft.AppendEntriesRequest{RPCHeader: req.RPCHeader, Term: req.Term}, &response)
+	if err == nil && !response.Success {
 		return errSuperseded
 	}
 	return err

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft would take the answer as proof that it still leads, also for a consistent read.
+// Raft would take the response as proof that it still leads, also for a consistent read.
 func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.T) {
 	t.Parallel()
 	for term, want := range map[uint64]error{1: nil, 2: errSuperseded} {

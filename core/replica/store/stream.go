@@ -15,10 +15,10 @@ import (
 // A snapshot stream carries one shard's key space between two nodes:
 //
 //	magic "brgsnap" schema (1) shard (4) marker (8) applied (8) term (8) crc (4)
-//	length (4, > 0) crc (4) pairs…            a chunk, repeated
-//	0 (4) pairs (8) bytes (8) crc (4)         the end
+//	length (4, > 0) crc (4) KVs…              a chunk, repeated
+//	0 (4) KVs (8) bytes (8) crc (4)           the end
 //
-// A pair is a key and a value, each with its length as a uvarint. Every part has a CRC-32C, and the end contains the
+// A KV (key-value entry) is a key and a value, each with its length as a uvarint. Every part has a CRC-32C, and the end contains the
 // total sizes. So every truncation or damage is detected.
 const (
 	streamMagic  = "brgsnap"
@@ -85,7 +85,7 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 	if _, err := out.Write(h.append(nil)); err != nil {
 		return out.n, err
 	}
-	var pairs, bytes uint64
+	var kvs, bytes uint64
 	chunk := make([]byte, 8, snapshotChunk+4096)
 	flush := func() error {
 		if len(chunk) == 8 {
@@ -102,7 +102,7 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 	err = r.Scan(nil, nil, false, func(key, value []byte) bool {
 		chunk = append(binary.AppendUvarint(chunk, uint64(len(key))), key...)
 		chunk = append(binary.AppendUvarint(chunk, uint64(len(value))), value...)
-		pairs++
+		kvs++
 		if len(chunk) >= snapshotChunk {
 			failed = flush()
 		}
@@ -115,18 +115,18 @@ func WriteStream(w io.Writer, h StreamHeader, r machine.Reader) (n int64, err er
 		return out.n, err
 	}
 	end := binary.BigEndian.AppendUint32(nil, 0)
-	end = binary.BigEndian.AppendUint64(end, pairs)
+	end = binary.BigEndian.AppendUint64(end, kvs)
 	end = binary.BigEndian.AppendUint64(end, bytes)
 	end = binary.BigEndian.AppendUint32(end, crc32.Checksum(end[4:], integrity.Castagnoli))
 	_, err = out.Write(end)
 	return out.n, err
 }
 
-// ReadStream reads a stream after its header, and calls set for every pair. It returns nil only if the stream is
+// ReadStream reads a stream after its header, and calls set for every KV. It returns nil only if the stream is
 // complete and undamaged.
 func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 	r := bufio.NewReaderSize(src, 64<<10)
-	var pairs, bytes uint64
+	var kvs, bytes uint64
 	var chunk []byte
 	for {
 		var head [8]byte
@@ -154,7 +154,7 @@ func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 			return fmt.Errorf("snapshot chunk: %w", integrity.ErrCorrupt)
 		}
 		bytes += uint64(n)
-		for rest := chunk; len(rest) > 0; pairs++ {
+		for rest := chunk; len(rest) > 0; kvs++ {
 			var key, value []byte
 			var ok1, ok2 bool
 			key, rest, ok1 = parseBytes(rest)
@@ -172,7 +172,7 @@ func ReadStream(src io.Reader, set func(key, value []byte) error) error {
 		return readError(err)
 	}
 	if crc32.Checksum(end[:16], integrity.Castagnoli) != binary.BigEndian.Uint32(end[16:]) ||
-		binary.BigEndian.Uint64(end[:]) != pairs || binary.BigEndian.Uint64(end[8:]) != bytes {
+		binary.BigEndian.Uint64(end[:]) != kvs || binary.BigEndian.Uint64(end[8:]) != bytes {
 		return fmt.Errorf("snapshot end: %w", integrity.ErrCorrupt)
 	}
 	if _, err := r.ReadByte(); !errors.Is(err, io.EOF) {

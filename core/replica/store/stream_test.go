@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 )
 
-// streamOf returns a snapshot stream with random pairs, and the pairs.
-func streamOf(t testing.TB, pairs int) ([]byte, map[string]string) {
+// streamOf returns a snapshot stream with random KVs, and the KVs.
+func streamOf(t testing.TB, kvs int) ([]byte, map[string]string) {
 	db, err := pebble.Open(t.TempDir(), &pebble.Options{Logger: silent{}})
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func streamOf(t testing.TB, pairs int) ([]byte, map[string]string) {
 	want := map[string]string{}
 	random := rand.New(rand.NewPCG(1, 2))
 	p := prefix(7, 3)
-	for i := range pairs {
+	for i := range kvs {
 		k, v := fmt.Sprintf("key-%06d", i), make([]byte, random.IntN(300))
 		for j := range v {
 			v[j] = byte(random.Uint32())
@@ -68,11 +68,11 @@ func readAll(b []byte) (map[string]string, error) {
 
 func TestASnapshotStreamCarriesExactlyTheShard(t *testing.T) {
 	t.Parallel()
-	for _, pairs := range []int{0, 1, 5000} {
-		b, want := streamOf(t, pairs)
+	for _, kvs := range []int{0, 1, 5000} {
+		b, want := streamOf(t, kvs)
 		got, err := readAll(b)
 		if err != nil || len(got) != len(want) {
-			t.Fatalf("%d pairs: got %d: %v", pairs, len(got), err)
+			t.Fatalf("%d pairs: got %d: %v", kvs, len(got), err)
 		}
 		for k, v := range want {
 			if got[k] != v {
