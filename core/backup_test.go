@@ -73,7 +73,8 @@ func TestABackupComesOnlyFromANodeThatIsUpToDate(t *testing.T) {
 		t.Errorf("the first node is down, but:\n%s", output)
 	}
 	c.start(behind)
-	if eventually(t, "a backup", take(c.backupOf(behind, "--out", dir)...)); !strings.Contains(output, "20 messages") {
+	eventually(t, "a backup", take(c.backupOf(behind, "--out", dir)...))
+	if !strings.Contains(output, "20 messages") {
 		t.Errorf("a node that was away gives:\n%s", output)
 	}
 	c.nodes[0].kill(t)

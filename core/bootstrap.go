@@ -131,7 +131,8 @@ func founder(cfg Config) *datadir.Member {
 // joiner returns the membership of a new node of an existing cluster.
 func joiner(cfg Config, state *rpc.ControlState) *datadir.Member {
 	m := &datadir.Member{Node: members.NextID(state, cfg.Node), Cluster: state.GetCluster(), RenewedFrom: state.GetRenewedFrom(), Level: state.GetLevel()}
-	if m.Placed = state.GetLayout() != nil; !m.Placed {
+	m.Placed = state.GetLayout() != nil
+	if !m.Placed {
 		m.Shards = rpc.RoomShards(state)
 	}
 	for _, n := range state.GetNodes() {

@@ -43,7 +43,8 @@ func TestWhatAUserWroteIsErasedInAllRooms(t *testing.T) {
 				t.Fatalf("%v, %v", res, err)
 			}
 			found = append(found, res.GetRooms()...)
-			if req.Cursor = res.GetCursor(); req.Cursor == "" {
+			req.Cursor = res.GetCursor()
+			if req.Cursor == "" {
 				return found
 			}
 		}

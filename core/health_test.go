@@ -122,7 +122,8 @@ func TestANodeThatCannotConnectToTheLeaderIsNotReady(t *testing.T) {
 	block := func(on bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if blocked = on; on {
+		blocked = on
+		if on {
 			for _, conn := range conns {
 				_ = conn.Close()
 			}

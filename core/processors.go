@@ -59,7 +59,8 @@ func (g *governor) expectWork() { g.single, g.cooldown = false, max(g.cooldown, 
 // when it begins a long calculation, which must not delay messages. If GOMAXPROCS is set, the number is not changed.
 func governProcessors(ctx context.Context, work <-chan struct{}) {
 	var meter loadMeter
-	if meter.read(); meter.cpu == 0 || os.Getenv("GOMAXPROCS") != "" { // 0: this system does not report the load
+	meter.read()
+	if meter.cpu == 0 || os.Getenv("GOMAXPROCS") != "" { // 0: this system does not report the load
 		return
 	}
 	defer runtime.SetDefaultGOMAXPROCS()

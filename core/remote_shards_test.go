@@ -25,7 +25,8 @@ func startSpread(t *testing.T) (c *cluster, without *node) {
 	c = startRegions(t, "eu", "eu", "eu", "us")
 	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone), Home: new("eu")})
 	c.settle()
-	if without = c.nodes[3]; without.Shard(1) != nil || without.Shard(2) != nil {
+	without = c.nodes[3]
+	if without.Shard(1) != nil || without.Shard(2) != nil {
 		t.Fatalf("the shards are on %v and %v", c.holders(1), c.holders(2))
 	}
 	return c, without
@@ -225,7 +226,8 @@ func TestAFeedFollowsItsRoomThroughSplitsAndMoves(t *testing.T) {
 
 	// An epoch of another cluster must not make a subscriber wait for ever.
 	feeds[0].subscribe(room, 1<<60, 5, 0)
-	if feeds[0].subscribed(); feeds[0].next().GetGap().GetReason() != "epoch" {
+	feeds[0].subscribed()
+	if feeds[0].next().GetGap().GetReason() != "epoch" {
 		t.Error("no gap after an epoch of another cluster")
 	}
 }

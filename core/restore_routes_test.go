@@ -53,7 +53,8 @@ func TestARestoreFindsEachRoomsShardByTheNewestRoutes(t *testing.T) {
 		c.split(1) // the new cluster can grow
 		c.settle()
 		for _, room := range rooms {
-			if c.shows(n, room, "ann hello"); !slices.Equal(c.banned(n, room), []string{"troll"}) {
+			c.shows(n, room, "ann hello")
+			if !slices.Equal(c.banned(n, room), []string{"troll"}) {
 				t.Errorf("%s has lost its ban\n%s", room, output)
 			}
 		}
@@ -126,7 +127,8 @@ func TestRenewNeedsEveryShardFromSomeNode(t *testing.T) {
 	}
 	c.add()
 	c.add()
-	if c.settle(); len(c.holders(1)) != 3 || len(c.holders(2)) != 3 {
+	c.settle()
+	if len(c.holders(1)) != 3 || len(c.holders(2)) != 3 {
 		t.Errorf("the shards have spread to %v and %v", c.holders(1), c.holders(2))
 	}
 

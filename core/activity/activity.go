@@ -38,7 +38,8 @@ func (e *Edges) Record(figures *rpc.EdgeActivity, now time.Time) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if _, known := e.reports[figures.GetIncarnation()]; !known {
-		if e.expire(now); len(e.reports) >= maxReports {
+		e.expire(now)
+		if len(e.reports) >= maxReports {
 			return status.Errorf(codes.ResourceExhausted, "this node keeps the reports of at most %d edges", maxReports)
 		}
 	}

@@ -22,7 +22,8 @@ func TestBusyRoomsAreFoundAmongManyQuietOnes(t *testing.T) {
 		if ms%4 == 0 {
 			e.Blocks = append(e.Blocks, room.Block{Room: "warm", Count: 1})
 		}
-		if r.Applied(e); len(r.current) > maxCounted {
+		r.Applied(e)
+		if len(r.current) > maxCounted {
 			t.Fatalf("%d rooms are counted", len(r.current))
 		}
 	}

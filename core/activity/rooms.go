@@ -54,7 +54,8 @@ func (r *Rooms) makePlace(n uint64) bool {
 		n = min(n, t.weight)
 	}
 	for name, t := range r.current {
-		if t.weight -= n; t.weight == 0 {
+		t.weight -= n
+		if t.weight == 0 {
 			delete(r.current, name)
 		} else {
 			r.current[name] = t

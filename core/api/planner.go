@@ -126,7 +126,8 @@ func (p planner) countHere(ctx context.Context, shard *replica.Shard, q *rpc.Pla
 			store := cancelableReader{snapshot, ctx.Err}
 			for _, r := range page {
 				retained := func(policy *rpc.Policy) (uint64, error) { return r.Under(store, policy, now) }
-				if failed = cmp.Or(change.Count(tally, r.Room, r.Kept, retained), ctx.Err()); failed != nil {
+				failed = cmp.Or(change.Count(tally, r.Room, r.Kept, retained), ctx.Err())
+				if failed != nil {
 					return
 				}
 			}

@@ -49,7 +49,8 @@ func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.Rev
 	}
 	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
 		var refused *protocol.Error
-		if res.Page, refused = room.ReadReview(r, req); refused != nil {
+		res.Page, refused = room.ReadReview(r, req)
+		if refused != nil {
 			res.Refusal = &rpc.Refusal{Code: uint32(refused.Code), Message: refused.Message}
 		}
 	})

@@ -141,7 +141,8 @@ func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint
 	}
 	bound, cancel := other.Bind(ctx)
 	defer cancel()
-	if err = there(bound, conn); status.Code(err) == codes.Canceled && ctx.Err() == nil {
+	err = there(bound, conn)
+	if status.Code(err) == codes.Canceled && ctx.Err() == nil {
 		return status.Errorf(codes.Unavailable, "core node %s, which has shard %d, does not answer", other.ID, id)
 	}
 	return err

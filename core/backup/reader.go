@@ -133,7 +133,8 @@ func (r *Reader) readChecked(size int) error {
 	if err := r.read(size + 4); err != nil {
 		return err
 	}
-	if r.sum = crc32.Update(r.sum, castagnoli, r.content[:size]); r.sum != binary.BigEndian.Uint32(r.content[size:]) {
+	r.sum = crc32.Update(r.sum, castagnoli, r.content[:size])
+	if r.sum != binary.BigEndian.Uint32(r.content[size:]) {
 		return r.damage("the backup is damaged")
 	}
 	r.content = r.content[:size]

@@ -64,7 +64,8 @@ func (o *backupOptions) target(c *cli.Call) (t location.Target, err error) {
 	}
 	if o.OutFrom != "" {
 		text, err := readText(o.OutFrom)
-		if t.Name = strings.TrimSpace(text); err != nil || t.Name == "" || strings.Contains(t.Name, "\n") {
+		t.Name = strings.TrimSpace(text)
+		if err != nil || t.Name == "" || strings.Contains(t.Name, "\n") {
 			return t, errors.Join(err, fmt.Errorf("--out-from: %s must have one line, with the target", o.OutFrom))
 		}
 	}
@@ -107,7 +108,8 @@ func takeBackup(ctx context.Context, c *cli.Call, o *backupOptions) error {
 			}
 			return t.report()
 		}
-		if errs = append(errs, err); t.begun.Load() || ctx.Err() != nil {
+		errs = append(errs, err)
+		if t.begun.Load() || ctx.Err() != nil {
 			break
 		}
 	}
@@ -150,7 +152,8 @@ func (t *taking) run(ctx context.Context) error {
 	go func() { done <- t.store(ctx, core) }()
 	select {
 	case err = <-done:
-		if t.took = time.Since(began); err == nil {
+		t.took = time.Since(began)
+		if err == nil {
 			t.confirm(ctx, core)
 		}
 		return rpc.Explain(err, o.Server)
@@ -200,14 +203,16 @@ func (t *taking) Read(p []byte) (int, error) {
 		t.inRecv.Store(true)
 		chunk, err := t.stream.Recv()
 		t.inRecv.Store(false)
-		if t.target.Progress(); err != nil {
+		t.target.Progress()
+		if err != nil {
 			return 0, err
 		}
 		if _, err := t.copyTo.Write(chunk.GetData()); err != nil {
 			return 0, err
 		}
 		before := t.received >> 20
-		if t.unread, t.received = chunk.GetData(), t.received+int64(len(chunk.GetData())); t.received>>20 != before {
+		t.unread, t.received = chunk.GetData(), t.received+int64(len(chunk.GetData()))
+		if t.received>>20 != before {
 			t.call.Progressf("received %s", human.Size(t.received))
 		}
 	}

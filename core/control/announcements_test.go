@@ -37,11 +37,13 @@ func TestAnnouncedEventsAreKeptUntilTheyAreOver(t *testing.T) {
 		t.Errorf("%s, with the records %v", got, r.Audit(uint64(records), 0))
 	}
 	r.must(t, 7000, tick())
-	if r.reload(t); r.announced() != "a=3 b=2" || r.Due() != 7001 {
+	r.reload(t)
+	if r.announced() != "a=3 b=2" || r.Due() != 7001 {
 		t.Errorf("loaded %q, due at %d", r.announced(), r.Due())
 	}
 	r.must(t, 7001, tick())
-	if r.reload(t); r.announced() != "a=3" || r.Due() != 0 {
+	r.reload(t)
+	if r.announced() != "a=3" || r.Due() != 0 {
 		t.Errorf("after the end: %q, due at %d", r.announced(), r.Due())
 	}
 

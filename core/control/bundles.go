@@ -186,7 +186,8 @@ func (c *Control) loadBundle(key, content []byte) bool {
 	var v [3]uint64
 	for i := range v {
 		n := 0
-		if v[i], n = binary.Uvarint(content); n <= 0 {
+		v[i], n = binary.Uvarint(content)
+		if n <= 0 {
 			return false
 		}
 		content = content[n:]

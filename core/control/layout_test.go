@@ -36,7 +36,8 @@ func (r *replica) responses(t *testing.T, want string, cmd *rpc.ControlCommand) 
 		t.Errorf("%v: %s; want %s", cmd, got, want)
 	}
 	before := r.State()
-	if r.reload(t); !proto.Equal(before, r.State()) {
+	r.reload(t)
+	if !proto.Equal(before, r.State()) {
 		t.Errorf("after %v the state was %v, but %v is stored", cmd, before, r.State())
 	}
 }

@@ -142,7 +142,8 @@ func TestAPauseOfRebalancingLastsUntilItIsResumed(t *testing.T) {
 	before := uint64(len(r.Audit(0, 0)))
 	got := codes(r.must(t, 2000, pause("mars", true, ""), pause(name, true, strings.Repeat("x", 300)),
 		pause(name, true, "cup final"), pause(name, true, "again"), putRegion(region(name, "active"), "")))
-	if r.reload(t); got != "not_found bad_argument ok ok ok" || !rpc.RegionOf(r.State(), name).GetRebalancingPaused() {
+	r.reload(t)
+	if got != "not_found bad_argument ok ok ok" || !rpc.RegionOf(r.State(), name).GetRebalancingPaused() {
 		t.Errorf("%s, with the regions %v", got, r.State().Regions)
 	}
 	r.must(t, 3000, pause(name, false, ""))

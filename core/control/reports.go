@@ -36,7 +36,8 @@ func boundReports(reports []*rpc.FilterReport, space int) []*rpc.FilterReport {
 		}
 		r.Name, r.Mode, r.Engine = truncate(r.Name, maxSetName), truncate(r.Mode, maxReportText), truncate(r.Engine, maxReportText)
 		r.Problem = truncate(r.Problem, maxProblem)
-		if space -= reportSize(r); space < 0 {
+		space -= reportSize(r)
+		if space < 0 {
 			return reports[:i]
 		}
 	}

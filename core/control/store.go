@@ -133,7 +133,8 @@ func (c *Control) Load(r machine.Reader) error {
 	var bad error
 	visit := func(key, value []byte) bool {
 		var content []byte
-		if content, bad = machine.OpenValue(key, value); bad == nil {
+		content, bad = machine.OpenValue(key, value)
+		if bad == nil {
 			bad = c.loadKV(key, content)
 		}
 		return bad == nil

@@ -122,7 +122,8 @@ func (d *Directory) Survives(shard uint32) string {
 // PlacementSurvives returns the largest loss that all shards of the default placement survive.
 func (d *Directory) PlacementSurvives(state *rpc.ControlState) (survive string) {
 	for _, shard := range rpc.FindPlacement(state, rpc.DefaultPlacement).GetShards() {
-		if survive = d.Survives(shard); survive == rpc.SurviveZone {
+		survive = d.Survives(shard)
+		if survive == rpc.SurviveZone {
 			break
 		}
 	}

@@ -40,7 +40,8 @@ func (s *Server) Follow(stream rpc.Events_FollowServer) error {
 	if err := s.elsewhere(start.GetShard()); err != nil {
 		return err
 	}
-	if f.shard = s.shards.RoomShard(start.GetShard()); f.shard == nil || start.GetQueue() >= rpc.EventQueues {
+	f.shard = s.shards.RoomShard(start.GetShard())
+	if f.shard == nil || start.GetQueue() >= rpc.EventQueues {
 		return status.Errorf(codes.InvalidArgument, "there is no queue %d of a shard %d with rooms; a shard has queues 0 to %d", start.GetQueue(), start.GetShard(), rpc.EventQueues-1)
 	}
 	stop := context.AfterFunc(s.ctx, cancel)
@@ -198,7 +199,8 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 		case <-f.shard.Done():
 			return nil
 		case <-moved:
-			if moved = f.shard.LeaderChanges(); !f.shard.IsLeader() {
+			moved = f.shard.LeaderChanges()
+			if !f.shard.IsLeader() {
 				return nil
 			}
 		case err := <-f.broken:

@@ -64,7 +64,8 @@ func (e *eventReaders) admit(ctx context.Context, at eventQueue, webhook string,
 func (e *eventReaders) tryAdmit(at eventQueue, webhook string, now time.Time) (r, other *eventReader, wait time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if other = e.active[at][webhook]; other != nil {
+	other = e.active[at][webhook]
+	if other != nil {
 		wait = takeOverAfter
 		if !other.unacked.IsZero() {
 			wait -= now.Sub(other.unacked)

@@ -91,7 +91,8 @@ func TestCursorsAreLoggedUntilTheLogHasThem(t *testing.T) {
 		if got := unlogged(); got != 7 {
 			t.Errorf("cursor %d, want 7", got)
 		}
-		if e.receive(at, round{webhook: "a"}, 8); unlogged() != 0 {
+		e.receive(at, round{webhook: "a"}, 8)
+		if unlogged() != 0 {
 			t.Error("the log gets cursors more than once a second")
 		}
 		time.Sleep(cursorsEvery)
@@ -99,7 +100,8 @@ func TestCursorsAreLoggedUntilTheLogHasThem(t *testing.T) {
 			t.Errorf("cursor %d, want 8", got)
 		}
 		time.Sleep(cursorsEvery)
-		if stored = 8; unlogged() != 0 || e.cursor(at, round{webhook: "a"}) != 0 {
+		stored = 8
+		if unlogged() != 0 || e.cursor(at, round{webhook: "a"}) != 0 {
 			t.Error("a cursor is kept although the log has it")
 		}
 	})

@@ -96,7 +96,8 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	case r.refusal != nil && r.refusal.Code == protocol.Trimmed:
 		return w.skipTrimmed(c, r.refusal.First)
 	case r.refusal != nil:
-		if c.corrupt++; c.corrupt >= maxCorruptReads {
+		c.corrupt++
+		if c.corrupt >= maxCorruptReads {
 			return status.Errorf(codes.DataLoss, "feed of a room from %d: %v", c.next, r.refusal)
 		}
 		return nil

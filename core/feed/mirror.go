@@ -59,7 +59,8 @@ func (m *mirror) acquire(name string) {
 func (m *mirror) release(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.rooms[name].cursors--; m.rooms[name].cursors == 0 {
+	m.rooms[name].cursors--
+	if m.rooms[name].cursors == 0 {
 		shrink.Delete(&m.rooms, &m.peak, name)
 		m.requestLocked(name)
 		m.s.metrics.mirrored.Dec()
@@ -188,7 +189,8 @@ func (m *mirror) take(frame *rpc.FeedResponse) {
 	m.survive = cmp.Or(frame.GetSubscribed().GetSurvive(), frame.GetUpdate().GetSurvive(), m.survive)
 	if r := m.rooms[name]; r != nil {
 		var fits bool
-		if restart, fits = r.take(frame, &effects); !fits {
+		restart, fits = r.take(frame, &effects)
+		if !fits {
 			m.requestLocked(name)
 		}
 	}

@@ -73,7 +73,8 @@ func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (fits bool) 
 	if u.Reactions != nil {
 		r.Reactions = u.Reactions
 	}
-	if fits = true; m.GetModerationChanges() != nil {
+	fits = true
+	if m.GetModerationChanges() != nil {
 		u.Moderation, fits = r.moderate(m.GetModerationChanges())
 	}
 	effects.Updates = append(effects.Updates, u)
@@ -82,11 +83,13 @@ func (r *mirrored) update(m *rpc.RoomUpdate, effects *room.Effects) (fits bool) 
 
 // moderate adds a page of changes. With the last page of a series, it returns the new moderation.
 func (r *mirrored) moderate(page *rpc.ModerationChanges) (_ *rpc.ModerationState, fits bool) {
-	if r.pages = append(r.pages, page); page.GetMore() {
+	r.pages = append(r.pages, page)
+	if page.GetMore() {
 		return nil, true
 	}
 	now, fits := r.Moderation.Apply(r.pages)
-	if r.pages = nil; !fits {
+	r.pages = nil
+	if !fits {
 		return nil, false
 	}
 	r.Moderation, r.known = now, true

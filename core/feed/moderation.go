@@ -39,7 +39,8 @@ func (m *moderationCursor) change(now *rpc.ModerationState) *rpc.ModerationChang
 // next returns the next page of a series.
 func (m *moderationCursor) next() (page *rpc.ModerationChanges) {
 	page, m.last = m.target.Page(m.sent, m.last, maxPageSanctions)
-	if m.more = page.GetMore(); !m.more {
+	m.more = page.GetMore()
+	if !m.more {
 		*m = moderationCursor{sent: m.target}
 	}
 	return page

@@ -42,7 +42,8 @@ func TestOnlyABusyRoomWithManyEdgesWaits(t *testing.T) {
 				time.Sleep(c.every)
 			}
 			time.Sleep(paceEvery)
-			if serve(); rounds != c.rounds || last.next != 101 {
+			serve()
+			if rounds != c.rounds || last.next != 101 {
 				t.Errorf("%s: %d rounds up to %d, want %d", c.why, rounds, last.next, c.rounds)
 			}
 		})

@@ -20,10 +20,12 @@ func TestFramesArePackedInOrderAndOnlyForEdgesThatAsk(t *testing.T) {
 		var got []*rpc.FeedResponse
 		messages := 0
 		p := feedPacker{packs: packs, send: func(m *rpc.FeedResponse) error {
-			if messages++; proto.Size(m) > maxBlock {
+			messages++
+			if proto.Size(m) > maxBlock {
 				t.Errorf("a message has %d bytes", proto.Size(m))
 			}
-			if got = append(got, m.GetPack()...); m.GetFrame() != nil {
+			got = append(got, m.GetPack()...)
+			if m.GetFrame() != nil {
 				got = append(got, m)
 			}
 			return nil

@@ -105,7 +105,8 @@ type line []*cursor
 
 func (l *line) pop() *cursor {
 	c := (*l)[0]
-	if (*l)[0], *l = nil, (*l)[1:]; len(*l) == 0 {
+	(*l)[0], *l = nil, (*l)[1:]
+	if len(*l) == 0 {
 		*l = nil
 	}
 	return c

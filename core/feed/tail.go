@@ -94,7 +94,8 @@ func (tc *tailCache) applied(e *room.Effects) {
 		if t := tc.rooms[u.Room]; t != nil {
 			for c := range t.subs {
 				waits := c.update.pending && c.update.epoch == u.Epoch // then the sender will come back to it
-				if c.update.add(u); !waits {
+				c.update.add(u)
+				if !waits {
 					c.feed.mark(c)
 				}
 			}
@@ -184,7 +185,8 @@ func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPositio
 	case t == nil || t.epoch != c.epoch:
 		return to, otherEpoch
 	case c.next > t.head || t.pace.hides(c.next):
-		if t.woken--; t.woken <= 0 && len(t.blocks) > 0 { // it looks at all cursors, so only the last one does it
+		t.woken--
+		if t.woken <= 0 && len(t.blocks) > 0 { // it looks at all cursors, so only the last one does it
 			tc.passLocked(t)
 		}
 		return to, atHead

@@ -38,7 +38,8 @@ func TestATailIsKeptAsLongAsACursorNeedsIt(t *testing.T) {
 		t.Fatalf("%v, %d blocks", r, len(got))
 	}
 	h.advance(quick, 6)
-	if _, r = h.read(quick, nil); r != atHead {
+	_, r = h.read(quick, nil)
+	if r != atHead {
 		t.Fatal(r)
 	}
 	if h.bytes == 0 {
@@ -54,7 +55,8 @@ func TestATailIsKeptAsLongAsACursorNeedsIt(t *testing.T) {
 		t.Fatalf("%v, %v", m, err)
 	}
 	h.advance(slow, 6)
-	if _, r = h.read(slow, nil); r != atHead || h.bytes != 0 {
+	_, r = h.read(slow, nil)
+	if r != atHead || h.bytes != 0 {
 		t.Fatalf("%v, %d bytes are still kept", r, h.bytes)
 	}
 }

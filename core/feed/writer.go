@@ -56,7 +56,8 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	}
 	exists, index := info.exists, info.index
 	if !c.responded && c.request.Epoch > index && c.origin == originUnknown {
-		if c.origin = w.s.originOf(c); c.origin == originUnknown {
+		c.origin = w.s.originOf(c)
+		if c.origin == originUnknown {
 			c.delayedUntil = time.Now().Add(updateEvery)
 			return false, true, nil
 		}
@@ -92,7 +93,8 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	case c.next < info.First:
 		return true, false, w.skipTrimmed(c, info.First)
 	}
-	if c.behind = true; c.mirror != nil {
+	c.behind = true
+	if c.mirror != nil {
 		w.remote = append(w.remote, c)
 	} else {
 		w.behind = append(w.behind, c)

@@ -168,7 +168,8 @@ func checkProposal(edge uint64, p *rpc.Proposal, shard *replica.Shard) (n, cost 
 		if !ok {
 			return 0, 0, status.Error(codes.InvalidArgument, "the commands of a proposal are malformed")
 		}
-		if rest = after; !room.Known(command) {
+		rest = after
+		if !room.Known(command) {
 			return 0, 0, status.Error(codes.InvalidArgument, "this version does not support a command: upgrade the core nodes before the edges")
 		}
 		if shard != nil && !shard.Allows(rpc.Level) && !shard.Allows(room.LevelOf(command)) { // older replicas would stop

@@ -79,7 +79,8 @@ func sum(key, content []byte) uint32 {
 func PrefixEnd(prefix []byte) []byte {
 	hi := append([]byte(nil), prefix...)
 	for i := len(hi) - 1; ; i-- {
-		if hi[i]++; hi[i] != 0 {
+		hi[i]++
+		if hi[i] != 0 {
 			return hi[:i+1]
 		}
 	}

@@ -36,7 +36,8 @@ func Search(ctx context.Context, seeds []string, creds *pki.Credentials, dial di
 	var wg sync.WaitGroup
 	for i, address := range seeds {
 		wg.Go(func() {
-			if responses[i] = querySeed(ctx, address, creds, dial); responses[i].State != nil {
+			responses[i] = querySeed(ctx, address, creds, dial)
+			if responses[i].State != nil {
 				found()
 			}
 		})

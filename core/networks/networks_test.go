@@ -145,7 +145,8 @@ func TestKnownNetworksAreBounded(t *testing.T) {
 	if len(n.classes) != MaxClasses {
 		t.Errorf("%d classes, the limit is %d", len(n.classes), MaxClasses)
 	}
-	if n.news(noon.AddDate(0, 3, 0)); len(n.classes) > 0 {
+	n.news(noon.AddDate(0, 3, 0))
+	if len(n.classes) > 0 {
 		t.Errorf("after three months, %d classes are left", len(n.classes))
 	}
 }

@@ -46,7 +46,8 @@ func samples(patterns []string) ([]string, error) {
 			}
 		}
 		for _, b := range next {
-			if searched += len(s.at); searched > maxSearch {
+			searched += len(s.at)
+			if searched > maxSearch {
 				return nil, ErrTooComplex
 			}
 			var to []int32

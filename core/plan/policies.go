@@ -60,7 +60,8 @@ func Preview(state *rpc.ControlState) (*rpc.PolicyPlan, error) {
 			wanted[own] = true
 		}
 		for placement := range wanted {
-			if parts[placement]++; placement != own {
+			parts[placement]++
+			if placement != own {
 				plan.Shards, plan.Placements = append(plan.Shards, shard), append(plan.Placements, placement)
 			}
 		}

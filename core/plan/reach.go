@@ -72,7 +72,8 @@ func shardsLike(state *rpc.ControlState, sample string) []uint32 {
 	}
 	for _, reshard := range state.GetRoutes().GetCuts() {
 		if byHash := reshard.GetShare() != 0; in[reshard.GetFrom()] && (byHash || reshard.Moves(sample)) {
-			if in[reshard.GetTo()] = true; !byHash {
+			in[reshard.GetTo()] = true
+			if !byHash {
 				delete(in, reshard.GetFrom())
 			}
 		}

@@ -47,7 +47,8 @@ func (s *Shard) notifyPeer(ctx context.Context, peer raft.Server) {
 		took, err := s.sendCommitIndex(peer)
 		s.notifier.mu.Lock()
 		newer := s.notifier.busy[peer.ID]
-		if again = err == nil && (newer || !took && backoff < commitTimeout/2); again {
+		again = err == nil && (newer || !took && backoff < commitTimeout/2)
+		if again {
 			s.notifier.busy[peer.ID] = false
 		} else {
 			delete(s.notifier.busy, peer.ID)

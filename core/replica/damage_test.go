@@ -153,7 +153,8 @@ func TestNodesThatAllHaveATornEndStartByThemselves(t *testing.T) {
 		})
 	}
 	for i, m := range all {
-		if m = c.must(c.restart(m, nil)); i == 0 && m.Shard(1).Abstains() == "" {
+		m = c.must(c.restart(m, nil))
+		if i == 0 && m.Shard(1).Abstains() == "" {
 			t.Error("the node does not abstain")
 		}
 	}

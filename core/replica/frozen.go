@@ -49,7 +49,8 @@ func (f *Frozen) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte)
 	var stopped error
 	kvs, since := 0, time.Now()
 	err := f.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool {
-		if kvs++; kvs%scanCheck == 0 && time.Since(since) > scanBurst {
+		kvs++
+		if kvs%scanCheck == 0 && time.Since(since) > scanBurst {
 			f.shard.node.cfg.announceWork()
 			select {
 			case <-f.stop:

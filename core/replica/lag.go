@@ -50,7 +50,8 @@ func (l *lag) drop(applied uint64) {
 func (l *lag) at(applied uint64, now time.Time) (d time.Duration, starting bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.drop(applied); len(l.waiting) == 0 {
+	l.drop(applied)
+	if len(l.waiting) == 0 {
 		return 0, false
 	}
 	return max(now.Sub(l.waiting[0].heard), 0), !l.once

@@ -109,7 +109,8 @@ func TestNothingIsHandedToAVoterThatLags(t *testing.T) {
 			continue
 		}
 		// A busy machine can miss heartbeats, so that the others elect. c cannot win.
-		if leader = c.leader(1); leader == c.nodes["c"] {
+		leader = c.leader(1)
+		if leader == c.nodes["c"] {
 			t.Fatalf("c leads, though its disk is stuck: %v", a.err)
 		}
 	}

@@ -150,7 +150,8 @@ func (d *Draft) Commit() error {
 
 // Put is Set, and commits from time to time.
 func (d *Draft) Put(key, value []byte) error {
-	if d.Set(key, value); d.writes.Len() < maxBatchBytes {
+	d.Set(key, value)
+	if d.writes.Len() < maxBatchBytes {
 		return nil
 	}
 	return d.Commit()

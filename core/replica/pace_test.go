@@ -28,7 +28,8 @@ func paceLoad(waiting int, next func(time.Duration) time.Duration) float64 {
 			newest, arrival = arrival, next(arrival)
 		}
 		p.proposed(sections, at-newest)
-		if last = at; waiting > 0 {
+		last = at
+		if waiting > 0 {
 			arrival = next(last + commit)
 		}
 	}

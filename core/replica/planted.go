@@ -51,7 +51,8 @@ func (f *earlyFuture) Error() error {
 		return nil
 	case err := <-failed:
 		if err == nil {
-			if f.got = f.ApplyFuture.Response(); f.got == nil {
+			f.got = f.ApplyFuture.Response()
+			if f.got == nil {
 				f.got = <-f.effects // Raft has found the entry already applied
 			}
 		}

@@ -214,7 +214,8 @@ func (p *proposer) committed(took time.Duration) {
 	p.ended = time.Now()
 	p.avgCommit += (took - p.avgCommit) / 8
 	// bestCommit grows slowly, so that it follows when the voters move further away.
-	if p.bestCommit += p.bestCommit / 256; took < p.bestCommit || p.bestCommit == 0 {
+	p.bestCommit += p.bestCommit / 256
+	if took < p.bestCommit || p.bestCommit == 0 {
 		p.bestCommit = took
 	}
 }

@@ -26,7 +26,8 @@ func (p *proposer) delay(wait time.Duration) {
 	now := time.Now()
 	until := now.Add(wait - now.Sub(p.made)%wait)
 	w := &p.delayed
-	if w.sections++; w.sections > 1 && !until.Before(w.until) {
+	w.sections++
+	if w.sections > 1 && !until.Before(w.until) {
 		return
 	}
 	w.stop()

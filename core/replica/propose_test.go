@@ -73,7 +73,8 @@ func TestABusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 func TestAShardForgetsBusyOthersInAPause(t *testing.T) {
 	for backoff, want := range map[time.Duration]float64{gatherMax + contentionMax: 7, time.Second: 0} {
 		p := &proposer{others: 8, ended: time.Now()}
-		if p.countOthers(0, p.ended.Add(backoff)); p.others != want {
+		p.countOthers(0, p.ended.Add(backoff))
+		if p.others != want {
 			t.Errorf("after a pause of %s, it counts %g entries of others; want %g", backoff, p.others, want)
 		}
 	}

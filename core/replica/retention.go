@@ -17,7 +17,8 @@ func retainFrom(files []raftlog.File, need uint64, budget int64, age time.Durati
 	from := uint64(math.MaxUint64)
 	for _, f := range files {
 		needed := need < from && f.Age < maxLogAge
-		if budget -= f.Bytes; budget < 0 || f.Age >= age && !needed {
+		budget -= f.Bytes
+		if budget < 0 || f.Age >= age && !needed {
 			break
 		}
 		from = f.First

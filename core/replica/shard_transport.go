@@ -56,7 +56,8 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 // from the request how far it has come.
 func shorten(req *raft.AppendEntriesRequest, limit int) bool {
 	for i, l := range req.Entries {
-		if limit -= len(l.Data); limit < 0 && i > 0 {
+		limit -= len(l.Data)
+		if limit < 0 && i > 0 {
 			req.Entries, req.LeaderCommitIndex = req.Entries[:i], min(req.LeaderCommitIndex, l.Index-1)
 			req.Leader = nil //nolint:staticcheck // see reachesEnd
 			return true
@@ -99,7 +100,8 @@ func (t shardTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	}
 	err := t.Transport.InstallSnapshot(id, target, args, resp, data)
 	t.shard.followers.Update(args.Term, id, func(f *raftnet.Follower) {
-		if f.PendingSnapshot = 0; err == nil && resp.Success {
+		f.PendingSnapshot = 0
+		if err == nil && resp.Success {
 			f.Match = max(f.Match, args.LastLogIndex)
 		}
 	})

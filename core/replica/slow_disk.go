@@ -114,7 +114,8 @@ func (s *Shard) fasterVoter(now time.Time) (best Peer, ok bool) {
 		}
 		voters++
 		if f := s.followers.Get(term, p.ID); f.Match >= last && !f.Unfit && s.trans.Responds(p.Address) {
-			if fit++; fit == 1 || s.priority(p.ID) > s.priority(best.ID) {
+			fit++
+			if fit == 1 || s.priority(p.ID) > s.priority(best.ID) {
 				best = p
 			}
 		}

@@ -88,7 +88,8 @@ func (s *Shard) PrepareSplit(reshard *rpc.Cut) (*rpc.StepResult, error) {
 			return nil, errors.Join(ErrClosed, s.dropCopy())
 		}
 	}
-	if u.copy.requested = time.Now(); u.copy.flushed {
+	u.copy.requested = time.Now()
+	if u.copy.flushed {
 		return &rpc.StepResult{}, nil
 	}
 	copied, err := s.node.store.DiskUsage(u.copy.source.Before(u.copy.next))

@@ -78,7 +78,8 @@ func (c *cluster) leaderOf(shard uint32) (found *Shard) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprint("a leader of shard ", shard), func() bool {
 		for _, m := range c.nodes {
-			if found = m.Shard(shard); found != nil && m.fatalErr() == nil && found.Verify(c.t.Context()) == nil {
+			found = m.Shard(shard)
+			if found != nil && m.fatalErr() == nil && found.Verify(c.t.Context()) == nil {
 				return true
 			}
 		}

@@ -38,7 +38,8 @@ func (s *Shard) verifyBeforeSending(r machine.Reader) error {
 
 // noteVerified takes the result of verifying this node's own state.
 func (s *Shard) noteVerified(err error) {
-	if s.verified.Store(err == nil); err != nil {
+	s.verified.Store(err == nil)
+	if err != nil {
 		s.node.fatal(fmt.Errorf("verify the state of shard %d: %w", s.id, err))
 	}
 }

@@ -238,7 +238,8 @@ func (c *job) await(ctx context.Context, run func(func(context.Context)) bool, w
 		case <-ctx.Done():
 		case <-time.After(jobWait):
 		}
-		if c.mu.Lock(); c.running != nil {
+		c.mu.Lock()
+		if c.running != nil {
 			return errors.New(c.status)
 		}
 	}

@@ -111,7 +111,8 @@ func (rec *Reconciler) deleteUnwanted(ctx context.Context, state *rpc.ControlSta
 	defer func() {
 		rec.mu.Lock()
 		defer rec.mu.Unlock()
-		if rec.why = err; err == nil {
+		rec.why = err
+		if err == nil {
 			rec.clean = state.GetLayout().GetRevision()
 		}
 	}()
@@ -200,7 +201,8 @@ func (rec *Reconciler) scrubOnRequest(ctx context.Context) {
 		}
 		err := rec.scrub(ctx, rec.shards.State())
 		rec.mu.Lock()
-		if rec.why = err; err == nil {
+		rec.why = err
+		if err == nil {
 			rec.scrubbed = changes
 		}
 		rec.mu.Unlock()

@@ -38,14 +38,16 @@ func (p *Plan) Node(name, address string) (Node, error) {
 		if old.GetRemoved() {
 			continue
 		}
-		if names = append(names, shards.BaseName(old.GetId())); shards.BaseName(old.GetId()) == name {
+		names = append(names, shards.BaseName(old.GetId()))
+		if shards.BaseName(old.GetId()) == name {
 			n = Node{old.GetId(), old.GetAddress(), !old.GetVoter()}
 		}
 	}
 	if name == shards.BaseName(source.Node) {
 		n.Address = cmp.Or(source.address, n.Address)
 	}
-	if n.Address = cmp.Or(address, n.Address); n.Address == "" {
+	n.Address = cmp.Or(address, n.Address)
+	if n.Address == "" {
 		return n, fmt.Errorf("the old cluster had the nodes %v: choose one of them, or give the address of %s with --advertise", names, name)
 	}
 	return n, nil

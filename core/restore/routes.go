@@ -28,7 +28,8 @@ func (p *Plan) findRoutes(sources []*Source) {
 			continue
 		}
 		reshard := s.Shards[i].carriedOut()
-		if p.unpublished, p.reshards = s.Shards[i].decided, append(slices.Clip(p.reshards), reshard); reshard.GetSplit() {
+		p.unpublished, p.reshards = s.Shards[i].decided, append(slices.Clip(p.reshards), reshard)
+		if reshard.GetSplit() {
 			p.ids = append(p.ids, reshard.GetTo())
 		}
 		return

@@ -28,7 +28,8 @@ func controlWith(cluster string, planned *rpc.Cut, reshards ...*rpc.Cut) *rpc.Co
 // is damaged.
 func source(name, cluster string, state *rpc.ControlState, shards map[uint32]*rpc.Cut) *Source {
 	s := &Source{Name: name, Cluster: cluster, Content: backup.All}
-	if s.Shards = []*Part{{source: s, state: state}}; state == nil {
+	s.Shards = []*Part{{source: s, state: state}}
+	if state == nil {
 		s.Shards[0].Problem = "damaged"
 	}
 	for id, reshard := range shards {

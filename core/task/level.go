@@ -101,7 +101,8 @@ func (t *levelWait) begin(level uint32, now time.Time) bool {
 // over reports whether the wait has lasted long enough. It starts again while a node pins the level, because a
 // rollout that is rolled back releases the level just before it stops the nodes.
 func (t *levelWait) over(pinned bool, after time.Duration, now time.Time) bool {
-	if t.pinned = pinned; pinned {
+	t.pinned = pinned
+	if pinned {
 		t.since = now
 	}
 	return !pinned && now.Sub(t.since) >= after

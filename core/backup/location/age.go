@@ -82,7 +82,8 @@ type decrypted struct {
 
 func (d *decrypted) Read(p []byte) (int, error) {
 	n, err := d.from.Read(p)
-	if d.count += int64(n); err != nil && !errors.Is(err, io.EOF) {
+	d.count += int64(n)
+	if err != nil && !errors.Is(err, io.EOF) {
 		err = &backup.Damage{From: d.count, To: d.count + ageChunk - 1, What: "the encrypted backup is damaged or incomplete: " + err.Error()}
 	}
 	return n, err

@@ -118,7 +118,8 @@ func findInBucket(ctx context.Context, name, scratch string) (files []File, _ er
 		if err != nil {
 			return nil, err
 		}
-		if keys = all.newest(); len(keys) == 0 {
+		keys = all.newest()
+		if len(keys) == 0 {
 			return nil, fmt.Errorf("%s has no backups with the names that barrage gives them: check the prefix, or name an object that ends in .backup", b.url(b.key))
 		}
 	}

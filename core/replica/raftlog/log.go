@@ -76,7 +76,8 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 	}
 	created := false
 	for _, l := range logs {
-		if created = len(l.Extensions) == 0; created { // this node is the leader
+		created = len(l.Extensions) == 0
+		if created { // this node is the leader
 			l.Extensions = encodeChecksum(l)
 		} else if err := Verify(l); err != nil {
 			return g.write("write log", &g.storing, func() error { return fmt.Errorf("from the leader: %w", err) })

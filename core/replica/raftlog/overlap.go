@@ -43,7 +43,8 @@ func (g *Log) overlap(logs []*raft.Log) {
 	go func() {
 		defer close(w.done)
 		runtime.Gosched() // on one CPU, the sync would delay the goroutines that send the entries
-		if w.err = g.store(logs); w.err != nil {
+		w.err = g.store(logs)
+		if w.err != nil {
 			g.opts.Halt() // Raft cannot see the error, and would go on leading
 		}
 	}()

@@ -95,7 +95,8 @@ func (p *progress) stored(end EntryID) error {
 func (p *progress) applied(index uint64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.now.Applied = index; index < p.now.Synced.Index {
+	p.now.Applied = index
+	if index < p.now.Synced.Index {
 		return nil
 	}
 	return p.write()

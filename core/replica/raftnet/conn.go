@@ -151,7 +151,8 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	defer func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.dialing[string(address)]--; l.dialing[string(address)] == 0 {
+		l.dialing[string(address)]--
+		if l.dialing[string(address)] == 0 {
 			delete(l.dialing, string(address))
 		}
 	}()

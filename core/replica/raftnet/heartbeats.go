@@ -56,13 +56,15 @@ func (b *beats) wait(follower raft.ServerID) {
 func (b *beats) hurry() (done func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.urgent++; b.urgent == 1 {
+	b.urgent++
+	if b.urgent == 1 {
 		close(b.hurried)
 	}
 	return func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.urgent--; b.urgent == 0 {
+		b.urgent--
+		if b.urgent == 0 {
 			b.hurried = make(chan struct{})
 		}
 	}

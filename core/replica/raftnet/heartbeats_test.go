@@ -46,7 +46,8 @@ func TestHeartbeatsDoNotWaitWhileSomebodyNeedsTheirAnswers(t *testing.T) {
 			t.Errorf("%d heartbeats were sent after %s; want 2, at once", len(b.sent), waited)
 		}
 		second()
-		if b.wait("f"); time.Since(b.origin) != b.every {
+		b.wait("f")
+		if time.Since(b.origin) != b.every {
 			t.Errorf("the next one was sent after %s", time.Since(b.origin))
 		}
 	})

@@ -69,7 +69,8 @@ func (t *Transport) HurryHeartbeats() (done func()) { return t.beats.hurry() }
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	sent := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	if t.opts.Followers.record(id, args, resp, sent, err); err != nil || !resp.Success {
+	t.opts.Followers.record(id, args, resp, sent, err)
+	if err != nil || !resp.Success {
 		return err
 	}
 	return t.awaitLocalWrite(id, target, args)
