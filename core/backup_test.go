@@ -48,7 +48,7 @@ func writeFile(t *testing.T, dir, name, text string) string {
 	return filepath.Join(dir, name)
 }
 
-func TestABackupComesOnlyFromANodeThatIsUpToDate(t *testing.T) {
+func TestBackupComesOnlyFromNodeThatIsUpToDate(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -109,7 +109,7 @@ func objectStore(t *testing.T) string {
 	return server.URL
 }
 
-func TestOnlyAStoredBackupCounts(t *testing.T) {
+func TestBackupCountsOnlyWhenStored(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -158,7 +158,7 @@ func TestOnlyAStoredBackupCounts(t *testing.T) {
 	offline(t, "inspect", writeFile(t, dir, "piped", piped.String()))
 }
 
-func TestABackupBelowTheLevelWritesNothingNew(t *testing.T) {
+func TestBackupBelowLevelWritesNothingNew(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	dir := t.TempDir()

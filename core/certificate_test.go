@@ -12,7 +12,7 @@ import (
 )
 
 // Open connections outlive a certificate, so the node works until it needs a new one.
-func TestTheStatusNamesACertificateThatExpires(t *testing.T) {
+func TestStatusNamesCertificateThatExpires(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	dir := t.TempDir()

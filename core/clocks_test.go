@@ -45,7 +45,7 @@ func (e *testEdge) shardTime(room, key string) time.Time {
 func near(a, b time.Time) bool { return a.Sub(b).Abs() < 20*time.Second } // enough for a busy machine
 
 // A node cannot know how long its machine was down after a restart of the machine. It must ask the other nodes.
-func TestARestartedNodeAsksHowLateItIs(t *testing.T) {
+func TestClockIsFetchedAfterRestart(t *testing.T) {
 	need.Tier(t, need.Slow)
 	c := startCluster(t, 3)
 	for _, n := range c.nodes {
@@ -70,7 +70,7 @@ func TestARestartedNodeAsksHowLateItIs(t *testing.T) {
 
 // If all nodes were down, the shard's time continues from where it stopped. It is corrected after the clocks have
 // agreed for some minutes.
-func TestAfterALongNightTheClocksSayHowLateItIs(t *testing.T) {
+func TestClocksCatchUpAfterLongDowntime(t *testing.T) {
 	need.Tier(t, need.Slow)
 	c := startCluster(t, 1)
 	n := c.nodes[0]
@@ -133,7 +133,7 @@ func TestEdgesReceiveTheShardsTime(t *testing.T) {
 
 // A shard that was led by the first release may have followed a clock that was a day ahead. Its time stays ahead for
 // ever, but from the new level on, people must see the correct dates.
-func TestAShardThatIsADayAheadShowsTheRightDates(t *testing.T) {
+func TestShardThatIsDayAheadShowsRightDates(t *testing.T) {
 	t.Parallel()
 	const day = 24 * time.Hour
 	var h hardware

@@ -45,7 +45,7 @@ func roomOf(t testing.TB, e *rpc.ControlState, shard uint32, name string) string
 	return ""
 }
 
-func TestOneNodePublishesAndFeeds(t *testing.T) {
+func TestSingleNodePublishesAndFeeds(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)
@@ -164,7 +164,7 @@ func TestAttachedEdgesAreInTheControlState(t *testing.T) {
 }
 
 // An edge that sends nothing must still receive heartbeats from its node.
-func TestAnIdleEdgeReceivesHeartbeats(t *testing.T) {
+func TestIdleEdgeReceivesHeartbeats(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)
@@ -207,7 +207,7 @@ func TestDeadlinesByATimeOfDayDecideNothing(t *testing.T) {
 	}
 }
 
-func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
+func TestAcknowledgedMessagesSurviveFullClusterCrash(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -236,7 +236,7 @@ func TestNothingAcknowledgedIsLostWhenAllNodesDieAtOnce(t *testing.T) {
 	}
 }
 
-func TestADamagedMemberFileStopsTheNode(t *testing.T) {
+func TestDamagedMemberFileStopsNode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	n := c.nodes[0]

@@ -31,7 +31,7 @@ func (e *testEdge) disconnected() map[string]*rpc.Disconnect {
 	return all
 }
 
-func TestEveryEdgeHearsOfADisconnect(t *testing.T) {
+func TestDisconnectReachesEveryEdge(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -78,7 +78,7 @@ func TestManyDisconnectsComeInPieces(t *testing.T) {
 	}
 }
 
-func TestADisconnectNeedsItsLevel(t *testing.T) {
+func TestDisconnectNeedsItsLevel(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	res, err := rpc.NewCoreClient(c.dial(n, pki.Edge, "e")).Disconnect(t.Context(), &rpc.DisconnectUser{User: "bob"})

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestWhatAUserWroteIsErasedInAllRooms(t *testing.T) {
+func TestEraseCoversAllRooms(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.awaitLevel(rpc.Level)

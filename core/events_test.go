@@ -152,7 +152,7 @@ func (r *testReceiver) events(room string) (texts []string) {
 	return texts
 }
 
-func TestNoEventIsLostWithTheLeader(t *testing.T) {
+func TestEventsSurviveLeaderLoss(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -199,7 +199,7 @@ func TestNoEventIsLostWithTheLeader(t *testing.T) {
 	t.Logf("%d events came again", r.again)
 }
 
-func TestAReplaySurvivesTheLeader(t *testing.T) {
+func TestReplaySurvivesLeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
@@ -246,7 +246,7 @@ func TestAReplaySurvivesTheLeader(t *testing.T) {
 }
 
 // The user has written nothing, and a reader has the event already but has not delivered it.
-func TestAnErasedNameIsInNoEvent(t *testing.T) {
+func TestErasedNameIsInNoEvent(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 2)
@@ -291,7 +291,7 @@ func TestAnErasedNameIsInNoEvent(t *testing.T) {
 	}
 }
 
-func TestOnlyTheLeaderServesEvents(t *testing.T) {
+func TestEventsAreServedOnlyByLeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 2)
@@ -348,7 +348,7 @@ func TestOnlyTheLeaderServesEvents(t *testing.T) {
 	}
 }
 
-func TestAWebhookNeedsItsLevel(t *testing.T) {
+func TestWebhookNeedsItsLevel(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	res, err := c.operator(n).SetWebhook(t.Context(), &rpc.PutWebhook{Webhook: &rpc.Webhook{Name: "app", Url: "https://example.com"}})
@@ -357,7 +357,7 @@ func TestAWebhookNeedsItsLevel(t *testing.T) {
 	}
 }
 
-func TestWhatWasDeliveredIsDeletedOnAllNodes(t *testing.T) {
+func TestDeliveredEventsAreDeletedOnAllNodes(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes()})

@@ -9,7 +9,7 @@ import (
 )
 
 // The edge does not read until the live message is stored, so flow control has stopped the history by then.
-func TestALiveMessageOvertakesTheHistoryOfOtherRooms(t *testing.T) {
+func TestLiveMessageOvertakesHistoryOfOtherRooms(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	const rooms, each = 300, 10 // 12 MB

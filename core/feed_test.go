@@ -16,7 +16,7 @@ func presence(t testing.TB, room string, sessions uint32) []byte {
 	}}}}})
 }
 
-func TestASubscriptionIsAnsweredWhenItsRoomIsCreated(t *testing.T) {
+func TestSubscriptionIsAnsweredWhenItsRoomIsCreated(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)
@@ -35,7 +35,7 @@ func TestASubscriptionIsAnsweredWhenItsRoomIsCreated(t *testing.T) {
 	}
 }
 
-func TestAFeedResumesWhereItsEdgeIs(t *testing.T) {
+func TestFeedResumesWhereItsEdgeIs(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	follower := c.follows(1)
@@ -112,7 +112,7 @@ func TestTrimmedMessagesAreAGap(t *testing.T) {
 	_ = f.texts(room, s.GetFirst(), s.GetHead())
 }
 
-func TestASlowFeedDelaysNobody(t *testing.T) {
+func TestSlowFeedDelaysNobody(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -167,7 +167,7 @@ func TestASlowFeedDelaysNobody(t *testing.T) {
 
 // An edge returns with a position from a cluster that no longer exists. Its epoch may be higher than all epochs of
 // this cluster.
-func TestAPositionOfAnotherLifeIsAGap(t *testing.T) {
+func TestPositionFromOtherClusterIsGap(t *testing.T) {
 	c := startCluster(t, 2)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

@@ -101,7 +101,7 @@ func (n *node) stored(shard uint32, kind byte) (count int) {
 	return count
 }
 
-func TestABundleIsPushedFetchedAndRemoved(t *testing.T) {
+func TestBundleIsPushedFetchedAndRemoved(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -166,7 +166,7 @@ func (c *cluster) status(n *node) *rpc.ControlState {
 	return st.GetState()
 }
 
-func TestANewNodeGetsBundlesWithTheSnapshot(t *testing.T) {
+func TestNewNodeGetsBundlesWithSnapshot(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)

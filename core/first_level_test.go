@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestANewClusterIsReadyAtItsFirstLevelUnlessThatIsHeld(t *testing.T) {
+func TestNewClusterIsReadyAtItsFirstLevelUnlessThatIsHeld(t *testing.T) {
 	t.Parallel()
 	for reason, want := range map[string]uint32{"": rpc.Level, "a rollout": 1} {
 		c := startCluster(t, 0)

@@ -46,7 +46,7 @@ func awaitProblems(t *testing.T, stream rpc.Core_AttachClient, want int) {
 	})
 }
 
-func TestANodeWithoutALeaderTellsItsEdges(t *testing.T) {
+func TestNodeWithoutLeaderTellsItsEdges(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 2)
@@ -75,7 +75,7 @@ func TestANodeWithoutALeaderTellsItsEdges(t *testing.T) {
 	awaitProblems(t, stream, 0) // the refused attach has not ended this one
 }
 
-func TestARemovedNodeSaysSoAndSendsItsEdgesAway(t *testing.T) {
+func TestRemovedNodeSaysSoAndSendsItsEdgesAway(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	n := c.nodes[2]
@@ -92,7 +92,7 @@ func TestARemovedNodeSaysSoAndSendsItsEdgesAway(t *testing.T) {
 
 // A node that starts with an empty directory replaces its old ID shard by shard. If it gets its directory back in
 // the middle, the control state still has the old ID.
-func TestANodeThatWasHalfRemovedSaysSo(t *testing.T) {
+func TestNodeThatWasHalfRemovedSaysSo(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	n := c.nodes[2]
@@ -110,7 +110,7 @@ func TestANodeThatWasHalfRemovedSaysSo(t *testing.T) {
 }
 
 // Leaders dial their followers, so Raft does not notice that the other direction is blocked.
-func TestANodeThatCannotConnectToTheLeaderIsNotReady(t *testing.T) {
+func TestNodeThatCannotConnectToLeaderIsNotReady(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAFileHoldsTheLevel(t *testing.T) {
+func TestFileHoldsLevel(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "hold")
 	if err := os.WriteFile(file, []byte("  a rollout \xff\n"+strings.Repeat("x", 1000)), 0o600); err != nil {

@@ -64,7 +64,7 @@ func (c *cluster) upgrade(n *node) {
 	c.restart(n)
 }
 
-func TestTheLevelIsHeldAndReleased(t *testing.T) {
+func TestLevelIsHeldAndReleased(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)
@@ -115,7 +115,7 @@ func TestTheLevelIsHeldAndReleased(t *testing.T) {
 }
 
 // An operator must be able to go back to the old version without holding the level first.
-func TestANewVersionRunsForAWhileBeforeTheLevelRises(t *testing.T) {
+func TestNewVersionRunsForWhileBeforeLevelRises(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	c.upgrade(n)
@@ -137,13 +137,13 @@ func TestANewVersionRunsForAWhileBeforeTheLevelRises(t *testing.T) {
 }
 
 // A new cluster has no older version to go back to.
-func TestANewClusterStartsAtTheNewestLevel(t *testing.T) {
+func TestNewClusterStartsAtNewestLevel(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	c.awaitLevel(rpc.Level)
 }
 
-func TestOnlyItsLeaderRaisesTheLevel(t *testing.T) {
+func TestLevelIsRaisedOnlyByLeader(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	peer := rpc.NewPeerClient(c.dial(c.nodes[0], pki.Core, "n2"))
@@ -155,7 +155,7 @@ func TestOnlyItsLeaderRaisesTheLevel(t *testing.T) {
 
 // A rollout holds the level with a file that the core nodes have from the start. An operator's release does not
 // override it.
-func TestARolloutHoldsTheLevel(t *testing.T) {
+func TestRolloutHoldsLevel(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	hold := filepath.Join(t.TempDir(), "hold")

@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestANodeThatLostItsDataTakesItsPlaceUnderANewId(t *testing.T) {
+func TestNodeThatLostItsDataTakesItsPlaceUnderNewId(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	e := c.attach(c.nodes[0], 7, 1)
@@ -89,7 +89,7 @@ func TestRemovingANodeCountsWithADrill(t *testing.T) {
 	})
 }
 
-func TestRemovingANodeKeepsAMajority(t *testing.T) {
+func TestRemovingANodeKeepsAQuorum(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)

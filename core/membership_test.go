@@ -17,7 +17,7 @@ import (
 
 // With bootstrap_node, all nodes can use the same configuration: the named node creates the cluster, and all others
 // wait for it.
-func TestOnlyTheBootstrapNodeCreatesTheCluster(t *testing.T) {
+func TestClusterIsCreatedOnlyByBootstrapNode(t *testing.T) {
 	t.Parallel()
 	for name, first := range map[string]bool{"c1": true, "c2": false} {
 		cfg := Default()
@@ -29,7 +29,7 @@ func TestOnlyTheBootstrapNodeCreatesTheCluster(t *testing.T) {
 	}
 }
 
-func TestAClusterIsCreatedOnlyWhenThereIsNone(t *testing.T) {
+func TestClusterIsCreatedOnlyWhenThereIsNone(t *testing.T) {
 	t.Parallel()
 	empty := func(name string, bootstraps bool) members.Answer {
 		return members.Answer{Empty: &rpc.NodeStatus{Node: &rpc.Node{Id: name}, Empty: true, Bootstraps: bootstraps}}

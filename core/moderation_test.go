@@ -199,7 +199,7 @@ func TestEdgesReceiveModeration(t *testing.T) {
 	}
 }
 
-func TestWhoMayModerate(t *testing.T) {
+func TestModerationPermissions(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	n := c.nodes[0]
@@ -246,7 +246,7 @@ func TestWhoMayModerate(t *testing.T) {
 
 // While the shard has no leader, an operator's moderation waits. A node that does not lead returns NotLeader to its
 // peers.
-func TestAnOperatorsModerationWaitsForALeader(t *testing.T) {
+func TestOperatorsModerationWaitsForLeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestASanctionForAllRoomsOfAPattern(t *testing.T) {
+func TestSanctionForAllRoomsOfPattern(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -62,7 +62,7 @@ func TestASanctionForAllRoomsOfAPattern(t *testing.T) {
 }
 
 // A core node of the first release would stop at the command.
-func TestASanctionForAPatternNeedsTheLevel(t *testing.T) {
+func TestSanctionForPatternNeedsLevel(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	res, err := c.operator(n).ModerateRoom(t.Context(), &rpc.Moderate{Room: "live*", Action: "ban", User: "eve"})

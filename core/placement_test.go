@@ -52,7 +52,7 @@ func TestLeadersFollowANewHome(t *testing.T) {
 	eventually(t, "the leaders are at home again", atHome)
 }
 
-func TestAHomeCannotBeChangedWhileAnOlderReleaseMayRun(t *testing.T) {
+func TestHomeCannotBeChangedWhileOlderReleaseMayRun(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	res, err := c.operator(n).SetPlacement(t.Context(), &rpc.ChangePlacement{Name: rpc.DefaultPlacement, Home: &n.cfg.Region})

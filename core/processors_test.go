@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
-func TestANodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {
+func TestNodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {
 	low, between, high := load{use: 0.1}, load{use: 0.7}, load{use: 0.9}
 	for name, c := range map[string]struct {
 		loads  []load
@@ -36,7 +36,7 @@ func TestANodeTakesAllProcessorsWhenOneIsTooLittle(t *testing.T) {
 	}
 }
 
-func TestTheProcessFollowsItsLoad(t *testing.T) {
+func TestProcessFollowsItsLoad(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}

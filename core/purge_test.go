@@ -24,7 +24,7 @@ func brief(messages []*wire.Message) (list []string) {
 	return list
 }
 
-func TestAPurgeHoldsAfterTheLeaderIsLost(t *testing.T) {
+func TestPurgeHoldsAfterLeaderIsLost(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -71,7 +71,7 @@ func TestAPurgeHoldsAfterTheLeaderIsLost(t *testing.T) {
 	}
 }
 
-func TestAPurgeNeedsTheLevel(t *testing.T) {
+func TestPurgeNeedsLevel(t *testing.T) {
 	t.Parallel()
 	c, n := startFirstRelease(t)
 	room := roomOf(t, c.attach(n, 7, 1).welcome.GetState(), 1, "lobby")

@@ -32,7 +32,7 @@ func (s *stallable) Write(b []byte) (int, error) {
 
 // A leader that is partitioned keeps its connections. The edges of its followers must not wait until these connections
 // break.
-func TestALeaderThatHangsIsNotWaitedFor(t *testing.T) {
+func TestLeaderThatHangsIsNotWaitedFor(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)

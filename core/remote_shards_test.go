@@ -46,7 +46,7 @@ func (n *node) gauge(t *testing.T, name string) float64 {
 	return 0
 }
 
-func TestANodeWithoutAShardGivesTheSameAnswers(t *testing.T) {
+func TestNodeWithoutShardGivesSameResponses(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, without := startSpread(t)
@@ -157,7 +157,7 @@ func (f *testFeed) follows(room string, seq uint64) {
 	}
 }
 
-func TestAFeedFollowsItsRoomThroughSplitsAndMoves(t *testing.T) {
+func TestFeedFollowsItsRoomThroughSplitsAndMoves(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, without := startSpread(t)

@@ -12,7 +12,7 @@ import (
 
 // The data of one node becomes a new cluster. All rooms must exist there, with epochs that were never used before,
 // and other nodes must be able to join.
-func TestOneNodesDataBecomeANewLife(t *testing.T) {
+func TestRenewCreatesClusterFromOneNode(t *testing.T) {
 	c := startCluster(t, 2)
 	e := c.attach(c.nodes[0], 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

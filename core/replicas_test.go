@@ -49,7 +49,7 @@ func (c *cluster) compare() (string, error) {
 }
 
 // A cluster is restored from copies, but one node gets its state store from the time after them.
-func TestAReplicaThatDiffersStopsServing(t *testing.T) {
+func TestReplicaThatDiffersStopsServing(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -123,7 +123,7 @@ func TestReplicasAreNotComparedBelowLevel3(t *testing.T) {
 	}
 }
 
-func TestANodeThatCannotBeReachedDoesNotJoin(t *testing.T) {
+func TestNodeThatCannotBeReachedDoesNotJoin(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	first := c.nodes[0]
@@ -140,7 +140,7 @@ func TestANodeThatCannotBeReachedDoesNotJoin(t *testing.T) {
 	}
 }
 
-func TestALoneSurvivorShowsItsLogsEnd(t *testing.T) {
+func TestLoneSurvivorShowsItsLogsEnd(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.talk(7, 1)

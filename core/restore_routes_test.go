@@ -24,7 +24,7 @@ func (c *cluster) fillShard(shard uint32) (rooms []string) {
 	return rooms
 }
 
-func TestARestoreFindsEachRoomsShardByTheNewestRoutes(t *testing.T) {
+func TestRestoreFindsEachRoomsShardByNewestRoutes(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, dir := startRegions(t, "eu"), t.TempDir()
@@ -68,7 +68,7 @@ func TestARestoreFindsEachRoomsShardByTheNewestRoutes(t *testing.T) {
 	}
 }
 
-func TestARestorePublishesACutThatWasCarriedOut(t *testing.T) {
+func TestRestorePublishesReshardThatWasCarriedOut(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, planned := startRegions(t, "eu", "eu", "eu"), filepath.Join(t.TempDir(), "planned")

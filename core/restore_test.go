@@ -177,7 +177,7 @@ func TestFrozenBackupsAreRestored(t *testing.T) {
 }
 
 // The cluster in which a user is erased may no longer have the messages that an old backup has.
-func TestAnErasureReachesMessagesThatOnlyABackupHas(t *testing.T) {
+func TestErasureReachesMessagesThatOnlyBackupHas(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, n, _ := restoreFrom(t, frozenSettings)
@@ -210,7 +210,7 @@ func TestRetractionsOutliveASecondRestoreOfTheSameHistory(t *testing.T) {
 	}
 }
 
-func TestEachShardComesFromItsBestSource(t *testing.T) {
+func TestRestorePicksBestSourcePerShard(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -241,7 +241,7 @@ func TestEachShardComesFromItsBestSource(t *testing.T) {
 	}
 }
 
-func TestARestoreNeverOverwrites(t *testing.T) {
+func TestRestoreNeverOverwrites(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	one, other := startCluster(t, 1).nodes[0], startCluster(t, 1).nodes[0]
@@ -271,7 +271,7 @@ func TestARestoreNeverOverwrites(t *testing.T) {
 	}
 }
 
-func TestTheDrillRestoresAndLeavesNothing(t *testing.T) {
+func TestDrillRestoresAndLeavesNothing(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	scratch := t.TempDir()

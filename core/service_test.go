@@ -250,7 +250,7 @@ func TestManyHistoryReadsLeaveRoomForPublishes(t *testing.T) {
 	wg.Wait()
 }
 
-func TestABadProposalDoesNotBreakARelay(t *testing.T) {
+func TestBadProposalDoesNotBreakRelay(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	stream, err := rpc.NewPeerClient(c.dial(c.nodes[0], pki.Core, "n2")).Relay(t.Context())

@@ -45,7 +45,7 @@ func (c *cluster) spans(n *node, room string, seq uint64) (names []string) {
 
 // The leader records a commit span, and the other nodes record apply spans. The feeds show which message is traced,
 // and an operator gets all spans from every node.
-func TestATracedMessageIsFollowedThroughTheCluster(t *testing.T) {
+func TestTracedMessageIsFollowedThroughCluster(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
@@ -108,7 +108,7 @@ func TestTracesStayOutOfTheLogUntilTheLevelAllowsThem(t *testing.T) {
 }
 
 // A node keeps the newest spans of its edges. Only operators may read them.
-func TestANodeKeepsTheNewestSpans(t *testing.T) {
+func TestNodeKeepsNewestSpans(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	edge := rpc.NewCoreClient(c.dial(c.nodes[0], pki.Edge, "edge"))

@@ -93,7 +93,7 @@ func TestNodesThatAllBootstrapCreateOneCluster(t *testing.T) {
 	}
 }
 
-func TestAFirstNodeThatLostItsDiskWaitsForTheOthers(t *testing.T) {
+func TestFirstNodeThatLostItsDiskWaitsForOthers(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -127,7 +127,7 @@ func TestAFirstNodeThatLostItsDiskWaitsForTheOthers(t *testing.T) {
 }
 
 // A first node without seeds cannot know that its cluster exists. The others must not take it for their member.
-func TestASecondClusterIsRefusedByBothSides(t *testing.T) {
+func TestSecondClusterIsRefusedByBothSides(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -151,7 +151,7 @@ func TestASecondClusterIsRefusedByBothSides(t *testing.T) {
 }
 
 // With only its membership left, the first node must not create its cluster a second time under the same id.
-func TestAClusterIsCreatedOnce(t *testing.T) {
+func TestClusterIsCreatedOnce(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)
 	first := c.nodes[0]
@@ -233,7 +233,7 @@ func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 	}
 }
 
-func TestWhoMayCallDependsOnTheClusterItNames(t *testing.T) {
+func TestAuthorizationDependsOnClusterID(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)
 	c.understands = rpc.LevelClusterID - 1
@@ -312,7 +312,7 @@ func (c *cluster) oldRaftServer(name string) string {
 }
 
 // An older release accepts every node that dials it, so the node that dials must refuse.
-func TestANodeRefusesAnOlderReleaseThatItHasDialled(t *testing.T) {
+func TestNodeRefusesOlderReleaseThatItHasDialled(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	for _, k := range []struct {
@@ -352,7 +352,7 @@ func TestANodeRefusesAnOlderReleaseThatItHasDialled(t *testing.T) {
 	}
 }
 
-func TestTheLevelWaitsForEdges(t *testing.T) {
+func TestLevelWaitsForEdges(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 0)

@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestEveryMethodHasItsRoles(t *testing.T) {
+func TestRolesCoverEveryMethod(t *testing.T) {
 	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc, rpc.Activity_ServiceDesc} {
 		for _, m := range d.Methods {
 			if method := "/" + d.ServiceName + "/" + m.MethodName; len(allowed[method]) == 0 {
@@ -55,7 +55,7 @@ func TestCallsAreDeniedByDefaultAndWhenTooLate(t *testing.T) {
 	}
 }
 
-func TestEveryStreamHasItsRoles(t *testing.T) {
+func TestRolesCoverEveryStream(t *testing.T) {
 	for _, d := range []grpc.ServiceDesc{rpc.Core_ServiceDesc, rpc.Peer_ServiceDesc, rpc.Operator_ServiceDesc} {
 		for _, m := range d.Streams {
 			if method := "/" + d.ServiceName + "/" + m.StreamName; len(allowed[method]) == 0 {

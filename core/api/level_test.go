@@ -59,7 +59,7 @@ func startAlone(t *testing.T, registry prometheus.Registerer) *Server {
 	return s
 }
 
-func TestWhoIsNoMemberDecidesNothing(t *testing.T) {
+func TestLevelIsNotDecidedByNonMember(t *testing.T) {
 	s := startAlone(t, prometheus.NewRegistry())
 	res, err := operatorService{s: s}.DecideLevel(t.Context(), &rpc.LevelDecision{Hold: true})
 	if err != nil || protocol.Code(res.GetCode()) != protocol.Unavailable || !strings.Contains(res.GetMessage(), "not a member") {
@@ -72,7 +72,7 @@ func TestWhoIsNoMemberDecidesNothing(t *testing.T) {
 
 // If a node registers while the level is being raised, it must wait until that has finished. So every node that is in
 // the state by then supports the new level.
-func TestWhoRegistersWhileTheLevelRisesWaits(t *testing.T) {
+func TestRegistrationWaitsWhileLevelRises(t *testing.T) {
 	s := startAlone(t, prometheus.NewRegistry())
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()

@@ -25,7 +25,7 @@ func read(file []byte) (kvs []string, _ error) {
 	return kvs, err
 }
 
-func TestEveryChangedByteIsRefusedWithItsPlace(t *testing.T) {
+func TestBackupCorruptionIsReportedWithOffset(t *testing.T) {
 	whole, err := os.ReadFile("../testdata/backup-level-3/all.backup")
 	if kvs, bad := read(whole); err != nil || bad != nil || len(kvs) == 0 {
 		t.Fatal(err, bad)
@@ -76,7 +76,7 @@ func TestManyFrames(t *testing.T) {
 	}
 }
 
-func TestABackupOfANewerVersionNamesThatVersion(t *testing.T) {
+func TestBackupOfNewerVersionNamesThatVersion(t *testing.T) {
 	var file bytes.Buffer
 	if _, err := backup.NewWriter(&file, backup.Header{Version: "9.1.0", Level: rpc.Level + 1}); err != nil {
 		t.Fatal(err)

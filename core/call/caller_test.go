@@ -11,7 +11,7 @@ import (
 )
 
 // A caller's name is used only if the caller's role may give one, and the audit log always shows that role too.
-func TestTheAuditLogNamesThePerson(t *testing.T) {
+func TestAuditLogNamesPerson(t *testing.T) {
 	for _, c := range []struct {
 		role        pki.Role
 		named, want string

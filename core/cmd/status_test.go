@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestEachReplicaShowsItsProblem(t *testing.T) {
+func TestStatusShowsReplicaProblems(t *testing.T) {
 	var out strings.Builder
 	printReplicas(&out, []*rpc.NodeStatus{{Node: &rpc.Node{Id: "c1"}, Problem: "shard 1: no leader", Shards: []*rpc.ShardStatus{
 		{Shard: 0, State: "leader", Leader: "c1"},

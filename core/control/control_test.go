@@ -104,7 +104,7 @@ func codes(e *control.Effects) string {
 	return strings.Join(out, " ")
 }
 
-func TestAClusterIsInitialisedOnce(t *testing.T) {
+func TestClusterIsInitialisedOnce(t *testing.T) {
 	r := newReplica()
 	bad := func(p ...*rpc.Placement) *rpc.ControlCommand {
 		return &rpc.ControlCommand{Op: &rpc.ControlCommand_Init{Init: &rpc.Init{Cluster: "c", Placements: p}}}
@@ -208,7 +208,7 @@ func TestEdgesExpireWithTheirLease(t *testing.T) {
 	}
 }
 
-func TestASnapshotOfTheStateNeverChanges(t *testing.T) {
+func TestSnapshotOfStateNeverChanges(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster(), putNode(node("n1")), putEdge(7, 1, false))
 	snapshot := r.State()
@@ -220,7 +220,7 @@ func TestASnapshotOfTheStateNeverChanges(t *testing.T) {
 	}
 }
 
-func TestTheAuditLogSaysWhoDidWhat(t *testing.T) {
+func TestAuditLogSaysWhoDidWhat(t *testing.T) {
 	r := newReplica()
 	r.SetMaxAudit(3)
 	r.must(t, 1000, initCluster())

@@ -75,7 +75,7 @@ func TestDisconnectsAreKeptAndForgotten(t *testing.T) {
 	}
 }
 
-func TestWhichTokensAreRevoked(t *testing.T) {
+func TestTokenRevocation(t *testing.T) {
 	const now = 10_000_000
 	for name, c := range map[string]struct {
 		change func(*rpc.DisconnectUser)
@@ -143,7 +143,7 @@ func TestDisconnectsAreBounded(t *testing.T) {
 	}
 }
 
-func TestOnlyOperatorsDisconnectsAreAudited(t *testing.T) {
+func TestDisconnectsAreAuditedOnlyForOperators(t *testing.T) {
 	r := level2(t)
 	before := len(r.Audit(0, 0))
 	r.must(t, 1000, disconnect("ann"), disconnect("bob", revoke, func(d *rpc.DisconnectUser) { d.Audit, d.Reason = true, "stolen" }))

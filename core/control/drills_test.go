@@ -28,7 +28,7 @@ func threeRegions(t *testing.T) *replica {
 	return r
 }
 
-func TestADrillHasItsBounds(t *testing.T) {
+func TestDrillHasItsBounds(t *testing.T) {
 	r := threeRegions(t)
 	for says, d := range map[string]*rpc.Drill{
 		"needs a name":                            {Part: "region", ForMs: 5000},
@@ -63,7 +63,7 @@ func TestADrillHasItsBounds(t *testing.T) {
 }
 
 // A drill must not cause the disaster that it simulates.
-func TestADrillLeavesAMajorityAndAnEdge(t *testing.T) {
+func TestDrillLeavesQuorumAndEdge(t *testing.T) {
 	r := threeRegions(t)
 	r.must(t, 1000, removeNode("core-ap"), removeEdge(2))
 	if e := r.must(t, 1000, putDrill(&rpc.Drill{Part: "core", Name: "core-eu", ForMs: 5000})); !strings.Contains(e.Results[0].Message, "only 1 of 2 voting core nodes would remain") {
@@ -82,7 +82,7 @@ func TestADrillLeavesAMajorityAndAnEdge(t *testing.T) {
 	}
 }
 
-func TestADrillOfALinkHasItsBounds(t *testing.T) {
+func TestDrillOfLinkHasItsBounds(t *testing.T) {
 	r := threeRegions(t)
 	refused := func(says string, d *rpc.Drill) {
 		t.Helper()

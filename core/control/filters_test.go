@@ -184,7 +184,7 @@ func TestStoredBundlesAreBounded(t *testing.T) {
 	}
 }
 
-func TestASetIsPutInForceByStages(t *testing.T) {
+func TestSetIsPutInForceByStages(t *testing.T) {
 	r := filterReplica(t)
 	for _, b := range []string{"one", "two", "three"} {
 		r.must(t, 1000, upload(b, 4)...)

@@ -89,7 +89,7 @@ func TestChangesOfPlacements(t *testing.T) {
 	}
 }
 
-func TestTheShardsDecisionOfACutCounts(t *testing.T) {
+func TestShardsDecisionOfReshardCounts(t *testing.T) {
 	r := placed(t)
 	split := &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: &rpc.SplitShard{Shard: 2}}}
 	r.responses(t, "ok", split)
@@ -117,7 +117,7 @@ func TestTheShardsDecisionOfACutCounts(t *testing.T) {
 	}
 }
 
-func TestANodeIsNotWantedWhileItDeletesItsReplica(t *testing.T) {
+func TestNodeIsNotWantedWhileItDeletesItsReplica(t *testing.T) {
 	r := placed(t)
 	r.responses(t, "ok", changePlacement(&rpc.ChangePlacement{Name: "default", Survive: new("zone")}))
 	want := func(voters ...string) *rpc.LayoutStep {

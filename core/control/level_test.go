@@ -31,7 +31,7 @@ func levelNode(id string, level uint32, d *rpc.LevelDecision) *rpc.Node {
 	return n
 }
 
-func TestTheLevelRisesWhenEveryNodeUnderstandsIt(t *testing.T) {
+func TestLevelRisesWhenEveryNodeUnderstandsIt(t *testing.T) {
 	r := newReplica()
 	steps := []struct {
 		what  string
@@ -61,7 +61,7 @@ func TestTheLevelRisesWhenEveryNodeUnderstandsIt(t *testing.T) {
 	}
 }
 
-func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) {
+func TestLevelThatIsNotUnderstoodStopsReplica(t *testing.T) {
 	r := newReplica()
 	r.must(t, 1000, initCluster(), putNode(levelNode("n1", rpc.Level+1, nil)))
 	entry, err := control.AppendEntry(nil, 1000, removeNode("n1"), raiseLevel(rpc.Level+1))
@@ -88,7 +88,7 @@ func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) {
 
 // Replicas of the first release do not know the node fields that were added with levels. They must store the same
 // bytes.
-func TestTheFirstReleaseStoresANodeAsThisVersionDoes(t *testing.T) {
+func TestFirstReleaseStoresNodeAsThisVersionDoes(t *testing.T) {
 	n := levelNode("n1", 2, &rpc.LevelDecision{Revision: 3, Hold: true, Level: 1, Actor: "ann", Reason: "a trial"})
 	here, err := proto.MarshalOptions{Deterministic: true}.Marshal(n)
 	if err != nil {

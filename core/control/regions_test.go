@@ -30,7 +30,7 @@ func inRegions(t *testing.T, names ...string) *replica {
 	return r
 }
 
-func TestARegionGoesThroughItsStates(t *testing.T) {
+func TestRegionGoesThroughItsStates(t *testing.T) {
 	r := inRegions(t, "eu", "us")
 	for i, c := range []struct {
 		put    *rpc.Region
@@ -100,7 +100,7 @@ func TestInvalidRegionsAreRefused(t *testing.T) {
 	}
 }
 
-func TestTheLastActiveRegionStaysActive(t *testing.T) {
+func TestLastActiveRegionStaysActive(t *testing.T) {
 	r := inRegions(t, "eu", "us", "ap")
 	r.must(t, 1000, putRegion(&rpc.Region{Name: "ap", State: "active", Reason: "kept"}, ""), removeNode("node-ap")) // it has neither nodes nor edges
 	e := r.must(t, 1000, putRegion(region("eu", "draining"), ""), putRegion(region("us", "draining"), ""), putRegion(region("eu", "lost"), ""))
@@ -127,7 +127,7 @@ func TestRegionsAreBounded(t *testing.T) {
 	}
 }
 
-func TestAPauseOfRebalancingLastsUntilItIsResumed(t *testing.T) {
+func TestPauseOfRebalancingLastsUntilItIsResumed(t *testing.T) {
 	pause := func(region string, paused bool, reason string) *rpc.ControlCommand {
 		return &rpc.ControlCommand{Actor: "ann", Op: &rpc.ControlCommand_PauseRebalancing{
 			PauseRebalancing: &rpc.PauseRebalancing{Region: region, Paused: paused, Reason: reason},

@@ -64,7 +64,7 @@ func TestWebhooksAreKept(t *testing.T) {
 	}
 }
 
-func TestTheAuditLogHasNoSecretsOfURLs(t *testing.T) {
+func TestAuditLogHasNoSecretsOfURLs(t *testing.T) {
 	r := level2(t)
 	w := webhook("a")
 	w.Url = "https://user:secret@example.com:8443?token=secret"
@@ -147,7 +147,7 @@ func TestChangesOfRegionsAreKeptForWebhooks(t *testing.T) {
 	}
 }
 
-func TestAWebhookIsPausedAndHasHeadersFromLevel3(t *testing.T) {
+func TestWebhookIsPausedAndHasHeadersFromLevel3(t *testing.T) {
 	r, off, secret := level2(t), webhook("off"), webhook("secret")
 	off.Off, secret.Headers = "holiday", []*rpc.WebhookHeader{{Name: "X-Key", Value: "sesame"}}
 	if got := codes(r.must(t, 2000, putWebhook(off), putWebhook(secret))); got != "ok forbidden" || r.State().GetWebhooks().Level() != 2 {
@@ -159,7 +159,7 @@ func TestAWebhookIsPausedAndHasHeadersFromLevel3(t *testing.T) {
 	}
 }
 
-func TestTheRefusalOfAWebhookNamesTheEventThatNeedsLevel3(t *testing.T) {
+func TestRefusalOfWebhookNamesEventThatNeedsLevel3(t *testing.T) {
 	w := &rpc.Webhook{Events: []string{rpc.EventMessageHeld, rpc.EventMessageDenied}}
 	if err := control.WebhookAllowed(2, w); err == nil || !strings.Contains(err.Message, "the event message.denied need level 3") {
 		t.Errorf("got %v", err)

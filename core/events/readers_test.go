@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestOneReaderForEachWebhookAndQueue(t *testing.T) {
+func TestReaderIsUniquePerWebhookAndQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e, at := newEventReaders(), eventQueue{1, 3}
 		admit := func(webhook string) (admitted chan *eventReader) {
@@ -57,7 +57,7 @@ func TestOneReaderForEachWebhookAndQueue(t *testing.T) {
 	})
 }
 
-func TestAWaitingReaderCanLeave(t *testing.T) {
+func TestWaitingReaderCanLeave(t *testing.T) {
 	e, at := newEventReaders(), eventQueue{1, 3}
 	if _, err := e.admit(t.Context(), at, "a", nil); err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestOnlyABusyRoomWithManyEdgesWaits(t *testing.T) {
+func TestPacingDelaysOnlyBusyRoomsWithManyEdges(t *testing.T) {
 	for _, c := range []struct {
 		why         string
 		edges, size int

@@ -26,7 +26,7 @@ func block(epoch, first uint64, count int, text string) room.Block {
 
 func apply(h *tailCache, blocks ...room.Block) { h.applied(&room.Effects{Blocks: blocks}) }
 
-func TestATailIsKeptAsLongAsACursorNeedsIt(t *testing.T) {
+func TestTailIsKeptAsLongAsCursorNeedsIt(t *testing.T) {
 	h := new(tailCache)
 	quick, slow := watchRoom(h, "r"), watchRoom(h, "r")
 	for _, c := range []*cursor{quick, slow} {
@@ -61,7 +61,7 @@ func TestATailIsKeptAsLongAsACursorNeedsIt(t *testing.T) {
 	}
 }
 
-func TestATailIsBounded(t *testing.T) {
+func TestTailIsBounded(t *testing.T) {
 	h := new(tailCache)
 	c := watchRoom(h, "r")
 	h.place(c, 9, 1, 0)
@@ -81,7 +81,7 @@ func TestATailIsBounded(t *testing.T) {
 	}
 }
 
-func TestATailDoesNotContinueAnotherEpoch(t *testing.T) {
+func TestTailDoesNotContinueAnotherEpoch(t *testing.T) {
 	h := new(tailCache)
 	c := watchRoom(h, "r")
 	h.place(c, 9, 1, 0)

@@ -95,7 +95,7 @@ func TestAssess(t *testing.T) {
 	}
 }
 
-func TestOnlyAffectedShardsAreAsked(t *testing.T) {
+func TestAssessQueriesOnlyAffectedShards(t *testing.T) {
 	for pattern, want := range map[string]string{"de-a*": "[2]", "mod:de-*": "[2]", "live:*": "[1]", "mod:*": "[1 2]"} {
 		before := stateOf(t, "")
 		before.Placements[1].Shards = []uint32{2}

@@ -109,7 +109,7 @@ func TestOutcomesOfASection(t *testing.T) {
 	}
 }
 
-func TestAStreamWithTooMuchUnansweredIsNotRead(t *testing.T) {
+func TestStreamWithTooMuchUnansweredIsNotRead(t *testing.T) {
 	l := testLanes(t, 100)
 	l.add(key, pendingProposal{generation: 1, first: 1, count: 1, cost: 90})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -29,7 +29,7 @@ func TestReactionsStayOutOfALogOfLevel1(t *testing.T) {
 	}
 }
 
-func TestAReactionBeforeItsLevelResetsOnlyItsLane(t *testing.T) {
+func TestReactionBeforeItsLevelResetsOnlyItsLane(t *testing.T) {
 	react := rpc.PackCommands(reaction(t))
 	other := laneKey{edge: key.edge, shard: 2}
 	for stream, forward := range map[string]bool{"attach": true, "relay": false} {

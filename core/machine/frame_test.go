@@ -31,7 +31,7 @@ func TestFrame(t *testing.T) {
 	}
 }
 
-func TestAValueBelongsToItsKey(t *testing.T) {
+func TestValueBelongsToItsKey(t *testing.T) {
 	value := machine.EndValue([]byte("key"), append(machine.BeginValue(nil), "content"...))
 	if got, err := machine.OpenValue([]byte("key"), value); err != nil || string(got) != "content" {
 		t.Fatalf("OpenValue = %q, %v", got, err)

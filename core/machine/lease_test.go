@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 )
 
-func TestOnlyAFreshLeaseMayWaitForItsRenewal(t *testing.T) {
+func TestLeaseRenewalIsDelayedOnlyWhenFresh(t *testing.T) {
 	for _, c := range []struct {
 		ttl, left int64
 		want      time.Duration

@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestNodesAreOnlyDroppedWhileAMajorityRemains(t *testing.T) {
+func TestNodesAreOnlyDroppedWhileAQuorumRemains(t *testing.T) {
 	status := func(id string, applied uint64, voters ...string) *rpc.NodeStatus {
 		return &rpc.NodeStatus{Node: &rpc.Node{Id: id}, Shards: []*rpc.ShardStatus{{Shard: 1, AppliedIndex: applied, Voters: voters}}}
 	}

@@ -76,7 +76,7 @@ func TestLaterEdgesReceiveAnAlarm(t *testing.T) {
 	}
 }
 
-func TestAnEdgeReceivesOnlyChangedClasses(t *testing.T) {
+func TestEdgeReceivesOnlyChangedClasses(t *testing.T) {
 	n := New()
 	add := func(class string) {
 		if err := n.Add(&rpc.HeartbeatShare{Classes: []*rpc.HeartbeatClass{seen(class, time.Minute, 1)}}, true, noon); err != nil {

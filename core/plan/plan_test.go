@@ -55,7 +55,7 @@ func carryOut(t *testing.T, state *rpc.ControlState, mustSplit func() bool) (mad
 
 func always() bool { return true }
 
-func TestEveryRoomEndsInThePlacementOfItsPolicy(t *testing.T) {
+func TestRoomsEndInPlacementOfTheirPolicy(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -112,7 +112,7 @@ func TestShardsForAPattern(t *testing.T) {
 	}
 }
 
-func TestAPolicyThatIsTakenBackAndSetAgainAddsNoShard(t *testing.T) {
+func TestPolicyThatIsTakenBackAndSetAgainAddsNoShard(t *testing.T) {
 	state := cluster([]uint32{1, 2}, "jp")
 	policies := []*rpc.Policy{{Pattern: "vip-*"}, {Pattern: "jp-test-*"}, {Pattern: "jp-*", Placement: "jp"}, {Pattern: "live-*"}}
 	for range 3 {
@@ -231,7 +231,7 @@ func TestNewNodesTakeOverTheirShare(t *testing.T) {
 	}
 }
 
-func TestNoAddedRegionHasHalfOfControlsVotes(t *testing.T) {
+func TestAddedRegionGetsUnderHalfOfControlVotes(t *testing.T) {
 	for ids, want := range map[string]string{
 		"eu1 eu2 eu3 eu4 eu5l":        "[eu1 eu2 eu3 eu4] 1",
 		"eu1 eu2 jp1 jp2 us1 us2":     "[eu1 eu2 jp1 jp2 us1 us2] 0",
@@ -246,7 +246,7 @@ func TestNoAddedRegionHasHalfOfControlsVotes(t *testing.T) {
 	}
 }
 
-func TestNoPolicyTakesRoomsOutOfTheirRegionsInSilence(t *testing.T) {
+func TestPolicyNeverSilentlyMovesRoomsOutOfRegions(t *testing.T) {
 	state := cluster([]uint32{1}, "jp")
 	state.Placements[1].Regions = []string{"ap"}
 	for before, refused := range map[*rpc.Policy]bool{
@@ -260,7 +260,7 @@ func TestNoPolicyTakesRoomsOutOfTheirRegionsInSilence(t *testing.T) {
 	}
 }
 
-func TestADrillIsJudgedByTheVotersOfEachShard(t *testing.T) {
+func TestDrillIsEvaluatedByVotersOfEachShard(t *testing.T) {
 	state := cluster([]uint32{1}, "tokyo")
 	state.Placements[1].Shards = []uint32{2, 3}
 	state.Edges = []*rpc.Edge{{Name: "edge", Region: "eu"}}

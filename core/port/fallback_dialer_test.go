@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestTheDialerFallsBackToTheLastKnownAddress(t *testing.T) {
+func TestDialerFallsBackToLastKnownAddress(t *testing.T) {
 	synctest.Test(t, testFallback)
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // Two clusters have no log index in common, and members that join use the same indexes as the first node.
-func TestALogBeginsSomewhereElseInEachLife(t *testing.T) {
+func TestLogStartsAtRandomIndex(t *testing.T) {
 	t.Parallel()
 	starts := map[uint64]bool{}
 	for range 3 {
@@ -36,7 +36,7 @@ func TestALogBeginsSomewhereElseInEachLife(t *testing.T) {
 }
 
 // After a crash between the steps of bootstrap, the shard can be bootstrapped again.
-func TestAnInterruptedBootstrapIsRepeated(t *testing.T) {
+func TestInterruptedBootstrapIsRepeated(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, nil)
 	m := c.must(c.open("a", "", nil))
@@ -52,7 +52,7 @@ func TestAnInterruptedBootstrapIsRepeated(t *testing.T) {
 }
 
 // Shards of an earlier version began at index 1. They must continue there.
-func TestAShardThatBeganAtIndexOneContinues(t *testing.T) {
+func TestShardThatBeganAtIndexOneContinues(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, nil)
 	m := c.must(c.open("a", "", nil))

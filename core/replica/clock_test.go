@@ -43,7 +43,7 @@ func since(t *testing.T, m *member) time.Duration {
 // wrong lists errors of the time of day that have happened in practice, and similar ones.
 var wrong = []time.Duration{10 * time.Second, -10 * time.Second, time.Hour, -time.Hour, 25 * time.Hour, -25 * time.Hour}
 
-func TestATimeOfDayThatJumpsChangesNothing(t *testing.T) {
+func TestWallClockJumpChangesNothing(t *testing.T) {
 	t.Parallel()
 	w := &watch{}
 	c, m := one(t, func(cfg *Config) { cfg.Clock = w.clock("one") })
@@ -112,7 +112,7 @@ func TestTimeGoesOnFromWhereItStood(t *testing.T) {
 }
 
 // The leaders have different times of day, but the shard's time continues.
-func TestEveryLeaderCountsOn(t *testing.T) {
+func TestClockContinuesAcrossLeaders(t *testing.T) {
 	t.Parallel()
 	off := map[string]time.Duration{"a": 0, "b": -25 * time.Hour, "c": 25 * time.Hour}
 	c := three(t, func(cfg *Config) {
@@ -146,7 +146,7 @@ func TestEveryLeaderCountsOn(t *testing.T) {
 }
 
 // A leader's clock must not lose the time that its entries need to be committed.
-func TestALeadersClockLosesNoTime(t *testing.T) {
+func TestLeadersClockLosesNoTime(t *testing.T) {
 	w := &watch{}
 	c := shardClock{clock: w.clock("")}
 	c.lead(true)
@@ -162,7 +162,7 @@ func TestALeadersClockLosesNoTime(t *testing.T) {
 
 // A follower uses the fastest entry as its reference. But it must forget that entry after a while, because its own
 // counter may be faster than the leader's.
-func TestAFollowersClockFollowsTheLeader(t *testing.T) {
+func TestFollowersClockFollowsLeader(t *testing.T) {
 	w := &watch{}
 	c := shardClock{clock: w.clock("")}
 	leader := birth

@@ -48,7 +48,7 @@ func damageLastWrite(t *testing.T, m *member) {
 
 func has(m *member, text string) bool { return bytes.Contains(dump(m, 1), []byte(text)) }
 
-func TestALogThatHasLostItsEndIsDamaged(t *testing.T) {
+func TestLogThatHasLostItsEndIsDamaged(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]func(t *testing.T, m *member){
 		"zeroes from the start of a write": func(t *testing.T, m *member) {
@@ -87,7 +87,7 @@ func TestALogThatHasLostItsEndIsDamaged(t *testing.T) {
 
 // Two of three nodes have an entry, and one of them forgets it in a way that it cannot be sure of. With the third
 // node, it must not elect a leader.
-func TestANodeThatMayHaveLostAnEntryGivesNoVote(t *testing.T) {
+func TestNodeThatMayHaveLostEntryGivesNoVote(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	for _, how := range []string{"damaged last write", "older copy"} {
@@ -165,7 +165,7 @@ func TestNodesThatAllHaveATornEndStartByThemselves(t *testing.T) {
 	}
 }
 
-func TestALoneSurvivorHasWhatWasCommitted(t *testing.T) {
+func TestLoneSurvivorHasWhatWasCommitted(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)

@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
-func TestAReplicaIsDeletedAndComesBack(t *testing.T) {
+func TestReplicaIsDeletedAndComesBack(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	c.put(1, "before")
@@ -59,7 +59,7 @@ func TestAReplicaIsDeletedAndComesBack(t *testing.T) {
 }
 
 // The first node of a cluster would otherwise start a second group with the number of a shard that it is to join.
-func TestOnlyTheFirstShardsAreBootstrapped(t *testing.T) {
+func TestBootstrapCoversOnlyInitialShards(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	if _, err := m.OpenShard(7); err != nil {
@@ -75,7 +75,7 @@ func TestOnlyTheFirstShardsAreBootstrapped(t *testing.T) {
 }
 
 // A voter misses that a second one is replaced. If that one comes back empty, the two are a quorum of the old members.
-func TestAReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
+func TestReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	c.put(1, "before")

@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
+func TestRealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	need.Root(t, "to mount a file system")
@@ -33,7 +33,7 @@ func TestARealFullDiskRefusesAndKeepsWhatItHas(t *testing.T) {
 	body := string(make([]byte, 16<<10))
 	for {
 		// The node measures only once a second, and a tmpfs can fill up faster. That the node measures by itself
-		// is shown by TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater.
+		// is shown by TestNearlyFullDiskRefusesFirstAndLeavesVoteLater.
 		m.disk.measure()
 		if m.Shard(1).NearlyFull() {
 			break

@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestAVoteIsNotLostOnAConnectionFromBeforeARestart(t *testing.T) {
+func TestVoteIsNotLostOnConnectionFromBeforeRestart(t *testing.T) {
 	t.Parallel()
 	c := three(t, steadyLeader, 1)
 	followers := c.followers(1)

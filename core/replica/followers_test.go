@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestANodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
+func TestNodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 	t.Parallel()
 	c, a := one(t, nil)
 	b := c.must(c.open("b", "", nil))
@@ -38,7 +38,7 @@ func TestANodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 	}
 }
 
-func TestATransferToAVoterThatDoesNotAnswerIsRefused(t *testing.T) {
+func TestTransferToVoterThatDoesNotRespondIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
@@ -97,7 +97,7 @@ func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
 	c.equal(1)
 }
 
-func TestWhichFilesOfTheLogAreKept(t *testing.T) {
+func TestLogRetention(t *testing.T) {
 	t.Parallel()
 	files := []raftlog.File{
 		{First: 400, Bytes: 10, Age: 0},
@@ -127,7 +127,7 @@ func TestWhichFilesOfTheLogAreKept(t *testing.T) {
 }
 
 // The log is truncated again and again while a follower is away, or while it installs a snapshot.
-func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
+func TestFollowerCatchesUpFromLog(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	for name, k := range map[string]struct {
@@ -192,7 +192,7 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 }
 
 // A request that cannot arrive within rpcTimeout would be repeated for ever. Here the follower refuses it by its size.
-func TestAFollowerCatchesUpInSmallRequestsIfLargeOnesFail(t *testing.T) {
+func TestFollowerCatchesUpInSmallRequestsIfLargeOnesFail(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, a := one(t, nil)
@@ -226,7 +226,7 @@ func TestLagIsTheAgeOfTheOldestMissingEntry(t *testing.T) {
 	}
 }
 
-func TestAFollowerThatGetsOnlyHeartbeatsIsBehind(t *testing.T) {
+func TestFollowerThatGetsOnlyHeartbeatsIsBehind(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, a := one(t, nil)
@@ -267,7 +267,7 @@ func stuckDisks(t *testing.T) (*cluster, func(ids ...string)) {
 	}
 }
 
-func TestALeaderWithASlowDiskHandsOver(t *testing.T) {
+func TestLeaderWithSlowDiskHandsOver(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
 	slow, others := c.leader(1), c.followers(1)
@@ -282,7 +282,7 @@ func TestALeaderWithASlowDiskHandsOver(t *testing.T) {
 	}
 }
 
-func TestALeaderWithAStalledDiskHandsOverAcrossABridge(t *testing.T) {
+func TestLeaderWithStalledDiskHandsOverAcrossBridge(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
 	slow, others := c.leader(1), c.followers(1)
@@ -296,7 +296,7 @@ func TestALeaderWithAStalledDiskHandsOverAcrossABridge(t *testing.T) {
 	})
 }
 
-func TestASnapshotForARemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
+func TestSnapshotForRemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	leader, successor := c.leader(1), c.followers(1)[0]
@@ -312,7 +312,7 @@ func TestASnapshotForARemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 }
 
 // The others would relay their proposals to the wrong address.
-func TestALeaderWithAWrongAddressHandsOver(t *testing.T) {
+func TestLeaderWithWrongAddressHandsOver(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
@@ -339,7 +339,7 @@ func TestALeaderWithAWrongAddressHandsOver(t *testing.T) {
 }
 
 // An election needs several syncs, so it would only make things worse.
-func TestALeaderStaysIfAllDisksAreSlow(t *testing.T) {
+func TestLeaderStaysIfAllDisksAreSlow(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
 	s := c.leader(1).Shard(1)
@@ -352,7 +352,7 @@ func TestALeaderStaysIfAllDisksAreSlow(t *testing.T) {
 	}
 }
 
-func TestWhenADiskIsSlow(t *testing.T) {
+func TestSlowDiskDetection(t *testing.T) {
 	t.Parallel()
 	const ms = time.Millisecond
 	for name, k := range map[string]struct {
@@ -378,7 +378,7 @@ func TestWhenADiskIsSlow(t *testing.T) {
 	}
 }
 
-func TestAHeartbeatDoesNotMakeALeaderlessReplicaHealthy(t *testing.T) {
+func TestHeartbeatDoesNotMakeLeaderlessReplicaHealthy(t *testing.T) {
 	t.Parallel()
 	c, a := one(t, nil)
 	b := c.must(c.open("b", "", nil))

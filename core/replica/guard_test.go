@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestADataDirectoryHasOneProcessOneNodeAndOneCluster(t *testing.T) {
+func TestDataDirectoryHasOneProcessOneNodeAndOneCluster(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	if _, err := c.open("a", m.cfg.Dir, nil); !errors.Is(err, ErrLocked) {
@@ -90,7 +90,7 @@ func TestDamageInTheLogIsNeverServed(t *testing.T) {
 	}
 }
 
-func TestATornTailIsCutOff(t *testing.T) {
+func TestTornTailIsTruncated(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	for i := range 30 {
@@ -112,7 +112,7 @@ func TestATornTailIsCutOff(t *testing.T) {
 	c.put(1, "more")
 }
 
-func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
+func TestWriteThatFailsIsFatalAndOthersElect(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	var broken atomic.Pointer[string]
@@ -138,7 +138,7 @@ func TestAWriteThatFailsIsFatalAndTheOthersElect(t *testing.T) {
 	c.equal(1)
 }
 
-func TestAWriteThatHangsIsFatal(t *testing.T) {
+func TestWriteThatHangsIsFatal(t *testing.T) {
 	t.Parallel()
 	hang := make(chan struct{})
 	var hanging, hangs atomic.Bool
@@ -179,7 +179,7 @@ func TestAWriteThatHangsIsFatal(t *testing.T) {
 	<-responded
 }
 
-func TestASectionThatIsTooLargeIsRefused(t *testing.T) {
+func TestSectionThatIsTooLargeIsRefused(t *testing.T) {
 	t.Parallel()
 	_, m := one(t, nil)
 	if a := submit(m, 1, string(make([]byte, MaxSection))); !errors.Is(a.err, ErrTooLarge) {
@@ -216,7 +216,7 @@ func TestPoisonStopsTheReplicaAndIsNotSkipped(t *testing.T) {
 	}
 }
 
-func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
+func TestNearlyFullDiskRefusesFirstAndLeavesVoteLater(t *testing.T) {
 	t.Parallel()
 	var free atomic.Uint64
 	free.Store(50 << 30)
@@ -259,7 +259,7 @@ func TestANearlyFullDiskRefusesFirstAndLeavesTheVoteLater(t *testing.T) {
 }
 
 // When Raft stops, it answers neither the requests in its queues nor the entries that it still commits.
-func TestAStoppedReplicaDoesNotBlockVerify(t *testing.T) {
+func TestStoppedReplicaDoesNotBlockVerify(t *testing.T) {
 	t.Parallel()
 	_, m := one(t, nil)
 	s := m.Shard(1)
@@ -274,7 +274,7 @@ func TestAStoppedReplicaDoesNotBlockVerify(t *testing.T) {
 	}
 }
 
-func TestAStoppingReplicaAnswersItsProposals(t *testing.T) {
+func TestStoppingReplicaAnswersItsProposals(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool
 	applying, release := make(chan struct{}, 100), make(chan struct{})
@@ -321,7 +321,7 @@ func TestAStoppingReplicaAnswersItsProposals(t *testing.T) {
 	<-stopped
 }
 
-func TestTheLeaderTicksWhenTheMachineIsDue(t *testing.T) {
+func TestLeaderTicksWhenMachineIsDue(t *testing.T) {
 	t.Parallel()
 	var ticks atomic.Int64
 	one(t, func(cfg *Config) {

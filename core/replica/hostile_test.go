@@ -70,7 +70,7 @@ func TestRequestsOfAnOldTermChangeNothing(t *testing.T) {
 
 // A snapshot that is announced as large and then truncated must leave nothing behind. It is received next to the
 // state, and never becomes the state.
-func TestASnapshotThatIsCutLeavesNothing(t *testing.T) {
+func TestTruncatedSnapshotLeavesNothing(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "x")

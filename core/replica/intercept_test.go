@@ -45,7 +45,7 @@ func joinedBySnapshot(t *testing.T) (c *cluster, leader, learner *member) {
 	return c, leader, learner
 }
 
-func TestALateSnapshotErasesNoEntry(t *testing.T) {
+func TestLateSnapshotErasesNoEntry(t *testing.T) {
 	t.Parallel()
 	c, leader, learner := joinedBySnapshot(t)
 	beforeTheLog := delaySnapshot(t, leader)
@@ -67,7 +67,7 @@ func TestALateSnapshotErasesNoEntry(t *testing.T) {
 }
 
 // A leader repeats them if the response is lost. After a refusal it would go back to the snapshot, again and again.
-func TestTheFirstEntriesAfterASnapshotCanBeRepeated(t *testing.T) {
+func TestFirstEntriesAfterSnapshotCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	c, leader, learner := joinedBySnapshot(t)
 	s := leader.Shard(1)

@@ -45,7 +45,7 @@ func TestLeadershipMovesToThePreferredNode(t *testing.T) {
 
 // After a node has gone, connections to its old address may still be attempted. A leadership transfer to it would
 // stop the shard, and would end a leader that is needed.
-func TestNoTransferToAVoterThatDoesNotRespond(t *testing.T) {
+func TestTransferSkipsUnresponsiveVoter(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := preferringB(t)
@@ -69,7 +69,7 @@ func TestNoTransferToAVoterThatDoesNotRespond(t *testing.T) {
 
 // A transfer to a voter that responds but cannot write to its disk would also stop the shard. Raft refuses entries
 // until the next leader has all of them.
-func TestNothingIsHandedToAVoterThatLags(t *testing.T) {
+func TestTransferSkipsLaggingVoter(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	var fits atomic.Bool
@@ -121,7 +121,7 @@ func TestNothingIsHandedToAVoterThatLags(t *testing.T) {
 	eventually(t, "c to lead", func() bool { return c.nodes["c"].Shard(1).Verify(t.Context()) == nil })
 }
 
-func TestOneTransferAtATime(t *testing.T) {
+func TestTransfersDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	c := three(t, steadyLeader)
 	leader := c.leader(1)
@@ -145,7 +145,7 @@ func TestOneTransferAtATime(t *testing.T) {
 	eventually(t, "another leader", func() bool { return c.leader(1) != leader })
 }
 
-func TestALeaderStuckInATransferEnds(t *testing.T) {
+func TestLeaderStuckInTransferEnds(t *testing.T) {
 	t.Parallel()
 	_, m := one(t, nil)
 	m.Shard(1).stuck.Store(steady.Nano(time.Now().Add(-time.Minute)))
@@ -157,7 +157,7 @@ func TestALeaderStuckInATransferEnds(t *testing.T) {
 
 // The shorter timeout is only for leaders that the other voters can replace. If the only possible leader ended, the
 // shard would stop, although the problem may be temporary.
-func TestALeaderWithoutAReplacementGetsMoreTime(t *testing.T) {
+func TestLeaderWithoutReplacementGetsMoreTime(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	const stuckFor = stuckAlone / 4
@@ -182,7 +182,7 @@ func TestALeaderWithoutAReplacementGetsMoreTime(t *testing.T) {
 }
 
 // A voter may stop responding just when it should take over. The leader must continue without a restart.
-func TestATransferToAVoterThatFallsSilentIsGivenUp(t *testing.T) {
+func TestTransferToVoterThatFallsSilentIsGivenUp(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)

@@ -23,7 +23,7 @@ func moveAway(t *testing.T, m *member) {
 	})
 }
 
-func TestANodeWithoutItsDirectoryEnds(t *testing.T) {
+func TestNodeWithoutItsDirectoryEnds(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "something to write out")
@@ -38,7 +38,7 @@ func TestANodeWithoutItsDirectoryEnds(t *testing.T) {
 	}
 }
 
-func TestANodeIsStoppedInTimeWhenItCannotWrite(t *testing.T) {
+func TestNodeIsStoppedInTimeWhenItCannotWrite(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "something to write out")

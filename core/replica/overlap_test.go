@@ -73,7 +73,7 @@ func TestFollowersWriteWhileTheLeaderDoesAndNothingIsCommittedBeforeItHas(t *tes
 }
 
 // No follower's response is needed for a commit, so none could be held back.
-func TestTheOnlyVoterCommitsNothingBeforeItHasWritten(t *testing.T) {
+func TestSoleVoterCommitsOnlyAfterWrite(t *testing.T) {
 	t.Parallel()
 	disks := &slowDisks{release: make(chan struct{})}
 	defer disks.free()

@@ -9,7 +9,7 @@ import (
 )
 
 // The distance of a quorum decides whether an entry waits for the one in flight.
-func TestAnEntryWaitsForTheOneInFlightOnlyWhereAMajorityIsNear(t *testing.T) {
+func TestEntryWaitsForOneInFlightOnlyWhereQuorumIsNear(t *testing.T) {
 	synctest.Test(t, testEntryWaits)
 }
 
@@ -40,7 +40,7 @@ func testEntryWaits(t *testing.T) {
 	}
 }
 
-func TestABusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
+func TestBusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		name         string
@@ -70,7 +70,7 @@ func TestABusyShardGathersLongerWhileOthersAreBusy(t *testing.T) {
 	}
 }
 
-func TestAShardForgetsBusyOthersInAPause(t *testing.T) {
+func TestContentionExpiresWhenIdle(t *testing.T) {
 	for backoff, want := range map[time.Duration]float64{gatherMax + contentionMax: 7, time.Second: 0} {
 		p := &proposer{others: 8, ended: time.Now()}
 		p.countOthers(0, p.ended.Add(backoff))
@@ -82,7 +82,7 @@ func TestAShardForgetsBusyOthersInAPause(t *testing.T) {
 
 // Sections that wait for the entry in flight must be proposed soon after it is answered, even if no more sections
 // arrive. They must not wait for the later time at which they would have overtaken it.
-func TestAnAnswerBringsTheNextEntryForward(t *testing.T) {
+func TestResponseBringsNextEntryForward(t *testing.T) {
 	synctest.Test(t, testResponseBringsForward)
 }
 

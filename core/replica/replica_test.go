@@ -236,7 +236,7 @@ func TestEntriesAreProposedWhileOthersAreInFlight(t *testing.T) {
 
 // After a restart, a node's state may be older than its earlier responses. It catches up when it has applied its log,
 // which is possible only after it has contact with a leader.
-func TestARestartedNodeCatchesUp(t *testing.T) {
+func TestRestartedNodeCatchesUp(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	for i := range 20 {

@@ -28,7 +28,7 @@ func onDisk(t *testing.T, dir, text string) (found bool) {
 
 const secret = "q7Zx-what-eve-wrote-K2vB"
 
-func TestAShardWithoutTrafficDeletesItsOldLog(t *testing.T) {
+func TestShardWithoutTrafficDeletesItsOldLog(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, func(cfg *Config) {
 		cfg.SegmentAge, cfg.SilentFor, cfg.SegmentBytes = time.Second, time.Millisecond, 1<<20

@@ -68,7 +68,7 @@ func TestInstallingASnapshotSurvivesACrashAtEveryStep(t *testing.T) {
 }
 
 // A reader must still see the old state after a snapshot was installed.
-func TestAReaderSeesOneMoment(t *testing.T) {
+func TestReaderSeesOneMoment(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "first")
@@ -94,7 +94,7 @@ func TestAReaderSeesOneMoment(t *testing.T) {
 	}
 }
 
-func TestALostStateStoreIsNoticed(t *testing.T) {
+func TestLostStateStoreIsNoticed(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, func(cfg *Config) { cfg.TrailingEntries = 5 })
 	for i := range 50 {
@@ -108,7 +108,7 @@ func TestALostStateStoreIsNoticed(t *testing.T) {
 	}
 }
 
-func TestADamagedMarkIsNoticed(t *testing.T) {
+func TestDamagedMarkIsNoticed(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	c.put(1, "x")

@@ -165,7 +165,7 @@ func (c *cluster) wantSplit(messages uint64) {
 	}
 }
 
-func TestASplitIsTheSameWithAndWithoutAnEarlyCopy(t *testing.T) {
+func TestSplitIsSameWithAndWithoutEarlyCopy(t *testing.T) {
 	t.Parallel()
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.Heartbeat = 500 * time.Millisecond }))
 	retain := &rpc.Policies{Version: 1, Policies: []*rpc.Policy{{Pattern: "*", RetainMessages: 1, PublishRate: 1000, PublishBurst: 1000}}}
@@ -202,7 +202,7 @@ func TestASplitIsTheSameWithAndWithoutAnEarlyCopy(t *testing.T) {
 	}
 }
 
-func TestTheParentsLeaderElectsItselfInTheChild(t *testing.T) {
+func TestParentsLeaderElectsItselfInChild(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, func(cfg *Config) { withRooms(cfg); cfg.Heartbeat = time.Hour }) // no timeout starts an election
 	var peers []Peer
@@ -218,7 +218,7 @@ func TestTheParentsLeaderElectsItselfInTheChild(t *testing.T) {
 	c.wantSplit(1)
 }
 
-func TestACrashAtAnyStepOfASplit(t *testing.T) {
+func TestCrashAtAnyStepOfSplit(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	errKilled := errors.New("killed")
@@ -264,7 +264,7 @@ func TestACrashAtAnyStepOfASplit(t *testing.T) {
 	}
 }
 
-func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
+func TestReplicaPassesSplitBySnapshot(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.TrailingEntries = 1 }))
@@ -295,7 +295,7 @@ func TestAReplicaPassesASplitBySnapshot(t *testing.T) {
 	c.wantSplit(1)
 }
 
-func TestASplitNeedsFreeSpace(t *testing.T) {
+func TestSplitNeedsFreeSpace(t *testing.T) {
 	t.Parallel()
 	var free atomic.Uint64
 	free.Store(1 << 30)
@@ -332,7 +332,7 @@ func filesWith(t *testing.T, dir, text string) (found []string) {
 	return found
 }
 
-func TestNoFileKeepsWhatHasLeftTheNode(t *testing.T) {
+func TestWipeRemovesMovedDataFromAllFiles(t *testing.T) {
 	t.Parallel()
 	const secret = "Zq8#mK2$vX9!pL4&" // nothing in it repeats, so compression leaves it as it is
 	c := filled(three(t, func(cfg *Config) { withRooms(cfg); cfg.LogBytes = 0 }))

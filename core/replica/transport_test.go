@@ -66,7 +66,7 @@ func TestRaftPortClosesOnWhatIsNotRaft(t *testing.T) {
 	c.put(1, "still here")
 }
 
-func TestARaftRequestIsBounded(t *testing.T) {
+func TestRaftRequestIsBounded(t *testing.T) {
 	t.Parallel()
 	us, them := net.Pipe()
 	defer us.Close()
@@ -119,7 +119,7 @@ func TestClosingDoesNotWaitForASilentPeer(t *testing.T) {
 
 // Another node now has the address of a stopped one. Its responses must not count as responses of the stopped node.
 // Otherwise an entry could be acknowledged that two of three nodes have never received.
-func TestANodeAnswersForNobodyElse(t *testing.T) {
+func TestNodeRefusesConnectionsForOtherID(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	leader := c.leader(1)
@@ -141,7 +141,7 @@ func TestANodeAnswersForNobodyElse(t *testing.T) {
 
 // Raft handles heartbeats in the transport's goroutines, which its shutdown does not wait for. It panics if it cannot
 // store the term of one.
-func TestANodeStopsWhileAHeartbeatRaisesItsTerm(t *testing.T) {
+func TestNodeStopsWhileHeartbeatRaisesItsTerm(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c, a := one(t, steadyLeader)

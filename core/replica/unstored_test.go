@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestTheStoreIsBroughtUpToDateWhenItIsNeeded(t *testing.T) {
+func TestStoreIsBroughtUpToDateWhenItIsNeeded(t *testing.T) {
 	t.Parallel()
 	c, m := one(t, nil)
 	s := m.Shard(1)

@@ -38,7 +38,7 @@ func (*coldTally) DeferredBytes() int            { return 0 }
 func (*coldTally) Urgent() bool                  { return true }
 func (c *coldTally) Verify(machine.Reader) error { return <-c.verified }
 
-func TestAShardServesWhileItsStateIsVerified(t *testing.T) {
+func TestShardServesWhileItsStateIsVerified(t *testing.T) {
 	t.Parallel()
 	verified := make(chan error, 1)
 	defer close(verified)
@@ -71,7 +71,7 @@ func (d *damagedTally) Verify(machine.Reader) error {
 	return machine.ErrCorrupt
 }
 
-func TestAStateIsVerifiedBeforeItIsSent(t *testing.T) {
+func TestStateIsVerifiedBeforeItIsSent(t *testing.T) {
 	t.Parallel()
 	damaged := &damagedTally{stuck: make(chan struct{})}
 	defer close(damaged.stuck)

@@ -54,7 +54,7 @@ func says(lines []string, text string) bool {
 	return slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, text) })
 }
 
-func TestANewShardProvesThatItsSplitWasCarriedOut(t *testing.T) {
+func TestNewShardProvesThatItsSplitWasCarriedOut(t *testing.T) {
 	p := plan(t, nil,
 		source("backup", "a", controlWith("a", split), map[uint32]*rpc.Cut{1: nil, 2: nil}),
 		source("node", "a", nil, map[uint32]*rpc.Cut{3: split}))
@@ -63,7 +63,7 @@ func TestANewShardProvesThatItsSplitWasCarriedOut(t *testing.T) {
 	}
 }
 
-func TestAShardThatTheRoutesLackIsReported(t *testing.T) {
+func TestShardThatRoutesLackIsReported(t *testing.T) {
 	p := plan(t, nil,
 		source("backup", "a", controlWith("a", nil), map[uint32]*rpc.Cut{1: nil, 2: nil}),
 		source("node", "a", nil, map[uint32]*rpc.Cut{3: split}))
@@ -73,7 +73,7 @@ func TestAShardThatTheRoutesLackIsReported(t *testing.T) {
 }
 
 // After a restore, the cluster has used the id and the shard's number again, for other rooms.
-func TestAnotherCutWithTheSameIDIsRefused(t *testing.T) {
+func TestReshardWithReusedIDIsRefused(t *testing.T) {
 	other := &rpc.Cut{Id: 1, From: 2, To: 3, Split: true, Share: 1 << 31}
 	newer := source("backup", "b", controlWith("b", nil, other), map[uint32]*rpc.Cut{1: nil, 2: other})
 	newer.RenewedFrom = []string{"a"}
@@ -83,7 +83,7 @@ func TestAnotherCutWithTheSameIDIsRefused(t *testing.T) {
 	}
 }
 
-func TestAnAbandonedShardHidesNoOtherLoss(t *testing.T) {
+func TestAbandonedShardHidesNoOtherLoss(t *testing.T) {
 	p := plan(t, []uint32{2}, source("node", "a", controlWith("a", nil), map[uint32]*rpc.Cut{1: nil}))
 	if !says(p.Missing, "messages after 2001") || says(p.Missing, "only settings") {
 		t.Errorf("missing: %q", p.Missing)

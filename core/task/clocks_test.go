@@ -14,7 +14,7 @@ func seconds(n ...int) (out []time.Duration) {
 	return out
 }
 
-func TestAMajorityOfClocksAgrees(t *testing.T) {
+func TestClockQuorum(t *testing.T) {
 	for what, c := range map[string]struct {
 		ahead  []time.Duration
 		voters int
@@ -37,7 +37,7 @@ func TestAMajorityOfClocksAgrees(t *testing.T) {
 	}
 }
 
-func TestAWrongClockIsShownInFull(t *testing.T) {
+func TestWrongClockIsShownInFull(t *testing.T) {
 	for what, c := range map[string]struct {
 		others []time.Duration
 		want   time.Duration
@@ -54,13 +54,13 @@ func TestAWrongClockIsShownInFull(t *testing.T) {
 }
 
 // A comparison waits for the nodes that do not respond, and the one under way may have just missed the change.
-func TestAWrongClockIsShownWithinTenSecondsWhileANodeIsSilent(t *testing.T) {
+func TestWrongClockIsShownWithinTenSecondsWhileNodeIsSilent(t *testing.T) {
 	if longest := call.StatusTimeout + clockEvery + call.StatusTimeout; longest >= 10*time.Second {
 		t.Errorf("it may take %s", longest)
 	}
 }
 
-func TestAnAgreementTakesTime(t *testing.T) {
+func TestAgreementTakesTime(t *testing.T) {
 	var a agreement
 	day, count := time.UnixMilli(1_800_000_000_000), time.Hour
 	pass := func(d time.Duration) { day, count = day.Add(d), count+d }

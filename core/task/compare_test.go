@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestWhichReplicaDiffers(t *testing.T) {
+func TestCompareFindsDifferingReplica(t *testing.T) {
 	const (
 		pending = '?' // has no checksum at the index yet
 		older   = 'v' // runs another version

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTheWaitForALevelRestartsWhileItIsPinned(t *testing.T) {
+func TestWaitForLevelRestartsWhileItIsPinned(t *testing.T) {
 	var (
 		wait levelWait
 		now  = time.Now()

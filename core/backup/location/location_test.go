@@ -45,7 +45,7 @@ func contents(t *testing.T, place string, stdin io.Reader, ids ...age.Identity) 
 	return strings.TrimSpace(all), err
 }
 
-func TestAFolderKeepsTheBackupsThatAreNeeded(t *testing.T) {
+func TestFolderKeepsBackupsThatAreNeeded(t *testing.T) {
 	dir := t.TempDir()
 	testKeep(t, dir, func() int {
 		files, _ := os.ReadDir(dir)
@@ -89,7 +89,7 @@ func testKeep(t *testing.T, name string, count func() int) {
 	}
 }
 
-func TestEveryChangedByteOfAnEncryptedBackupIsRefused(t *testing.T) {
+func TestEncryptedBackupDetectsEveryChangedByte(t *testing.T) {
 	need.Tier(t, need.Slow)
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
@@ -110,7 +110,7 @@ func TestEveryChangedByteOfAnEncryptedBackupIsRefused(t *testing.T) {
 	}
 }
 
-func TestAPipeCarriesSeveralBackupsAsAnArchive(t *testing.T) {
+func TestPipeCarriesSeveralBackupsAsArchive(t *testing.T) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	if err := errors.Join(w.AddFS(fstest.MapFS{"d/a": {Data: []byte("one")}, "d/b": {Data: []byte("two")}}), w.Close()); err != nil {

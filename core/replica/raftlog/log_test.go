@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 )
 
-func TestADamagedRecordIsNeverSentOrStored(t *testing.T) {
+func TestDamagedRecordIsNeverSentOrStored(t *testing.T) {
 	t.Parallel()
 	opts, fatal := testOptions(t)
 	g := openWithEntries(t, opts, 1)

@@ -26,7 +26,7 @@ func withLog(t *testing.T, dir string, f func(*wal.WAL) error) {
 	}
 }
 
-func TestALogSurvivesACrashBetweenTwoFiles(t *testing.T) {
+func TestLogSurvivesCrashBetweenTwoFiles(t *testing.T) {
 	t.Parallel()
 	for name, torn := range map[string]bool{"the last write is whole": false, "the last write is torn": true} {
 		t.Run(name, func(t *testing.T) {

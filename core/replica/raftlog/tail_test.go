@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 )
 
-func TestNoChangedByteInTheLastFileGoesUnnoticed(t *testing.T) {
+func TestTailCheckDetectsEveryChangedByte(t *testing.T) {
 	t.Parallel()
 	const entries = 4
 	dir, lastWrite := t.TempDir(), 0

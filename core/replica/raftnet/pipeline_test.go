@@ -28,7 +28,7 @@ func listenForRaft(t *testing.T) *raft.NetworkTransport {
 	return tr
 }
 
-func TestAPipelineEndsWhenAFollowerRefuses(t *testing.T) {
+func TestPipelineEndsWhenFollowerRefuses(t *testing.T) {
 	t.Parallel()
 	leader, follower := Transport{NetworkTransport: listenForRaft(t), opts: Options{Far: func() bool { return false }}}, listenForRaft(t)
 	go func() {
@@ -118,7 +118,7 @@ func sendAll(p *pipeline) <-chan int {
 	return sent
 }
 
-func TestBetweenRegionsNoEntryWaitsForTheAnswerToAnother(t *testing.T) {
+func TestPipelineDoesNotWaitBetweenRegions(t *testing.T) {
 	t.Parallel()
 	p := silentPipeline(t, true)
 	select {
@@ -130,7 +130,7 @@ func TestBetweenRegionsNoEntryWaitsForTheAnswerToAnother(t *testing.T) {
 
 // Within a region, responses arrive soon, so the third request waits and includes the entries that are proposed
 // meanwhile.
-func TestWithinARegionTwoRequestsAreInFlight(t *testing.T) {
+func TestPipelineLimitsInFlightWithinRegion(t *testing.T) {
 	t.Parallel()
 	p := silentPipeline(t, false)
 	sent := sendAll(p)

@@ -11,7 +11,7 @@ import (
 )
 
 // Raft would take the response as proof that it still leads, also for a consistent read.
-func TestAnAnswerThatWasHeldForLongCountsOnlyIfTheFollowerConfirmsIt(t *testing.T) {
+func TestDelayedResponseNeedsConfirmation(t *testing.T) {
 	t.Parallel()
 	for term, want := range map[uint64]error{1: nil, 2: errSuperseded} {
 		written := make(chan struct{})

@@ -66,7 +66,7 @@ func readAll(b []byte) (map[string]string, error) {
 	return got, err
 }
 
-func TestASnapshotStreamCarriesExactlyTheShard(t *testing.T) {
+func TestSnapshotStreamCarriesExactlyShard(t *testing.T) {
 	t.Parallel()
 	for _, kvs := range []int{0, 1, 5000} {
 		b, want := streamOf(t, kvs)
@@ -82,7 +82,7 @@ func TestASnapshotStreamCarriesExactlyTheShard(t *testing.T) {
 	}
 }
 
-func TestADamagedSnapshotIsNeverTaken(t *testing.T) {
+func TestDamagedSnapshotIsNeverTaken(t *testing.T) {
 	t.Parallel()
 	b, _ := streamOf(t, 20)
 	for i := range b {

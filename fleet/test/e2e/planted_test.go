@@ -88,8 +88,8 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 func TestFullPlantedBugsOfGrowthAreCaught(t *testing.T) {
 	need.Tier(t, need.Full)
 	for _, bug := range []struct{ name, pkg, test, says string }{
-		{"second-group", "core/replica", "TestOnlyTheFirstShardsAreBootstrapped", "a group of its own"},
-		{"forget-votes", "core/replica", "TestAReplicaThatComesBackElectsNoStalePeer", "lacks an acknowledged entry was elected"},
+		{"second-group", "core/replica", "TestBootstrapCoversOnlyInitialShards", "a group of its own"},
+		{"forget-votes", "core/replica", "TestReplicaThatComesBackElectsNoStalePeer", "lacks an acknowledged entry was elected"},
 		{"moved-looks-dropped", "core", "TestQuietRoomsStayAndAreDeliveredThroughSplits", "looks dropped"},
 	} {
 		t.Run(bug.name, func(t *testing.T) {
