@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/barrage-im/barrage/core/layout"
+	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -98,7 +98,7 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 		}
 	}
 	for _, described := range c.placements() {
-		if err := layout.Check(future, described); err != nil {
+		if err := plan.Check(future, described); err != nil {
 			p.Refused.addf("placements", "change it, or the voters and learners of the clusters", "%v", err)
 		}
 	}
@@ -110,7 +110,7 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 		if other = proto.CloneOf(other); other.Name == rpc.DefaultPlacement {
 			other.Home = c.want.home()
 		}
-		if err := layout.Check(future, other); err != nil && (c.needsCore() || c.movesHome()) {
+		if err := plan.Check(future, other); err != nil && (c.needsCore() || c.movesHome()) {
 			p.Refused.addf("regions", "keep the nodes, or first change it with barrage placement set", "%v", err)
 		}
 	}
