@@ -132,7 +132,7 @@ func (s *Server) moderateHere(ctx context.Context, m *rpc.Moderate) (*rpc.Result
 	}
 	m.Cut = min(m.GetCut(), rpc.NewestCut(state)) // both nodes have used their routes
 	if code, err := s.copyMessage(ctx, shard, m); err != nil || code != protocol.OK {
-		if shards.LastCut(shard) > m.GetCut() || rpc.NewestCut(s.shards.State()) != rpc.NewestCut(state) {
+		if shards.LastReshard(shard) > m.GetCut() || rpc.NewestCut(s.shards.State()) != rpc.NewestCut(state) {
 			return &rpc.Result{Code: uint32(protocol.Fenced)}, nil
 		}
 		return &rpc.Result{Code: uint32(code)}, err
