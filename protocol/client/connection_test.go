@@ -444,7 +444,7 @@ func TestSlowMoveDoesNotHoldPublishesUp(t *testing.T) {
 		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Second)
 		start := time.Now()
-		if _, err := c.Publish(t.Context(), "lobby", client.Message{}); err != nil || time.Since(start) != 0 {
+		if _, err := c.Publish(t.Context(), "lobby", client.Message{Text: "hello"}); err != nil || time.Since(start) != 0 {
 			t.Errorf("published after %v: %v", time.Since(start), err)
 		}
 		if n := len(s.Connections()); n != 2 {

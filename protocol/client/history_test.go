@@ -27,6 +27,7 @@ func TestHistoryByTime(t *testing.T) {
 
 func TestAServerThatIgnoresTheTimeOfHistoryIsNoticed(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
+		s.Append("lobby", &wire.Message{Text: "hello"})
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
 			if h := f.GetHistory(); h != nil {
 				h.TimeMs = 0

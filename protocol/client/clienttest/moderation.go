@@ -1,7 +1,6 @@
 package clienttest
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -10,12 +9,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func (e *session) roleLocked(room string) string {
+func (e *session) roleLocked(room string) string { return e.s.roleLocked(room, e.user) }
+
+func (s *Server) roleLocked(room, user string) string {
 	role := protocol.RoleMember
-	if e.s.Role != nil {
-		role = e.s.Role(e.user, room)
+	if s.Role != nil {
+		role = s.Role(user, room)
 	}
-	if role != protocol.RoleOwner && slices.Contains(e.s.roomLocked(room).settings.GetModerators(), e.user) {
+	if role != protocol.RoleOwner && slices.Contains(s.roomLocked(room).settings.GetModerators(), user) {
 		return protocol.RoleModerator
 	}
 	return role
@@ -29,38 +30,47 @@ func moderates(role string) bool {
 	return role == protocol.RoleModerator || role == protocol.RoleOwner
 }
 
+func outranks(role, other string) bool {
+	ranks := []string{protocol.RoleModerator, protocol.RoleOwner}
+	return slices.Index(ranks, role) > slices.Index(ranks, other)
+}
+
+func expired(s *wire.UserSanction) bool {
+	return s.GetUntilMs() != 0 && s.GetUntilMs() <= time.Now().UnixMilli()
+}
+
 // sanctionedLocked returns a refusal if one of the user's sanctions forbids the command.
-func (e *session) sanctionedLocked(name string, actions ...string) *wire.ServerFrame {
+func (s *Server) sanctionedLocked(name, user string, actions ...string) *wire.ServerFrame {
 	for _, action := range actions {
-		s := e.sanctionLocked(name, action)
-		if s == nil {
+		x := s.inForceLocked(name, user, action)
+		if x == nil {
 			continue
 		}
 		code := protocol.Muted
 		if action == protocol.Ban {
 			code = protocol.Banned
 		}
-		refusal := &protocol.Error{Code: code, Message: "you are under a sanction: " + s.GetReason(), Sanction: s}
-		if s.GetUntilMs() != 0 {
-			refusal.RetryAfter = s.GetUntilMs() - time.Now().UnixMilli()
+		refusal := &protocol.Error{Code: code, Message: "you are under a sanction: " + x.GetReason(), Sanction: x}
+		if x.GetUntilMs() != 0 {
+			refusal.RetryAfter = x.GetUntilMs() - time.Now().UnixMilli()
 		}
 		return Refusal(refusal)
 	}
 	return nil
 }
 
-// sanctionLocked returns the user's mute or ban if it is in force, and else nil.
-func (e *session) sanctionLocked(room, action string) *wire.Sanction {
-	s := e.s.roomLocked(room).sanctions[action+"\x00"+e.user]
-	if s.GetUntilMs() != 0 && s.GetUntilMs() <= time.Now().UnixMilli() {
+// inForceLocked returns a user's mute or ban if it is in force, and else nil.
+func (s *Server) inForceLocked(name, user, action string) *wire.Sanction {
+	r, key := s.roomLocked(name), action+"\x00"+user
+	if given := r.given[key]; given == nil || expired(given) || !outranks(given.GetRole(), s.roleLocked(name, user)) {
 		return nil
 	}
-	return s
+	return r.sanctions[key]
 }
 
 // rightsLocked returns the fields role and rights of joined and of the room push.
 func (e *session) rightsLocked(room string) (string, *wire.Rights) {
-	rights := &wire.Rights{Role: e.roleLocked(room), Mute: e.sanctionLocked(room, protocol.Mute)}
+	rights := &wire.Rights{Role: e.roleLocked(room), Mute: e.s.inForceLocked(room, e.user, protocol.Mute)}
 	if rights.GetRole() == protocol.RoleMuted || rights.GetMute() == nil && !e.mayWriteLocked(room) {
 		rights.Role, rights.Mute = protocol.RoleMember, muteByRights(room)
 	}
@@ -90,25 +100,15 @@ func (e *session) stateLocked(name string) *wire.RoomState {
 }
 
 func (e *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
-	r := e.s.roomLocked(m.GetRoom())
-	own := e.s.RetractOwn && m.GetAction() == protocol.Retract && r.message(m.GetSeq()).GetSender() == e.user
-	if !moderates(e.roleLocked(m.GetRoom())) && !own && m.GetAction() != protocol.Report {
-		return notAModerator()
-	}
-	if err := protocol.CheckModerateCommand(m); err != nil {
-		return Refusal(&protocol.Error{Code: protocol.BadArgument, Message: err.Error()})
+	if refusal := e.checkModerateLocked(m); refusal != nil {
+		return refusal
 	}
 	reply := &wire.Moderated{Room: m.GetRoom(), Action: m.GetAction()}
 	switch m.GetAction() {
-	case protocol.Retract, protocol.Report:
-		if r.message(m.GetSeq()) == nil {
-			return Refusal(&protocol.Error{Code: protocol.Trimmed, Message: "the room's history does not have this message"})
-		}
-		if m.GetAction() == protocol.Report {
-			e.reportLocked(m)
-		} else {
-			reply.Seq = e.retractLocked(m.GetRoom(), m.GetSeq(), m.GetReason())
-		}
+	case protocol.Report:
+		e.reportLocked(m)
+	case protocol.Retract:
+		reply.Seq = e.retractLocked(m.GetRoom(), m.GetSeq(), m.GetReason())
 	case protocol.Purge:
 		reply.Seq = e.purgeLocked(m)
 	case protocol.Slow:
@@ -122,19 +122,33 @@ func (e *session) moderateLocked(m *wire.Moderate) *wire.ServerFrame {
 		if m.GetDurationMs() > 0 {
 			reply.UntilMs = time.Now().UnixMilli() + int64(m.GetDurationMs())
 		}
-		if m.GetPurge() {
+		if m.GetPurge() && e.s.roomLocked(m.GetRoom()).exists {
 			reply.Seq = e.purgeLocked(m)
 		}
-		e.s.sanctionLocked(m, reply.GetUntilMs())
-		if given := r.given[m.GetAction()+"\x00"+m.GetUser()]; given != nil {
-			given.By, given.Role = e.user, e.roleLocked(m.GetRoom())
-		}
+		e.sanctionLocked(m, reply.GetUntilMs())
 	}
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Moderated{Moderated: reply}}
 }
 
+// retractedBy returns the seq of the message that has retracted another one, or 0.
+func (r *room) retractedBy(seq uint64) uint64 {
+	if i := slices.IndexFunc(r.log, func(m *wire.Message) bool { return m.GetRetracts() == seq }); i >= 0 {
+		return r.log[i].GetSeq()
+	}
+	return 0
+}
+
 func (e *session) retractLocked(room string, seq uint64, reason string) uint64 {
 	r := e.s.roomLocked(room)
+	if by := r.retractedBy(seq); by != 0 {
+		return by
+	}
+	for _, item := range r.queue.waiting() {
+		if item.GetMessage().GetSeq() == seq && moderates(e.roleLocked(room)) {
+			r.queue.decide(item, protocol.StateDenied, e.user, reason)
+			e.s.queueChangedLocked(room)
+		}
+	}
 	if was := r.message(seq); was != nil {
 		r.log[seq-r.first] = &wire.Message{Seq: seq, TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Name: was.GetName(), Gone: protocol.GoneRetracted}
 	}
@@ -145,6 +159,14 @@ func (e *session) retractLocked(room string, seq uint64, reason string) uint64 {
 // purgeLocked retracts everything that a user has written.
 func (e *session) purgeLocked(m *wire.Moderate) uint64 {
 	r := e.s.roomLocked(m.GetRoom())
+	e.purgeQueueLocked(m)
+	if r.message(r.head()).GetPurge() == m.GetUser() {
+		return r.head()
+	}
+	retracts := m.GetSeq()
+	if target := r.message(retracts); target == nil || target.GetRetracts() != 0 || r.retractedBy(retracts) != 0 {
+		retracts = r.head() + 1 // the purge itself
+	}
 	for i, was := range r.log {
 		if was.GetSender() == m.GetUser() {
 			r.log[i] = &wire.Message{Seq: was.GetSeq(), TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Gone: protocol.GoneRetracted}
@@ -152,7 +174,7 @@ func (e *session) purgeLocked(m *wire.Moderate) uint64 {
 	}
 	e.s.unpinLocked(m.GetRoom())
 	return e.s.appendLocked(m.GetRoom(), &wire.Message{
-		Sender: e.user, Name: e.name, Text: m.GetReason(), Purge: m.GetUser(), Retracts: cmp.Or(m.GetSeq(), r.head()+1),
+		Sender: e.user, Name: e.name, Text: m.GetReason(), Purge: m.GetUser(), Retracts: retracts,
 	})
 }
 
@@ -168,7 +190,8 @@ func (e *session) approveLocked(m *wire.Moderate, reply *wire.Moderated) *wire.S
 }
 
 // sanctionLocked sets or lifts a sanction and notifies the user.
-func (s *Server) sanctionLocked(m *wire.Moderate, untilMS int64) {
+func (e *session) sanctionLocked(m *wire.Moderate, untilMS int64) {
+	s := e.s
 	r := s.roomLocked(m.GetRoom())
 	if r.sanctions == nil {
 		r.sanctions, r.given = map[string]*wire.Sanction{}, map[string]*wire.UserSanction{}
@@ -178,7 +201,9 @@ func (s *Server) sanctionLocked(m *wire.Moderate, untilMS int64) {
 		delete(r.sanctions, lifted+"\x00"+m.GetUser())
 		delete(r.given, lifted+"\x00"+m.GetUser())
 	} else {
-		r.given[m.GetAction()+"\x00"+m.GetUser()] = &wire.UserSanction{User: m.GetUser(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason()}
+		r.given[m.GetAction()+"\x00"+m.GetUser()] = &wire.UserSanction{
+			User: m.GetUser(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason(), By: e.user, Role: e.roleLocked(m.GetRoom()),
+		}
 		r.sanctions[m.GetAction()+"\x00"+m.GetUser()] = told
 	}
 	s.pushLocked(m.GetRoom(), m.GetUser(), &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
@@ -186,7 +211,7 @@ func (s *Server) sanctionLocked(m *wire.Moderate, untilMS int64) {
 		time.AfterFunc(time.Until(time.UnixMilli(untilMS)), func() {
 			s.Do(func() {
 				if r.sanctions[protocol.Mute+"\x00"+m.GetUser()] == told { // it was neither lifted nor replaced
-					s.sanctionLocked(&wire.Moderate{Room: m.GetRoom(), Action: protocol.Unmute, User: m.GetUser()}, 0)
+					e.sanctionLocked(&wire.Moderate{Room: m.GetRoom(), Action: protocol.Unmute, User: m.GetUser()}, 0)
 				}
 			})
 		})

@@ -41,7 +41,7 @@ func (e *session) reactLocked(m *wire.React) *wire.ServerFrame {
 	if !e.joined[m.GetRoom()] {
 		return Refusal(&protocol.Error{Code: protocol.NotJoined})
 	}
-	if refusal := e.sanctionedLocked(m.GetRoom(), protocol.Ban, protocol.Mute); refusal != nil {
+	if refusal := e.checkWriterLocked(m.GetRoom()); refusal != nil {
 		return refusal
 	}
 	if !slices.Contains(protocol.DefaultReactions(), m.GetKind()) || m.GetCount() > protocol.MaxReactionCount {

@@ -23,6 +23,11 @@ func (q *queue) waiting() []*wire.ReviewItem {
 	return slices.DeleteFunc(slices.Clone(q.items), func(i *wire.ReviewItem) bool { return i.GetState() != protocol.StateWaiting })
 }
 
+func (q *queue) decide(item *wire.ReviewItem, state, by, reason string) {
+	item.State, item.DecidedBy, item.DecidedMs, item.DecisionReason = state, by, time.Now().UnixMilli(), reason
+	q.decided = slices.Insert(q.decided, 0, item)
+}
+
 // Hold puts a message into a room's review queue, as the filter would, and returns the id of its item.
 func (s *Server) Hold(room string, m *wire.Message, rule, match string) uint64 {
 	s.mu.Lock()
@@ -57,6 +62,21 @@ func (e *session) reportLocked(m *wire.Moderate) {
 	e.s.enqueueLocked(m.GetRoom(), &wire.ReviewItem{Source: protocol.SourceReport, Message: r.message(m.GetSeq()), Reason: m.GetReason(), Reporters: []string{e.user}})
 }
 
+// purgeQueueLocked erases a user's texts in the queue, and denies those that wait.
+func (e *session) purgeQueueLocked(m *wire.Moderate) {
+	q := &e.s.roomLocked(m.GetRoom()).queue
+	for _, item := range q.items {
+		if item.GetMessage().GetSender() != m.GetUser() {
+			continue
+		}
+		item.Message, item.Match = &wire.Message{Seq: item.GetMessage().GetSeq(), Sender: m.GetUser(), Gone: protocol.GoneRetracted}, ""
+		if item.GetState() == protocol.StateWaiting {
+			q.decide(item, protocol.StateDenied, e.user, m.GetReason())
+		}
+		e.s.queueChangedLocked(m.GetRoom())
+	}
+}
+
 // decideLocked approves or denies an item.
 func (e *session) decideLocked(m *wire.Moderate, reply *wire.Moderated) *wire.ServerFrame {
 	q := &e.s.roomLocked(m.GetRoom()).queue
@@ -70,9 +90,13 @@ func (e *session) decideLocked(m *wire.Moderate, reply *wire.Moderated) *wire.Se
 	switch item.GetState() {
 	case state:
 	case protocol.StateWaiting:
-		item.State, item.DecidedBy, item.DecidedMs, item.DecisionReason = state, e.user, time.Now().UnixMilli(), m.GetReason()
-		q.decided = slices.Insert(q.decided, 0, item)
-		if held := item.GetSource() == protocol.SourceHeld; held && state == protocol.StateApproved {
+		held := item.GetSource() == protocol.SourceHeld
+		publishes := held && state == protocol.StateApproved
+		if refusal := e.s.sanctionedLocked(m.GetRoom(), item.GetMessage().GetSender(), protocol.Ban, protocol.Mute); publishes && refusal != nil {
+			return refusal
+		}
+		q.decide(item, state, e.user, m.GetReason())
+		if publishes {
 			e.s.appendLocked(m.GetRoom(), item.GetMessage())
 		} else if !held && state == protocol.StateDenied {
 			e.retractLocked(m.GetRoom(), item.GetMessage().GetSeq(), m.GetReason())
@@ -86,8 +110,13 @@ func (e *session) decideLocked(m *wire.Moderate, reply *wire.Moderated) *wire.Se
 }
 
 func (e *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
-	if !moderates(e.roleLocked(m.GetRoom())) {
-		return notAModerator()
+	switch refusal := e.checkModeratorLocked(m.GetRoom()); {
+	case refusal != nil:
+		return refusal
+	case m.GetLimit() > protocol.MaxReviewPage:
+		return tooHigh("limit", protocol.MaxReviewPage)
+	case !slices.Contains([]string{"", protocol.StateWaiting, protocol.StateDecided}, m.GetState()):
+		return refuse(protocol.BadArgument, "state must be waiting or decided")
 	}
 	q := &e.s.roomLocked(m.GetRoom()).queue
 	items := q.waiting()
@@ -100,15 +129,16 @@ func (e *session) reviewLocked(m *wire.Review) *wire.ServerFrame {
 }
 
 func (e *session) sanctionsLocked(m *wire.Sanctions) *wire.ServerFrame {
-	if !moderates(e.roleLocked(m.GetRoom())) {
-		return notAModerator()
+	switch refusal := e.checkModeratorLocked(m.GetRoom()); {
+	case refusal != nil:
+		return refusal
+	case m.GetLimit() > protocol.MaxSanctionsPage:
+		return tooHigh("limit", protocol.MaxSanctionsPage)
 	}
 	given := slices.SortedFunc(maps.Values(e.s.roomLocked(m.GetRoom()).given), func(a, b *wire.UserSanction) int {
 		return cmp.Or(strings.Compare(a.GetUser(), b.GetUser()), strings.Compare(a.GetAction(), b.GetAction()))
 	})
-	given = slices.DeleteFunc(given, func(s *wire.UserSanction) bool {
-		return s.GetUntilMs() != 0 && s.GetUntilMs() <= time.Now().UnixMilli()
-	})
+	given = slices.DeleteFunc(given, expired)
 	page := &wire.SanctionsPage{Room: m.GetRoom()}
 	page.Sanctions, page.Cursor = pageOf(given, m.GetCursor(), cmp.Or(m.GetLimit(), protocol.MaxSanctionsPage))
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Sanctions{Sanctions: page}}

@@ -1,8 +1,8 @@
 // Package clienttest is an in-memory service for tests of code that uses package client.
 // A Server is a client.Dialer whose endpoints are edges with the same rooms. It follows
-// the rules of the protocol that a client depends on (one log per room, keys, order,
-// resume) and breaks connections on demand. It starts no goroutines, so it works inside a
-// testing/synctest bubble.
+// the rules of the protocol and of rooms, and breaks connections on demand. It starts no
+// goroutines, so it works inside a testing/synctest bubble. docs/guide/go.md lists the
+// rules that it does not enforce.
 package clienttest
 
 import (
@@ -61,13 +61,20 @@ type room struct {
 	epoch string
 	first uint64 // seq of log[0]
 	log   []*wire.Message
-	keys  map[string]uint64
+	keys  map[string]publication // by user and key
+
+	exists    bool                // it was joined or has had a message
+	cooldowns map[string]cooldown // by user
 
 	sanctions map[string]*wire.Sanction     // by action and user
 	given     map[string]*wire.UserSanction // the same, as moderators see them
 	settings  *wire.Settings                // replaced at each change; words, spam and raid are only stored
 	queue     queue
 	reactions map[string]uint64 // totals by kind
+}
+
+func newRoom(epoch string) *room {
+	return &room{epoch: epoch, first: 1, keys: map[string]publication{}, cooldowns: map[string]cooldown{}}
 }
 
 func (r *room) head() uint64 { return r.first + uint64(len(r.log)) - 1 }
@@ -95,7 +102,7 @@ func (s *Server) Dial(ctx context.Context, endpoint string) (client.Conn, error)
 		return nil, err
 	}
 	s.nextID++
-	e := &session{s: s, id: fmt.Sprintf("s%d", s.nextID), endpoint: endpoint, orders: map[string]uint64{}, joined: map[string]bool{}, watches: map[string]bool{}}
+	e := &session{s: s, id: fmt.Sprintf("s%d", s.nextID), endpoint: endpoint, orders: map[string]order{}, joined: map[string]bool{}, watches: map[string]bool{}}
 	e.joins = map[string]*wire.Join{}
 	if s.JSON {
 		e.enc = protocol.JSON
@@ -199,7 +206,8 @@ func (s *Server) Trim(name string, first uint64) {
 func (s *Server) Renew(name, epoch string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rooms[name] = &room{epoch: epoch, first: 1, keys: map[string]uint64{}}
+	s.rooms[name] = newRoom(epoch)
+	s.rooms[name].exists = true
 }
 
 // Connections returns the endpoints of the open connections.
@@ -230,13 +238,14 @@ func (s *Server) Tokens() []string {
 func (s *Server) roomLocked(name string) *room {
 	r := s.rooms[name]
 	if r == nil {
-		r = &room{epoch: "1", first: 1, keys: map[string]uint64{}}
+		r = newRoom("1")
 		s.rooms[name] = r
 	}
 	return r
 }
 
 func (r *room) append(m *wire.Message) {
+	r.exists = true
 	m.Seq = r.head() + 1
 	if m.GetTimeMs() == 0 {
 		m.TimeMs = time.Now().UnixMilli()

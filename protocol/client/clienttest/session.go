@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"io"
+	"maps"
+	"slices"
 	"sort"
 	"strings"
 	"sync"
@@ -25,7 +27,7 @@ type session struct {
 	// Guarded by Server.mu.
 	user    string
 	name    string
-	orders  map[string]uint64 // last order accepted, by room
+	orders  map[string]order // by room
 	joined  map[string]bool
 	joins   map[string]*wire.Join // the last one of each room
 	watches map[string]bool       // rooms whose reactions it has asked for since it joined
@@ -121,8 +123,8 @@ func (e *session) handleLocked(f *wire.ClientFrame) {
 	var reply *wire.ServerFrame
 	if hook := e.s.Command; hook != nil && f.GetConnect() == nil {
 		reply = hook(e.endpoint, f)
-		if p := f.GetPublish(); p != nil && reply.GetError() != nil && !reply.GetError().GetTemporary() {
-			e.orders[p.GetRoom()]++ // refused permanently: the next one is accepted
+		if p := f.GetPublish(); p != nil && reply.GetError() != nil {
+			e.advanceOrderLocked(p, reply)
 		}
 	}
 	if reply == nil {
@@ -155,9 +157,9 @@ func (e *session) answerLocked(f *wire.ClientFrame) *wire.ServerFrame {
 	case *wire.ClientFrame_Publish:
 		return e.publishLocked(c.Publish)
 	case *wire.ClientFrame_History:
-		return e.s.historyLocked(c.History)
+		return e.historyLocked(c.History)
 	case *wire.ClientFrame_Members:
-		return e.s.membersLocked(c.Members)
+		return e.membersLocked(c.Members)
 	case *wire.ClientFrame_Moderate:
 		return e.moderateLocked(c.Moderate)
 	case *wire.ClientFrame_Configure:
@@ -217,13 +219,23 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 	if e.joined[j.GetRoom()] {
 		return Refusal(&protocol.Error{Code: protocol.AlreadyJoined})
 	}
-	if refusal := e.sanctionedLocked(j.GetRoom(), protocol.Ban); refusal != nil {
+	if refusal := e.checkReaderLocked(j.GetRoom()); refusal != nil {
 		return refusal
 	}
 	if err := protocol.CheckDeliverRate(j.GetDeliverRate()); err != nil {
 		return Refusal(&protocol.Error{Code: protocol.BadArgument, Message: err.Error()})
 	}
 	r := e.s.roomLocked(j.GetRoom())
+	resumes := j.Since != nil && cmp.Or(j.GetEpoch(), r.epoch) == r.epoch
+	switch {
+	case j.GetRecent() > protocol.MaxRecent:
+		return tooHigh("recent", protocol.MaxRecent)
+	case len(e.joined) >= cmp.Or(int(e.s.Limits.GetRooms()), protocol.MaxRooms):
+		return refuse(protocol.TooManyRooms, "this connection is in too many rooms; leave one first")
+	case resumes && j.GetSince() > r.head():
+		return Refusal(&protocol.Error{Code: protocol.Future, Message: "since is beyond the room's newest message", First: r.first, Head: r.head(), Epoch: r.epoch})
+	}
+	r.exists = true
 	e.joins[j.GetRoom()] = j
 	e.joined[j.GetRoom()] = true
 	delete(e.watches, j.GetRoom())
@@ -232,12 +244,11 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 		State: e.stateLocked(j.GetRoom()),
 	}
 	m.Role, m.Rights = e.rightsLocked(j.GetRoom())
-	from := r.head() + 1
+	from := max(r.first, r.head()+1-min(uint64(j.GetRecent()), r.head()))
 	switch {
 	case j.Since == nil:
-		from = max(r.first, from-min(uint64(j.GetRecent()), r.head()))
-	case j.GetEpoch() != r.epoch:
-		m.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "epoch", Epoch: r.epoch, First: 1, Last: r.head()}
+	case !resumes:
+		m.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "epoch", Epoch: r.epoch, First: j.GetSince() + 1}
 	default:
 		from = j.GetSince() + 1
 		if m.Recovered = from >= r.first; !m.Recovered {
@@ -251,48 +262,10 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Joined{Joined: m}}
 }
 
-func (e *session) publishLocked(p *wire.Publish) *wire.ServerFrame {
-	if n := p.GetOrder(); n != 0 && n != e.orders[p.GetRoom()]+1 {
-		return Refusal(&protocol.Error{Code: protocol.OutOfOrder})
-	}
-	refusal := e.sanctionedLocked(p.GetRoom(), protocol.Ban, protocol.Mute)
-	if refusal == nil && !e.mayWriteLocked(p.GetRoom()) {
-		refusal = Refusal(&protocol.Error{Code: protocol.Muted, Message: "the room's settings do not let you publish", Sanction: muteByRights(p.GetRoom())})
-	}
-	if refusal != nil {
-		if p.GetOrder() != 0 {
-			e.orders[p.GetRoom()]++
-		}
+func (e *session) historyLocked(h *wire.History) *wire.ServerFrame {
+	r := e.s.roomLocked(h.GetRoom())
+	if refusal := cmp.Or(e.checkReaderLocked(h.GetRoom()), r.checkHistory(h)); refusal != nil {
 		return refusal
-	}
-	r := e.s.roomLocked(p.GetRoom())
-	seq, duplicate := r.keys[e.user+"\x00"+p.GetKey()]
-	if !duplicate {
-		seq = e.s.appendLocked(p.GetRoom(), &wire.Message{
-			Sender: e.user, Name: e.name, Kind: p.GetKind(), Text: p.GetText(), Data: p.GetData(), Danmaku: p.GetDanmaku(),
-			Moderator: moderates(e.roleLocked(p.GetRoom())), Profile: e.s.Profiles[e.user],
-		})
-		r.keys[e.user+"\x00"+p.GetKey()] = seq
-		if e.s.Appended != nil && e.s.Appended(p, seq) {
-			e.breakLocked()
-			return nil
-		}
-	}
-	if p.GetOrder() != 0 {
-		e.orders[p.GetRoom()]++
-	}
-	return &wire.ServerFrame{Body: &wire.ServerFrame_Published{Published: &wire.Published{
-		Room: p.GetRoom(), Seq: seq, Epoch: r.epoch, Survive: "zone", Duplicate: duplicate, TimeMs: time.Now().UnixMilli(),
-	}}}
-}
-
-func (s *Server) historyLocked(h *wire.History) *wire.ServerFrame {
-	r := s.roomLocked(h.GetRoom())
-	if h.GetEpoch() != "" && h.GetEpoch() != r.epoch {
-		return Refusal(&protocol.Error{Code: protocol.EpochChanged, Epoch: r.epoch})
-	}
-	if h.GetReverse() && h.GetFrom() != 0 && h.GetFrom() < r.first {
-		return Refusal(&protocol.Error{Code: protocol.Trimmed, First: r.first, Head: r.head()})
 	}
 	low, high := max(h.GetFrom(), r.first), r.head()
 	var timeSeq uint64
@@ -303,7 +276,7 @@ func (s *Server) historyLocked(h *wire.History) *wire.ServerFrame {
 			high = timeSeq - 1
 		}
 	}
-	if n := uint64(h.GetLimit()); h.GetReverse() {
+	if n := uint64(cmp.Or(h.GetLimit(), protocol.MaxHistory)); h.GetReverse() {
 		if h.GetFrom() != 0 {
 			high = min(high, h.GetFrom())
 		}
@@ -322,20 +295,28 @@ func (s *Server) historyLocked(h *wire.History) *wire.ServerFrame {
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Messages{Messages: m}}
 }
 
-func (s *Server) membersLocked(m *wire.Members) *wire.ServerFrame {
-	sessions := map[string]*wire.Member{}
-	page := &wire.MembersPage{Room: m.GetRoom()}
-	for e := range s.sessions {
-		if !e.joined[m.GetRoom()] {
+func (e *session) membersLocked(m *wire.Members) *wire.ServerFrame {
+	switch refusal := e.checkReaderLocked(m.GetRoom()); {
+	case refusal != nil:
+		return refusal
+	case m.GetLimit() > protocol.MaxMembers:
+		return tooHigh("limit", protocol.MaxMembers)
+	case !e.s.roomLocked(m.GetRoom()).exists:
+		return noSuchRoom()
+	}
+	byUser := map[string]*wire.Member{}
+	for other := range e.s.sessions {
+		if !other.joined[m.GetRoom()] {
 			continue
 		}
-		if sessions[e.user] == nil {
-			sessions[e.user] = &wire.Member{User: e.user, Name: e.name, Profile: s.Profiles[e.user]}
-			page.Members = append(page.Members, sessions[e.user])
+		if byUser[other.user] == nil {
+			byUser[other.user] = &wire.Member{User: other.user, Name: other.name, Profile: e.s.Profiles[other.user]}
 		}
-		sessions[e.user].Sessions++
+		byUser[other.user].Sessions++
 	}
-	page.Total = uint64(len(page.Members))
+	members := slices.SortedFunc(maps.Values(byUser), func(a, b *wire.Member) int { return strings.Compare(a.GetUser(), b.GetUser()) })
+	page := &wire.MembersPage{Room: m.GetRoom(), Total: e.s.countLocked(m.GetRoom())}
+	page.Members, page.Cursor = pageOf(members, m.GetCursor(), cmp.Or(m.GetLimit(), protocol.MaxMembers))
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Members{Members: page}}
 }
 

@@ -11,14 +11,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func refuse(code protocol.Code, message string) *wire.ServerFrame {
-	return Refusal(&protocol.Error{Code: code, Message: message})
-}
-
-func notAModerator() *wire.ServerFrame {
-	return refuse(protocol.Forbidden, "you do not moderate this room")
-}
-
 // message returns the message with a seq, or nil if the history does not have it.
 func (r *room) message(seq uint64) *wire.Message {
 	if seq < r.first || seq > r.head() {
@@ -28,20 +20,26 @@ func (r *room) message(seq uint64) *wire.Message {
 }
 
 func (e *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
+	if refusal := cmp.Or(e.checkReaderLocked(c.GetRoom()), refuseIf(protocol.CheckConfigure(c))); refusal != nil {
+		return refusal
+	}
 	r, role := e.s.roomLocked(c.GetRoom()), e.roleLocked(c.GetRoom())
-	changed := protocol.ChangedSettings(c)
-	switch err, pinned := protocol.CheckConfigure(c), c.GetSet().GetPinned(); {
-	case err != nil:
-		return refuse(protocol.BadArgument, err.Error())
-	case len(changed) == 0:
-	case !moderates(role):
+	if len(protocol.ChangedSettings(c)) > 0 && !moderates(role) {
 		return notAModerator()
-	case role != protocol.RoleOwner && slices.Contains(changed, "moderators"):
-		return refuse(protocol.Forbidden, "only an owner may change the moderators")
+	}
+	if pinned := c.GetSet().GetPinned(); pinned != nil {
+		if refusal := r.checkVisible(pinned.GetSeq()); refusal != nil {
+			return refusal
+		}
+	}
+	switch next := r.patchedSettings(c); {
+	case proto.Equal(next, cmp.Or(r.settings, &wire.Settings{})): // a repeated command is no conflict
 	case c.IfVersion != nil && c.GetIfVersion() != r.settings.GetVersion():
 		return refuse(protocol.SettingsConflict, "the settings have another version")
-	case pinned != nil && r.message(pinned.GetSeq()) == nil:
-		return refuse(protocol.Trimmed, "the room's history does not have this message")
+	case role != protocol.RoleOwner && !slices.Equal(next.GetModerators(), r.settings.GetModerators()):
+		return refuse(protocol.Forbidden, "only an owner may change the moderators")
+	case next.GetWriters() == protocol.WritersTags && len(next.GetTags()) == 0:
+		return refuse(protocol.BadArgument, `writers "tags" needs at least one tag`)
 	default:
 		e.s.changeLocked(c)
 	}
@@ -52,18 +50,27 @@ func (e *session) configureLocked(c *wire.Configure) *wire.ServerFrame {
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Configured{Configured: &wire.Configured{Room: c.GetRoom(), Settings: shown}}}
 }
 
-// changeLocked applies a change of settings and notifies the members.
-func (s *Server) changeLocked(c *wire.Configure) {
-	r := s.roomLocked(c.GetRoom())
-	r.settings = proto.CloneOf(cmp.Or(r.settings, &wire.Settings{}))
-	fields := r.settings.ProtoReflect()
+// patchedSettings returns a copy of the settings with the changes of a command.
+func (r *room) patchedSettings(c *wire.Configure) *wire.Settings {
+	next := proto.CloneOf(cmp.Or(r.settings, &wire.Settings{}))
+	fields := next.ProtoReflect()
 	for _, name := range protocol.ChangedSettings(c) {
 		fields.Clear(fields.Descriptor().Fields().ByName(protoreflect.Name(name)))
 	}
-	proto.Merge(r.settings, c.GetSet())
+	proto.Merge(next, c.GetSet())
 	if pinned := c.GetSet().GetPinned(); pinned != nil {
-		r.settings.Pinned = r.message(pinned.GetSeq())
+		next.Pinned = r.message(pinned.GetSeq())
 	}
+	if next.GetWriters() == protocol.WritersEverybody {
+		next.Writers = ""
+	}
+	return next
+}
+
+// changeLocked applies a change of settings and notifies the members.
+func (s *Server) changeLocked(c *wire.Configure) {
+	r := s.roomLocked(c.GetRoom())
+	r.settings = r.patchedSettings(c)
 	r.settings.Version++
 	s.pushStateLocked(c.GetRoom(), false)
 }
@@ -95,7 +102,7 @@ func (e *session) pushStateLocked(name string) {
 func (e *session) mayWriteLocked(name string) bool {
 	settings := e.s.roomLocked(name).settings
 	switch writers := settings.GetWriters(); {
-	case writers == "" || writers == protocol.WritersEverybody || moderates(e.roleLocked(name)):
+	case writers == "" || moderates(e.roleLocked(name)):
 		return true
 	case writers == protocol.WritersTags:
 		return slices.ContainsFunc(e.s.Tags[e.user], func(tag string) bool { return slices.Contains(settings.GetTags(), tag) })

@@ -1,0 +1,147 @@
+package clienttest
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Each check returns the frame that refuses a command, or nil.
+
+func refuse(code protocol.Code, message string) *wire.ServerFrame {
+	return Refusal(&protocol.Error{Code: code, Message: message})
+}
+
+// refuseIf converts the result of a check in package protocol.
+func refuseIf(err error) *wire.ServerFrame {
+	if err == nil {
+		return nil
+	}
+	if e, ok := errors.AsType[*protocol.Error](err); ok {
+		return Refusal(e)
+	}
+	return refuse(protocol.BadArgument, err.Error())
+}
+
+func notAModerator() *wire.ServerFrame {
+	return refuse(protocol.Forbidden, "you do not moderate this room")
+}
+
+func noSuchRoom() *wire.ServerFrame {
+	return refuse(protocol.NotFound, "the room does not exist; join it or publish to it first")
+}
+
+func tooHigh(field string, limit int64) *wire.ServerFrame {
+	return Refusal(protocol.Errorf(protocol.BadArgument, "%s must be at most %d", field, limit))
+}
+
+func checkRoom(name string) *wire.ServerFrame {
+	_, err := protocol.CanonicalRoom(name)
+	return refuseIf(err)
+}
+
+func (e *session) checkReaderLocked(name string) *wire.ServerFrame {
+	if moderated, ok := protocol.FeedOf(name); ok {
+		return e.checkModeratorLocked(moderated)
+	}
+	return cmp.Or(checkRoom(name), e.s.sanctionedLocked(name, e.user, protocol.Ban))
+}
+
+func (e *session) checkModeratorLocked(name string) *wire.ServerFrame {
+	if !moderates(e.roleLocked(name)) {
+		return cmp.Or(checkRoom(name), notAModerator())
+	}
+	return e.checkReaderLocked(name)
+}
+
+func (e *session) checkWriterLocked(name string) *wire.ServerFrame {
+	if protocol.IsFeed(name) {
+		return refuse(protocol.Forbidden, "clients cannot write to a moderation feed")
+	}
+	if refusal := e.s.sanctionedLocked(name, e.user, protocol.Ban, protocol.Mute); refusal != nil {
+		return refusal
+	}
+	if e.roleLocked(name) == protocol.RoleMuted || !e.mayWriteLocked(name) {
+		return Refusal(&protocol.Error{Code: protocol.Muted, Message: "your role or the room's settings do not let you publish", Sanction: muteByRights(name)})
+	}
+	return nil
+}
+
+// checkSeq checks that a seq is in the history.
+func (r *room) checkSeq(seq uint64) *wire.ServerFrame {
+	switch {
+	case !r.exists:
+		return noSuchRoom()
+	case seq > r.head():
+		return Refusal(&protocol.Error{Code: protocol.Future, Message: "there is no message with this seq yet", First: r.first, Head: r.head()})
+	case seq < r.first:
+		return Refusal(&protocol.Error{Code: protocol.Trimmed, Message: "the room's history no longer has this message", First: r.first, Head: r.head()})
+	}
+	return nil
+}
+
+// checkVisible checks that a message can be pinned or reported.
+func (r *room) checkVisible(seq uint64) *wire.ServerFrame {
+	if m := r.message(seq); m.GetGone() != "" || m.GetRetracts() != 0 || m.GetShadow() {
+		return refuse(protocol.NotFound, "the room has no such message, or it was retracted")
+	}
+	return r.checkSeq(seq)
+}
+
+func (r *room) checkHistory(h *wire.History) *wire.ServerFrame {
+	switch {
+	case h.GetLimit() > protocol.MaxHistory:
+		return tooHigh("limit", protocol.MaxHistory)
+	case h.GetTimeMs() != 0 && h.GetFrom() != 0:
+		return refuse(protocol.BadArgument, "give either from or time_ms, not both")
+	case h.GetEarlier() != 0 && (h.GetTimeMs() == 0 || h.GetReverse()):
+		return refuse(protocol.BadArgument, "earlier needs a time_ms, and does not work with reverse")
+	case h.GetEarlier() >= cmp.Or(h.GetLimit(), protocol.MaxHistory):
+		return refuse(protocol.BadArgument, "earlier must be less than limit")
+	case !r.exists:
+		return noSuchRoom()
+	case h.GetEpoch() != "" && h.GetEpoch() != r.epoch:
+		return Refusal(&protocol.Error{Code: protocol.EpochChanged, Epoch: r.epoch})
+	case h.GetFrom() != 0 && h.GetFrom() != r.head()+1:
+		return r.checkSeq(h.GetFrom())
+	}
+	return nil
+}
+
+// checkModerateLocked checks a moderation command against the roles and the room's state.
+func (e *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
+	name, action := m.GetRoom(), m.GetAction()
+	r, role := e.s.roomLocked(name), e.roleLocked(name)
+	own := e.s.RetractOwn && action == protocol.Retract && !moderates(role)
+	checkRights := e.checkModeratorLocked
+	if own || action == protocol.Report {
+		checkRights = e.checkReaderLocked
+	}
+	if refusal := cmp.Or(checkRights(name), refuseIf(protocol.CheckModerateCommand(m))); refusal != nil {
+		return refusal
+	}
+	target := r.message(m.GetSeq())
+	earlier := r.given[strings.TrimPrefix(action, "un")+"\x00"+m.GetUser()]
+	switch {
+	case own && m.GetReason() != "":
+		return refuse(protocol.BadArgument, "only moderators can give a reason for a retraction")
+	case own && target != nil && target.GetSender() != e.user:
+		return notAModerator()
+	case action == protocol.Retract && target.GetRetracts() != 0:
+		return refuse(protocol.BadArgument, "a retraction cannot be retracted")
+	case action == protocol.Retract:
+		return r.checkSeq(m.GetSeq())
+	case action == protocol.Report:
+		return r.checkVisible(m.GetSeq())
+	case action == protocol.Purge && !r.exists:
+		return noSuchRoom()
+	case (action == protocol.Mute || action == protocol.Ban) && !outranks(role, e.s.roleLocked(name, m.GetUser())):
+		return refuse(protocol.Forbidden, "a sanction applies only to users with a lower role than yours")
+	case !expired(earlier) && outranks(earlier.GetRole(), role):
+		return refuse(protocol.Forbidden, "a user with a higher role has given this sanction")
+	}
+	return nil
+}
