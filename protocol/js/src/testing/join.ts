@@ -21,6 +21,13 @@ export function readError({ service, user }: Session, name = ""): Refusal | unde
   return room.revoked.has(id) ? refusal(121, "the token does not allow this in this room") : room.sanctioned({ id }, "ban");
 }
 
+/** Returns an error if the session's user may not moderate the room. */
+export function moderateError(session: Session, name = ""): Refusal | undefined {
+  const { service, user } = session;
+  if (service.moderates(user?.id ?? "", service.room(name))) return readError(session, name);
+  return badRoom(name) ?? refusal(121, "the token does not allow moderate in this room");
+}
+
 export function join(session: Session, request: Join): ServerFrame {
   const { room: name = "", epoch, since, recent = 0, samples, deliver_rate: rate = 0 } = request;
   const { service, user = { id: "" } } = session;

@@ -1,39 +1,36 @@
 // Moderation on the fake server: docs/reference/protocol.md, section 7.
 import type { Moderate, ServerFrame } from "../frames.js";
 import { maxReason, maxSanction, maxSlowMode } from "../limits.js";
-import { readError } from "./join.js";
+import { moderateError, readError } from "./join.js";
 import { badUser, bytes } from "./names.js";
 import { refusal } from "./refusal.js";
 import { purge, retract } from "./retract.js";
 import { decide, report } from "./review.js";
-import type { Role, Room } from "./room.js";
+import { notFound, outranks, type Role, type Room } from "./room.js";
 import type { Service, Session } from "./service.js";
 import { after } from "./timer.js";
 
 export type SanctionOf = "mute" | "unmute" | "ban" | "unban";
 
-const ranks: readonly Role[] = ["muted", "member", "moderator", "owner"];
 const ofUser = ["mute", "unmute", "ban", "unban", "purge"];
 
 export function moderate(session: Session, m: Moderate): ServerFrame {
   const { service, user = { id: "" } } = session;
   const { room: name = "", action = "", user: target = "", seq = 0, duration_ms = 0, reason = "" } = m;
   const room = service.room(name);
-  if (!service.moderates(user.id, room)) {
-    const retractsOwn = action === "retract" && room.retractOwn && !reason && room.log[seq - room.first]?.sender === user.id;
-    if (action !== "report" && !retractsOwn) return refusal(121, "the token does not allow moderate in this room");
-    const refused = readError(session, name);
-    if (refused) return refused;
-  }
+  const own = action === "retract" && room.retractOwn && !service.moderates(user.id, room);
+  const refused = own || action === "report" ? readError(session, name) : moderateError(session, name);
+  if (refused) return refused;
+  if (own && reason) return refusal(108, "only moderators can give a reason for a retraction; leave it out");
   const invalid = validate(m);
   if (invalid) return refusal(108, invalid);
   const moderated = { room: name, action };
   switch (action) {
     case "retract": {
-      const result = retract(service, room, seq, user, reason);
-      return result
-        ? { moderated: { ...moderated, seq: result } }
-        : refusal(131, "the room's history does not have this message");
+      const message = room.message(seq);
+      if (own && message && message.sender !== user.id) return refusal(121, "only moderators can retract the messages of others");
+      if (message?.retracts) return refusal(108, "a retraction cannot be retracted");
+      return room.seqError(seq) ?? { moderated: { ...moderated, seq: retract(service, room, seq, user, reason) } };
     }
     case "approve":
     case "deny":
@@ -41,15 +38,19 @@ export function moderate(session: Session, m: Moderate): ServerFrame {
     case "report":
       return report(service, room, user, m);
     case "purge":
+      if (!room.exists) return notFound();
       return { moderated: { ...moderated, seq: purge(service, room, m, user) } };
     case "slow":
       slow(service, room, duration_ms);
       return { moderated };
   }
-  const rank = (id: string) => ranks.indexOf(room.roleOf(id));
-  if (rank(target) >= rank(user.id)) return refusal(121, "sanctions reach only users of a lower role");
-  const until_ms = sanction(service, room, action as SanctionOf, target, duration_ms, reason, user.id);
-  return { moderated: { ...moderated, until_ms, ...(m.purge && { seq: purge(service, room, m, user) }) } };
+  const role = room.roleOf(user.id);
+  if (!action.startsWith("un") && !outranks(role, room.roleOf(target)))
+    return refusal(121, "sanctions reach only users of a lower role");
+  const earlier = room.storedSanction(target, action.replace("un", ""));
+  if (earlier?.role && outranks(earlier.role, role)) return refusal(121, "a user with a higher role has given this sanction");
+  const until_ms = sanction(service, room, action as SanctionOf, target, duration_ms, reason, user.id, role);
+  return { moderated: { ...moderated, until_ms, ...(m.purge && room.exists && { seq: purge(service, room, m, user) }) } };
 }
 
 function validate({ action = "", user = "", seq = 0, duration_ms = 0, reason = "", purge, item }: Moderate): string | undefined {
@@ -82,6 +83,7 @@ export function sanction(
   ms: number,
   reason: string,
   by = "",
+  role?: Role,
 ): number {
   const until = ms ? Date.now() + ms : 0;
   const what = action.replace("un", "");
@@ -90,7 +92,7 @@ export function sanction(
   if (action !== what) room.sanctions.delete(key);
   else {
     const timer = action === "mute" && ms ? after(ms, () => sanction(service, room, "unmute", user, 0, "")) : undefined;
-    room.sanctions.set(key, { user, action, by, until, reason, timer });
+    room.sanctions.set(key, { user, action, by, role, until, reason, timer });
   }
   if (action === "ban") service.expel(room, user, { until_ms: until, reason });
   if (what === "mute") {

@@ -4,9 +4,8 @@ import { maxHistory, maxMembers } from "../limits.js";
 import { readError } from "./join.js";
 import { badEpoch } from "./names.js";
 import { refusal } from "./refusal.js";
+import { notFound } from "./room.js";
 import type { Session } from "./service.js";
-
-const notFound = () => refusal(130, "the room does not exist at the moment");
 
 export function history(session: Session, query: History): ServerFrame {
   const { room: name = "", from = 0, limit = 0, reverse, epoch, time_ms: time = 0, earlier = 0 } = query;
@@ -42,7 +41,8 @@ export function members(session: Session, { room: name = "", cursor = "", limit 
   const room = session.service.room(name);
   if (!room.exists) return notFound();
   const byUser = new Map<string, Member>();
-  for (const { user } of session.service.members(room)) {
+  const sessions = session.service.members(room);
+  for (const { user } of sessions) {
     if (!user) continue;
     const member = byUser.get(user.id) ?? { user: user.id, name: user.name ?? "", profile: user.profile, sessions: 0 };
     byUser.set(user.id, { ...member, sessions: (member.sessions ?? 0) + 1 });
@@ -50,5 +50,7 @@ export function members(session: Session, { room: name = "", cursor = "", limit 
   const rest = [...byUser.keys()].sort().filter((id) => id > cursor);
   const ids = rest.slice(0, limit || maxMembers);
   const next = ids.length < rest.length ? ids[ids.length - 1] : "";
-  return { members: { room: name, members: ids.map((id) => byUser.get(id) as Member), cursor: next ?? "", total: byUser.size } };
+  return {
+    members: { room: name, members: ids.map((id) => byUser.get(id) as Member), cursor: next ?? "", total: sessions.length },
+  };
 }

@@ -6,6 +6,8 @@ import type { Service } from "./service.js";
 
 /** Returns the seq of the retraction, or 0 if the message does not exist. */
 export function retract(service: Service, room: Room, seq: number, by: User, reason: string): number {
+  const earlier = room.retractedBy(seq);
+  if (earlier) return earlier;
   if (!room.tombstone(seq)) return 0;
   const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq });
   service.deliver(room, [result]);
@@ -15,15 +17,18 @@ export function retract(service: Service, room: Room, seq: number, by: User, rea
 }
 
 /** Retracts all of a user's messages. Returns the seq of the purge message. */
-export function purge(service: Service, room: Room, { user, seq, reason = "" }: Moderate, by: User): number {
-  const next = room.first + room.log.length;
-  for (const m of room.log) if (m.sender === user) room.tombstone(m.seq!, false);
-  const result = room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts: seq || next, purge: user });
-  service.deliver(room, [result]);
+export function purge(service: Service, room: Room, { user, seq = 0, reason = "" }: Moderate, by: User): number {
+  const repeated = room.message(room.head)?.purge === user;
+  if (!repeated) {
+    const target = room.message(seq);
+    const retracts = target && !target.retracts && !room.retractedBy(seq) ? seq : room.head + 1;
+    for (const m of room.log) if (m.sender === user) room.tombstone(m.seq!, false);
+    service.deliver(room, [room.append({ sender: by.id, name: by.name ?? "", text: reason, retracts, purge: user })]);
+  }
   const queued = room.queue.filter(({ item }) => item.message?.sender === user);
   for (const { item } of queued) item.message = { seq: item.message?.seq, sender: user, gone: "retracted" };
   settle(service, room, queued, by);
-  return next;
+  return room.head;
 }
 
 /** Deletes the room's content. Returns the seq of the notice. */

@@ -1,14 +1,16 @@
 // The review queue and the list of sanctions on the fake server.
 import type { Moderate, Publish, Review, ReviewItem, Sanctions, ServerFrame } from "../frames.js";
+import { moderateError } from "./join.js";
 import { feedPrefix } from "./names.js";
 import { refusal } from "./refusal.js";
 import { retract } from "./retract.js";
 import { type Queued, type Room, signed, type User } from "./room.js";
 import type { Service, Session } from "./service.js";
 
-const maxPage = 100;
+const maxReviewPage = 100;
+const maxSanctionsPage = 200;
 
-const notModerator = () => refusal(121, "the token does not allow moderate in this room");
+const badLimit = ({ limit = 0 }, max: number) => (limit > max ? refusal(108, `limit must be at most ${max}`) : undefined);
 
 function changed(service: Service, room: Room): void {
   room.queueVersion++;
@@ -42,8 +44,9 @@ export function hold(service: Service, room: Room, author: User, publish: Publis
 }
 
 export function report(service: Service, room: Room, user: User, { seq = 0, reason }: Moderate): ServerFrame {
-  const message = room.content(seq);
-  if (!message) return refusal(131, "the room's history does not have this message");
+  const refused = room.contentError(seq);
+  if (refused) return refused;
+  const message = room.message(seq);
   const known = room.queue.find(({ item }) => item.source === "report" && item.message?.seq === seq)?.item;
   if (!known) add(service, room, { source: "report", message, reason, reporters: [user.id] });
   else if (known.state === "waiting" && !known.reporters?.includes(user.id)) {
@@ -60,6 +63,11 @@ export function decide(service: Service, room: Room, user: User, { action, item:
   const { item, held } = queued;
   const state = action === "approve" ? "approved" : "denied";
   if (item.state === "waiting") {
+    if (held && state === "approved") {
+      const given = (["ban", "mute"] as const).filter((kind) => room.storedSanction(held.author.id, kind));
+      const refused = room.sanctioned(held.author, ...given);
+      if (refused) return refused;
+    }
     room.decide(queued, state, user.id, reason);
     if (held && state === "approved") {
       item.message = room.publish(held.author, held.publish, {});
@@ -73,32 +81,36 @@ export function decide(service: Service, room: Room, user: User, { action, item:
 }
 
 /** A cursor is the number of entries before the page. */
-function pageOf<T>(all: T[], { cursor, limit }: Review | Sanctions): [T[], string] {
+function pageOf<T>(all: T[], { cursor, limit }: Review | Sanctions, maxPage: number): [T[], string] {
   const start = Number(cursor || 0);
   const end = start + (limit || maxPage);
   return [all.slice(start, end), end < all.length ? `${end}` : ""];
 }
 
-export function review({ service, user }: Session, query: Review): ServerFrame {
+export function review(session: Session, query: Review): ServerFrame {
   const { room: name = "", state = "waiting" } = query;
-  const room = service.room(name);
-  if (!service.moderates(user?.id ?? "", room)) return notModerator();
+  const room = session.service.room(name);
+  const refused = moderateError(session, room.name) ?? badLimit(query, maxReviewPage);
+  if (refused) return refused;
   if (state !== "waiting" && state !== "decided") return refusal(108, `state "${state}": use waiting or decided`);
   const matching = room.queue.filter(({ item }) => (item.state === "waiting") === (state === "waiting"));
   const [page, cursor] = pageOf(
     matching.sort((a, b) => (b.decision ?? 0) - (a.decision ?? 0)),
     query,
+    maxReviewPage,
   );
   return { review: { room: name, items: page.map(({ item }) => item), cursor, waiting: room.review.waiting } };
 }
 
-export function sanctions({ service, user }: Session, query: Sanctions): ServerFrame {
-  const room = service.room(query.room ?? "");
-  if (!service.moderates(user?.id ?? "", room)) return notModerator();
+export function sanctions(session: Session, query: Sanctions): ServerFrame {
+  const room = session.service.room(query.room ?? "");
+  const refused = moderateError(session, room.name) ?? badLimit(query, maxSanctionsPage);
+  if (refused) return refused;
   const inForce = [...room.sanctions.values()].filter(({ until }) => !until || until > Date.now());
   const [page, cursor] = pageOf(
     inForce.sort((a, b) => (a.user < b.user ? -1 : 1)),
     query,
+    maxSanctionsPage,
   );
   const listed = page.map(({ user, action, until, reason, by }) => {
     const role = room.roleOf(by) === "owner" ? "owner" : "moderator";

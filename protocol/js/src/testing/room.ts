@@ -24,10 +24,18 @@ export interface Queued {
 
 export type Role = "owner" | "moderator" | "member" | "muted";
 
+const ranks: readonly Role[] = ["moderator", "owner"];
+
+export const outranks = (role: Role, other: Role) => ranks.indexOf(role) > ranks.indexOf(other);
+
+export const notFound = () => refusal(130, "the room does not exist at the moment");
+
 export interface Sanctioned {
   user: string;
   action: string;
   by: string;
+  /** The role of `by`. A sanction that the test has set has none: it applies to every role, and any moderator can lift it. */
+  role?: Role;
   /** Unix milliseconds; 0 means until lifted. */
   until: number;
   reason: string;
@@ -67,7 +75,8 @@ export class Room {
   /** Keyed by action and user. */
   readonly sanctions = new Map<string, Sanctioned>();
   private readonly keys = new Map<string, Known>();
-  private readonly lastOf = new Map<string, number>();
+  /** The time of each user's last message, and the slow mode at that time. */
+  private readonly lastOf = new Map<string, { at: number; slowMode: number }>();
 
   constructor(
     readonly name: string,
@@ -112,10 +121,32 @@ export class Room {
     return ["owner", "moderator"].includes(this.roleOf(user));
   }
 
-  /** The message with this seq, if it has something to read. */
-  content(seq: number): Message | undefined {
-    const message = this.log[seq - this.first];
-    return message?.gone || message?.retracts ? undefined : message;
+  message(seq: number): Message | undefined {
+    return this.log[seq - this.first];
+  }
+
+  /** Returns an error if the history does not have this seq. */
+  seqError(seq: number): Refusal | undefined {
+    if (!this.exists) return notFound();
+    if (seq > this.head) return refusal(132, "there is no message with this seq yet");
+    return seq < this.first ? refusal(131, "the room's history no longer has this message") : undefined;
+  }
+
+  /** Returns an error if the message cannot be pinned or reported. */
+  contentError(seq: number): Refusal | undefined {
+    const { gone, retracts, shadow } = this.message(seq) ?? {};
+    return gone || retracts || shadow ? refusal(130, "the room has no such message, or it was retracted") : this.seqError(seq);
+  }
+
+  /** The seq of the message that has retracted this one. */
+  retractedBy(seq: number): number | undefined {
+    return this.log.find((message) => message.retracts === seq)?.seq;
+  }
+
+  /** A user's mute or ban, unless it has expired. */
+  storedSanction(user: string, action: string): Sanctioned | undefined {
+    const sanction = this.sanctions.get(`${action} ${user}`);
+    return sanction?.until && sanction.until <= Date.now() ? undefined : sanction;
   }
 
   /** Looks up an earlier publish with the same key. */
@@ -143,15 +174,15 @@ export class Room {
   publish(user: User, p: Publish, as: Partial<Message>): Message {
     const { kind, text, data, danmaku } = p;
     const message = this.append({ ...signed(user), kind, text, data, ...(danmaku && { danmaku }), ...as } as Message);
-    this.keys.set(`${user.id} ${p.key}`, { seq: message.seq ?? 0, content: content(p), at: Date.now() });
-    this.lastOf.set(user.id, Date.now());
+    this.keys.set(`${user.id} ${p.key}`, { seq: message.seq ?? 0, content: content(p), at: message.time_ms ?? 0 });
+    this.lastOf.set(user.id, { at: Date.now(), slowMode: this.slowMode });
     return message;
   }
 
-  /** Milliseconds until the user may publish again. */
+  /** Milliseconds until the user may publish again. A longer slow mode applies from the next message on. */
   wait(user: string): number {
     const last = this.lastOf.get(user);
-    return last === undefined ? 0 : Math.max(0, last + this.slowMode - Date.now());
+    return last === undefined ? 0 : Math.max(0, last.at + Math.min(last.slowMode, this.slowMode) - Date.now());
   }
 
   /** Why the user's role or the room's settings do not let the user write. */
@@ -170,8 +201,8 @@ export class Room {
     const room = this.name;
     const reason = action === "mute" && this.whyNoWriter(user);
     if (reason) return { room, action, reason, code: numberOf("forbidden", "error") };
-    const sanction = this.sanctions.get(`${action} ${user.id}`);
-    if (!sanction || (sanction.until && sanction.until <= Date.now())) return undefined;
+    const sanction = this.storedSanction(user.id, action);
+    if (!sanction || (sanction.role && !outranks(sanction.role, this.roleOf(user.id)))) return undefined;
     return { room, action, until_ms: sanction.until, reason: sanction.reason };
   }
 

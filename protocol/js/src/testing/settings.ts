@@ -1,11 +1,12 @@
 // A room's own settings on the fake server. Spam rules and raid mode are stored, but not applied.
 import type { Configure, ServerFrame, Settings } from "../frames.js";
+import { maxSlowMode } from "../limits.js";
 import { readError } from "./join.js";
 import { type Refusal, refusal } from "./refusal.js";
 import type { Room } from "./room.js";
 import type { Service, Session } from "./service.js";
 
-const names = ["writers", "tags", "slow_mode_ms", "pinned", "data", "raid", "moderators", "words", "spam"];
+const names = ["writers", "tags", "slow_mode_ms", "pinned", "data", "raid", "moderators", "words", "spam"] as const;
 
 export function configure(session: Session, command: Configure): ServerFrame {
   const { room: name = "", set, clear = [] } = command;
@@ -15,24 +16,25 @@ export function configure(session: Session, command: Configure): ServerFrame {
   const room = service.room(name);
   const moderates = service.moderates(user.id, room);
   const changed = [...Object.keys(set ?? {}), ...clear];
+  if (set && changed.length === 0) return refusal(108, "set has no value; to switch a setting off, name it in clear");
   if (changed.length > 0) {
     if (!moderates) return refusal(121, "the token does not allow moderate in this room");
-    if (changed.includes("moderators") && room.roleOf(user.id) !== "owner")
-      return refusal(121, "only an owner may change the moderators");
-    const failed = change(service, room, command);
+    const failed = change(service, room, command, room.roleOf(user.id) === "owner");
     if (failed) return failed;
   }
   return { configured: { room: name, settings: moderates ? room.wholeSettings : room.publicSettings } };
 }
 
 /** Applies a change, and tells the members. */
-export function change(service: Service, room: Room, { set = {}, clear = [], if_version }: Configure): Refusal | undefined {
+export function change(service: Service, room: Room, command: Configure, mayAppoint = true): Refusal | undefined {
+  const { set = {}, clear = [], if_version } = command;
   const { version = 0 } = room.settings;
   if (set.version) return refusal(108, "the version cannot be set; give it as if_version");
-  const unknown = clear.find((name) => !names.includes(name));
+  const unknown = clear.find((name) => !names.some((known) => known === name));
   if (unknown) return refusal(108, `clear: there is no setting "${unknown}"; use some of ${names.join(", ")}`);
-  if (if_version !== undefined && if_version !== version)
-    return refusal(143, `the settings have version ${version}; read them again`);
+  const both = clear.find((name) => name in set);
+  if (both) return refusal(108, `${both} is both set and cleared; leave one out`);
+  if ((set.slow_mode_ms ?? 0) > maxSlowMode) return refusal(108, `slow_mode_ms must be at most ${maxSlowMode}`);
 
   const next: Settings = { ...room.wholeSettings, ...set, version: version + 1 };
   for (const name of clear) delete next[name as keyof Settings];
@@ -40,9 +42,18 @@ export function change(service: Service, room: Room, { set = {}, clear = [], if_
     return refusal(108, `writers "${next.writers}": use everybody, tags or moderators`);
   if (next.writers === "tags" && !next.tags?.length) return refusal(108, "writers is tags, so tags must name at least one");
   if (set.pinned) {
-    next.pinned = room.content(set.pinned.seq ?? 0);
-    if (!next.pinned || next.pinned.shadow) return refusal(131, "the room's history does not have this message");
+    const { seq = 0 } = set.pinned;
+    const refused = room.contentError(seq);
+    if (refused) return refused;
+    next.pinned = room.message(seq);
   }
+  if (next.writers === "everybody") delete next.writers;
+
+  const changed = names.filter((name) => JSON.stringify(next[name] || null) !== JSON.stringify(room.wholeSettings[name] || null));
+  if (changed.length === 0) return undefined; // a repeated command is no conflict
+  if (if_version !== undefined && if_version !== version)
+    return refusal(143, `the settings have version ${version}; read them again`);
+  if (changed.includes("moderators") && !mayAppoint) return refusal(121, "only an owner may change the moderators");
 
   const { slow_mode_ms = 0, ...settings } = next;
   const mutes = service.members(room).map((session) => ({ session, before: service.rights(session.user!, room).mute }));
