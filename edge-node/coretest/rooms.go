@@ -19,8 +19,10 @@ func (c *Core) Append(name string, texts ...string) (head uint64) {
 			for _, text := range chunk {
 				publishes = append(publishes, &rpc.Publish{User: "core", Body: protocol.AppendBody(nil, "core", "", "", text, nil)})
 			}
-			head = c.publish(name, publishes...)
+			c.publish(name, publishes...)
 		}
+		info, _ := c.shardOf(name).Info(name)
+		head = info.Head
 	})
 	return head
 }
