@@ -31,24 +31,24 @@ func TestClusterIsCreatedOnlyByBootstrapNode(t *testing.T) {
 
 func TestClusterIsCreatedOnlyWhenThereIsNone(t *testing.T) {
 	t.Parallel()
-	empty := func(name string, bootstraps bool) members.Answer {
-		return members.Answer{Empty: &rpc.NodeStatus{Node: &rpc.Node{Id: name}, Empty: true, Bootstraps: bootstraps}}
+	empty := func(name string, bootstraps bool) members.SeedResponse {
+		return members.SeedResponse{Empty: &rpc.NodeStatus{Node: &rpc.Node{Id: name}, Empty: true, Bootstraps: bootstraps}}
 	}
-	of := func(cluster string, renewedFrom ...string) members.Answer {
-		return members.Answer{State: &rpc.ControlState{Cluster: cluster, RenewedFrom: renewedFrom, Nodes: []*rpc.Node{{Id: "c2"}}}}
+	of := func(cluster string, renewedFrom ...string) members.SeedResponse {
+		return members.SeedResponse{State: &rpc.ControlState{Cluster: cluster, RenewedFrom: renewedFrom, Nodes: []*rpc.Node{{Id: "c2"}}}}
 	}
-	silent := members.Answer{Err: errors.New("c3:7000 does not answer")}
+	silent := members.SeedResponse{Err: errors.New("c3:7000 does not answer")}
 	for name, c := range map[string]struct {
-		responses []members.Answer
+		responses []members.SeedResponse
 		want      string
 	}{
-		"all are empty":            {[]members.Answer{empty("c1", false), empty("c2", true), empty("c3", false)}, "creates c2"},
-		"one is silent":            {[]members.Answer{empty("c1", false), silent}, "c3:7000 does not answer"},
-		"a lower name bootstraps":  {[]members.Answer{empty("c3", true), empty("c1", true)}, "waits for c1"},
-		"a higher name bootstraps": {[]members.Answer{empty("c3", true)}, "creates c2"},
-		"one has a cluster":        {[]members.Answer{silent, of("A")}, "joins A as c2.2"},
-		"two clusters":             {[]members.Answer{of("A"), of("B")}, "two clusters, A and B"},
-		"a renewed cluster":        {[]members.Answer{of("A"), of("B", "A"), of("A")}, "joins B as c2.2"},
+		"all are empty":            {[]members.SeedResponse{empty("c1", false), empty("c2", true), empty("c3", false)}, "creates c2"},
+		"one is silent":            {[]members.SeedResponse{empty("c1", false), silent}, "c3:7000 does not answer"},
+		"a lower name bootstraps":  {[]members.SeedResponse{empty("c3", true), empty("c1", true)}, "waits for c1"},
+		"a higher name bootstraps": {[]members.SeedResponse{empty("c3", true)}, "creates c2"},
+		"one has a cluster":        {[]members.SeedResponse{silent, of("A")}, "joins A as c2.2"},
+		"two clusters":             {[]members.SeedResponse{of("A"), of("B")}, "two clusters, A and B"},
+		"a renewed cluster":        {[]members.SeedResponse{of("A"), of("B", "A"), of("A")}, "joins B as c2.2"},
 	} {
 		cfg := Default()
 		cfg.Node, cfg.Bootstrap = "c2", true
