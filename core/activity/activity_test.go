@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -14,13 +15,13 @@ func TestBusyRoomsAreFoundAmongManyQuietOnes(t *testing.T) {
 	var r Rooms
 	const start = 1_000 * windowMS
 	for ms := range int64(10_000) {
-		e := &room.Effects{Time: start + ms, Blocks: []room.Block{{Room: "mod:hot", Count: 9}}}
+		e := &room.Effects{Time: start + ms, Blocks: []msglog.Block{{Room: "mod:hot", Count: 9}}}
 		for i := range int64(20) {
-			e.Blocks = append(e.Blocks, room.Block{Room: "r" + strconv.FormatInt(ms*20+i, 10), Count: 1})
+			e.Blocks = append(e.Blocks, msglog.Block{Room: "r" + strconv.FormatInt(ms*20+i, 10), Count: 1})
 		}
-		e.Blocks = append(e.Blocks, room.Block{Room: "hot", Count: 2})
+		e.Blocks = append(e.Blocks, msglog.Block{Room: "hot", Count: 2})
 		if ms%4 == 0 {
-			e.Blocks = append(e.Blocks, room.Block{Room: "warm", Count: 1})
+			e.Blocks = append(e.Blocks, msglog.Block{Room: "warm", Count: 1})
 		}
 		r.Applied(e)
 		if len(r.current) > maxCounted {
@@ -60,7 +61,7 @@ func BenchmarkAMillionRooms(b *testing.B) {
 		names[i] = "live:" + strconv.Itoa(i)
 	}
 	var r Rooms
-	e := &room.Effects{Blocks: []room.Block{{Count: 1}}}
+	e := &room.Effects{Blocks: []msglog.Block{{Count: 1}}}
 	for i := 0; b.Loop(); i++ {
 		e.Blocks[0].Room = names[i%len(names)]
 		r.Applied(e)

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -159,7 +159,7 @@ func (s *Server) searchAuthor(ctx context.Context, shard *replica.Shard, search 
 		var wrote bool
 		var refusal *protocol.Error
 		if info, code := infoIn(shard, name); code == protocol.OK { // otherwise the room has been dropped meanwhile
-			if err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) { wrote, refusal = room.Wrote(r, info, search.GetUser()) }); err != nil {
+			if err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) { wrote, refusal = msglog.Wrote(r, info.View, search.GetUser()) }); err != nil {
 				return nil, err
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -51,14 +51,14 @@ func (s *Server) findKeysIn(ctx context.Context, shard *replica.Shard, req *rpc.
 		return nil, err
 	}
 	defer s.historyReads.Release()
-	sought := make([]room.SoughtKey, len(req.GetKeys()))
+	sought := make([]msglog.SoughtKey, len(req.GetKeys()))
 	for i, k := range req.GetKeys() {
-		sought[i] = room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()}
+		sought[i] = msglog.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()}
 	}
 	reader, closer := shard.Reader()
 	// The info must not be older than the reader. Otherwise a message that was trimmed in between would count as new.
 	_, info, code := s.info(req.GetRoom())
-	found, failed := room.FindKeys(reader, info, sought)
+	found, failed := msglog.FindKeys(reader, info.View, sought)
 	if err := closer.Close(); err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}

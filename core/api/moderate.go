@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/sanction"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -178,7 +179,7 @@ func (s *Server) ban(shard *replica.Shard, info *room.Info, user string, rank ui
 		return x
 	}
 	now, _ := shard.Time()
-	if x := room.Sanctioned(info.Moderation, user, rank, now); room.Refusal(x) == protocol.Banned {
+	if x := sanction.Strongest(info.Moderation, user, rank, now); sanction.Refusal(x) == protocol.Banned {
 		return x
 	}
 	return nil

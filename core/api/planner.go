@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/core/plan"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -116,8 +117,8 @@ func (p planner) countHere(ctx context.Context, shard *replica.Shard, q *rpc.Pla
 	change, tally := impact.New(q.GetBefore(), q.GetAfter()), impact.Tally{}
 	now, _ := shard.Time()
 	for cursor := ""; ; {
-		var page []room.Retained
-		shards.ViewRooms(shard, func(rooms *room.Shard) { page = room.ListRetained(rooms, cursor, countPage) })
+		var page []msglog.Retained
+		shards.ViewRooms(shard, func(rooms *room.Shard) { page = rooms.ListRetained(cursor, countPage) })
 		if len(page) == 0 {
 			return &rpc.ShardAnswer{Effects: tally.Effects()}, nil
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -62,14 +63,14 @@ func (s *Server) history(ctx context.Context, req *rpc.HistoryRequest) (*rpc.His
 	}
 	limit := cmp.Or(int(min(req.GetLimit(), protocol.MaxHistory)), defaultPage)
 	maxBytes := cmp.Or(int(min(req.GetMaxBytes(), maxPageBytes)), maxPageBytes)
-	var page room.Page
+	var page msglog.Page
 	var perr *protocol.Error
 	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
 		if req.GetTimeMs() == 0 {
-			page, perr = room.History(r, info, req.GetFrom(), limit, maxBytes, req.GetReverse())
+			page, perr = msglog.History(r, info.View, req.GetFrom(), limit, maxBytes, req.GetReverse())
 			return
 		}
-		page, out.TimeSeq, perr = room.HistoryAt(r, info, room.TimeQuery{
+		page, out.TimeSeq, perr = msglog.HistoryAt(r, info.View, msglog.TimeQuery{
 			TimeMS: req.GetTimeMs(), Earlier: req.GetEarlier(), Reverse: req.GetReverse(), Limit: limit, MaxBytes: maxBytes,
 		})
 	})

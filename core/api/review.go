@@ -13,7 +13,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/review"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/action"
@@ -49,7 +50,7 @@ func (s *Server) readReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.Rev
 	}
 	err := shards.Read(ctx, s.historyReads, shard, func(r machine.Reader) {
 		var refused *protocol.Error
-		res.Page, refused = room.ReadReview(r, req)
+		res.Page, refused = review.ReadPage(r, req)
 		if refused != nil {
 			res.Refusal = &rpc.Refusal{Code: uint32(refused.Code), Message: refused.Message}
 		}
@@ -120,7 +121,7 @@ func explainReview(res *rpc.Result, m *rpc.Moderate) string {
 	case code == protocol.Decided:
 		return fmt.Sprintf("%s has already %s this message; the first decision stands", cmp.Or(item.GetDecidedBy(), "somebody"), item.GetState())
 	case code == protocol.QueueFull:
-		return fmt.Sprintf("the review queue is full, or %d of your reports are waiting; try again when the moderators have caught up", room.MaxWaitingOfUser)
+		return fmt.Sprintf("the review queue is full, or %d of your reports are waiting; try again when the moderators have caught up", review.MaxWaitingOfUser)
 	case code == protocol.NotFound && decides:
 		return "the review queue has no such item; one that nobody decides goes when the room's retention has passed"
 	case code == protocol.NotFound:
@@ -145,7 +146,7 @@ func explainReview(res *rpc.Result, m *rpc.Moderate) string {
 	case code == protocol.BadArgument:
 		return `writers "tags" needs at least one tag; set tags too, or clear writers`
 	case code == protocol.Overloaded:
-		return fmt.Sprintf("the shard is overloaded, or %d of its rooms have settings: try again, or clear those of rooms that are no longer used", room.MaxSettings)
+		return fmt.Sprintf("the shard is overloaded, or %d of its rooms have settings: try again, or clear those of rooms that are no longer used", settings.MaxNames)
 	}
 	return ""
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -29,7 +31,7 @@ func (s *Server) shardToRead(ctx context.Context, req *rpc.RoomRequest) (*replic
 	defer cancel()
 	_ = s.catchUp(ctx, []*replica.Shard{shard}) // see catchUpFor
 
-	info := room.Info{Room: req.GetRoom()}
+	info := room.Info{View: msglog.View{Room: req.GetRoom()}}
 	shards.ViewRooms(shard, func(rooms *room.Shard) { info.Moderation = rooms.Moderation(info.Room) })
 	if ban := s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
 		return nil, &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}
@@ -56,7 +58,7 @@ func (s *Server) readSettings(ctx context.Context, req *rpc.RoomRequest) *rpc.Se
 	shard.View(func(m machine.Machine, r machine.Reader) {
 		var err error
 		res.SlowModeMs = m.(*room.Shard).Moderation(req.GetRoom()).SlowModeMs()
-		if res.Settings, err = room.ReadSettings(r, req.GetRoom()); err != nil {
+		if res.Settings, err = settings.Read(r, req.GetRoom()); err != nil {
 			res.Refusal = &rpc.Refusal{Code: uint32(protocol.Unavailable), Message: "read the settings: " + err.Error()}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/track"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -24,12 +25,12 @@ func (c coreService) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc
 	if ban := c.s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
 		return &rpc.TrackPage{Code: uint32(protocol.Banned), Ban: ban}, nil
 	}
-	if version := room.TrackVersion(info); version == req.GetKnown() || code == protocol.NotFound {
+	if version := track.Version(info.View); version == req.GetKnown() || code == protocol.NotFound {
 		return &rpc.TrackPage{Version: version, Unchanged: version == req.GetKnown()}, nil
 	}
 	var page *rpc.TrackPage
 	var refusal *protocol.Error
-	if err := shards.Read(ctx, c.s.trackReads, shard, func(r machine.Reader) { page, refusal = room.ReadTrack(r, info, req) }); err != nil {
+	if err := shards.Read(ctx, c.s.trackReads, shard, func(r machine.Reader) { page, refusal = track.Read(r, info.View, req) }); err != nil {
 		return nil, err
 	}
 	if refusal != nil {

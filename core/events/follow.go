@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/outbox"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -225,7 +226,7 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	}
 	defer f.s.reads.Release()
 	store, closer := f.shard.Reader()
-	batches, passed, bad := room.Events(store, f.at.shard, w, f.at.queue, f.read)
+	batches, passed, bad := outbox.Events(store, f.at.shard, w, f.at.queue, f.read)
 	if err := closer.Close(); err != nil {
 		return false, status.Error(codes.Internal, err.Error())
 	}

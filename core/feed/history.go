@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/call"
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -21,7 +21,7 @@ const maxCorruptReads = 3
 // A storeRead is the outcome of reading the page at a cursor's position.
 type storeRead struct {
 	cursor  *cursor
-	page    room.Page
+	page    msglog.Page
 	refusal *protocol.Error
 	err     error
 }
@@ -67,7 +67,7 @@ func (s *Server) readRemote(ctx context.Context, c *cursor, epoch, next uint64) 
 	switch code := protocol.Code(page.GetCode()); {
 	case err != nil:
 	case code == protocol.OK:
-		r.page = room.Page{Start: page.GetStart(), Count: page.GetCount(), Records: page.GetRecords(), CRC: page.GetCrc()}
+		r.page = msglog.Page{Start: page.GetStart(), Count: page.GetCount(), Records: page.GetRecords(), CRC: page.GetCrc()}
 	case code == protocol.Trimmed:
 		r.refusal = &protocol.Error{Code: code, First: page.GetFirst()}
 		c.mirror.trimmed(c.room, epoch, page.GetFirst())

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -21,7 +22,7 @@ func (r *mirrored) take(frame *rpc.FeedResponse, effects *room.Effects) (restart
 	case *rpc.FeedResponse_Subscribed:
 		return true, r.subscribed(f.Subscribed)
 	case *rpc.FeedResponse_Block:
-		b := room.Block{
+		b := msglog.Block{
 			Room: f.Block.GetRoom(), Epoch: f.Block.GetEpoch(), First: f.Block.GetFirst(), Count: f.Block.GetCount(),
 			Records: f.Block.GetRecords(), CRC: f.Block.GetCrc(), Traces: f.Block.GetTraces(),
 		}

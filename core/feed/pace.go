@@ -3,7 +3,7 @@ package feed
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 )
 
 // A pace spaces the wake-ups of a busy room's cursors. A message to an edge costs the same whether it has one block or
@@ -16,7 +16,7 @@ type pace struct {
 }
 
 // offerLocked wakes the cursors for a tail's newest block, now or after at most paceEvery.
-func (tc *tailCache) offerLocked(t *tail, b *room.Block) {
+func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 	p := &t.pace
 	if p.from == 0 && len(t.subs) < minPacedFeeds {
 		t.wakeLocked()

@@ -12,6 +12,8 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/review"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -120,8 +122,8 @@ func (s source) look(name string, reshard uint64, stored bool) (v roomView, err 
 		v.Info, v.exists = rooms.Info(name)
 		v.known = v.exists || !rooms.CutSince(reshard) // otherwise the room may be in another shard
 		if stored && (v.Configured || v.Reviewed) {
-			if v.settings, err = room.ReadSettings(r, name); err == nil && v.Reviewed {
-				v.review, err = room.ReadReviewState(r, name)
+			if v.settings, err = settings.Read(r, name); err == nil && v.Reviewed {
+				v.review, err = review.ReadState(r, name)
 			}
 		}
 	})

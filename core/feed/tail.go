@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -26,7 +27,7 @@ type tailCache struct {
 // A tail holds the newest blocks of one room. The blocks are consecutive: each one begins after the previous one.
 type tail struct {
 	epoch  uint64
-	blocks []room.Block
+	blocks []msglog.Block
 	bytes  int
 	head   uint64 // newest known seq of epoch; the blocks may end before it
 	subs   map[*cursor]struct{}
@@ -138,7 +139,7 @@ func (tc *tailCache) beginLocked(t *tail, epoch uint64) {
 	t.blocks, t.bytes, t.head, t.epoch = t.blocks[:0], 0, 0, epoch
 }
 
-func (tc *tailCache) appendLocked(t *tail, b *room.Block) {
+func (tc *tailCache) appendLocked(t *tail, b *msglog.Block) {
 	if n := len(t.blocks); b.Epoch != t.epoch || n > 0 && end(&t.blocks[n-1]) != b.First {
 		tc.beginLocked(t, b.Epoch)
 	}
@@ -163,7 +164,7 @@ func (t *tail) wakeLocked() {
 }
 
 // end returns the seq after a block's last one.
-func end(b *room.Block) uint64 { return b.First + uint64(b.Count) }
+func end(b *msglog.Block) uint64 { return b.First + uint64(b.Count) }
 
 // tailPosition is where a cursor is relative to a tail.
 type tailPosition int
@@ -177,7 +178,7 @@ const (
 
 // read appends the blocks from the cursor's position on, about feedRound bytes. The first block may begin before the
 // cursor.
-func (tc *tailCache) read(c *cursor, to []room.Block) ([]room.Block, tailPosition) {
+func (tc *tailCache) read(c *cursor, to []msglog.Block) ([]msglog.Block, tailPosition) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	t := tc.rooms[c.room]
@@ -250,7 +251,7 @@ func (tc *tailCache) advance(c *cursor, next uint64) {
 }
 
 // message encodes a block for a feed, without the messages before a seq.
-func message(b *room.Block, from uint64) (*rpc.Block, error) {
+func message(b *msglog.Block, from uint64) (*rpc.Block, error) {
 	m := &rpc.Block{Room: b.Room, Epoch: b.Epoch, First: b.First, Count: b.Count, Records: b.Records, Crc: b.CRC}
 	if from > b.First {
 		_, rest, err := protocol.SplitAtSeq(b.Records, from)

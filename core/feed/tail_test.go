@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -15,8 +16,8 @@ func watchRoom(h *tailCache, name string) *cursor {
 	return c
 }
 
-func block(epoch, first uint64, count int, text string) room.Block {
-	b := room.Block{Room: "r", Epoch: epoch, First: first, Count: uint32(count)}
+func block(epoch, first uint64, count int, text string) msglog.Block {
+	b := msglog.Block{Room: "r", Epoch: epoch, First: first, Count: uint32(count)}
 	for i := range uint64(count) {
 		b.Records = protocol.AppendRecord(b.Records, first+i, 1, protocol.AppendBody(nil, "u", "", "", text, nil))
 	}
@@ -24,7 +25,7 @@ func block(epoch, first uint64, count int, text string) room.Block {
 	return b
 }
 
-func apply(h *tailCache, blocks ...room.Block) { h.applied(&room.Effects{Blocks: blocks}) }
+func apply(h *tailCache, blocks ...msglog.Block) { h.applied(&room.Effects{Blocks: blocks}) }
 
 func TestTailIsKeptAsLongAsCursorNeedsIt(t *testing.T) {
 	h := new(tailCache)
@@ -86,7 +87,7 @@ func TestTailDoesNotContinueAnotherEpoch(t *testing.T) {
 	c := watchRoom(h, "r")
 	h.place(c, 9, 1, 0)
 	apply(h, block(9, 1, 1, "old"))
-	h.applied(&room.Effects{Gone: []room.Gone{{Room: "r", Epoch: 9}}, Blocks: []room.Block{block(12, 1, 1, "new")}})
+	h.applied(&room.Effects{Gone: []room.Gone{{Room: "r", Epoch: 9}}, Blocks: []msglog.Block{block(12, 1, 1, "new")}})
 	if got, r := h.read(c, nil); r != otherEpoch || len(got) != 0 {
 		t.Fatalf("%v, %d blocks", r, len(got))
 	}

@@ -7,7 +7,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -18,7 +18,7 @@ type feedWriter struct {
 	s      *Server
 	feed   *feed
 	stream feedPacker
-	blocks []room.Block
+	blocks []msglog.Block
 
 	later       line // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
 	bulk        line // cursors that wait for their response, or for their next page of sanctions
@@ -152,7 +152,7 @@ func (w *feedWriter) sendGap(c *cursor, epoch, first, last uint64, reason string
 }
 
 // sendBlocks sends blocks from the tail, and merges small ones.
-func (w *feedWriter) sendBlocks(c *cursor, blocks []room.Block) error {
+func (w *feedWriter) sendBlocks(c *cursor, blocks []msglog.Block) error {
 	for len(blocks) > 0 {
 		m, err := message(&blocks[0], c.next)
 		if err != nil {

@@ -176,12 +176,12 @@ func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, resh
 func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, data *restore.ShardData) error {
 	x := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastCut: reshard}
 	if x.OldIndex != 0 {
-		if err := cmp.Or(room.DividePairs(reshard, reshard.To, data.History, x.AddHistory), draft.Commit()); err != nil {
+		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.History, x.AddHistory), draft.Commit()); err != nil {
 			return err
 		}
 	}
 	if x.NewerSettings {
-		if err := cmp.Or(room.DividePairs(reshard, reshard.To, data.Settings, x.AddSetting), draft.Commit()); err != nil {
+		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.Settings, x.AddSetting), draft.Commit()); err != nil {
 			return err
 		}
 	}

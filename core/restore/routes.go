@@ -94,7 +94,7 @@ func (p *Plan) fits(part *Part) bool {
 func (p *Part) divided(reshard *rpc.Cut, shard uint32) *Part {
 	side := *p
 	side.ID, side.uncounted = shard, true
-	side.read = func(visit visitor) error { return room.DividePairs(reshard, shard, p.read, visit) }
+	side.read = func(visit visitor) error { return room.DivideStream(reshard, shard, p.read, visit) }
 	return &side
 }
 

@@ -59,7 +59,7 @@ type Part struct {
 	state             *rpc.ControlState // of control
 	erasures          []*rpc.Erasure    // of control
 	deletions         control.Deletions // of control
-	history, settings uint64            // as in room.Census
+	history, settings uint64            // as in room.Counts
 }
 
 // Counts say how much a shard holds.
@@ -249,7 +249,7 @@ var errNoCluster = errors.New("the cluster had not been created yet")
 // count fills in what follows from the KVs.
 func (p *Part) count(each func(visitor) error) error {
 	if p.ID != shards.ControlID {
-		var c room.Census
+		var c room.Counts
 		err := each(c.Add)
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
 		p.Time, p.history, p.settings = time.UnixMilli(c.DayMS).UTC(), c.History, c.Settings

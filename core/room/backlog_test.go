@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/core/machine/machinetest"
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -15,7 +15,7 @@ import (
 func readings(t *testing.T, c *chat, first uint64) (out []string) {
 	t.Helper()
 	now := info(t, c.replica, "a")
-	note := func(what string, page room.Page, err *protocol.Error) {
+	note := func(what string, page msglog.Page, err *protocol.Error) {
 		if err != nil {
 			out = append(out, fmt.Sprint(what, ": ", err.Code, ", first ", err.First))
 		} else {
@@ -24,10 +24,10 @@ func readings(t *testing.T, c *chat, first uint64) (out []string) {
 	}
 	for _, reverse := range []bool{false, true} {
 		for _, from := range []uint64{0, 1, 15_000, first - 1, first, first + 18, first + 19, first + 20} {
-			page, err := room.History(&c.store, now, from, 20, 0, reverse)
+			page, err := msglog.History(&c.store, now.View, from, 20, 0, reverse)
 			note(fmt.Sprint("from ", from, ", reverse ", reverse), page, err)
 		}
-		page, seq, err := room.HistoryAt(&c.store, now, room.TimeQuery{TimeMS: 1, Earlier: 5, Limit: 20, Reverse: reverse})
+		page, seq, err := msglog.HistoryAt(&c.store, now.View, msglog.TimeQuery{TimeMS: 1, Earlier: 5, Limit: 20, Reverse: reverse})
 		note(fmt.Sprint("by time at ", seq, ", first ", page.First), page, err)
 	}
 	return out

@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -24,7 +24,7 @@ func TestHistoryByTimeMatchesAList(t *testing.T) {
 			}
 		}
 		info, _ := c.Info("a")
-		q := room.TimeQuery{
+		q := msglog.TimeQuery{
 			TimeMS:  uint64(rapid.SampledFrom(times[1:]).Draw(t, "time") + rapid.Int64Range(-1, 1).Draw(t, "offset")),
 			Earlier: rapid.Uint32Range(0, 5).Draw(t, "earlier"), Reverse: rapid.Bool().Draw(t, "reverse"), Limit: 3,
 		}
@@ -39,7 +39,7 @@ func TestHistoryByTimeMatchesAList(t *testing.T) {
 			from, end = max(int(at)-q.Limit, int(info.First)), int(at)
 			more = from > int(info.First)
 		}
-		page, seq, err := room.HistoryAt(&c.store, info, q)
+		page, seq, err := msglog.HistoryAt(&c.store, info.View, q)
 		if err != nil || seq != at || int(page.Start) != from || int(page.Count) != end-from || page.More != more || checkPage(page) != nil {
 			t.Fatalf("seq %d, %+v, %v; want seq %d, and %d … %d", seq, page, err, at, from, end-1)
 		}
@@ -50,7 +50,7 @@ func TestASearchByTimeReadsFewBlocks(t *testing.T) {
 	c := newChat(rpc.Level)
 	c.fill("a", 4000, 1)
 	store := &countingReader{Reader: &c.store}
-	if _, seq, err := room.HistoryAt(store, info(t, c.replica, "a"), room.TimeQuery{TimeMS: 1235, Limit: 1}); err != nil || seq != 1234 || store.bytes > 16*100 {
+	if _, seq, err := msglog.HistoryAt(store, info(t, c.replica, "a").View, msglog.TimeQuery{TimeMS: 1235, Limit: 1}); err != nil || seq != 1234 || store.bytes > 16*100 {
 		t.Errorf("found message %d with %d bytes: %v", seq, store.bytes, err)
 	}
 }
@@ -63,12 +63,12 @@ func TestASearchByTimeSurvivesTrimming(t *testing.T) {
 	for version, want := range []string{"7:u:text 8:u:text 9:u:text 10:u:text", ""} {
 		c.must(c.now, section(0, 0, 0, policies(uint64(version)+2, &rpc.Policy{Pattern: "*", RetainMessages: 5})))
 		c.fill("a", 1, 1+10*version)
-		if page, _, err := room.HistoryAt(&c.store, before, room.TimeQuery{TimeMS: 1}); err != nil || describeRecords(page.Records) != want {
+		if page, _, err := msglog.HistoryAt(&c.store, before.View, msglog.TimeQuery{TimeMS: 1}); err != nil || describeRecords(page.Records) != want {
 			t.Errorf("%s, %v; want %s", describeRecords(page.Records), err, want)
 		}
 	}
 	c.wait(10 * 24 * hourMS)
-	if _, _, err := room.HistoryAt(&c.store, before, room.TimeQuery{TimeMS: 1}); err == nil || err.Code != protocol.NotFound {
+	if _, _, err := msglog.HistoryAt(&c.store, before.View, msglog.TimeQuery{TimeMS: 1}); err == nil || err.Code != protocol.NotFound {
 		t.Errorf("after the room was dropped: %v", err)
 	}
 }

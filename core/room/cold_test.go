@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -222,7 +223,8 @@ func TestDamageOfColdHistoryIsFound(t *testing.T) {
 				c := prepare()
 				value, _, _ := c.store.Get(key)
 				value[len(value)-1] ^= 1
-				if c.store.Set(key, value); lost {
+				c.store.Set(key, value)
+				if lost {
 					c.store.Delete(key)
 				}
 				if err := start(&c.store); !errors.Is(err, room.ErrCorrupt) {
@@ -232,7 +234,7 @@ func TestDamageOfColdHistoryIsFound(t *testing.T) {
 					continue
 				}
 				if name := string(key[10:11]); i < 4 {
-					if page, err := room.History(&c.store, info(t, c.replica, name), uint64(2*i+1), 0, 0, false); err == nil || err.Code != protocol.Corrupt {
+					if page, err := msglog.History(&c.store, info(t, c.replica, name).View, uint64(2*i+1), 0, 0, false); err == nil || err.Code != protocol.Corrupt {
 						t.Errorf("%q, lost %t, was read: %+v, %v", key, lost, page, err)
 					}
 				}

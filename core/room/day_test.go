@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -24,7 +25,7 @@ func TestPeopleSeeTheTimeOfDay(t *testing.T) {
 	if got := before.Sections[0].Results[1].TimeMs; got != tomorrow {
 		t.Fatalf("an entry without a time of day has the time %s", time.UnixMilli(got).UTC())
 	}
-	if page, err := room.History(&r.store, info(t, r, "a"), 0, 0, 0, false); err != nil || protocol.RecordTime(page.Records) != tomorrow {
+	if page, err := msglog.History(&r.store, info(t, r, "a").View, 0, 0, 0, false); err != nil || protocol.RecordTime(page.Records) != tomorrow {
 		t.Errorf("its message has another time: %v", err)
 	}
 

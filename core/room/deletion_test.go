@@ -79,7 +79,8 @@ func TestDeleteLargeTrackLeavesNothing(t *testing.T) {
 	if d := s.deleteRoom(); d.Messages != 0 || s.head() != 10_002 || len(s.Audit(0, 0)) != audited {
 		t.Errorf("a retry deleted %v, and the head is %d", d, s.head())
 	}
-	if s.wait(3 * dayMS); s.Len() != 0 || s.stores("secret") || s.Moderation("live").Len() != 1 {
+	s.wait(3 * dayMS)
+	if s.Len() != 0 || s.stores("secret") || s.Moderation("live").Len() != 1 {
 		t.Errorf("%d rooms and %d sanctions remain; the text is stored: %t", s.Len(), s.Moderation("live").Len(), s.stores("secret"))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -32,23 +33,23 @@ func TestKeysAreFoundInTheHistory(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		info room.Info
-		key  room.SoughtKey
-		want room.FoundKey
+		key  msglog.SoughtKey
+		want msglog.FoundKey
 	}{
-		{"newest", full, room.SoughtKey{User: "u", Key: "k8", SinceMS: begin}, room.FoundKey{Seq: 8, TimeMS: begin + 3*minute, Body: body}},
-		{"oldest", full, room.SoughtKey{User: "u", Key: "k5", SinceMS: begin}, room.FoundKey{Seq: 5, TimeMS: begin + 2*minute, Body: body}},
-		{"another user's", full, room.SoughtKey{User: "v", Key: "k8", SinceMS: begin + 3*minute}, room.FoundKey{}},
-		{"trimmed", full, room.SoughtKey{User: "u", Key: "k1", SinceMS: begin}, room.FoundKey{Lost: true}},
-		{"new", full, room.SoughtKey{User: "u", Key: "x", SinceMS: begin + 2*minute}, room.FoundKey{}},
-		{"new in a room that is younger than the job", young, room.SoughtKey{User: "u", Key: "x", SinceMS: begin - minute}, room.FoundKey{}},
-		{"of an earlier room, perhaps", young, room.SoughtKey{User: "u", Key: "x", SinceMS: begin - 2*day}, room.FoundKey{Lost: true}},
+		{"newest", full, msglog.SoughtKey{User: "u", Key: "k8", SinceMS: begin}, msglog.FoundKey{Seq: 8, TimeMS: begin + 3*minute, Body: body}},
+		{"oldest", full, msglog.SoughtKey{User: "u", Key: "k5", SinceMS: begin}, msglog.FoundKey{Seq: 5, TimeMS: begin + 2*minute, Body: body}},
+		{"another user's", full, msglog.SoughtKey{User: "v", Key: "k8", SinceMS: begin + 3*minute}, msglog.FoundKey{}},
+		{"trimmed", full, msglog.SoughtKey{User: "u", Key: "k1", SinceMS: begin}, msglog.FoundKey{Lost: true}},
+		{"new", full, msglog.SoughtKey{User: "u", Key: "x", SinceMS: begin + 2*minute}, msglog.FoundKey{}},
+		{"new in a room that is younger than the job", young, msglog.SoughtKey{User: "u", Key: "x", SinceMS: begin - minute}, msglog.FoundKey{}},
+		{"of an earlier room, perhaps", young, msglog.SoughtKey{User: "u", Key: "x", SinceMS: begin - 2*day}, msglog.FoundKey{Lost: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			found, err := room.FindKeys(&r.store, c.info, []room.SoughtKey{{User: "u", Key: "absent", SinceMS: begin + 10*minute}, c.key})
+			found, err := msglog.FindKeys(&r.store, c.info.View, []msglog.SoughtKey{{User: "u", Key: "absent", SinceMS: begin + 10*minute}, c.key})
 			if err != nil {
 				t.Fatal(err)
 			}
-			if found[1] != c.want || found[0] != (room.FoundKey{}) {
+			if found[1] != c.want || found[0] != (msglog.FoundKey{}) {
 				t.Errorf("found %+v; want nothing and %+v", found, c.want)
 			}
 		})
@@ -62,12 +63,12 @@ func TestASearchForKeysIsBounded(t *testing.T) {
 	r.must(now, section(0, 0, 1, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1e6, RetainBytes: 1 << 30, MessageBytes: protocol.MaxMessage, PublishBurst: 1e5})))
 	r.must(now, section(1, 1, 1, lease("e", 1<<30)))
 	text := strings.Repeat("x", protocol.MaxMessage)
-	blocks := room.MaxSearched/protocol.MaxMessage + 2
+	blocks := msglog.MaxSearched/protocol.MaxMessage + 2
 	for i := range blocks {
 		r.must(now+int64(i), section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), text)))
 	}
 	info, _ := r.Info("a")
-	found, err := room.FindKeys(&r.store, info, []room.SoughtKey{{User: "u", Key: "0", SinceMS: now - 1}, {User: "u", Key: fmt.Sprint(blocks - 1), SinceMS: now - 1}})
+	found, err := msglog.FindKeys(&r.store, info.View, []msglog.SoughtKey{{User: "u", Key: "0", SinceMS: now - 1}, {User: "u", Key: fmt.Sprint(blocks - 1), SinceMS: now - 1}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,8 +104,8 @@ func TestAQuietRoomKnowsThatItHasTrimmedNothingSince(t *testing.T) {
 		}
 		r.reload(t)
 		info, _ := r.Info("a")
-		found, err := room.FindKeys(&r.store, info, []room.SoughtKey{{User: "u", Key: "job", SinceMS: c.since}})
-		if err != nil || info.First != 2 || found[0] != (room.FoundKey{Lost: c.lost}) {
+		found, err := msglog.FindKeys(&r.store, info.View, []msglog.SoughtKey{{User: "u", Key: "job", SinceMS: c.since}})
+		if err != nil || info.First != 2 || found[0] != (msglog.FoundKey{Lost: c.lost}) {
 			t.Errorf("%s: the history begins at %d; found %+v, %v; want Lost to be %v", c.name, info.First, found, err, c.lost)
 		}
 	}

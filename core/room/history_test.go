@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -35,18 +36,18 @@ func TestHistoryNeverServesDamage(t *testing.T) {
 		for i := range value {
 			value[i] ^= 0x10
 			r.store.Set(middle, value)
-			if _, err := room.History(&r.store, info, 0, 0, 0, reverse); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
+			if _, err := msglog.History(&r.store, info.View, 0, 0, 0, reverse); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
 				t.Fatalf("reverse=%t: byte %d of a block is damaged, but History returned %v", reverse, i, err)
 			}
 			value[i] ^= 0x10
 		}
 		r.store.Delete(middle)
-		if _, err := room.History(&r.store, info, 0, 0, 0, reverse); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
+		if _, err := msglog.History(&r.store, info.View, 0, 0, 0, reverse); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
 			t.Errorf("reverse=%t: a block is missing, but History returned %v", reverse, err)
 		}
 		r.store.Set(middle, value)
 		r.store.Set(append(middle[:len(middle)-1:len(middle)-1], 4), value)
-		if _, err := room.History(&r.store, info, 0, 0, 0, reverse); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
+		if _, err := msglog.History(&r.store, info.View, 0, 0, 0, reverse); !errors.Is(err, &protocol.Error{Code: protocol.Corrupt}) {
 			t.Errorf("reverse=%t: a block has the wrong key, but History returned %v", reverse, err)
 		}
 	}
@@ -57,7 +58,7 @@ func TestHistoryNeverServesDamage(t *testing.T) {
 func TestHistoryTellsWhatWentMeanwhile(t *testing.T) {
 	r, info := threeBlocks()
 	r.store.Delete(r.blockKeys()[0])
-	if _, err := room.History(&r.store, info, 1, 0, 0, false); err.Code != protocol.Corrupt {
+	if _, err := msglog.History(&r.store, info.View, 1, 0, 0, false); err.Code != protocol.Corrupt {
 		t.Errorf("the first block is missing: %v, want corrupt", err)
 	}
 
@@ -65,18 +66,18 @@ func TestHistoryTellsWhatWentMeanwhile(t *testing.T) {
 	r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 3, IdleMs: 1})))
 	r.must(125_000, section(1, 2, 1, lease("e", 5000), publish("a", "u", "new", "x")))
 	for _, reverse := range []bool{false, true} {
-		_, err := room.History(&r.store, info, 1, 0, 0, reverse)
+		_, err := msglog.History(&r.store, info.View, 1, 0, 0, reverse)
 		if err == nil || err.Code != protocol.Trimmed || err.First != 5 || err.Head != 7 {
 			t.Errorf("reverse=%t: message 1 was trimmed: %+v, want trimmed with first 5 and head 7", reverse, err)
 		}
 	}
 
 	r.must(90_000_000, section(0, 0, 0, tick()))
-	if _, err := room.History(&r.store, info, 1, 0, 0, false); err.Code != protocol.NotFound {
+	if _, err := msglog.History(&r.store, info.View, 1, 0, 0, false); err.Code != protocol.NotFound {
 		t.Errorf("the room was dropped: %v, want not_found", err)
 	}
 	r.must(90_000_000, section(1, 3, 1, lease("e", 5000), publish("a", "u", "k", "x")))
-	if _, err := room.History(&r.store, info, 6, 0, 0, false); err.Code != protocol.EpochChanged {
+	if _, err := msglog.History(&r.store, info.View, 6, 0, 0, false); err.Code != protocol.EpochChanged {
 		t.Errorf("the room was re-created: %v, want epoch_changed", err)
 	}
 }
@@ -85,7 +86,7 @@ func TestHistoryTellsWhatWentMeanwhile(t *testing.T) {
 func TestHistoryEndsWithItsInfo(t *testing.T) {
 	r, info := threeBlocks()
 	info.Head = 3
-	page, err := room.History(&r.store, info, 0, 0, 0, false)
+	page, err := msglog.History(&r.store, info.View, 0, 0, 0, false)
 	if err != nil || page.Start != 1 || page.Count != 3 || page.More {
 		t.Errorf("History = %+v, %v; want messages 1 to 3", page, err)
 	}
@@ -99,7 +100,7 @@ func TestHistoryPageFitsIntoAFrame(t *testing.T) {
 	}
 	info, _ := r.Info("a")
 	for _, reverse := range []bool{false, true} {
-		page, err := room.History(&r.store, info, 0, 1<<30, 1<<30, reverse)
+		page, err := msglog.History(&r.store, info.View, 0, 1<<30, 1<<30, reverse)
 		if err != nil || len(page.Records) > protocol.MaxServerFrame || page.Count < 30 || !page.More {
 			t.Errorf("reverse=%t: page of %d records, %d bytes, more=%t, %v", reverse, page.Count, len(page.Records), page.More, err)
 		}

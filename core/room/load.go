@@ -4,229 +4,210 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/reactions"
+	"github.com/barrage-im/barrage/core/room/track"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // Load replaces the state with the content of r, and keeps r to read cold blocks. It reads only the blocks of the key
 // window; Verify checks the others. The error is r's own, or ErrCorrupt.
-func (s *Shard) Load(r machine.Reader) error { return s.load(r, s.loadRooms) }
+func (s *Shard) Load(r machine.Reader) error { return loader{s: s}.run(r) }
 
-// load is Load with another source of what loadRooms reads.
-func (s *Shard) load(r machine.Reader, loadRooms func() error) error {
-	s.reset()
-	s.store = r
-	err := s.loadParts([]part{{keyClock, s.loadClock}, {keyPolicies, s.loadPolicies}, {keyLane, s.loadLane}, {keyHold, s.loadHold}})
-	if err == nil {
-		err = loadRooms()
+// Verify checks what Load does not read: see msglog.Verify.
+func (*Shard) Verify(r machine.Reader) error {
+	return msglog.Verify(r, track.EntryOf, derived.prefixes())
+}
+
+// A loader passes the stored keys to the components that own them.
+type loader struct {
+	s *Shard
+
+	// After a split, the rooms with their members and key windows come from memory.
+	split     bool
+	inherited []*room
+}
+
+func (l loader) run(store machine.Reader) error {
+	s := l.s
+	s.reset(s.tx.Shard, store)
+	for _, k := range kinds {
+		if err := k.load(l, k.prefix); err != nil {
+			return fmt.Errorf("load shard %d: %w", s.tx.Shard, err)
+		}
 	}
-	if err == nil {
-		err = s.loadParts([]part{
-			{keySanction, s.loadSanction},
-			{keySlow, s.loadSlow},
-			{keyPause, s.loadPause},
-			{keyPatterns, s.loadPatterns},
-			{keyAudit, s.loadAudit},
-			{keyNumbers, s.loadNumbers},
-			{keyWebhooks, s.loadWebhooks},
-			{keyCursors, s.loadCursors},
-			{keyEvent, s.loadEvent},
-			{keyErasure, s.loadErasure},
-			{keyAway, s.loadAway},
-			{keyReactions, s.loadReactions},
-			{keyReacted, s.loadReacted},
-			{keyDigest, s.loadDigest},
-			{keyQueue, s.loadQueue},
-			{keyCut, s.loadCut},
-		})
-	}
-	if err != nil {
-		return fmt.Errorf("load shard %d: %w", s.id, err)
-	}
-	s.findOldRecords()
-	s.deferred.written = s.time
-	for _, m := range s.moderated {
-		s.expiries.set(m)
-	}
-	s.outbox.sortErasures()
-	plantReusedSeq(s)
+	s.logs.EndLoad(s.rooms.allLogs)
+	s.outbox.EndLoad()
+	s.sanctions.EndLoad(func(name string, state *rpc.ModerationState) {
+		if r := s.rooms.get(name); r != nil {
+			r.moderation = state
+		}
+	})
 	return nil
 }
 
-// loadRooms reads the rooms with their members and key windows.
-func (s *Shard) loadRooms() error {
-	if err := s.loadParts([]part{{keyRoom, s.loadRoom}, {keyEdge, s.loadEdge}, {keyUser, s.loadUser}}); err != nil {
-		return err
-	}
-	return s.loadBlocks()
-}
+// A loadFunc loads all keys of one kind.
+type loadFunc func(l loader, prefix byte) error
 
-// A part is a kind of key, and the function that loads a pair of it. That returns false if the pair does not fit.
-type part struct {
-	kind byte
-	load func(key, value []byte) bool
-}
+// onDemand is for a kind that is not kept in memory.
+func onDemand(loader, byte) error { return nil }
 
-func (s *Shard) loadParts(parts []part) error {
-	for _, part := range parts {
-		err := scanKind(s.store, part.kind, func(key, value []byte) error {
-			v, err := machine.OpenValue(key, value)
-			switch {
-			case err != nil:
-				return err
-			case part.kind == keyClock && len(key) > 1:
-				return s.loadLevel(key[1:])
-			case !part.load(key[1:], v):
-				return fmt.Errorf("stored %c record %x does not match the other records: %w", part.kind, key[1:], ErrCorrupt)
+// each calls load for every key, without its first byte. load reports whether the content is valid.
+func each(load func(l loader, key, content []byte) bool) loadFunc {
+	return func(l loader, prefix byte) error {
+		return l.scan(prefix, func(key, content []byte) error {
+			if !load(l, key, content) {
+				return fmt.Errorf("stored %c record %x does not match the other records: %w", prefix, key, ErrCorrupt)
 			}
 			return nil
 		})
+	}
+}
+
+// unlessSplit is for a kind that inherited rooms already have.
+func unlessSplit(load loadFunc) loadFunc {
+	return func(l loader, prefix byte) error {
+		if l.split {
+			return nil
+		}
+		return load(l, prefix)
+	}
+}
+
+func (l loader) scan(prefix byte, visit func(key, content []byte) error) error {
+	return keyspace.Scan(l.s.tx.Store, prefix, func(key, value []byte) error {
+		content, err := machine.OpenValue(key, value)
 		if err != nil {
 			return err
+		}
+		return visit(key[1:], content)
+	})
+}
+
+func (l loader) policies(k, v []byte) bool  { return l.s.policies.Load(k, v) }
+func (l loader) lane(k, v []byte) bool      { return l.s.lanes.Load(k, v) }
+func (l loader) suspended(k, v []byte) bool { return l.s.lanes.LoadSuspended(k, v) }
+func (l loader) sanction(k, v []byte) bool  { return l.s.sanctions.Load(k, v) }
+func (l loader) slowMode(k, v []byte) bool  { return l.s.sanctions.LoadSlowMode(k, v) }
+func (l loader) patterns(k, v []byte) bool  { return l.s.sanctions.LoadPatterns(k, v) }
+func (l loader) cooldown(k, v []byte) bool  { return l.s.cooldowns.Load(k, v) }
+func (l loader) audit(k, v []byte) bool     { return l.s.audit.Load(k, v) }
+func (l loader) numbers(k, v []byte) bool   { return l.s.outbox.LoadNumbers(k, v) }
+func (l loader) webhooks(k, v []byte) bool  { return l.s.outbox.LoadWebhooks(k, v) }
+func (l loader) cursors(k, v []byte) bool   { return l.s.outbox.LoadCursors(k, v) }
+func (l loader) erasure(k, v []byte) bool   { return l.s.outbox.LoadErasure(k, v) }
+func (l loader) reacted(k, v []byte) bool   { return l.s.reactions.Load(k, v) }
+func (l loader) reshard(k, v []byte) bool   { return l.s.resharder.load(k, v) }
+
+func (l loader) clock(prefix byte) error {
+	return l.scan(prefix, func(k, v []byte) error { return loadClock(l.s.tx, k, v) })
+}
+
+func (l loader) rooms(prefix byte) error {
+	if l.split {
+		return l.inherit()
+	}
+	return each(loader.room)(l, prefix)
+}
+
+func (l loader) room(k, v []byte) bool {
+	r := &room{}
+	if !l.s.logs.Load(&r.log, string(k), v) {
+		return false
+	}
+	r.roster.LoadCountsOnly(r.log.CountsOnly)
+	l.s.rooms.addLoaded(r)
+	return true
+}
+
+// inherit keeps the logs and rosters of the inherited rooms. Everything else is loaded from other kinds of keys.
+func (l loader) inherit() error {
+	l.s.rooms.byName = make(map[string]*room, len(l.inherited))
+	for _, r := range l.inherited {
+		*r = room{log: r.log, roster: r.roster}
+		l.s.logs.Adopt(&r.log)
+		l.s.rooms.addLoaded(r)
+		for edge := range r.roster.Edges() {
+			if !l.join(r, edge) {
+				return fmt.Errorf("room %q has members on an edge that is not stored: %w", r.log.Name(), ErrCorrupt)
+			}
 		}
 	}
 	return nil
 }
 
-func (s *Shard) loadClock(_, v []byte) bool {
-	f := fields{b: v}
-	s.time = int64(f.uvarint())
-	return !f.bad && s.day.Load(f.b)
+// join adds a room to the lane of an edge, and reports whether there is one.
+func (l loader) join(r *room, edge uint64) bool {
+	lane := l.s.lanes.Get(edge)
+	if lane != nil {
+		lane.Join(r.log.Name())
+	}
+	return lane != nil
 }
 
-func (s *Shard) loadPolicies(_, v []byte) bool {
-	p := &rpc.Policies{}
-	if proto.Unmarshal(v, p) != nil {
+func (l loader) blocks(byte) error { return l.s.logs.LoadBlocks(l.s.rooms.allLogs) }
+
+func (l loader) edge(k, v []byte) bool {
+	r, rest := l.roomOf(k)
+	if r == nil || len(rest) != 8 {
 		return false
 	}
-	s.table = newTable(p.Version, p.Policies)
-	return true
+	edge := binary.BigEndian.Uint64(rest)
+	return l.join(r, edge) && r.roster.LoadEdge(edge, v)
 }
 
-func (s *Shard) loadLane(k, v []byte) bool {
-	if len(k) != 8 {
-		return false
-	}
-	f := fields{b: v}
-	l := &lane{edge: binary.BigEndian.Uint64(k), rooms: make(map[*room]struct{})}
-	l.name, l.region = f.text(), f.text()
-	l.ttl, l.until, l.generation, l.next = int64(f.uvarint()), int64(f.uvarint()), f.uvarint(), f.uvarint()
-	s.lanes[l.edge] = l
-	s.nextLeaseEnd = min(s.nextLeaseEnd, l.until)
-	return !f.bad
+func (l loader) user(k, v []byte) bool {
+	r, rest := l.roomOf(k)
+	return r != nil && r.roster.LoadUser(rest, v)
 }
 
-func (s *Shard) loadHold(k, _ []byte) bool {
-	if len(k) < 8 {
-		return false
-	}
-	l := s.lanes[binary.BigEndian.Uint64(k)]
-	if l == nil {
-		return false
-	}
-	if l.held == nil {
-		l.held = make(map[string]struct{})
-	}
-	l.held[string(k[8:])] = struct{}{}
-	return true
+func (l loader) departure(k, v []byte) bool {
+	r, user := l.roomOf(k)
+	return r != nil && r.events.LoadDeparture(user, v)
 }
 
-func (s *Shard) loadRoom(k, v []byte) bool {
-	r, ok := decodeRoom(string(k), v)
-	if ok {
-		s.addLoaded(r)
+func (l loader) event(k, v []byte) bool {
+	return l.s.outbox.LoadRecord(k, v, func(name string) *msglog.Log {
+		if r := l.s.rooms.get(name); r != nil {
+			return &r.log
+		}
+		return nil
+	})
+}
+
+func (l loader) reactions(k, v []byte) (ok bool) {
+	if r := l.s.rooms.get(string(k)); r != nil {
+		r.reactions, ok = reactions.DecodeTotals(v)
 	}
 	return ok
 }
 
-// addLoaded adds a room that has neither a policy nor a timer yet.
-func (s *Shard) addLoaded(r *room) {
-	if r.version == s.table.version {
-		r.policy = s.table.match(r.name)
+func (l loader) digest(k, v []byte) bool {
+	digest, ok := l.s.settings.Load(k, v)
+	if r := l.s.rooms.get(string(k)); r != nil {
+		r.configured, r.digest = true, digest
 	}
-	s.rooms[r.name] = r
-	s.order.insert(r)
-	s.timers.set(r, r.due)
+	return ok
 }
 
-// decodeRoom reads a record of storeRoom.
-func decodeRoom(name string, v []byte) (*room, bool) {
-	f := fields{b: v}
-	r := &room{timer: -1}
-	r.epoch, r.created, r.active = f.uvarint(), int64(f.uvarint()), int64(f.uvarint())
-	r.first, r.head, r.keys.first = f.uvarint(), f.uvarint(), f.uvarint()
-	r.unpackTokens(f.uvarint())
-	r.tokensAt = int64(f.uvarint())
-	r.version = f.uvarint()
-	r.due = int64(f.uvarint())
-	r.fingerprint = f.fixed64()
-	if f.bad || len(f.b) == 0 || r.first == 0 || r.keys.first == 0 || r.first > r.head+1 || r.keys.first > r.head+1 {
-		return nil, false
+func (l loader) queue(k, v []byte) bool {
+	if len(k) == 0 {
+		return l.s.reviews.LoadTotals(v)
 	}
-	flags := f.b[0]
-	r.countsOnly, r.kept, r.indexed, f.b = flags&flagCountsOnly != 0, flags&flagKept != 0, flags&flagIndexed != 0, f.b[1:]
-	if flags&flagErasure != 0 {
-		r.erasure = decodeErasing(&f)
+	if r := l.s.rooms.get(string(k)); r != nil {
+		r.reviewed = true
 	}
-	if flags&flagDeleted != 0 {
-		r.deleted = f.uvarint()
-	}
-	r.trimmedDay = int64(f.optional())
-	if r.storesExtent = len(f.b) > 0; r.storesExtent {
-		r.extent, r.backlog = decodeExtent(&f), decodeBacklog(&f)
-	}
-	if f.bad || len(f.b) > 0 || r.storesExtent && !r.extentFits() {
-		return nil, false
-	}
-	r.setName(name)
-	return r, true
-}
-
-func (s *Shard) loadEdge(k, v []byte) bool {
-	r, rest := s.roomOfKey(k)
-	if r == nil || len(rest) != 8 {
-		return false
-	}
-	l := s.lanes[binary.BigEndian.Uint64(rest)]
-	f := fields{b: v}
-	n := uint32(f.uvarint())
-	if l == nil || f.bad || n == 0 {
-		return false
-	}
-	if r.edges == nil {
-		r.edges = make(map[uint64]uint32)
-	}
-	r.edges[l.edge] = n
-	r.members += uint64(n)
-	l.rooms[r] = struct{}{}
 	return true
 }
 
-// loadUser gets the users of a room sorted by edge, then by ID. So u.byEdge stays sorted.
-func (s *Shard) loadUser(k, v []byte) bool {
-	r, rest := s.roomOfKey(k)
-	if r == nil || len(rest) < 8 {
-		return false
+// roomOf returns the room whose room key begins k, or nil, and the rest of k.
+func (l loader) roomOf(k []byte) (r *room, rest []byte) {
+	epoch, name, rest, ok := keyspace.ParsePath(k)
+	r = l.s.rooms.byName[string(name)]
+	if !ok || r == nil || r.log.Epoch() != epoch {
+		return nil, nil
 	}
-	edge, id := binary.BigEndian.Uint64(rest), string(rest[8:])
-	f := fields{b: v}
-	n := uint32(f.uvarint())
-	display := f.text()
-	profile := string(f.b)
-	if _, known := r.edges[edge]; !known || f.bad || n == 0 {
-		return false
-	}
-	if r.users == nil {
-		r.users = make(map[string]*user)
-	}
-	u := r.users[id]
-	if u == nil {
-		u = &user{}
-		r.users[id] = u
-	}
-	u.byEdge = append(u.byEdge, edgeSessions{edge, n, display, profile})
-	r.named += uint64(n)
-	return true
+	return r, rest
 }

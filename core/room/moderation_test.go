@@ -10,6 +10,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/sanction"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -49,7 +51,7 @@ func TestNoReaderEverGetsWhatWasRetracted(t *testing.T) {
 		now := int64(1000 + i*70_000)
 		r.must(now, section(1, 1, uint64(5+i), publish("a", "u", fmt.Sprint("later", i), "x")))
 		for _, reverse := range []bool{false, true} {
-			page, err := room.History(&r.store, before, 1, 0, 0, reverse)
+			page, err := msglog.History(&r.store, before.View, 1, 0, 0, reverse)
 			if strings.Contains(string(page.Records), "secret") {
 				t.Fatalf("step %d: read the retracted message: %q", i, page.Records)
 			}
@@ -88,20 +90,20 @@ func TestSanctionedDoesNotAllocate(t *testing.T) {
 		"a-user-with-a-rather-long-name-": protocol.OK, "z": protocol.OK,
 	} {
 		b := []byte(user)
-		if n := testing.AllocsPerRun(10, func() { room.Sanctioned(m, b, 0, 1000) }); n != 0 {
+		if n := testing.AllocsPerRun(10, func() { sanction.Strongest(m, b, 0, 1000) }); n != 0 {
 			t.Errorf("%v allocations", n)
 		}
-		if x := room.Sanctioned(m, b, 0, 1000); room.Refusal(x) != want {
+		if x := sanction.Strongest(m, b, 0, 1000); sanction.Refusal(x) != want {
 			t.Errorf("%s: %v, want %s", user, x, want)
 		}
-		if code := room.Refusal(room.Sanctioned(m, b, 1, 1000)); code != protocol.OK {
+		if code := sanction.Refusal(sanction.Strongest(m, b, 1, 1000)); code != protocol.OK {
 			t.Errorf("%s of the same rank: %s", user, code)
 		}
-		if code := room.Refusal(room.Sanctioned(m, b, 0, 5000)); code != protocol.OK {
+		if code := sanction.Refusal(sanction.Strongest(m, b, 0, 5000)); code != protocol.OK {
 			t.Errorf("%s after the end of the sanction: %s", user, code)
 		}
 	}
-	if code := room.Refusal(room.Sanctioned(nil, "u", 0, 0)); code != protocol.OK {
+	if code := sanction.Refusal(sanction.Strongest(nil, "u", 0, 0)); code != protocol.OK {
 		t.Error(code)
 	}
 }

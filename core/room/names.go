@@ -16,7 +16,7 @@ type names struct {
 // maxRun bounds a run. Copying its 4 KiB of pointers takes much less than 1 µs.
 const maxRun = 512
 
-func byName(r *room, name string) int { return cmp.Compare(r.name, name) }
+func byName(r *room, name string) int { return cmp.Compare(r.log.Name(), name) }
 
 // run returns the index of the run that contains name, or would contain it.
 func (n *names) run(name string) int {
@@ -32,8 +32,8 @@ func (n *names) insert(r *room) {
 		n.runs = [][]*room{{r}}
 		return
 	}
-	i := n.run(r.name)
-	at, _ := slices.BinarySearchFunc(n.runs[i], r.name, byName)
+	i := n.run(r.log.Name())
+	at, _ := slices.BinarySearchFunc(n.runs[i], r.log.Name(), byName)
 	n.runs[i] = slices.Insert(n.runs[i], at, r)
 	if len(n.runs[i]) > maxRun {
 		left, right := n.runs[i][:maxRun/2], n.runs[i][maxRun/2:]
@@ -43,8 +43,8 @@ func (n *names) insert(r *room) {
 }
 
 func (n *names) remove(r *room) {
-	i := n.run(r.name)
-	at, _ := slices.BinarySearchFunc(n.runs[i], r.name, byName)
+	i := n.run(r.log.Name())
+	at, _ := slices.BinarySearchFunc(n.runs[i], r.log.Name(), byName)
 	n.runs[i] = shrink.Slice(slices.Delete(n.runs[i], at, at+1))
 	if len(n.runs[i]) == 0 {
 		n.runs = slices.Delete(n.runs, i, i+1)
@@ -58,7 +58,7 @@ func (n *names) after(name string, visit func(*room) bool) {
 	}
 	for i := n.run(name); i < len(n.runs); i++ {
 		for _, r := range n.runs[i] {
-			if r.name > name && !visit(r) {
+			if r.log.Name() > name && !visit(r) {
 				return
 			}
 		}

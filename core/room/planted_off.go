@@ -2,10 +2,5 @@
 
 package room
 
-// The hooks of planted.go do nothing in a normal build.
-
-func plantForgottenKey(*keyHash) {}
-
-func plantReusedSeq(*Shard) {}
-
+// A normal build has none of the bugs of planted.go.
 const plantDropped = false

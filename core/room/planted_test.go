@@ -14,16 +14,15 @@ import (
 )
 
 func TestPlantedBugsAreThere(t *testing.T) {
-	defer func(forget, reuse bool) { plantForget, plantReuse = forget, reuse }(plantForget, plantReuse)
 	for _, c := range []struct {
-		forget, reuse bool
-		again, next   uint64 // seqs of the first message sent again and of a new one, after a restart
+		bug         string
+		again, next uint64 // seqs of the first message sent again and of a new one, after a restart
 	}{
-		{false, false, 1, 4},
-		{true, false, 4, 5},
-		{false, true, 1, 3},
+		{"", 1, 4},
+		{"forget-keys", 4, 5},
+		{"reuse-seq", 1, 3},
 	} {
-		plantForget, plantReuse = c.forget, c.reuse
+		t.Setenv("BARRAGE_PLANT", c.bug)
 		s, store, index := New(1), &machinetest.Memory{}, uint64(0)
 		publish := func(n int) uint64 {
 			index++
@@ -53,8 +52,8 @@ func TestPlantedBugsAreThere(t *testing.T) {
 			t.Fatal(err)
 		}
 		if again, next := publish(1), publish(4); again != c.again || next != c.next {
-			t.Errorf("forget-keys %t, reuse-seq %t: the first message sent again has seq %d, a new one %d; want %d and %d",
-				c.forget, c.reuse, again, next, c.again, c.next)
+			t.Errorf("bug %q: the first message sent again has seq %d, a new one %d; want %d and %d",
+				c.bug, again, next, c.again, c.next)
 		}
 	}
 }

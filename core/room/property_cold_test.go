@@ -10,6 +10,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -142,7 +143,7 @@ func compareCold(t *rapid.T, got, want *replica) {
 		t.Fatal(err)
 	}
 	for _, info := range want.List("", 9, nil) {
-		page, err := room.History(&want.store, info, 0, 0, 0, false)
+		page, err := msglog.History(&want.store, info.View, 0, 0, 0, false)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/outbox"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -183,7 +184,8 @@ func (m *eventModel) read() error {
 				return fmt.Errorf("event %q comes again as %q", before, text)
 			}
 			x.Message = message
-			if m.seen[x.Id] = text; !known {
+			m.seen[x.Id] = text
+			if !known {
 				if err := m.take(x); err != nil {
 					return fmt.Errorf("%s: %w", text, err)
 				}
@@ -191,7 +193,7 @@ func (m *eventModel) read() error {
 		}
 		w, _ := m.r.Webhook("all", uint32(q))
 		for {
-			_, passed, err := room.Events(&m.r.store, 1, w, uint32(q), m.at[q])
+			_, passed, err := outbox.Events(&m.r.store, 1, w, uint32(q), m.at[q])
 			if err != nil || passed == m.at[q] {
 				break
 			}

@@ -32,7 +32,8 @@ func (m pauseModel) begin(who string, pause, now int64) {
 	if pause == 0 {
 		return
 	}
-	if delete(m, who); len(m) == maxPauses {
+	delete(m, who)
+	if len(m) == maxPauses {
 		delete(m, slices.MinFunc(slices.Collect(maps.Keys(m)), func(a, b string) int {
 			return cmp.Or(cmp.Compare(m[a].until, m[b].until), cmp.Compare(a, b))
 		}))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/sanction"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -28,7 +30,8 @@ func TestRandomLogs(t *testing.T) {
 			r.SetPauseLimit(maxPauses)
 		}
 		o := newObserver()
-		if o.level = rapid.SampledFrom([]uint32{3, 2, 3, 1}).Draw(t, "level"); o.level > 1 {
+		o.level = rapid.SampledFrom([]uint32{3, 2, 3, 1}).Draw(t, "level")
+		if o.level > 1 {
 			a.must(0, section(0, 0, 0, raiseLevel(o.level)))
 			b.must(0, section(0, 0, 0, raiseLevel(o.level)))
 		}
@@ -514,7 +517,7 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 			return fmt.Errorf("look-up of %s, which was never published: %v", id, r)
 		}
 	case o.sanctioned(c.room, c.user, c.rank, e.Time) != protocol.OK:
-		if code != o.sanctioned(c.room, c.user, c.rank, e.Time) || r.Seq != 0 || room.Refusal(r.Sanction) != code || r.Sanction.GetUser() != c.user {
+		if code != o.sanctioned(c.room, c.user, c.rank, e.Time) || r.Seq != 0 || sanction.Refusal(r.Sanction) != code || r.Sanction.GetUser() != c.user {
 			return fmt.Errorf("%s with rank %d: %v, but the sanctions are %v", id, c.rank, r, o.sanctions)
 		}
 	case o.held[edge][c.room] || o.held[edge][who]:
@@ -575,7 +578,7 @@ func (o *observer) compare(r *replica) error {
 func readAll(r machine.Reader, info room.Info, want string) error {
 	got := ""
 	for from, more := uint64(0), true; more; {
-		page, err := room.History(r, info, from, 2, 0, false)
+		page, err := msglog.History(r, info.View, from, 2, 0, false)
 		if err != nil {
 			return err
 		}
@@ -589,7 +592,7 @@ func readAll(r machine.Reader, info room.Info, want string) error {
 	}
 	got = ""
 	for from, more := uint64(0), true; more; {
-		page, err := room.History(r, info, from, 3, 60, true)
+		page, err := msglog.History(r, info.View, from, 3, 60, true)
 		if err != nil {
 			return err
 		}
@@ -604,7 +607,7 @@ func readAll(r machine.Reader, info room.Info, want string) error {
 	return nil
 }
 
-func checkPage(p room.Page) error {
+func checkPage(p msglog.Page) error {
 	next := p.Start
 	err := protocol.ForEachRecord(p.Records, func(seq uint64, _ int64, _ []byte) bool {
 		if seq != next {

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/outbox"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -36,7 +38,7 @@ func (r *replica) receipt(t *testing.T, name string) []byte {
 	t.Helper()
 	queue := room.QueueOf(name)
 	w, at := r.Webhook("w", queue)
-	_, passed, err := room.Events(&r.store, 1, w, queue, at)
+	_, passed, err := outbox.Events(&r.store, 1, w, queue, at)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +173,7 @@ func TestAMessageThatOnlyAWebhookKeepsIsFoundForErasing(t *testing.T) {
 	if info.First != 2 || !strings.Contains(r.events("w"), "private") {
 		t.Fatalf("the history begins at %d, and the events are %s", info.First, r.events("w"))
 	}
-	if found, err := room.Wrote(&r.store, info, "eve"); !found || err != nil {
+	if found, err := msglog.Wrote(&r.store, info.View, "eve"); !found || err != nil {
 		t.Errorf("found: %v, %v", found, err)
 	}
 }

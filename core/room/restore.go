@@ -10,6 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/outbox"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -26,7 +29,7 @@ type Restore struct {
 	OldIndex uint64 // of the history; 0: there is none
 	// NewerSettings says that the settings come from AddSetting, and not with the history.
 	NewerSettings bool
-	// LastCut is the newest cut of the routes that has made the shard or taken names from it; nil: none.
+	// LastCut is the newest reshard of the routes that has made the shard or taken names from it; nil: none.
 	LastCut *rpc.Cut
 	// Control is the state of the running cluster that the shard will join; nil if the whole cluster is restored.
 	Control *rpc.ControlState
@@ -45,29 +48,29 @@ type Restore struct {
 	later []*rpc.Moderate // deletions, retractions and purges that the history lacks
 }
 
-// AddHistory takes a pair of a whole state. All rooms get new epochs, because clients may have read further.
+// AddHistory takes a key-value entry of a whole state. All rooms get new epochs, because clients may have read further.
 func (x *Restore) AddHistory(key, value []byte) error {
-	if x.NewerSettings && isSetting(key[0]) || key[0] == keyCut {
+	if x.NewerSettings && setting.has(key) || key[0] == keyspace.Reshard {
 		return nil
 	}
-	if key[0] == keyEpochShift {
+	if key[0] == keyspace.EpochShift {
 		return readUvarint(key, value, &x.historyShift)
 	}
-	key, value, err := move(key, value, x.Index-x.OldIndex)
+	key, value, err := rebase(key, value, x.Index-x.OldIndex)
 	if err != nil {
 		return err
 	}
 	return x.Store.Put(key, value)
 }
 
-// AddSetting takes a pair of a backup of the settings. The history, if there is one, must have been committed.
+// AddSetting takes a key-value entry of a backup of the settings. The history, if there is one, must have been committed.
 func (x *Restore) AddSetting(key, value []byte) error {
 	switch kind := key[0]; {
-	case isSetting(kind), kind == keyClock && x.OldIndex == 0:
+	case setting.has(key), kind == keyspace.Clock && x.OldIndex == 0:
 		return x.Store.Put(key, value)
-	case kind == keyEpochShift:
+	case kind == keyspace.EpochShift:
 		return readUvarint(key, value, &x.settingsShift)
-	case kind == keyTombstone, kind == keyPurge:
+	case retraction.has(key):
 		return x.noteRetraction(key, value)
 	}
 	return nil
@@ -84,30 +87,30 @@ func (x *Restore) epochShift() uint64 { return x.historyShift + x.Index - x.OldI
 
 // noteRetraction keeps a retraction or a purge if the history has its room, but not the retraction itself.
 func (x *Restore) noteRetraction(key, value []byte) error {
-	key, value, err := move(key, value, x.epochShift()-x.settingsShift)
+	key, value, err := rebase(key, value, x.epochShift()-x.settingsShift)
 	if err != nil {
 		return err
 	}
 	if known, _, err := x.Store.Get(key); err != nil || slices.Equal(known, value) {
 		return err
 	}
-	epoch, name, rest, _ := cutRoomKey(key[1:])
-	if key[0] == keyPurge && string(rest) == protocol.PurgeAll {
+	epoch, name, rest, _ := keyspace.ParsePath(key[1:])
+	if key[0] == keyspace.Purge && string(rest) == protocol.PurgeAll {
 		return nil // a deletion is repeated from control's record, which has its time
 	}
-	roomKey := append([]byte{keyRoom}, name...)
+	roomKey := append([]byte{keyspace.Room}, name...)
 	stored, ok, err := x.Store.Get(roomKey)
 	if err != nil || !ok {
 		return err
 	}
-	r, err := openRoom(roomKey, stored)
-	if err != nil || r.epoch != epoch {
+	l, err := msglog.Open(roomKey, stored)
+	if err != nil || l.Epoch() != epoch {
 		return err
 	}
-	if key[0] == keyPurge {
-		x.later = append(x.later, &rpc.Moderate{Room: r.name, Action: protocol.Purge, User: string(rest)})
+	if key[0] == keyspace.Purge {
+		x.later = append(x.later, &rpc.Moderate{Room: l.Name(), Action: protocol.Purge, User: string(rest)})
 	} else if len(rest) == 8 {
-		x.later = append(x.later, &rpc.Moderate{Room: r.name, Action: protocol.Retract, Seq: binary.BigEndian.Uint64(rest)})
+		x.later = append(x.later, &rpc.Moderate{Room: l.Name(), Action: protocol.Retract, Seq: binary.BigEndian.Uint64(rest)})
 	}
 	return nil
 }
@@ -117,7 +120,7 @@ func (x *Restore) noteRetraction(key, value []byte) error {
 // An erasure without a time covers all messages.
 func (x *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion) error {
 	x.shard = New(x.ID)
-	if err := x.storeCut(); err != nil {
+	if err := x.resetReshard(); err != nil {
 		return err
 	}
 	if err := x.shard.Verify(x.Store); err != nil {
@@ -135,8 +138,8 @@ func (x *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion)
 	return x.erase(erasures)
 }
 
-// storeCut replaces the old decision, which may be about a cut whose id the new cluster will use again.
-func (x *Restore) storeCut() error {
+// resetReshard replaces the old decision, which may be about a reshard whose id the new cluster will use again.
+func (x *Restore) resetReshard() error {
 	if x.LastCut == nil {
 		return nil
 	}
@@ -144,8 +147,7 @@ func (x *Restore) storeCut() error {
 	if err != nil {
 		return err
 	}
-	x.shard.batch = x.Store
-	x.shard.put([]byte{keyCut}, append(uvarint(x.LastCut.GetId()), decided...))
+	storeReshard(x.Store, x.LastCut.GetId(), decided)
 	return x.Store.Commit()
 }
 
@@ -153,12 +155,12 @@ func (x *Restore) readTables() error {
 	t := &rpc.ControlState{Policies: &rpc.Policies{}, Sanctions: &rpc.PatternSanctions{}, Webhooks: &rpc.Webhooks{}}
 	x.Tables = t
 	read := func(kind byte, table proto.Message) error {
-		return scanKind(x.Store, kind, func(key, value []byte) error {
+		return keyspace.Scan(x.Store, kind, func(key, value []byte) error {
 			content, err := machine.OpenValue(key, value)
 			return cmp.Or(err, proto.Unmarshal(content, table))
 		})
 	}
-	return errors.Join(read(keyPolicies, t.Policies), read(keyPatterns, t.Sanctions), read(keyWebhooks, t.Webhooks))
+	return errors.Join(read(keyspace.Policies, t.Policies), read(keyspace.Patterns, t.Sanctions), read(keyspace.Webhooks, t.Webhooks))
 }
 
 // adoptTables gives the shard the level and the tables of the running cluster. If that waited for its first leader, an
@@ -191,26 +193,20 @@ func (x *Restore) adoptTables() error {
 }
 
 func (x *Restore) storeShifts() error {
-	x.shard.batch = x.Store
-	if x.shard.put([]byte{keyEpochShift}, uvarint(x.epochShift())); x.shard.outbox == nil {
-		return x.Store.Commit()
-	}
-	earlier, err := readShifts(x.Store)
-	if err != nil {
+	x.shard.tx.Batch = x.Store
+	x.shard.tx.Put([]byte{keyspace.EpochShift}, keyspace.Uvarints(x.epochShift()))
+	if err := x.shard.outbox.StoreShift(x.Index - x.OldIndex); err != nil {
 		return err
 	}
-	x.shard.put([]byte{keyShifts}, earlier.encodeAfter(x.Index-x.OldIndex, x.shard.outbox))
 	return x.Store.Commit()
 }
 
 // endLeases makes the edges report all members anew. Otherwise users who have left since would stay for ever.
 func (x *Restore) endLeases() error {
-	if len(x.shard.lanes) == 0 {
+	if x.shard.lanes.Len() == 0 {
 		return nil
 	}
-	for _, l := range x.shard.lanes {
-		l.until, x.shard.nextLeaseEnd = 0, 0
-	}
+	x.shard.lanes.RevokeAll()
 	_, err := x.apply(0, &rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}})
 	return err
 }
@@ -250,8 +246,8 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 	s, byUser := x.shard, map[string][]*rpc.Erasure{}
 	for _, e := range erasures {
 		byUser[e.User] = append(byUser[e.User], e)
-		hasNames := s.outbox != nil && (e.TimeMs == 0 || e.TimeMs >= s.day.Of(s.time)-keepEventsMS)
-		if s.Level() < rpc.LevelEraseName || !hasNames && !s.hasCopiesBefore(e) {
+		hasNames := s.outbox.Enabled() && (e.TimeMs == 0 || e.TimeMs >= s.tx.Day()-int64(rpc.MaxEventAgeMS))
+		if s.tx.Level < rpc.LevelEraseName || !hasNames && !s.moderator.deleter.hasCopiesBefore(e) {
 			continue
 		}
 		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastCut()}}})
@@ -263,42 +259,24 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 		return nil
 	}
 	found := map[[2]string]bool{}
-	err := scanKind(x.Store, keyBlock, func(key, value []byte) error {
-		b, err := openBlock(key, value)
-		if err != nil {
-			return err
-		}
-		r, _ := s.roomOfKey(key[1:]) // Verify has found it
+	err := msglog.EachSender(x.Store, func(name string, seq uint64, day int64, sender []byte) {
 		covers := func(e *rpc.Erasure) bool {
-			about, known := aboutRoom(r.name)
-			return (e.TimeMs == 0 || b.day <= e.TimeMs) && (!known || protocol.MatchPattern(e.Rooms, about) || protocol.MatchPattern(e.Rooms, r.name))
+			about, known := outbox.AboutRoom(name)
+			return (e.TimeMs == 0 || day <= e.TimeMs) && (!known || protocol.MatchPattern(e.Rooms, about) || protocol.MatchPattern(e.Rooms, name))
 		}
-		return b.eachRecord(func(seq uint64, _ protocol.RecordMark, record []byte) {
-			if !slices.ContainsFunc(byUser[string(protocol.RecordSender(record))], covers) {
-				return
-			}
-			if user := string(protocol.RecordSender(record)); !found[[2]string{r.name, user}] && seq > s.purgedBy(r, user) {
-				found[[2]string{r.name, user}] = true
-				x.later = append(x.later, &rpc.Moderate{Room: r.name, Action: protocol.Purge, User: user})
-			}
-		})
+		if !slices.ContainsFunc(byUser[string(sender)], covers) {
+			return
+		}
+		r, user := s.rooms.get(name), string(sender) // Verify has found the room
+		if !found[[2]string{name, user}] && seq > r.log.PurgedBy(user) {
+			found[[2]string{name, user}] = true
+			x.later = append(x.later, &rpc.Moderate{Room: name, Action: protocol.Purge, User: user})
+		}
 	})
-	if err = cmp.Or(err, s.failed); err != nil {
+	if err = cmp.Or(err, s.tx.Err()); err != nil {
 		return err
 	}
 	return x.retractLater()
-}
-
-// hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the erasure.
-func (s *Shard) hasCopiesBefore(e *rpc.Erasure) (found bool) {
-	note := func(name string, timeMS int64) {
-		found = found || protocol.MatchPattern(e.Rooms, name) && (e.TimeMs == 0 || timeMS <= e.TimeMs)
-	}
-	for _, name := range s.keysAfter(nameKey(keyPin, e.User), MaxSettings) {
-		note(string(name), s.settingsOf(string(name)).GetSettings().GetPinned().GetTimeMs())
-	}
-	s.eachTextOf(e.User, "", func(name string, x *rpc.StoredReview) { note(name, x.Item.TimeMs) })
-	return found
 }
 
 // apply applies a command as the leader's, afterMS after the last entry.
@@ -307,7 +285,7 @@ func (x *Restore) apply(afterMS uint64, cmd *rpc.Command) (*rpc.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	entry := AppendEntry(nil, x.shard.time+int64(afterMS), AppendSection(nil, 0, 0, 1, rpc.PackCommands(encoded)))
+	entry := AppendEntry(nil, x.shard.Time()+int64(afterMS), AppendSection(nil, 0, 0, 1, rpc.PackCommands(encoded)))
 	effects, err := x.shard.Apply(x.Index, entry, x.Store)
 	if err != nil {
 		return nil, err

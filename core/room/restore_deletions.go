@@ -9,12 +9,11 @@ func (x *Restore) planDeletions(records []*rpc.RoomDeletion) error {
 	for _, record := range records {
 		for d := record; d != nil; d = d.Feed {
 			m := &rpc.Moderate{Room: d.Room, Action: rpc.ActionDeleteRoom, Repeats: d}
-			if !(deletion{s, m}).found() {
+			if !s.moderator.deleter.exists(d.Room) {
 				continue
 			}
-			if r := s.rooms[d.Room]; r != nil && r.oldest != 0 {
-				stored := Info{Room: r.name, Epoch: r.epoch, First: r.oldest, Head: r.head}
-				firstNewer, err := search(x.Store, stored, func(b blockInfo) bool { return !d.Covers(b.time, b.day) })
+			if r := s.rooms.get(d.Room); r != nil && r.log.HasBlocks() {
+				firstNewer, err := r.log.Search(func(time, day int64) bool { return !d.Covers(time, day) })
 				if err != nil {
 					return err
 				}
@@ -24,8 +23,8 @@ func (x *Restore) planDeletions(records []*rpc.RoomDeletion) error {
 		}
 	}
 	x.later = append(commands, x.later...)
-	if s.failed != nil || len(commands) == 0 || s.Level() >= rpc.LevelDeleteRoom {
-		return s.failed
+	if s.tx.Err() != nil || len(commands) == 0 || s.tx.Level >= rpc.LevelDeleteRoom {
+		return s.tx.Err()
 	}
 	// The history is from before an upgrade. The records show that the cluster has reached this level since.
 	_, err := x.apply(0, &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.LevelDeleteRoom}}})

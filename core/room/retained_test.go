@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/barrage-im/barrage/core/room"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -15,7 +14,7 @@ func TestRetainedPredictsTrimming(t *testing.T) {
 		for i := range uint64(30) {
 			r.must(1000+100*int64(i), section(1, 1, 2+i, publish("a", "ann", fmt.Sprint(i), "hello")))
 		}
-		predicted, err := room.ListRetained(r.Shard, "", 1)[0].Under(&r.store, rpc.EffectivePolicy(p), 4000)
+		predicted, err := r.ListRetained("", 1)[0].Under(&r.store, rpc.EffectivePolicy(p), 4000)
 		p.Pattern = "*"
 		r.must(4000, section(0, 0, 0, policies(1, p)), section(1, 1, 32, publish("a", "ann", "29", "hello"))) // a duplicate only touches the room
 		if info, _ := r.Info("a"); err != nil || info.First == 1 || predicted != info.Head+1-info.First {

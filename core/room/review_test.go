@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/review"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -35,12 +35,13 @@ func (s *site) decide(want protocol.Code, by, action string, item *wire.ReviewIt
 func (s *site) queue(state string) (items []*wire.ReviewItem) {
 	s.t.Helper()
 	for req := (&rpc.RoomRequest{Room: "live", State: state, Limit: 3}); ; {
-		page, err := room.ReadReview(&s.store, req)
+		page, err := review.ReadPage(&s.store, req)
 		if err != nil {
 			s.t.Fatal(err)
 		}
 		items = append(items, page.Items...)
-		if req.Cursor = page.Cursor; req.Cursor != "" {
+		req.Cursor = page.Cursor
+		if req.Cursor != "" {
 			continue
 		}
 		if state == protocol.StateWaiting && int(page.Waiting) != len(items) {
@@ -74,7 +75,8 @@ func TestTheFirstDecisionStandsAndOutlastsTheText(t *testing.T) {
 	if got := s.events("w"); strings.Count(got, rpc.EventMessageApproved) != 1 {
 		t.Errorf("events:\n%s", got)
 	}
-	if s.wait(3 * dayMS); s.stores(".example") {
+	s.wait(3 * dayMS)
+	if s.stores(".example") {
 		t.Error("a text has outlasted the room's retention")
 	}
 	if got := s.decide(protocol.Decided, "max", protocol.Deny, item); got.State != protocol.StateApproved || got.Message.Gone != protocol.GoneExpired {
@@ -96,7 +98,7 @@ func TestAFloodPushesNoItemOut(t *testing.T) {
 		}
 		s.hold(protocol.QueueFull, user, "last", "spam")
 	}
-	flood("eve", room.MaxWaitingOfUser)
+	flood("eve", review.MaxWaitingOfUser)
 	flood("mallory", 4)
 	seq := s.say(protocol.OK, "bob", "rude", 0).Seq
 	s.do(protocol.OK, "ann", rpc.Rank_MEMBER, &rpc.Moderate{Action: protocol.Report, Seq: seq}) // reports have their own space
@@ -137,7 +139,8 @@ func TestReportsOfOneMessageAreOneItem(t *testing.T) {
 	if got := s.events("w"); strings.Count(got, rpc.EventMessageReported) != 3 || strings.Count(got, rpc.EventMessageDenied) != 2 {
 		t.Errorf("events:\n%s", got)
 	}
-	if s.must(s.now, section(0, 0, 0, eraseName("ann", "*"))); s.stores("said by ann") {
+	s.must(s.now, section(0, 0, 0, eraseName("ann", "*")))
+	if s.stores("said by ann") {
 		t.Error("the reason of an erased reporter is still stored")
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -44,7 +46,8 @@ func (s *site) restart() {
 // wait lets time pass, and the shard do what is due.
 func (s *site) wait(ms int64) {
 	for end := s.now + ms; s.now < end; {
-		if s.now = end; s.Due() != 0 && s.Due() < end {
+		s.now = end
+		if s.Due() != 0 && s.Due() < end {
 			s.now = max(s.Due(), s.Time()+1)
 		}
 		s.must(s.now, section(0, 0, 0, tick()))
@@ -80,7 +83,7 @@ func (s *site) do(want protocol.Code, actor string, rank rpc.Rank, m *rpc.Modera
 
 func (s *site) message(seq uint64) (_ *wire.Message, epoch uint64) {
 	info, _ := s.Info("live")
-	page, err := room.History(&s.store, info, seq, 1, 0, false)
+	page, err := msglog.History(&s.store, info.View, seq, 1, 0, false)
 	if err != nil || page.Count == 0 {
 		return nil, 0
 	}
@@ -99,7 +102,7 @@ func (s *site) pin(seq uint64) {
 }
 
 func (s *site) settings() *wire.Settings {
-	stored, err := room.ReadSettings(&s.store, "live")
+	stored, err := settings.Read(&s.store, "live")
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -129,7 +132,8 @@ func TestSettingsOutlastTheRoomARestartAndARestore(t *testing.T) {
 		t.Fatal("the room is still there")
 	}
 	for _, step := range []func(){func() {}, s.restart, func() { s.replica = restored(t, s.replica, 1000) }} {
-		if step(); !proto.Equal(s.settings(), want) {
+		step()
+		if !proto.Equal(s.settings(), want) {
 			t.Errorf("got %v, want %v", s.settings(), want)
 		}
 		told := s.say(protocol.SettingsChanged, "bob", "judged without them", 0).Settings
@@ -141,7 +145,8 @@ func TestSettingsOutlastTheRoomARestartAndARestore(t *testing.T) {
 		t.Error("the retraction of message 1 of the new room has removed the pin from the old one")
 	}
 	s.configure(protocol.OK, rpc.Rank_MODERATOR, &wire.Configure{Clear: protocol.SettingNames()})
-	if s.say(protocol.OK, "bob", "free again", 0); s.stores("theme") || !proto.Equal(s.settings(), &wire.Settings{}) {
+	s.say(protocol.OK, "bob", "free again", 0)
+	if s.stores("theme") || !proto.Equal(s.settings(), &wire.Settings{}) {
 		t.Errorf("cleared settings are still stored: %v", s.settings())
 	}
 }
@@ -157,7 +162,8 @@ func TestAChangeOfSettingsHappensWhollyOrNotAtAll(t *testing.T) {
 		protocol.BadArgument:      {Set: &wire.Settings{SlowModeMs: 1, Writers: "tags"}},
 		protocol.NotFound:         {Set: &wire.Settings{SlowModeMs: 1, Pinned: &wire.Message{Seq: 9}}},
 	} {
-		if s.configure(code, rpc.Rank_MODERATOR, c); !proto.Equal(s.settings(), before) {
+		s.configure(code, rpc.Rank_MODERATOR, c)
+		if !proto.Equal(s.settings(), before) {
 			t.Errorf("%s has changed the settings to %v", code, s.settings())
 		}
 	}
@@ -216,7 +222,8 @@ func TestAPinGoesWithItsMessage(t *testing.T) {
 				t.Fatal("the pin has gone too early")
 			}
 			remove(s)
-			if s.wait(3 * dayMS); s.stores("my address") {
+			s.wait(3 * dayMS)
+			if s.stores("my address") {
 				t.Errorf("the text is still stored; settings: %v", s.settings())
 			}
 		})
@@ -280,7 +287,7 @@ func BenchmarkSettings(b *testing.B) {
 		n++
 		m := &rpc.Moderate{Room: "live:" + strconv.Itoa(n), Actor: "shop", Rank: uint32(rpc.Rank_BACK_END), Action: rpc.ActionConfigure, Configure: c}
 		effects, err := r.Apply(uint64(n+1), room.AppendEntry(nil, 1000, section(0, 0, 0, moderate(m))), nowhere{})
-		if err != nil || effects.(*room.Effects).Sections[0].Results[0].Code != 0 && n <= room.MaxSettings {
+		if err != nil || effects.(*room.Effects).Sections[0].Results[0].Code != 0 && n <= settings.MaxNames {
 			b.Fatal(effects, err)
 		}
 	}

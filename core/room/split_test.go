@@ -3,9 +3,6 @@ package room_test
 import (
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,30 +13,14 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/review"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
-
-func TestEveryKindOfKeyHasARuleForSplits(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "store.go", nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	kinds := 0
-	ast.Inspect(file, func(n ast.Node) bool {
-		if spec, ok := n.(*ast.ValueSpec); ok && strings.HasPrefix(spec.Names[0].Name, "key") {
-			if kinds++; !room.HasSplitRule(spec.Values[0].(*ast.BasicLit).Value[1]) {
-				t.Errorf("add %s to splitRules", spec.Names[0].Name)
-			}
-		}
-		return true
-	})
-	if kinds < 30 {
-		t.Errorf("found only %d kinds of keys", kinds)
-	}
-}
 
 // divided does with a shard that has applied a split what its replica does. The child goes on with the parent's indexes.
 func divided(whole *replica) (parent, child *replica, _ error) {
@@ -69,18 +50,18 @@ func divided(whole *replica) (parent, child *replica, _ error) {
 func (r *replica) about(name string, exact bool) string {
 	var out strings.Builder
 	if info, ok := r.Info(name); ok {
-		page, err := room.History(&r.store, info, info.First, 0, 0, false)
+		page, err := msglog.History(&r.store, info.View, info.First, 0, 0, false)
 		fmt.Fprintln(&out, info.Epoch, info.First, info.Head, info.Members, info.Reactions, describeModeration(info.Moderation), describeRecords(page.Records), err)
 	}
 	users, _, _, _, _ := r.Members(name, "", 100)
 	fmt.Fprintln(&out, users)
-	settings, err := room.ReadSettings(&r.store, name)
+	settings, err := settings.Read(&r.store, name)
 	if settings != nil && !exact {
 		settings.Settings.Version = 0
 	}
 	fmt.Fprintln(&out, settings, err)
 	for _, state := range []string{protocol.StateWaiting, "decided"} {
-		page, err := room.ReadReview(&r.store, &rpc.RoomRequest{Room: name, State: state})
+		page, err := review.ReadPage(&r.store, &rpc.RoomRequest{Room: name, State: state})
 		fmt.Fprintln(&out, page.GetItems(), err)
 	}
 	for _, webhook := range []string{"a", "b"} {

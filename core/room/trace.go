@@ -42,14 +42,13 @@ func (sec *section) trace(b []byte) {
 
 // addTrace adds the trace of command i to the room's block, if that command has appended a message. The block's readers
 // then know that the message is traced.
-func (s *Shard) addTrace(sec *section, i int, res *rpc.Result) {
+func (pb *publisher) addTrace(sec *section, i int, res *rpc.Result) {
 	if sec.commands[i].op != opPublish || protocol.Code(res.GetCode()) != protocol.OK || res.GetDuplicate() {
 		return
 	}
 	for _, t := range sec.traces {
 		if t.GetOrdinal() == sec.first+uint64(i) {
-			m := s.rooms[string(s.pub.Room)].entry.block
-			m.traces = append(m.traces, &rpc.TracedMessage{Seq: res.GetSeq(), Context: t.GetContext()})
+			pb.rooms.get(string(pb.view.Room)).log.AddTrace(&rpc.TracedMessage{Seq: res.GetSeq(), Context: t.GetContext()})
 			return
 		}
 	}

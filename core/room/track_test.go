@@ -13,6 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/track"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -66,7 +68,7 @@ func (s *site) importAll(n int, at func(i int) uint32, text string) {
 func (s *site) track(req *rpc.TrackRequest) *rpc.TrackPage {
 	s.t.Helper()
 	info, _ := s.Info("live")
-	page, err := room.ReadTrack(&s.store, info, req)
+	page, err := track.Read(&s.store, info.View, req)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -112,7 +114,7 @@ func TestABusyMomentIsThinnedOutAndQuietOnesAreNot(t *testing.T) {
 		}
 	}
 	info, _ := s.Info("live")
-	if _, err := room.ReadTrack(&s.store, info, &rpc.TrackRequest{StepMs: 1}); err == nil || err.Code != protocol.BadArgument {
+	if _, err := track.Read(&s.store, info.View, &rpc.TrackRequest{StepMs: 1}); err == nil || err.Code != protocol.BadArgument {
 		t.Errorf("59,001 counts: %v", err)
 	}
 }
@@ -128,10 +130,12 @@ func TestLongCommentsFitIntoAnAnswer(t *testing.T) {
 	// One entry cannot read them all.
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Purge, User: "u1"})
 	s.wait(hourMS + 1500)
-	if s.restart(); !s.stores("xx1") {
+	s.restart()
+	if !s.stores("xx1") {
 		t.Error("five megabytes were rewritten at once")
 	}
-	if s.wait(60_000); s.stores("xx1") || !s.stores("xx0") || s.Check(&s.store) != nil {
+	s.wait(60_000)
+	if s.stores("xx1") || !s.stores("xx0") || s.Check(&s.store) != nil {
 		t.Errorf("the purged texts are stored: %t; %v", s.stores("xx1"), s.Check(&s.store))
 	}
 }
@@ -144,7 +148,8 @@ func TestATrackIsKeptUntilAPolicySaysOtherwise(t *testing.T) {
 	s.comment(protocol.RoomFull, "ann", "one too many", &wire.Danmaku{})
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 2})
 	s.send(protocol.OK, publish(protocol.FeedRoom("live"), "ann", "k", "a flagged copy"))
-	if s.wait(3 * dayMS); s.Due() != 0 || s.stores("second") || s.stores("flagged") {
+	s.wait(3 * dayMS)
+	if s.Due() != 0 || s.stores("second") || s.stores("flagged") {
 		t.Errorf("something is due at %d; the retracted text is stored: %t; the feed's: %t", s.Due(), s.stores("second"), s.stores("flagged"))
 	}
 
@@ -157,7 +162,8 @@ func TestATrackIsKeptUntilAPolicySaysOtherwise(t *testing.T) {
 	}
 
 	s.setPolicy(&rpc.Policy{Keep: rpc.KeepRetention})
-	if s.wait(hourMS); s.Len() != 0 || s.stores("first") {
+	s.wait(hourMS)
+	if s.Len() != 0 || s.stores("first") {
 		t.Errorf("%d rooms are left", s.Len())
 	}
 	if err := s.Check(&s.store); err != nil {
@@ -171,7 +177,8 @@ func TestARoomThatBecomesKeptErasesEarlierRetractions(t *testing.T) {
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: s.say(protocol.OK, "eve", "must go", 0).Seq})
 	s.wait(hourMS)
 	s.setPolicy(&rpc.Policy{Keep: rpc.KeepForever, QuotaBytes: 200})
-	if s.wait(dayMS + hourMS); s.stores("must go") || !s.stores("stays") {
+	s.wait(dayMS + hourMS)
+	if s.stores("must go") || !s.stores("stays") {
 		t.Errorf("stored: the retracted text %t, the other %t", s.stores("must go"), s.stores("stays"))
 	}
 	s.say(protocol.RoomFull, "ann", strings.Repeat("x", 200), 0)
@@ -209,7 +216,8 @@ func TestADeletedTrackCanBeImportedAgain(t *testing.T) {
 	s.wait(10_000)
 	s.setPolicy(&rpc.Policy{Track: rpc.TrackOn})
 	s.wait(int64(s.comment(protocol.KeysFull, "bob", "mended", place).RetryAfterMs))
-	if s.comment(protocol.OK, "bob", "mended", place); !slices.Equal(s.shown(), []string{"mended"}) {
+	s.comment(protocol.OK, "bob", "mended", place)
+	if !slices.Equal(s.shown(), []string{"mended"}) {
 		t.Errorf("the track has %q", s.shown())
 	}
 }
@@ -298,7 +306,8 @@ func TestRandomTracks(t *testing.T) {
 		}
 		apply(room.AppendEntry(nil, 0, section(0, 0, 0, raiseLevel(rpc.Level))))
 		for n := range 120 {
-			if apply(g.next()); n%30 != 29 {
+			apply(g.next())
+			if n%30 != 29 {
 				continue
 			}
 			writes.commit(lazy)
@@ -335,7 +344,7 @@ func (s *site) compareTrack(t *rapid.T) []*wire.Message {
 	if !ok {
 		return nil
 	}
-	page, err := room.History(&s.store, info, 0, 0, 0, false)
+	page, err := msglog.History(&s.store, info.View, 0, 0, 0, false)
 	if err != nil {
 		t.Fatal(err)
 	}

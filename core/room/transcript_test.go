@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -223,7 +224,7 @@ func describeInfo(i room.Info) string {
 
 func (p *player) history(a args) string {
 	info, _ := p.Info(a["room"])
-	page, err := room.History(&p.store, info, a.number("from"), int(a.number("limit")), int(a.number("bytes")), a["reverse"] != "")
+	page, err := msglog.History(&p.store, info.View, a.number("from"), int(a.number("limit")), int(a.number("bytes")), a["reverse"] != "")
 	if err != nil {
 		return fmt.Sprintf("%s first=%d head=%d\n", err.Code, err.First, err.Head)
 	}
@@ -272,7 +273,8 @@ func (p *player) command(text string) []byte {
 				m.Action = action
 				switch action {
 				case "purge": // purge=u, or ban=u purge
-					if m.Purge = m.User != ""; m.Purge {
+					m.Purge = m.User != ""
+					if m.Purge {
 						m.Action = "ban"
 					} else {
 						m.User = v

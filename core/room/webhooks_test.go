@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/outbox"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -28,7 +28,7 @@ func split(list string) []string {
 func (r *replica) follow(webhook string, queue uint32) (events []*rpc.RoomEvent, err error) {
 	w, at := r.Webhook(webhook, queue)
 	for {
-		batches, passed, err := room.Events(&r.store, r.ID(), w, queue, at)
+		batches, passed, err := outbox.Events(&r.store, r.ID(), w, queue, at)
 		if err != nil {
 			return events, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -21,8 +22,8 @@ func ViewRooms(shard *replica.Shard, f func(*room.Shard)) {
 }
 
 // ReadHistory reads a page from a snapshot of the store. It waits for one of slots.
-func ReadHistory(ctx context.Context, slots call.Slots, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (page room.Page, refusal *protocol.Error, err error) {
-	err = Read(ctx, slots, shard, func(r machine.Reader) { page, refusal = room.History(r, info, from, limit, maxBytes, reverse) })
+func ReadHistory(ctx context.Context, slots call.Slots, shard *replica.Shard, info room.Info, from uint64, limit, maxBytes int, reverse bool) (page msglog.Page, refusal *protocol.Error, err error) {
+	err = Read(ctx, slots, shard, func(r machine.Reader) { page, refusal = msglog.History(r, info.View, from, limit, maxBytes, reverse) })
 	return page, refusal, err
 }
 

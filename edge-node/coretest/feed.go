@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/review"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -136,7 +137,7 @@ func (s *shard) snapshot(info room.Info) *rpc.RoomUpdate {
 	}
 	if info.Reviewed {
 		var err error
-		u.Review, err = room.ReadReviewState(s.store, info.Room)
+		u.Review, err = review.ReadState(s.store, info.Room)
 		must(err)
 	}
 	return u

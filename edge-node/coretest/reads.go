@@ -5,7 +5,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/review"
+	"github.com/barrage-im/barrage/core/room/sanction"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -19,8 +22,8 @@ type readRequest interface {
 
 // ban returns the room's own ban of a reader, or nil.
 func (s *shard) ban(req readRequest) *rpc.Sanction {
-	x := room.Sanctioned(s.Moderation(req.GetRoom()), req.GetUser(), req.GetRank(), time.Now().UnixMilli())
-	if room.Refusal(x) != protocol.Banned {
+	x := sanction.Strongest(s.Moderation(req.GetRoom()), req.GetUser(), req.GetRank(), time.Now().UnixMilli())
+	if sanction.Refusal(x) != protocol.Banned {
 		return nil
 	}
 	return x
@@ -53,7 +56,7 @@ func (s *shard) history(req *rpc.HistoryRequest) *rpc.HistoryPage {
 		out.Code = uint32(protocol.EpochChanged)
 		return out
 	}
-	page, err := room.History(s.store, info, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
+	page, err := msglog.History(s.store, info.View, req.GetFrom(), int(req.GetLimit()), int(req.GetMaxBytes()), req.GetReverse())
 	if err != nil {
 		out.Code = uint32(err.Code)
 		return out
@@ -100,11 +103,11 @@ func (c *Core) FindKeys(_ context.Context, req *rpc.FindKeysRequest) (*rpc.FindK
 	if !ok {
 		return &rpc.FindKeysResponse{Code: uint32(protocol.NotFound)}, nil
 	}
-	var sought []room.SoughtKey
+	var sought []msglog.SoughtKey
 	for _, k := range req.GetKeys() {
-		sought = append(sought, room.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()})
+		sought = append(sought, msglog.SoughtKey{User: k.GetUser(), Key: k.GetKey(), SinceMS: k.GetSinceMs(), Seq: k.GetSeq()})
 	}
-	found, err := room.FindKeys(s.store, info, sought)
+	found, err := msglog.FindKeys(s.store, info.View, sought)
 	if err != nil {
 		return &rpc.FindKeysResponse{Code: uint32(err.Code)}, nil
 	}
@@ -142,7 +145,7 @@ func (c *Core) ReadSettings(_ context.Context, req *rpc.RoomRequest) (*rpc.Setti
 }
 
 func (s *shard) storedSettings(name string) *rpc.RoomSettings {
-	stored, err := room.ReadSettings(s.store, name)
+	stored, err := settings.Read(s.store, name)
 	must(err)
 	return stored
 }
@@ -155,7 +158,7 @@ func (c *Core) ReadReview(_ context.Context, req *rpc.RoomRequest) (*rpc.ReviewR
 	if ban := s.ban(req); ban != nil {
 		return &rpc.ReviewResponse{Refusal: &rpc.Refusal{Code: uint32(protocol.Banned), Ban: ban}}, nil
 	}
-	page, err := room.ReadReview(s.store, req)
+	page, err := review.ReadPage(s.store, req)
 	if err != nil {
 		return &rpc.ReviewResponse{Refusal: &rpc.Refusal{Code: uint32(err.Code), Message: err.Message}}, nil
 	}

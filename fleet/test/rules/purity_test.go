@@ -40,10 +40,11 @@ var pure = []string{
 func TestPurePackagesDoNoIO(t *testing.T) {
 	found := 0
 	for _, p := range listPackages(t) {
-		if !slices.Contains(pure, p.folder()) {
+		if slices.Contains(pure, p.folder()) {
+			found++
+		} else if !within(p.folder(), "core/room") {
 			continue
 		}
-		found++
 		for _, name := range p.GoFiles {
 			checkPure(t, filepath.Join(p.Dir, name), p.folder()+"/"+name)
 		}

@@ -1,0 +1,72 @@
+package room
+
+import (
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// EachSetting visits the key-value entries for a backup of the settings.
+func EachSetting(r machine.Reader, visit func(key, value []byte) error) error {
+	for _, kind := range inSettingsBackup.prefixes() {
+		if err := keyspace.Scan(r, kind, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Counts sums up what the stored key-value entries of a shard hold.
+type Counts struct {
+	Rooms, Messages, Sanctions, Audit uint64
+	DayMS                             int64 // time of day of the last entry
+	LastCut                           uint64
+	Decided                           *rpc.CutShard // see Shard.Decision
+
+	// Sums of hashes, which do not depend on epochs. They can be compared within one process.
+	History, Settings uint64
+}
+
+// Add checks and counts a key-value entry.
+func (c *Counts) Add(key, value []byte) error {
+	content, err := machine.OpenValue(key, value)
+	if err != nil {
+		return err
+	}
+	if history.has(key) {
+		c.History += keyspace.Hash(key[min(1+8, len(key)):], content)
+	}
+	if setting.has(key) {
+		c.Settings += keyspace.Hash(key, content)
+	}
+	switch key[0] {
+	case keyspace.Clock:
+		var tx txn.Tx
+		if len(key) == 1 && loadClock(&tx, nil, content) == nil {
+			c.DayMS = tx.Day()
+		}
+	case keyspace.Reshard:
+		var rs resharder
+		if rs.load(nil, content) {
+			c.LastCut, c.Decided = rs.last, rs.decided
+		}
+	case keyspace.Room:
+		l, err := msglog.Open(key, value)
+		if err != nil {
+			return err
+		}
+		c.Rooms++
+		c.Messages += l.Head() + 1 - l.First()
+		_, epoch := binary.Uvarint(content)
+		c.History += keyspace.Hash(key, content[epoch:])
+	case keyspace.Sanction:
+		c.Sanctions++
+	case keyspace.Audit:
+		c.Audit++
+	}
+	return nil
+}

@@ -1,0 +1,76 @@
+package room
+
+import (
+	"encoding/binary"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func storeClock(tx *txn.Tx, b machine.Batch) {
+	key := []byte{keyspace.Clock}
+	value := binary.AppendUvarint(machine.BeginValue(tx.Value), uint64(tx.Time))
+	b.Set(key, machine.EndValue(key, tx.Clock.Append(value)))
+}
+
+// loadClock loads the time or the level. key lacks its first byte.
+func loadClock(tx *txn.Tx, key, content []byte) error {
+	if len(key) > 0 {
+		return loadLevel(tx, key)
+	}
+	f := keyspace.Fields{Rest: content}
+	tx.Time = int64(f.Uvarint())
+	if f.Bad || !tx.Clock.Load(f.Rest) {
+		return fmt.Errorf("stored clock: %w", ErrCorrupt)
+	}
+	return nil
+}
+
+// raiseLevel applies an encoded rpc.RaiseLevel command.
+func raiseLevel(tx *txn.Tx, body []byte) (raised bool, _ protocol.Code) {
+	in := &rpc.RaiseLevel{}
+	if proto.Unmarshal(body, in) != nil {
+		return false, protocol.BadCommand
+	}
+	if in.Level <= tx.Level {
+		return false, protocol.OK
+	}
+	if tx.Level > 1 {
+		tx.Batch.Delete(levelKey(tx.Level))
+	}
+	tx.Level = in.Level
+	tx.Put(levelKey(tx.Level), nil)
+	return true, protocol.OK
+}
+
+// checkRaise returns an error if this version does not support the raised level.
+func checkRaise(body []byte) error {
+	in := &rpc.RaiseLevel{}
+	if proto.Unmarshal(body, in) == nil && in.GetLevel() > rpc.Level {
+		return fmt.Errorf("the shard has been raised to level %d, this version supports up to %d: %w", in.Level, rpc.Level, ErrNewer)
+	}
+	return nil // an invalid command gets BadCommand
+}
+
+// levelKey is among the clock's keys, and its record is empty. The first release reads every record there as a clock,
+// and refuses one without a time, so it stops. It would ignore a record with an unknown kind of key.
+func levelKey(level uint32) []byte { return []byte{keyspace.Clock, byte(level)} }
+
+// loadLevel reads the level from the key of its record.
+func loadLevel(tx *txn.Tx, key []byte) error {
+	switch level := uint32(key[0]); {
+	case len(key) != 1:
+		return fmt.Errorf("stored level %x: %w", key, ErrCorrupt)
+	case level > rpc.Level:
+		return fmt.Errorf("the stored state has level %d, this version supports up to %d: %w", level, rpc.Level, machine.ErrNewer)
+	default:
+		tx.Level = rpc.AsLevel(level)
+	}
+	return nil
+}

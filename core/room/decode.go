@@ -1,0 +1,228 @@
+package room
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/lanes"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A decoder splits entries into sections and commands. It reuses its memory.
+type decoder struct {
+	sections []section
+	commands []command
+}
+
+// section is a decoded rpc.Section; its commands lie in the payload.
+type section struct {
+	edge, generation, first uint64
+	bad                     bool // the section cannot be decoded
+	commands                []command
+	traces                  []*rpc.Trace
+}
+
+// command is a decoded rpc.Command, which has exactly one field.
+type command struct {
+	op   protowire.Number // 0: the command cannot be decoded
+	body []byte
+}
+
+// The operations, by their field number in rpc.Command.
+const (
+	opLease    = 1
+	opPublish  = 2
+	opPresence = 3
+	opRelease  = 4
+	opModerate = 5
+	opReact    = 6
+	opTick     = 16
+	opTerm     = 17
+	opPolicies = 18
+
+	opRaiseLevel = 19
+
+	opWebhooks        = 20
+	opEventsDelivered = 21
+	opPatterns        = 24
+	opReplayEvents    = 27
+	opEraseName       = 28
+	opCutShard        = 29
+)
+
+// Known reports whether every replica can apply an encoded rpc.Command of an edge. A core node refuses other commands
+// before they get into the log. Otherwise replicas of this version, or of the previous one, would have to stop. A
+// damaged command counts as known: it gets BadCommand.
+func Known(cmd []byte) bool {
+	c, err := parseCommand(cmd)
+	// Only the leader writes these, when all replicas are ready.
+	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns && c.op != opEraseName && c.op != opCutShard
+}
+
+// IsLease reports whether an encoded rpc.Command is a lease.
+func IsLease(cmd []byte) bool {
+	c, err := parseCommand(cmd)
+	return err == nil && c.op == opLease
+}
+
+// LevelOf returns the level that a shard needs before an edge's encoded rpc.Command may enter its log.
+func LevelOf(cmd []byte) uint32 {
+	if c, err := parseCommand(cmd); err == nil && c.op == opReact {
+		return rpc.LevelReactions
+	}
+	return 1
+}
+
+// parseCommand finds the only operation of a command. A new meaning needs a new operation, because an old version
+// stops at an unknown operation. An unknown field within an operation is only ignored or refused.
+func parseCommand(cmd []byte) (command, error) {
+	var c command
+	for fields := 0; len(cmd) > 0; fields++ {
+		num, kind, n := protowire.ConsumeTag(cmd)
+		if n < 0 {
+			return command{}, nil
+		}
+		m := protowire.ConsumeFieldValue(num, kind, cmd[n:])
+		if m < 0 {
+			return command{}, nil
+		}
+		switch num {
+		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opCutShard:
+			if fields > 0 || kind != protowire.BytesType {
+				return command{}, nil
+			}
+			c.op = num
+			c.body, _ = protowire.ConsumeBytes(cmd[n:])
+			if num == opRaiseLevel {
+				if err := checkRaise(c.body); err != nil {
+					return command{}, err
+				}
+			}
+		default:
+			return command{}, fmt.Errorf("command %d: %w", num, ErrNewer)
+		}
+		cmd = cmd[n+m:]
+	}
+	return c, nil
+}
+
+// decodeEntry verifies the entry's checksum and finds all commands. So an entry that cannot be applied is refused
+// before any part of it is applied. dayMS is 0 if the entry has no time of day.
+func (d *decoder) decodeEntry(payload []byte) (timeMS, dayMS int64, err error) {
+	d.sections, d.commands = d.sections[:0], d.commands[:0]
+	b, err := machine.OpenEntry(payload)
+	if err != nil {
+		return 0, 0, err
+	}
+	for len(b) > 0 {
+		num, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			return 0, 0, fmt.Errorf("entry field: %w", ErrCorrupt)
+		}
+		b = b[n:]
+		switch {
+		case num == 1 && kind == protowire.VarintType:
+			var v uint64
+			v, n = protowire.ConsumeVarint(b)
+			timeMS = int64(v)
+		case num == 2 && kind == protowire.BytesType:
+			var body []byte
+			body, n = protowire.ConsumeBytes(b)
+			if n >= 0 {
+				if err := d.decodeSection(body); err != nil {
+					return 0, 0, err
+				}
+			}
+		case num == 3 && kind == protowire.VarintType:
+			var v uint64
+			v, n = protowire.ConsumeVarint(b)
+			dayMS = int64(v)
+		default:
+			return 0, 0, fmt.Errorf("entry field %d: %w", num, ErrNewer)
+		}
+		if n < 0 {
+			return 0, 0, fmt.Errorf("entry field %d: %w", num, ErrCorrupt)
+		}
+		b = b[n:]
+	}
+	return timeMS, dayMS, nil
+}
+
+func (d *decoder) decodeSection(b []byte) error {
+	var sec section
+	start := len(d.commands)
+	for len(b) > 0 && !sec.bad {
+		num, kind, n := protowire.ConsumeTag(b)
+		if n < 0 {
+			sec.bad = true
+			break
+		}
+		b = b[n:]
+		switch {
+		case num == 1 && kind == protowire.Fixed64Type:
+			sec.edge, n = protowire.ConsumeFixed64(b)
+		case num == 2 && kind == protowire.VarintType:
+			sec.generation, n = protowire.ConsumeVarint(b)
+		case num == 3 && kind == protowire.VarintType:
+			sec.first, n = protowire.ConsumeVarint(b)
+		case num == 4 && kind == protowire.BytesType:
+			var cmd []byte
+			cmd, n = protowire.ConsumeBytes(b)
+			if n >= 0 {
+				c, err := parseCommand(cmd)
+				if err != nil {
+					return err
+				}
+				d.commands = append(d.commands, c)
+			}
+		case num == fieldTraces && kind == protowire.BytesType:
+			var t []byte
+			t, n = protowire.ConsumeBytes(b)
+			if n >= 0 {
+				sec.trace(t)
+			}
+		case num > fieldTraces:
+			return fmt.Errorf("section field %d: %w", num, ErrNewer)
+		default:
+			n = -1
+		}
+		if n < 0 {
+			sec.bad = true
+			break
+		}
+		b = b[n:]
+	}
+	// If this append has moved s.commands to a larger array, the earlier sections still use the old one.
+	sec.commands = d.commands[start:len(d.commands):len(d.commands)]
+	if sec.bad {
+		sec = section{bad: true}
+	}
+	d.sections = append(d.sections, sec)
+	return nil
+}
+
+// hasTerm reports whether this entry is the first one of a new leader. Then leases that ended during the election are
+// renewed, and do not expire.
+func (d *decoder) hasTerm() bool {
+	for i := range d.sections {
+		if d.sections[i].edge == 0 {
+			for _, c := range d.sections[i].commands {
+				if c.op == opTerm {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// header returns what a lane must know to accept the section.
+func (sec *section) header() lanes.Section {
+	h := lanes.Section{Edge: sec.edge, Generation: sec.generation, First: sec.first, Commands: len(sec.commands)}
+	if sec.first == 1 && len(sec.commands) > 0 && sec.commands[0].op == opLease {
+		h.Lease = lanes.DecodeLease(sec.commands[0].body)
+	}
+	return h
+}

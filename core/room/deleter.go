@@ -1,0 +1,108 @@
+package room
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/audit"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/outbox"
+	"github.com/barrage-im/barrage/core/room/settings"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A deleter removes what is stored about a room or a user.
+type deleter struct {
+	moderation
+	outbox *outbox.Outbox
+}
+
+// exists reports whether deleteRoom would find anything under a name.
+func (h *deleter) exists(name string) bool {
+	return h.rooms.get(name) != nil || !h.settings.Get(name).Empty() || h.sanctions.State(name).SlowModeMs() != 0 || h.reviews.Exists(name)
+}
+
+// deleteRoom deletes everything or nothing. The result is a duplicate if there was nothing to delete.
+//
+// The history then begins with a notice. Later entries sweep the blocks, so the cost does not depend on the number of
+// messages. See docs/adr/0064-a-deletion-is-a-message.md.
+func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	switch {
+	case m.Rank != uint32(rpc.Rank_OPERATOR) && m.Rank != uint32(rpc.Rank_BACK_END):
+		return protocol.Forbidden
+	case h.tx.Expired(m.DeadlineMs):
+		return protocol.Expired
+	}
+	done := &rpc.RoomDeletion{Room: m.Room, TimeMs: h.tx.Day(), ShardTimeMs: h.tx.Time, Found: h.exists(m.Room)}
+	history := false
+	if r := h.rooms.get(m.Room); r != nil && !r.log.Emptied() {
+		first := max(r.log.View(nil).First, r.log.Cleared()+1)
+		switch {
+		case m.Repeats == nil || m.Seq > r.log.Head():
+			if code := checkSpace(r, res); code != protocol.OK {
+				return code
+			}
+			history, done.Messages = true, r.log.Head()+1-first
+			h.rooms.touch(r)
+			r.log.Clear(m, r.policy.Policy)
+			h.outbox.LogCleared(&r.log)
+		case m.Seq > first: // an earlier restore has missed the deletion, and the room was used since
+			history, done.Messages = true, m.Seq-first
+			h.rooms.touch(r)
+			r.log.TrimBefore(m.Seq)
+		}
+	}
+	configured := h.clearSettings(m)
+	queue := h.reviews.Clear(m)
+	res.Deletion, res.Duplicate = done, !history && !configured && !queue
+	// The deletion of an unknown name is audited too, because a restore applies it to older data.
+	if (!res.Duplicate || !done.Found) && !protocol.IsFeed(m.Room) {
+		text := fmt.Sprintf("room %s, history of %d", m.Room, done.Messages) + audit.RankAndReason(m)
+		h.audit.Add(m.Actor, m.Action, text)
+	}
+	return protocol.OK
+}
+
+// clearSettings reports whether there were any.
+func (h *deleter) clearSettings(m *rpc.Moderate) bool {
+	was, none := h.settings.Get(m.Room), &wire.Settings{}
+	changed := settings.Diff(was.Whole(h.sanctions.State(m.Room).SlowModeMs()), none)
+	changedAt := int64(was.Version()) // versions follow the shard's time
+	if len(changed) == 0 || m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.Of(changedAt)) {
+		return false
+	}
+	h.sanctions.SetSlowMode(m.Room, 0)
+	h.settings.Set(m.Room, was, &rpc.RoomSettings{Settings: none}, m.Actor, changed)
+	return true
+}
+
+// eraseUser applies an encoded rpc.EraseName command. It removes what a purge in each room does not reach: pins and
+// review items that have outlasted their rooms, and the user's display name in events.
+func (h *deleter) eraseUser(body []byte, lastReshard uint64) protocol.Code {
+	in := &rpc.EraseName{}
+	if h.tx.Level < rpc.LevelEraseName || proto.Unmarshal(body, in) != nil ||
+		!keyspace.ValidName(in.User, protocol.MaxUser) || len(in.Rooms) > rpc.MaxPattern {
+		return protocol.BadCommand
+	}
+	if in.Cut < lastReshard {
+		return protocol.Fenced
+	}
+	h.settings.UnpinAll(in.User, in.Rooms)
+	h.reviews.PurgeAll(in.User, in.Rooms)
+	return h.outbox.EraseName(in)
+}
+
+// hasCopiesBefore reports whether a pin or a review queue has a text of an erased user from before the erasure.
+func (h *deleter) hasCopiesBefore(e *rpc.Erasure) (found bool) {
+	note := func(name string, timeMS int64) {
+		found = found || protocol.MatchPattern(e.Rooms, name) && (e.TimeMs == 0 || timeMS <= e.TimeMs)
+	}
+	for _, name := range h.settings.PinsOf(e.User) {
+		note(string(name), h.settings.Get(string(name)).GetSettings().GetPinned().GetTimeMs())
+	}
+	h.reviews.EachTextOf(e.User, "", func(name string, x *rpc.StoredReview) { note(name, x.Item.TimeMs) })
+	return found
+}

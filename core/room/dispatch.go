@@ -1,0 +1,108 @@
+package room
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/lanes"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func (s *Shard) applySection(sec *section, effects *Effects) SectionResult {
+	out := SectionResult{Edge: sec.edge, Generation: sec.generation, First: sec.first}
+	if sec.bad {
+		out.Reset = protocol.BadCommand
+		return out
+	}
+	var l *lanes.Lane
+	fresh := false
+	if sec.edge != 0 {
+		l, fresh, out.Reset = s.lanes.Accept(sec.header(), s.resharder.last)
+		if out.Reset != protocol.OK {
+			return out
+		}
+	}
+	results := make([]rpc.Result, len(sec.commands))
+	out.Results = make([]*rpc.Result, len(sec.commands))
+	for i, c := range sec.commands {
+		res := &results[i]
+		out.Results[i] = res
+		if l == nil {
+			res.Code = uint32(s.leaderCommand(c, res))
+			continue
+		}
+		res.Code = uint32(s.laneCommand(l, c, res, effects))
+		if len(sec.traces) > 0 {
+			s.publisher.addTrace(sec, i, res)
+		}
+	}
+	if fresh {
+		results[0].Seq = 1
+	}
+	return out
+}
+
+// laneCommand applies a command of an edge.
+func (s *Shard) laneCommand(l *lanes.Lane, c command, res *rpc.Result, effects *Effects) protocol.Code {
+	switch c.op {
+	case opPublish:
+		return s.publisher.apply(l, c.body, res)
+	case opPresence:
+		return s.membership.setPresence(l, c.body)
+	case opReact:
+		return s.membership.react(l, c.body, res, effects)
+	case opModerate:
+		maxRank := rpc.Rank_OWNER
+		if s.tx.Level >= rpc.LevelBackEnd {
+			maxRank = rpc.Rank_BACK_END
+		}
+		return s.moderator.apply(c.body, maxRank, 0, res) // the lane's routes were checked when its generation began
+	case opLease:
+		return s.lanes.Renew(l, c.body)
+	case opRelease:
+		return s.lanes.Release(l, c.body)
+	}
+	return protocol.BadCommand
+}
+
+// leaderCommand applies a command of the shard's leader.
+func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
+	switch c.op {
+	case opTerm: // expire has already renewed the leases
+		return protocol.OK
+	case opTick:
+		tick := &rpc.Tick{}
+		if s.tx.Level >= rpc.LevelDiskFull && proto.Unmarshal(c.body, tick) == nil && tick.Reclaim {
+			s.rooms.wakeOutdated()
+		}
+		return protocol.OK
+	case opRaiseLevel:
+		raised, code := raiseLevel(s.tx, c.body)
+		if raised {
+			s.logs.LevelRaised(s.rooms.allLogs)
+		}
+		return code
+	case opPolicies:
+		changed, code := s.policies.Set(c.body)
+		if changed {
+			s.rooms.wakeReleased()
+		}
+		return code
+	case opModerate:
+		return s.moderator.apply(c.body, rpc.Rank_OPERATOR, s.resharder.last, res)
+	case opEraseName:
+		return s.moderator.deleter.eraseUser(c.body, s.resharder.last)
+	case opPatterns:
+		return s.sanctions.SetPatterns(c.body)
+	case opWebhooks:
+		return s.outbox.SetWebhooks(c.body)
+	case opEventsDelivered:
+		return s.outbox.Delivered(c.body)
+	case opReplayEvents:
+		return s.outbox.Replay(c.body, res)
+	case opCutShard:
+		s.resharder.request(c.body, res) // the end of the entry sets the result
+		return protocol.OK
+	}
+	return protocol.BadCommand
+}

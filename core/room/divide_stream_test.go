@@ -1,0 +1,91 @@
+package room_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// restoredSide restores one side of a cut from the state before it, as a shard whose log is shifted by some indexes.
+func restoredSide(before *replica, cut *rpc.Cut, shard uint32, by int64) (*replica, error) {
+	r := &replica{Shard: room.New(shard), index: before.index + uint64(by)}
+	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastCut: cut}
+	each := func(visit func(key, value []byte) error) error { return machine.All(&before.store, visit) }
+	return r, errors.Join(room.DivideStream(cut, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
+}
+
+// A room is the same whether a backup is divided while it is restored, or is restored whole.
+func TestARestoreDividesEventsAndReviewItems(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		g := &generator{t: t, lanes: map[uint64]*laneModel{}, dense: rapid.Bool().Draw(t, "dense")}
+		before := newReplica()
+		before.must(0, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "a", Events: rpc.EventTypes()})))
+		for n := range uint64(rapid.IntRange(1, 30).Draw(t, "entries")) {
+			e, err := before.applyEntry(g.entry())
+			if err != nil {
+				t.Fatal(err)
+			}
+			g.learn(e)
+			before.must(g.time, section(9, n+1, 1, leaseAfter(0), decoration(g, before, n+1)))
+		}
+		whole, err := restoredSide(before, cutOf(7, true).Cut, 1, 5000) // this cut moves nothing
+		if err != nil {
+			t.Fatal(err)
+		}
+		cut := cutOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...).Cut
+		for _, shard := range []uint32{cut.From, cut.To} {
+			side, err := restoredSide(before, cut, shard, 5000)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if counted, stored := side.ReviewBytes(); counted != stored {
+				t.Fatalf("shard %d counts review items of %d bytes as %d", shard, stored, counted)
+			}
+			for _, name := range roomNames {
+				want := newReplica()
+				if cut.Moves(name) == (shard == cut.To) {
+					want = whole
+				}
+				// Events from the restore itself, such as of members who leave, have ids of their own shard.
+				got, all := side.about(name, false), want.about(name, false)
+				if got != all {
+					t.Fatalf("shard %d has of room %s\n%s\nwant\n%s", shard, name, got, all)
+				}
+			}
+		}
+	})
+}
+
+// A restore may shift the numbers of events down. Receivers drop an event whose id they have seen.
+func TestADividedBackupKeepsOldEventIDsAndGivesNewOnesItsOwn(t *testing.T) {
+	const quiet = "quiet"
+	if room.QueueOf(quiet) == room.QueueOf("live") {
+		t.Fatal("the rooms must have different queues")
+	}
+	for _, by := range []int64{5000, -5000} {
+		s := newReplica()
+		s.index = 1 << 20
+		s.must(0, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}})))
+		s.must(0, section(1, 1, 1, leaseAfter(0), publish("live", "ann", "k", "old")))
+		old, _ := s.follow("w", room.QueueOf("live"))
+		child, err := restoredSide(s, cutOf(1, true, "*").Cut, 2, by)
+		if err != nil {
+			t.Fatal(err)
+		}
+		child.must(0, section(2, 1, 1, leaseAfter(1), publish("live", "ann", "k2", "new"), publish(quiet, "ann", "k", "new")))
+		live, _ := child.follow("w", room.QueueOf("live"))
+		other, _ := child.follow("w", room.QueueOf(quiet))
+		if len(old) != 1 || len(live) != 2 || len(other) != 1 || live[0].Id != old[0].Id || !strings.HasPrefix(live[1].Id, "2-") || !strings.HasPrefix(other[0].Id, "2-") {
+			t.Errorf("shifted by %d, the events are %v and %v; before the restore %v", by, live, other, old)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package room
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/lanes"
+	"github.com/barrage-im/barrage/core/room/outbox"
+	"github.com/barrage-im/barrage/core/room/presence"
+	"github.com/barrage-im/barrage/core/room/reactions"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// membership applies what edges report about the members of rooms: their presence and their reactions.
+type membership struct {
+	tx        *txn.Tx
+	rooms     *registry
+	outbox    *outbox.Outbox
+	reactions *reactions.Counter
+}
+
+// setPresence applies an encoded rpc.Presence command, completely or not at all.
+func (m *membership) setPresence(l *lanes.Lane, body []byte) protocol.Code {
+	p := &rpc.Presence{}
+	if proto.Unmarshal(body, p) != nil || !presence.Valid(p) {
+		return protocol.BadCommand
+	}
+	missing := make(map[string]struct{})
+	for _, st := range p.Rooms {
+		if st.Sessions > 0 && m.rooms.get(st.Room) == nil {
+			missing[st.Room] = struct{}{}
+		}
+	}
+	if !m.rooms.hasSpace(len(missing)) {
+		return protocol.Overloaded
+	}
+	for _, st := range p.Rooms {
+		r := m.rooms.get(st.Room)
+		if r == nil && st.Sessions > 0 {
+			r = m.rooms.create(st.Room)
+		}
+		if r != nil {
+			m.set(l, r, st)
+		}
+	}
+	return protocol.OK
+}
+
+// leaseExpired removes the sessions of an edge from a room.
+func (m *membership) leaseExpired(l *lanes.Lane, name string) { m.set(l, m.rooms.get(name), nil) }
+
+func (m *membership) set(l *lanes.Lane, r *room, st *rpc.RoomPresence) {
+	m.rooms.touch(r)
+	r.log.Active = m.tx.Time
+	scope := presence.Scope{Tx: m.tx, Path: r.log.Path(), KeepNames: m.outbox.Active()}
+	if st.GetSessions() == 0 {
+		r.roster.Leave(scope, l.Edge())
+		l.Leave(r.log.Name())
+		return
+	}
+	r.roster.Set(scope, l.Edge(), st)
+	l.Join(r.log.Name())
+}
+
+// react applies an encoded rpc.React command.
+func (m *membership) react(l *lanes.Lane, body []byte, res *rpc.Result, effects *Effects) protocol.Code {
+	in := &rpc.React{}
+	if m.tx.Level < rpc.LevelReactions || proto.Unmarshal(body, in) != nil || !reactions.Valid(in) {
+		return protocol.BadCommand
+	}
+	effects.ReactCommands++
+	res.Duplicate = !m.reactions.Advance(l.Edge(), in.Cumulative)
+	if res.Duplicate {
+		return protocol.OK
+	}
+	r := m.rooms.get(in.Room)
+	if r == nil {
+		return protocol.NotFound
+	}
+	m.rooms.touch(r)
+	r.reactions = m.reactions.Add(r.reactions, in, r.policy.Policy)
+	r.changed.reactions = true
+	return protocol.OK
+}

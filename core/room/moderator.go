@@ -1,0 +1,133 @@
+package room
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/audit"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/outbox"
+	"github.com/barrage-im/barrage/core/room/sanction"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// moderation is what all handlers of moderation actions need.
+type moderation struct {
+	nameState
+	tx    *txn.Tx
+	rooms *registry
+	audit *audit.Log
+}
+
+// A moderator checks who may send a Moderate command, and dispatches it by its action.
+type moderator struct {
+	moderation
+	deleter *deleter
+	actions map[string]action
+}
+
+// An action implements a row of the table in protocol/action, which says who may use it and from which level on.
+type action struct {
+	apply       func(*rpc.Moderate, *rpc.Result) protocol.Code
+	valid       func(*rpc.Moderate) bool // checked before the deadline; nil: apply checks the arguments
+	ownDeadline bool                     // apply checks the deadline
+}
+
+func newModerator(base moderation, pb *publisher, events *outbox.Outbox) *moderator {
+	retract := &retractor{base}
+	restrict := &restrictor{base, retract}
+	queue := &reviewer{base, pb}
+	remove := &deleter{base, events}
+	return &moderator{moderation: base, deleter: remove, actions: map[string]action{
+		protocol.Retract:     {apply: retract.retract, ownDeadline: true},
+		rpc.ActionRetractOwn: {apply: retract.retractOwn},
+		protocol.Purge:       {apply: retract.purge, valid: validSanction},
+		protocol.Mute:        {apply: restrict.impose, valid: validSanction},
+		protocol.Ban:         {apply: restrict.ban, valid: validSanction},
+		protocol.Unmute:      {apply: restrict.lift, valid: validSanction},
+		protocol.Unban:       {apply: restrict.lift, valid: validSanction},
+		rpc.ActionOut:        {apply: restrict.takeOut, valid: validTakeOut},
+		protocol.Slow:        {apply: restrict.slow, valid: validSlowMode},
+		rpc.ActionConfigure:  {apply: restrict.configure},
+		rpc.ActionHold:       {apply: queue.hold},
+		rpc.ActionNote:       {apply: queue.note},
+		protocol.Report:      {apply: queue.report},
+		protocol.Approve:     {apply: queue.decide},
+		protocol.Deny:        {apply: queue.decide},
+		rpc.ActionDeleteRoom: {apply: remove.deleteRoom, ownDeadline: true},
+	}}
+}
+
+// apply applies an encoded rpc.Moderate command. maxRank is the highest rank that its author may use, and the author's
+// routes must know lastReshard. A repeated command is harmless: a mute starts again, and everything else has no further effect.
+func (mod *moderator) apply(body []byte, maxRank rpc.Rank, lastReshard uint64, res *rpc.Result) protocol.Code {
+	m := &rpc.Moderate{}
+	if proto.Unmarshal(body, m) != nil || !keyspace.ValidName(m.Room, protocol.MaxRoomName) || !keyspace.ValidName(m.Actor, protocol.MaxUser) ||
+		len(m.Name) > protocol.MaxName || !mod.mayUse(maxRank, m.Rank) {
+		return protocol.BadCommand
+	}
+	if m.Cut < lastReshard {
+		return protocol.Fenced
+	}
+	if r := mod.rooms.get(m.Room); r != nil {
+		res.Epoch = r.log.Epoch()
+	}
+	row, _ := rpc.ActionOf(m.Action)
+	act, known := mod.actions[m.Action]
+	known = known && mod.tx.Level >= row.Level
+	if m.Rank == uint32(rpc.Rank_MEMBER) && (!known || !row.Members) {
+		return protocol.Forbidden
+	}
+	mod.sanctions.Expire(m.Room)
+	res.Sanction = mod.banOfActor(m)
+	switch {
+	case res.Sanction != nil:
+		return protocol.Banned
+	case !known, len(m.Reason) > protocol.MaxReason, act.valid != nil && !act.valid(m):
+		return protocol.BadArgument
+	case !act.ownDeadline && mod.tx.Expired(m.DeadlineMs):
+		return protocol.Expired
+	}
+	code := act.apply(m, res)
+	if code == protocol.OK && res.TimeMs == 0 {
+		res.TimeMs = mod.tx.Day()
+	}
+	return code
+}
+
+// banOfActor returns the ban that keeps a moderator or an owner from moderating, or nil.
+func (mod *moderator) banOfActor(m *rpc.Moderate) *rpc.Sanction {
+	if m.Rank > uint32(rpc.Rank_OWNER) || mod.tx.Level < rpc.LevelBackEnd {
+		return nil
+	}
+	if x := mod.sanctions.OfActor(m); sanction.Refusal(x) == protocol.Banned {
+		return x
+	}
+	return nil
+}
+
+// mayUse reports whether a caller may act with a rank. The leader also passes on commands of back ends.
+func (mod *moderator) mayUse(maxRank rpc.Rank, rank uint32) bool {
+	return rank == uint32(maxRank) || rank <= uint32(rpc.Rank_OWNER) || rank == uint32(rpc.Rank_BACK_END) && mod.tx.Level >= rpc.LevelSettings
+}
+
+// roomOfCopy returns the room of the message that the leader has read for a command. It returns nil unless that message
+// is still in the room, and visible to all.
+func (mod *moderation) roomOfCopy(m *rpc.Moderate) *room {
+	r, copied := mod.rooms.get(m.Room), m.Message
+	switch {
+	case r == nil || copied == nil || r.log.Epoch() != m.Epoch || copied.Seq < r.log.Cleared(),
+		copied.Gone != "" || copied.Shadow || copied.Retracts != 0,
+		r.log.RetractedBy(copied.Seq) != 0 || r.log.PurgedBy(copied.Sender) > copied.Seq:
+		return nil
+	}
+	return r
+}
+
+// checkSpace returns OK if the room can take a further retraction.
+func checkSpace(r *room, res *rpc.Result) protocol.Code {
+	code, wait := r.log.CheckSpace()
+	res.RetryAfterMs = uint64(wait)
+	return code
+}

@@ -1,0 +1,114 @@
+package msglog
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Block holds consecutive messages that were appended to one room. They are encoded as field 15 of barrage.v1.Batch,
+// repeated.
+type Block struct {
+	Room    string
+	Epoch   uint64
+	First   uint64
+	Count   uint32
+	Records []byte               // shared, never changed
+	CRC     uint32               // CRC-32C of Records
+	Traces  []*rpc.TracedMessage // only of traced messages; shared, never changed
+}
+
+// blockBuilder is the block that the current entry appends to. The shard reuses its memory.
+type blockBuilder struct {
+	first   uint64
+	count   uint32
+	head    []byte // hashes, in the format of the stored block
+	records []byte
+	traces  []*rpc.TracedMessage
+}
+
+func (m *blockBuilder) size() int { return cap(m.head) + cap(m.records) }
+
+// Append adds a message, and returns its seq. CheckSpace must have allowed it. bodyHash is the hash of the body that the
+// client has sent. mark may be nil.
+func (l *Log) Append(h KeyHash, bodyHash uint64, mark *protocol.RecordMark, body []byte) uint64 {
+	if l.entry.block == nil {
+		l.beginBlock()
+	}
+	day := l.tx.Day()
+	l.head++
+	m := l.entry.block
+	m.count++
+	before := len(m.records)
+	if mark == nil {
+		m.records = protocol.AppendRecord(m.records, l.head, day, body)
+	} else {
+		m.records = protocol.AppendMarkedRecord(m.records, l.head, day, *mark, body)
+	}
+	size := len(m.records) - before
+	m.head = append(m.head, h[:]...)
+	m.head = binary.LittleEndian.AppendUint64(m.head, bodyHash)
+
+	l.sizes.Push(uint32(size))
+	l.bytes += uint64(size)
+	l.keys.add(&h, bodyHash)
+	l.Active = l.tx.Time
+	return l.head
+}
+
+// beginBlock starts a block for the room.
+func (l *Log) beginBlock() {
+	var m *blockBuilder
+	if n := len(l.set.spare); n > 0 {
+		m, l.set.spare = l.set.spare[n-1], l.set.spare[:n-1]
+		l.set.spareBytes -= m.size()
+	} else {
+		m = &blockBuilder{}
+	}
+	m.first = l.head + 1
+	l.entry.block = m
+	l.set.appended = append(l.set.appended, l)
+}
+
+// closeBlock stores the room's current block.
+func (l *Log) closeBlock() Block {
+	m := l.entry.block
+	b := blockInfo{m.first, l.tx.Time, l.tx.Day(), m.count, l.entry.retractions != nil}
+	from := len(l.set.deferred.values)
+	v := b.appendStart(machine.AppendValue(l.set.deferred.values))
+	l.set.deferred.values = append(append(v, m.head...), m.records...)
+	l.set.deferred.setBlock(l, m.first, from)
+
+	l.blocks.Push(b)
+	l.addBlock(b, l.first)
+	l.set.window += b.memory()
+	closed := Block{
+		Room: l.name, Epoch: l.epoch, First: m.first, Count: m.count,
+		Records: bytes.Clone(m.records), CRC: protocol.CRC(m.records), Traces: m.traces,
+	}
+	l.entry.count, l.entry.bytes = m.count, uint32(len(m.records))
+	if l.set.spareBytes+m.size() <= maxSpareBytes {
+		l.set.spareBytes += m.size()
+		*m = blockBuilder{head: m.head[:0], records: m.records[:0]}
+		l.set.spare = append(l.set.spare, m)
+	}
+	l.entry.block = nil
+	return closed
+}
+
+// maxSpareBytes bounds the memory that a shard keeps for the next blocks.
+const maxSpareBytes = 4 << 20
+
+// MarkMasked records that the body of the newest message is not the one that was sent.
+func (l *Log) MarkMasked() { l.keys.masked.Push(l.head) }
+
+// AddTrace adds a trace context to the open block. It is not stored.
+func (l *Log) AddTrace(t *rpc.TracedMessage) { l.entry.block.traces = append(l.entry.block.traces, t) }
+
+// Appended describes the block that CloseBlocks has closed in this entry. count is 0 if there is none.
+func (l *Log) Appended() (count, size uint32, retracts bool) {
+	return l.entry.count, l.entry.bytes, l.entry.retractions != nil
+}

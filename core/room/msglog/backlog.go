@@ -1,0 +1,88 @@
+package msglog
+
+import (
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A backlog names the oldest messages of a room that retention has removed, and that trim has not read yet. Readers skip
+// them, and a later, higher retention does not bring them back. It is zero unless an entry has used up its budget.
+type backlog struct {
+	first uint64 // the messages before this seq
+	time  int64  // those before this time of the shard
+	bytes uint64 // as many as it takes to free this size
+}
+
+// extendBacklog adds what the room's policy no longer retains.
+func (l *Log) extendBacklog(p *rpc.Policy, now int64) {
+	if l.expires() {
+		l.backlog.extend(p, l.head, l.bytes, now)
+	}
+}
+
+func (b *backlog) extend(p *rpc.Policy, head, bytes uint64, now int64) {
+	b.first = max(b.first, head+1-min(head, uint64(p.RetainMessages)))
+	b.time = max(b.time, now-int64(p.RetainAgeMs))
+	b.bytes = max(b.bytes, bytes-min(bytes, p.RetainBytes))
+}
+
+// mustTrim reports whether the oldest message is in the backlog.
+func (l *Log) mustTrim() bool {
+	b := &l.backlog
+	return l.first <= l.head && (l.first < b.first || l.frontTime < b.time || b.bytes > 0)
+}
+
+// encode appends nothing if there is no backlog.
+func (b backlog) encode(dst []byte) []byte {
+	if b != (backlog{}) {
+		for _, n := range []uint64{b.first, uint64(b.time), b.bytes} {
+			dst = binary.AppendUvarint(dst, n)
+		}
+	}
+	return dst
+}
+
+func decodeBacklog(f *keyspace.Fields) backlog {
+	if len(f.Rest) == 0 {
+		return backlog{}
+	}
+	return backlog{first: f.Uvarint(), time: int64(f.Uvarint()), bytes: f.Uvarint()}
+}
+
+// skipBacklog returns view with First after the backlog. If that is at lowest or earlier, First may stay too low: a
+// backlog of bytes ends where the newer messages fill the retention, so they must be read to find it.
+func skipBacklog(r machine.Reader, view View, lowest uint64) (View, *protocol.Error) {
+	b := view.backlog
+	if b == (backlog{}) {
+		return view, nil
+	}
+	view.backlog = backlog{}
+	first, err := search(r, withStoredFirst(r, view), func(found blockInfo) bool { return found.time >= b.time })
+	view.First = first
+	if err != nil || b.bytes == 0 {
+		return view, err
+	}
+	space, next := int64(view.Bytes-b.bytes), view.Head
+	var sizes []int64
+	err = scan(r, view, 0, view.Head, true, func(found block) (bool, *protocol.Error) {
+		sizes = sizes[:0]
+		if found.last() != next || found.eachRecord(func(_ uint64, _ protocol.RecordMark, record []byte) {
+			sizes = append(sizes, int64(len(record)))
+		}) != nil {
+			return false, view.Damaged(next)
+		}
+		for ; next >= found.first; next-- {
+			space -= sizes[next-found.first]
+			if space < 0 {
+				view.First = max(view.First, next+1)
+				return false, nil
+			}
+		}
+		return next >= max(view.First, lowest), nil
+	})
+	return view, err
+}

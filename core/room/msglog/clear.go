@@ -1,0 +1,31 @@
+package msglog
+
+import (
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Clear replaces the history with a notice that the room was deleted. The notice is a purge of all users, which hides the
+// texts in pinned blocks. The message keys stay, so that a retried publish does not bring its text back.
+func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
+	seq := l.appendPurge(m, protocol.RecordMark{Retracts: l.head + 1, Purge: protocol.PurgeAll})
+
+	l.deleted, l.first, l.backlog = seq, seq, backlog{}
+	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
+	l.front, l.frontTime = 0, 0 // closeBlock sets them
+	l.trimmedDay = l.tx.Day()
+	l.kept = false // as for a new room, only the policy decides
+	l.ApplyPolicy(p)
+}
+
+// Emptied reports whether the room was deleted, and nothing was written since.
+func (l *Log) Emptied() bool { return l.deleted != 0 && l.deleted == l.head }
+
+// expires reports whether retention applies. The notice in a deleted track expires, so that the room can be dropped.
+func (l *Log) expires() bool { return !l.kept || l.Emptied() }
+
+// Cleared returns the seq of the latest notice of Clear, or 0.
+func (l *Log) Cleared() uint64 { return l.deleted }
+
+// TrimBefore removes the messages before a seq from the history, without a notice.
+func (l *Log) TrimBefore(seq uint64) { l.backlog.first = seq }

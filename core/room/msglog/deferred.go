@@ -1,0 +1,119 @@
+package msglog
+
+import (
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+)
+
+// deferred holds the writes that nearly every entry has, until WriteDeferred. Then a room's record is written once
+// for all entries, and its blocks one after the other, which costs a sorted store far less than keys in any order.
+type deferred struct {
+	rooms  []deferredRoom
+	blocks []deferredBlock
+	values []byte // of the blocks
+
+	written int64 // the shard's time at the last write
+}
+
+// deferredRoom is a room that has changed. Its blocks are a linked list; positions count from 1, and 0 is the end.
+type deferredRoom struct {
+	log         *Log
+	first, last int32
+}
+
+// deferredBlock is a block to store, with the value values[from:to]. Without a value, it is a block to delete.
+type deferredBlock struct {
+	seq      uint64
+	from, to int32
+	next     int32
+}
+
+// deferredOverhead is roughly what a key and a room's record need in a batch, in bytes.
+const deferredOverhead = 64
+
+// of notes that a room has changed. The result is valid until the next call.
+func (d *deferred) of(l *Log) *deferredRoom {
+	if l.deferred == 0 {
+		d.rooms = append(d.rooms, deferredRoom{log: l})
+		l.deferred = int32(len(d.rooms))
+	}
+	return &d.rooms[l.deferred-1]
+}
+
+// drop notes that a room is gone. Unless it has blocks to delete, it is evicted now: an idle shard may not write for
+// a long time.
+func (d *deferred) drop(l *Log) {
+	changed := d.of(l)
+	if changed.first != 0 {
+		return
+	}
+	last := len(d.rooms) - 1
+	*changed = d.rooms[last]
+	changed.log.deferred, d.rooms[last] = l.deferred, deferredRoom{}
+	d.rooms, l.deferred = shrink.Slice(d.rooms[:last]), 0
+}
+
+// setBlock notes the block that begins with seq. Its value, still without the checksum, is values[from:].
+func (d *deferred) setBlock(l *Log, seq uint64, from int) {
+	d.blocks = append(d.blocks, deferredBlock{seq: seq, from: int32(from), to: int32(len(d.values))})
+	at, list := int32(len(d.blocks)), d.of(l)
+	if list.last == 0 {
+		list.first = at
+	} else {
+		d.blocks[list.last-1].next = at
+	}
+	list.last = at
+}
+
+func (d *deferred) deleteBlock(l *Log, seq uint64) { d.setBlock(l, seq, len(d.values)) }
+
+// DeferredBytes returns roughly how much WriteDeferred would write.
+func (s *Set) DeferredBytes() int {
+	d := &s.deferred
+	return len(d.values) + deferredOverhead*(len(d.rooms)+len(d.blocks))
+}
+
+// WriteDeferred writes the blocks and records that have changed since the last call.
+func (s *Set) WriteDeferred(b machine.Batch) {
+	d := &s.deferred
+	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return strings.Compare(x.log.path, y.log.path) })
+	for _, changed := range d.rooms {
+		s.storeBlocks(b, changed)
+	}
+	slices.SortFunc(d.rooms, func(x, y deferredRoom) int { return strings.Compare(x.log.name, y.log.name) })
+	for _, changed := range d.rooms {
+		changed.log.deferred = 0
+		if !changed.log.dropped {
+			changed.log.storeRecord(b)
+		}
+	}
+	d.written = s.tx.Time
+	clear(d.rooms)
+	d.rooms, d.blocks, d.values = d.rooms[:0], d.blocks[:0], d.values[:0]
+
+}
+
+// storeBlocks writes a room's new blocks, and then deletes the swept ones. The order matters: a block may have been
+// added and swept since the last write.
+func (s *Set) storeBlocks(b machine.Batch, changed deferredRoom) {
+	d := &s.deferred
+	s.tx.Key = binary.BigEndian.AppendUint64(append(append(s.tx.Key[:0], keyspace.Block), changed.log.path...), 0)
+	seq := s.tx.Key[len(s.tx.Key)-8:]
+	for at := changed.first; at != 0; at = d.blocks[at-1].next {
+		if block := &d.blocks[at-1]; block.from < block.to {
+			binary.BigEndian.PutUint64(seq, block.seq)
+			b.Set(s.tx.Key, machine.EndValue(s.tx.Key, d.values[block.from:block.to]))
+		}
+	}
+	for at := changed.first; at != 0; at = d.blocks[at-1].next {
+		if block := &d.blocks[at-1]; block.from == block.to {
+			binary.BigEndian.PutUint64(seq, block.seq)
+			b.Delete(s.tx.Key)
+		}
+	}
+}

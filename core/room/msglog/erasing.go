@@ -1,0 +1,157 @@
+package msglog
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// A retraction only hides a text, and retention deletes it. In tracks and in rooms that are kept forever, a pass over
+// the stored blocks replaces such records with their tombstones instead. Readers notice nothing, because they were given
+// the same tombstones before.
+
+const (
+	// eraseAfterMS is how long a room gathers retractions for one pass. A purge makes it read all blocks.
+	eraseAfterMS = 60 * 60 * 1000
+	// eraseBytes bounds the blocks that one entry reads for all rooms. That takes a few milliseconds.
+	eraseBytes = 1 << 20
+)
+
+// erasing holds the passes of a room. New retractions do not change the one that runs, so it ends even if they never stop.
+type erasing struct{ running, waiting pass }
+
+// A pass visits the messages from … to, once the shard's time is at. It is zero if there is none.
+type pass struct {
+	from, to uint64
+	at       int64
+}
+
+// due returns when there is something to do.
+func (e *erasing) due() int64 { return cmp.Or(e.running.at, e.waiting.at) }
+
+// planErasing notes that some of the messages from … to are retracted.
+func (l *Log) planErasing(from, to uint64) {
+	if !l.kept && !l.indexed {
+		return
+	}
+	if l.erasure == nil {
+		l.erasure = &erasing{}
+	}
+	l.erasure.wait(from, to, l.tx.Time)
+}
+
+// wait adds messages to the next pass.
+func (e *erasing) wait(from, to uint64, now int64) {
+	p := &e.waiting
+	*p = pass{min(cmp.Or(p.from, from), from), max(p.to, to), cmp.Or(p.at, now+eraseAfterMS)}
+}
+
+// eraseTexts continues a room's pass, and returns the rest of the budget. The blocks before the seq cold are in the store.
+func (l *Log) eraseTexts(cold uint64, budget int) int {
+	e := l.erasure
+	// Replicas differ in whether the store shows the retractions of this entry already.
+	if e == nil || e.due() > l.tx.Time || budget <= 0 || l.entry.retractions != nil || l.mustTrim() {
+		return budget
+	}
+	if e.running.at == 0 {
+		e.running, e.waiting = e.waiting, pass{}
+	}
+	p := &e.running
+	p.from = max(p.from, l.oldest)
+	if l.oldest != 0 && p.from <= p.to && p.from < cold {
+		p.from, budget = l.rewriteBlocks(p.from, min(p.to, cold-1), budget)
+	}
+	switch {
+	case l.oldest == 0 || p.from > p.to:
+		*p = pass{}
+	case p.from >= cold: // the rest was written in the last two minutes
+		e.wait(p.from, p.to, l.tx.Time)
+		*p = pass{}
+	default:
+		p.at = l.tx.Time + trimIntervalMS
+	}
+	if *e == (erasing{}) {
+		l.erasure = nil
+	}
+	return budget
+}
+
+// rewriteBlocks erases the retracted texts in the blocks with the messages from … to, as far as the budget allows. It
+// returns the seq to continue with, and the rest of the budget.
+func (l *Log) rewriteBlocks(from, to uint64, budget int) (uint64, int) {
+	view := View{Room: l.name, Epoch: l.epoch}
+	from, refusal := blockAt(l.tx.Store, view, from)
+	rules, unreadable := readPurged(l.tx.Store, view, l.path)
+	refusal = cmp.Or(refusal, unreadable)
+	if refusal != nil {
+		l.tx.Fail(refusal)
+		return from, 0
+	}
+	var blocks []block
+	next := from
+	l.tx.Fail(scanBlocks(l.tx.Store, l.path, from, to, false, func(b block) (bool, error) {
+		if b.first != next {
+			return false, missingBlock(l.name, next)
+		}
+		b.head, b.records = bytes.Clone(b.head), bytes.Clone(b.records)
+		blocks, next, budget = append(blocks, b), b.last()+1, budget-len(b.head)-len(b.records)-trimOverhead
+		return budget > 0, nil
+	}))
+	if next == from {
+		l.tx.Fail(missingBlock(l.name, from))
+	}
+	retracted, refusal := readTombstones(l.tx.Store, view, l.path, &Page{Start: from, Count: uint32(next - from)})
+	if refusal != nil {
+		l.tx.Fail(refusal)
+	}
+	for _, b := range blocks {
+		l.rewriteBlock(b, retracted, rules)
+	}
+	return next, budget
+}
+
+// rewriteBlock stores a block without its retracted texts, if it has any. It changes b.head.
+func (l *Log) rewriteBlock(b block, retracted map[uint64]bool, rules purged) {
+	records := make([]byte, 0, len(b.records))
+	l.tx.Fail(b.eachRecord(func(seq uint64, _ protocol.RecordMark, record []byte) {
+		purged := rules.covers(seq, record)
+		if !purged && !retracted[seq] {
+			records = append(records, record...)
+			return
+		}
+		before := len(records)
+		var err error
+		records, err = protocol.AppendErased(records, record, !purged)
+		l.tx.Fail(err)
+		if seq >= l.first {
+			l.bytes = l.bytes - uint64(len(record)) + uint64(len(records)-before)
+		}
+		clear(b.head[int(seq-b.first)*blockRecord:][len(KeyHash{}):blockRecord]) // a guess could be checked against the body's hash
+	}))
+	if l.tx.Err() != nil || bytes.Equal(records, b.records) {
+		return
+	}
+	v := b.appendStart(machine.BeginValue(nil))
+	key := blockKey(l.path, b.first)
+	l.tx.Batch.Set(key, machine.EndValue(key, append(append(v, b.head...), records...)))
+	l.ahead, l.tx.Urgent = nil, true
+}
+
+// encode appends nothing for nil.
+func (e *erasing) encode(dst []byte) []byte {
+	if e == nil {
+		return dst
+	}
+	for _, p := range []pass{e.running, e.waiting} {
+		dst = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, p.from), p.to), uint64(p.at))
+	}
+	return dst
+}
+
+func decodeErasing(f *keyspace.Fields) *erasing {
+	return &erasing{pass{f.Uvarint(), f.Uvarint(), int64(f.Uvarint())}, pass{f.Uvarint(), f.Uvarint(), int64(f.Uvarint())}}
+}

@@ -1,0 +1,98 @@
+package msglog
+
+import (
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// MaxSearched bounds the blocks that one search for keys reads, in bytes. That is sixteen times the history of the
+// default policy, and takes a few milliseconds.
+const MaxSearched = 16 << 20
+
+// A SoughtKey is a publish that may be in a room's history.
+type SoughtKey struct {
+	User, Key string
+	SinceMS   int64  // it was not published before this time of day
+	Seq       uint64 // in place of the other fields, if the message is known; only for a search for one message
+}
+
+// A FoundKey is the result for a SoughtKey.
+type FoundKey struct {
+	Seq    uint64 // 0: the history does not have it
+	TimeMS int64  // time of day
+	Body   uint64 // protocol.BodyHash of what was published
+	Lost   bool   // not found, but the history may have had it since SinceMS
+	Masked string // the stored text, if it is not the one that was sent
+}
+
+// FindKeys searches a room's history for publishes by their keys, from the newest message backward. A shard remembers
+// keys for protocol.KeyWindow; this is for publishes that are repeated later. All keys are searched for in one pass.
+// view is of the time of the reader's snapshot, or later.
+func FindKeys(r machine.Reader, view View, sought []SoughtKey) ([]FoundKey, *protocol.Error) {
+	if len(sought) == 1 && sought[0].Seq != 0 {
+		return findSeq(r, view, sought[0].Seq)
+	}
+	found := make([]FoundKey, len(sought))
+	wanted := make(map[KeyHash][]int, len(sought))
+	since := int64(txn.MaxTime)
+	var hasher Set
+	for i, k := range sought {
+		h := hasher.HashKey([]byte(k.User), []byte(k.Key))
+		wanted[h] = append(wanted[h], i)
+		since = min(since, k.SinceMS)
+	}
+	oldest, searched, more := view.ActiveMS, 0, true // oldest: when the oldest message that was searched was published
+	err := scan(r, view, 0, view.Head, true, func(b block) (bool, *protocol.Error) {
+		for i := range b.count {
+			h, _ := b.hashes(i)
+			for _, at := range wanted[h] {
+				found[at] = b.found(i)
+			}
+			delete(wanted, h)
+		}
+		oldest = b.day
+		searched += len(b.head) + len(b.records)
+		more = b.day >= since && searched < MaxSearched
+		return more && len(wanted) > 0, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	if more && view.First == 1 { // Nothing was trimmed. But an earlier room of this name may have had the message, if it was dropped since.
+		oldest = view.CreatedMS - int64(view.Policy.GetRetainAgeMs())
+	}
+	if more && view.TrimmedMS != 0 { // The room may have been silent between the last trimmed message and the oldest one.
+		oldest = min(oldest, view.TrimmedMS+1)
+	}
+	for i, k := range sought {
+		found[i].Lost = found[i].Seq == 0 && oldest > k.SinceMS
+	}
+	return found, nil
+}
+
+// findSeq reads one message. Its block is kept as long as its key, even if it has left the history.
+func findSeq(r machine.Reader, view View, seq uint64) ([]FoundKey, *protocol.Error) {
+	found := FoundKey{Lost: true}
+	err := scan(r, view, 0, min(seq, view.Head), true, func(b block) (bool, *protocol.Error) {
+		if seq <= b.last() {
+			found = b.found(uint32(seq - b.first))
+		}
+		return false, nil
+	})
+	return []FoundKey{found}, err
+}
+
+// found describes the block's message i.
+func (b *block) found(i uint32) FoundKey {
+	_, body := b.hashes(i)
+	f := FoundKey{Seq: b.first + uint64(i), TimeMS: b.day, Body: body}
+	var record []byte
+	for n, rest := uint32(0), b.records; n <= i; n++ {
+		record, _, rest, _ = protocol.NextRecord(rest)
+	}
+	if text, masked := maskedText(record, body); masked {
+		f.Masked = string(text)
+	}
+	return f
+}

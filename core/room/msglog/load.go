@@ -1,0 +1,119 @@
+package msglog
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// A blockLoader reads the blocks that Load needs, in the order of their keys. A seek costs as much as reading many
+// blocks, so one scan continues from room to room until it meets a block that is not needed.
+type blockLoader struct {
+	logs   []*Log // whose blocks are not complete yet; the fields below are about the first
+	lo, hi []byte // the range of its keys that is needed
+	next   uint64 // where its next block begins; 0: anywhere
+}
+
+// LoadBlocks reads the blocks of the key window. If a room's record has no extent, it reads the cold ones too.
+func (s *Set) LoadBlocks(logs iter.Seq[*Log]) error {
+	ld := blockLoader{}
+	for l := range logs {
+		if !l.storesExtent || l.keys.first <= l.head {
+			ld.logs = append(ld.logs, l)
+		}
+	}
+	slices.SortFunc(ld.logs, func(a, b *Log) int { return strings.Compare(a.path, b.path) })
+	for ld.begin(); len(ld.logs) > 0; {
+		var bad error
+		more := true
+		err := s.tx.Store.Scan(ld.lo, []byte{keyspace.Block + 1}, false, func(key, value []byte) bool {
+			more, bad = ld.visit(key, value)
+			return more && bad == nil
+		})
+		for err = cmp.Or(err, bad); err == nil && more && len(ld.logs) > 0; { // the store has no further blocks
+			err = ld.finish()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// begin turns to the first room.
+func (ld *blockLoader) begin() {
+	if len(ld.logs) == 0 {
+		return
+	}
+	l := ld.logs[0]
+	ld.next = 0
+	if l.storesExtent {
+		ld.next = l.keys.first
+	}
+	ld.lo, ld.hi = blockKey(l.path, ld.next), blockKey(l.path, l.head+1)
+}
+
+// finish checks that the first room is complete, and turns to the next one.
+func (ld *blockLoader) finish() error {
+	l := ld.logs[0]
+	if ld.next != 0 && ld.next != l.head+1 || uint64(l.keys.len()) != l.head+1-l.keys.first || !l.extentFits() {
+		return fmt.Errorf("blocks of room %q are missing: %w", l.name, machine.ErrCorrupt)
+	}
+	ld.logs = ld.logs[1:]
+	ld.begin()
+	return nil
+}
+
+// visit reports whether the block was needed.
+func (ld *blockLoader) visit(key, value []byte) (bool, error) {
+	for bytes.Compare(key, ld.hi) >= 0 {
+		if err := ld.finish(); err != nil || len(ld.logs) == 0 {
+			return false, err
+		}
+	}
+	if bytes.Compare(key, ld.lo) < 0 {
+		return false, nil
+	}
+	l := ld.logs[0]
+	b, err := openBlock(key, value)
+	if err != nil {
+		return false, err
+	}
+	if ld.next != 0 && b.first != ld.next {
+		return false, missingBlock(l.name, ld.next)
+	}
+	ld.next = b.last() + 1
+	if !l.storesExtent {
+		if err := l.measure(b, l.first); err != nil {
+			return false, err
+		}
+	}
+	if b.first < l.keys.first {
+		return true, nil
+	}
+	l.set.window += b.memory()
+	return true, l.loadKeys(b)
+}
+
+// loadKeys adds a block of the key window.
+func (l *Log) loadKeys(b block) error {
+	err := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+		b.retracts = b.retracts || mark.Retracts != 0
+		l.sizes.Push(uint32(len(record)))
+		h, bodyHash := b.hashes(uint32(seq - b.first))
+		plantForgottenKey(&h)
+		l.keys.add(&h, bodyHash)
+		if _, masked := maskedText(record, bodyHash); masked {
+			l.keys.masked.Push(seq)
+		}
+	})
+	l.blocks.Push(b.blockInfo)
+	return err
+}

@@ -1,0 +1,105 @@
+package msglog
+
+import (
+	"iter"
+
+	"github.com/barrage-im/barrage/core/room/container"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Set holds what the logs of a shard share: limits, buffers, and the writes that are deferred.
+type Set struct {
+	KeyLimit, WindowLimit int // MaxKeys and MaxWindowBytes, except in tests
+
+	tx         *txn.Tx
+	indexer    Indexer
+	window     int                   // memory of all key windows
+	oldRecords container.Queue[*Log] // may still lack the extent; by name
+	deferred   deferred
+
+	appended   []*Log // by the current entry, in the order of the first append
+	spare      []*blockBuilder
+	spareBytes int
+	scratch    []byte
+}
+
+// NewSet returns a set without logs.
+func NewSet(tx *txn.Tx, indexer Indexer) *Set {
+	return &Set{KeyLimit: MaxKeys, WindowLimit: MaxWindowBytes, tx: tx, indexer: indexer}
+}
+
+// Create makes l the empty log of a new room.
+func (s *Set) Create(l *Log, name string) {
+	*l = Log{
+		Meta: Meta{Created: s.tx.Time, Active: s.tx.Time, Due: txn.Never},
+		tx:   s.tx, set: s, epoch: s.tx.Index, first: 1, keys: keys{first: 1}, unretracted: protocol.MaxSeq + 1,
+	}
+	l.setName(name)
+}
+
+// Load loads a room's record into l, and reports whether it is valid. LoadBlocks completes the log.
+func (s *Set) Load(l *Log, name string, content []byte) bool {
+	*l = Log{tx: s.tx, set: s}
+	return l.decodeRecord(name, content)
+}
+
+// Adopt takes over a log from the set of a shard that was split. The log loses its pins.
+func (s *Set) Adopt(l *Log) {
+	l.tx, l.set, l.ahead, l.pins = s.tx, s, nil, 0
+	for _, b := range l.blocks.Items() {
+		s.window += b.memory()
+	}
+}
+
+// EndLoad is called after all logs are loaded or adopted. logs are sorted by name.
+func (s *Set) EndLoad(logs iter.Seq[*Log]) {
+	s.LevelRaised(logs)
+	s.deferred.written = s.tx.Time
+	plantReusedSeq(logs)
+}
+
+// CloseBlocks stores and returns the messages of the current entry: one block for each log.
+func (s *Set) CloseBlocks() []Block {
+	var blocks []Block
+	if len(s.appended) > 0 {
+		blocks = make([]Block, len(s.appended))
+	}
+	for i, l := range s.appended {
+		blocks[i] = l.closeBlock()
+	}
+	s.appended = shrink.Buffer(s.appended)
+	return blocks
+}
+
+// LevelRaised finds the logs whose records lack the extent, once the level allows it. logs are sorted by name.
+func (s *Set) LevelRaised(logs iter.Seq[*Log]) {
+	if s.tx.Level < rpc.LevelColdHistory {
+		return
+	}
+	s.oldRecords = container.Queue[*Log]{}
+	for l := range logs {
+		if !l.storesExtent {
+			s.oldRecords.Push(l)
+		}
+	}
+}
+
+// convertRooms bounds the old records to which one entry adds the extent.
+const convertRooms = 256
+
+// EndEntry adds the extent to the records of some rooms, in the order of their names. A room that is touched
+// does not wait for its turn.
+func (s *Set) EndEntry() {
+	for left := convertRooms; left > 0 && s.oldRecords.Len() > 0; {
+		l := *s.oldRecords.At(0)
+		s.oldRecords.Pop(1)
+		if !l.storesExtent && !l.dropped {
+			l.storesExtent = true
+			l.Save()
+			left--
+		}
+	}
+}

@@ -1,0 +1,134 @@
+package msglog
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// Verify checks what Load does not read: that every room has all of its blocks and no others, and that the tombstones,
+// the rules of purges and the indexes of tracks are those that the blocks imply. The error is store's own, or ErrCorrupt.
+//
+// derived lists the kinds of keys that follow from the blocks.
+func Verify(store machine.Reader, indexer Indexer, derived []byte) error {
+	v := verifier{store: store, indexer: indexer}
+	if err := keyspace.Scan(store, keyspace.Block, v.block); err != nil {
+		return err
+	}
+	if err := v.endRoom(); err != nil {
+		return err
+	}
+	if err := keyspace.Scan(store, keyspace.Room, v.record); err != nil {
+		return err
+	}
+	if v.rooms != 0 {
+		return fmt.Errorf("all blocks of a room are missing: %w", machine.ErrCorrupt)
+	}
+	for _, kind := range derived {
+		if err := keyspace.Scan(store, kind, v.derivedEntry); err != nil {
+			return err
+		}
+	}
+	if v.implied != 0 {
+		return fmt.Errorf("the stored tombstones, purges and positions of comments do not match the messages: %w", machine.ErrCorrupt)
+	}
+	return nil
+}
+
+// verifier reads each kind of key in one pass. It adds what one kind implies and subtracts what the other kind has, so
+// that it needs memory for only one room.
+type verifier struct {
+	store   machine.Reader
+	indexer Indexer
+	rooms   int    // that must have blocks
+	implied uint64 // sum of keyspace.Hash
+
+	log    *Log // whose blocks are being read
+	found  extent
+	next   uint64            // seq
+	purges map[string]uint64 // the latest one, by user
+}
+
+func (v *verifier) block(key, value []byte) error {
+	b, err := openBlock(key, value)
+	if err != nil {
+		return err
+	}
+	if v.log == nil || v.log.path != string(key[1:max(len(key)-8, 1)]) {
+		if err := cmp.Or(v.endRoom(), v.beginRoom(key)); err != nil {
+			return err
+		}
+		v.next = b.first
+	}
+	l := v.log
+	if b.first != v.next {
+		return missingBlock(l.name, v.next)
+	}
+	v.next = b.last() + 1
+	return cmp.Or(v.found.measure(b, l.first), b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+		if l.indexed {
+			if key, content := v.indexer(l.path, seq, mark, record); key != nil {
+				v.implied += keyspace.Hash(key, content)
+			}
+		}
+		if mark.Retracts >= v.found.oldest && mark.Retracts != seq {
+			v.implied += keyspace.Hash(tombstoneKey(l.path, mark.Retracts), keyspace.Uvarints(seq))
+		}
+		if mark.Purge != "" {
+			v.purges[strings.Clone(mark.Purge)] = seq
+		}
+	}))
+}
+
+// beginRoom reads the record of the room that a block belongs to.
+func (v *verifier) beginRoom(block []byte) error {
+	epoch, name, rest, _ := keyspace.ParsePath(block[1:])
+	key := append([]byte{keyspace.Room}, name...)
+	value, _, err := v.store.Get(key)
+	if err != nil {
+		return err
+	}
+	l, err := Open(key, value)
+	if err != nil || l.epoch != epoch || len(rest) != 8 {
+		return fmt.Errorf("stored block %q belongs to no room: %w", block, machine.ErrCorrupt)
+	}
+	v.log, v.found, v.purges = l, extent{}, map[string]uint64{}
+	return nil
+}
+
+func (v *verifier) endRoom() error {
+	l := v.log
+	if l == nil {
+		return nil
+	}
+	if v.next != l.head+1 || v.found.oldest > l.needed() || l.storesExtent && v.found != l.extent {
+		return fmt.Errorf("the blocks of room %q do not match its record: %w", l.name, machine.ErrCorrupt)
+	}
+	if l.mustHaveBlocks() {
+		v.rooms--
+	}
+	for user, by := range v.purges {
+		v.implied += keyspace.Hash(purgeKey(l.path, user), keyspace.Uvarints(by))
+	}
+	return nil
+}
+
+func (l *Log) mustHaveBlocks() bool { return l.oldest != 0 || l.needed() <= l.head }
+
+func (v *verifier) record(key, value []byte) error {
+	l, err := Open(key, value)
+	if err == nil && l.mustHaveBlocks() {
+		v.rooms++
+	}
+	return err
+}
+
+func (v *verifier) derivedEntry(key, value []byte) error {
+	content, err := machine.OpenValue(key, value)
+	v.implied -= keyspace.Hash(key, content)
+	return err
+}

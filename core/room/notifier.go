@@ -1,0 +1,56 @@
+package room
+
+import (
+	"github.com/barrage-im/barrage/core/room/outbox"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A notifier observes the components of nameState. It passes their changes on to the room, if that exists, and to the outbox.
+type notifier struct {
+	rooms  *registry
+	outbox *outbox.Outbox
+}
+
+func (n *notifier) ModerationChanged(name string, state *rpc.ModerationState, slowModeChanged bool) {
+	r := n.rooms.get(name)
+	if r == nil {
+		return
+	}
+	n.rooms.touch(r)
+	r.moderation, r.changed.moderation = state, state
+	r.changed.policy = r.changed.policy || slowModeChanged
+	if state.Len() == 0 && state.SlowModeMs() == 0 {
+		r.moderation = nil
+	}
+}
+
+func (n *notifier) SanctionChanged(name string, x *rpc.Sanction, given bool, actor, reason string) {
+	n.outbox.AddSanction(name, x, given, actor, reason)
+}
+
+func (n *notifier) SettingsChanged(name string, next *rpc.RoomSettings, actor string, fields []string) {
+	if r := n.rooms.get(name); r != nil {
+		n.rooms.touch(r)
+		r.configured, r.digest, r.changed.settings = !next.Empty(), next.Digest, next
+	}
+	n.outbox.AddSettings(name, n.epochOf(name), next.Whole(0).Version, actor, fields)
+}
+
+func (n *notifier) QueueChanged(name string, state *wire.ReviewState) {
+	if r := n.rooms.get(name); r != nil {
+		n.rooms.touch(r)
+		r.reviewed, r.changed.review = state.Version != 0, state
+	}
+}
+
+func (n *notifier) ItemChanged(name, event string, item *wire.ReviewItem, actor, reason string) {
+	n.outbox.AddItem(name, n.epochOf(name), event, item, actor, reason)
+}
+
+func (n *notifier) epochOf(name string) uint64 {
+	if r := n.rooms.get(name); r != nil {
+		return r.log.Epoch()
+	}
+	return 0
+}

@@ -1,0 +1,107 @@
+package outbox
+
+import (
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/presence"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Room is the outbox's state for one room. The zero value is ready to use.
+type Room struct {
+	version uint64 // of the webhooks from which wanted was calculated
+	wanted  kinds
+
+	peak shrink.Peak        // of away
+	away map[string]absence // by user, or everybody
+}
+
+// A Change is what a log entry has done to a room.
+type Change struct {
+	Log       *msglog.Log // after its block was closed
+	Members   uint64
+	Roster    *presence.Changes // nil: none
+	Moderated bool              // whether its sanctions or its slow mode have changed
+	Due       bool              // whether its timer has fired
+}
+
+// AddRoom stores the events of a change that webhooks want.
+func (o *Outbox) AddRoom(r *Room, c Change) {
+	l := c.Log
+	if r.version != o.version {
+		r.version, r.wanted = o.version, o.kindsOf(l.Name())
+	}
+	if r.wanted == 0 && !r.Pending() {
+		return
+	}
+	h := record{room: l.Name(), epoch: l.Epoch(), members: c.Members}
+	count, size, retracts := l.Appended()
+	if count > 0 && (r.wanted&(kindPublished|kindHeld) != 0 || r.wanted&(kindRetracted|kindPurged) != 0 && retracts) {
+		h.first, h.count, h.bytes = l.Head()+1-uint64(count), count, int(size)
+	}
+	d := departures{Room: r, tx: o.tx, path: l.Path()}
+	if c.Roster != nil {
+		d.addMembers(c.Roster, &h)
+	}
+	if c.Due && r.Pending() {
+		d.report(&h)
+	}
+	if c.Moderated {
+		o.takeSanctions(r.wanted, &h)
+	}
+	o.addEvents(&h, l)
+}
+
+// EndEntry stores the remaining events of an entry, after all calls of AddRoom, and returns the entry's effects.
+func (o *Outbox) EndEntry() Effects {
+	o.addOrphanedSanctions()
+	for i := range o.decisions {
+		o.addEvents(&o.decisions[i], nil)
+	}
+	effects := o.effects
+	o.decisions, o.effects = nil, Effects{}
+	return effects
+}
+
+// AddSanction records a sanction that was given or has ended. actor and reason say who did it and why.
+func (o *Outbox) AddSanction(room string, x *rpc.Sanction, given bool, actor, reason string) {
+	if o.Active() && x.Action != rpc.ActionOut {
+		o.sanctionChanges = append(o.sanctionChanges, sanctionChange{
+			room: room, given: given, user: x.User, action: x.Action, until: x.UntilMs, actor: actor, reason: reason,
+		})
+	}
+}
+
+// addOrphanedSanctions stores the changed sanctions of rooms that do not exist.
+func (o *Outbox) addOrphanedSanctions() {
+	for i := range o.sanctionChanges {
+		if name := o.sanctionChanges[i].room; name != "" {
+			h := record{room: name}
+			o.takeSanctions(o.kindsOf(name), &h)
+			o.addEvents(&h, nil)
+		}
+	}
+	clear(o.sanctionChanges)
+	o.sanctionChanges = o.sanctionChanges[:0]
+}
+
+func (o *Outbox) addEvents(h *record, l *msglog.Log) {
+	if !h.empty() {
+		h.time, h.day = o.tx.Time, o.tx.Day()
+		h.bytes += referenceBytes * (1 + len(h.joined) + len(h.left) + len(h.sanctions))
+		o.add(QueueOf(h.room), h, l)
+	}
+}
+
+func (o *Outbox) takeSanctions(wanted kinds, h *record) {
+	for i := range o.sanctionChanges {
+		c := &o.sanctionChanges[i]
+		if c.room != h.room {
+			continue
+		}
+		if c.given && wanted&kindGiven != 0 || !c.given && wanted&kindEnded != 0 {
+			h.sanctions = append(h.sanctions, *c)
+		}
+		c.room = ""
+	}
+}

@@ -1,0 +1,57 @@
+package outbox
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A decision is an event about a room's settings or its review queue. It has no text of a member, so erasure need not
+// find it.
+type decision struct {
+	event               string // its type
+	user, actor, reason string
+	detail              string // the source of an item, or the names of settings
+	number, seq         uint64 // the id of an item and the place of its message, or the version of settings
+}
+
+func (d *decision) append(dst []byte) []byte {
+	for _, text := range []string{d.event, d.user, d.actor, d.reason, d.detail} {
+		dst = keyspace.AppendText(dst, text)
+	}
+	return binary.AppendUvarint(binary.AppendUvarint(dst, d.number), d.seq)
+}
+
+func decodeDecision(f *keyspace.Fields) *decision {
+	return &decision{f.Text(), f.Text(), f.Text(), f.Text(), f.Text(), f.Uvarint(), f.Uvarint()}
+}
+
+// fill completes the event.
+func (d *decision) fill(x *rpc.RoomEvent) {
+	x.User, x.Actor, x.Reason, x.Seq = d.user, d.actor, d.reason, d.seq
+	if d.event == rpc.EventRoomConfigured {
+		x.Fields, x.Version = strings.Fields(d.detail), d.number
+	} else {
+		x.Action, x.Item = d.detail, d.number
+	}
+}
+
+// AddItem records an event about an item of a review queue. epoch is 0 if the room does not exist.
+func (o *Outbox) AddItem(room string, epoch uint64, event string, item *wire.ReviewItem, actor, reason string) {
+	o.addDecision(room, epoch, decision{event, item.Message.Sender, actor, reason, item.Source, item.Id, item.Message.Seq})
+}
+
+// AddSettings records that settings have changed. epoch is 0 if the room does not exist.
+func (o *Outbox) AddSettings(room string, epoch, version uint64, actor string, fields []string) {
+	o.addDecision(room, epoch, decision{event: rpc.EventRoomConfigured, actor: actor, number: version, detail: strings.Join(fields, " ")})
+}
+
+// addDecision buffers an event until EndEntry, so that it follows the entry's messages.
+func (o *Outbox) addDecision(room string, epoch uint64, d decision) {
+	if o.kindsOf(room)&kindOf(d.event) != 0 {
+		o.decisions = append(o.decisions, record{room: room, epoch: epoch, decision: &d})
+	}
+}

@@ -1,0 +1,116 @@
+package outbox
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// The events of members contain display names. Apply reads no stored events, so an erasure is a rule, as a purge is:
+// readers leave the name out. The rule is deleted with the last event that it may cover.
+
+const (
+	// MaxErasures bounds the rules of a shard. Each is kept for about a day at most.
+	MaxErasures = 100_000
+	// eraseAheadMS is how long after an erasure new events have no name either. A user who is banned just before it is
+	// reported as gone some seconds later.
+	eraseAheadMS = 60_000
+)
+
+// erasure is the in-memory part of a stored rule.
+type erasure struct {
+	until int64 // it covers the events up to this time; the shard's time
+	key   string
+}
+
+func erasurePrefix(user string) []byte { return keyspace.AppendText([]byte{keyspace.Erasure}, user) }
+
+// EraseName removes a user's display name from the events of the rooms of a pattern.
+func (o *Outbox) EraseName(in *rpc.EraseName) protocol.Code {
+	if !o.enabled {
+		return protocol.OK
+	}
+	if o.erasures.Len() >= MaxErasures {
+		return protocol.Overloaded
+	}
+	o.effects.Erased = true
+	rule := erasure{until: o.tx.Time + eraseAheadMS}
+	rule.key = string(append(binary.AppendUvarint(erasurePrefix(in.User), uint64(rule.until)), in.Rooms...))
+	for i := o.erasures.Len() - 1; i >= 0 && o.erasures.At(i).until == rule.until; i-- {
+		if *o.erasures.At(i) == rule {
+			return protocol.OK
+		}
+	}
+	o.erasures.Push(rule)
+	o.tx.Put([]byte(rule.key), nil)
+	return protocol.OK
+}
+
+// trimErasures deletes the rules that are older than all events.
+func (o *Outbox) trimErasures() {
+	if o.erasures.Len() == 0 {
+		return
+	}
+	oldest := o.tx.Time
+	for q := range o.queues {
+		if refs := &o.queues[q].refs; refs.Len() > 0 {
+			oldest = min(oldest, refs.At(0).time)
+		}
+	}
+	for o.erasures.Len() > 0 && o.erasures.At(0).until < oldest {
+		o.tx.Batch.Delete([]byte(o.erasures.At(0).key))
+		o.erasures.Pop(1)
+	}
+}
+
+// LoadErasure loads a stored rule.
+func (o *Outbox) LoadErasure(k, _ []byte) bool {
+	f := keyspace.Fields{Rest: k}
+	f.Text()
+	until := int64(f.Uvarint())
+	if f.Bad || !o.enabled {
+		return false
+	}
+	o.erasures.Push(erasure{until, string(keyspace.Erasure) + string(k)})
+	return true
+}
+
+// EndLoad orders the loaded rules, which the store has by user.
+func (o *Outbox) EndLoad() {
+	slices.SortFunc(o.erasures.Items(), func(a, b erasure) int { return cmp.Compare(a.until, b.until) })
+}
+
+// eraseNames applies the rules to the events that were found in a reference.
+func (e *eventReader) eraseNames(h *record) *protocol.Error {
+	for _, x := range e.found {
+		if x.Name == "" && len(x.Profile) == 0 || x.Type != rpc.EventMemberJoined && x.Type != rpc.EventMemberLeft {
+			continue
+		}
+		prefix := erasurePrefix(x.User)
+		err := e.store.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, _ []byte) bool {
+			f := keyspace.Fields{Rest: k[len(prefix):]}
+			if until := int64(f.Uvarint()); h.time <= until && protocol.MatchPattern(string(f.Rest), x.Room) {
+				x.Name, x.Profile = "", nil
+				return false
+			}
+			return true
+		})
+		if err != nil {
+			return protocol.Errorf(protocol.Unavailable, "read events: %v", err)
+		}
+	}
+	return nil
+}
+
+// LogCleared tells readers if a log that was cleared has messages in stored events.
+func (o *Outbox) LogCleared(l *msglog.Log) {
+	if pins, _ := l.Pins(); pins > 0 {
+		o.effects.Erased = true
+	}
+}

@@ -1,0 +1,74 @@
+package outbox
+
+import (
+	"fmt"
+	"iter"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/presence"
+)
+
+// CheckInvariants is for tests. It compares the references with the logs of all rooms, and with a store. count returns
+// the number of stored keys of a kind.
+func (o *Outbox) CheckInvariants(store machine.Reader, count func(kind byte) int, logs iter.Seq[*msglog.Log]) error {
+	if len(o.sanctionChanges) > 0 {
+		return fmt.Errorf("%d changes of sanctions are left", len(o.sanctionChanges))
+	}
+	if !o.enabled {
+		if n := count(keyspace.Event) + count(keyspace.Numbers) + count(keyspace.Cursors) + count(keyspace.Webhooks) + count(keyspace.Away); n > 0 {
+			return fmt.Errorf("%d records for webhooks, but there were never any", n)
+		}
+		return nil
+	}
+	bytes, all, refs := 0, 0, map[*msglog.Log]int{}
+	for q := range o.queues {
+		queue := &o.queues[q]
+		for i := range queue.refs.Len() {
+			ref := queue.refs.At(i)
+			bytes += ref.bytes
+			all++
+			if _, ok, _ := store.Get(eventKey(q, queue.first+uint64(i))); !ok {
+				return fmt.Errorf("reference %d of queue %d is not stored", queue.first+uint64(i), q)
+			}
+			if ref.log != nil {
+				refs[ref.log]++
+				if _, from := ref.log.Pins(); ref.last < from {
+					return fmt.Errorf("room %s has not kept the messages up to %d", ref.name, ref.last)
+				}
+			}
+		}
+		for _, h := range o.hooks {
+			if h.cursors[q] < o.passed[q] || h.cursors[q] >= queue.next() || h.dirty {
+				return fmt.Errorf("webhook %s has received %d of queue %d", h.Name, h.cursors[q], q)
+			}
+		}
+	}
+	if int64(bytes) != o.bytes || all != count(keyspace.Event) || len(o.hooks) != count(keyspace.Cursors) {
+		return fmt.Errorf("%d references with %d bytes, counted %d; %d and %d cursors are stored", all, bytes, o.bytes, count(keyspace.Event), count(keyspace.Cursors))
+	}
+	if o.erasures.Len() != count(keyspace.Erasure) {
+		return fmt.Errorf("%d erasures, %d are stored", o.erasures.Len(), count(keyspace.Erasure))
+	}
+	for l := range logs {
+		if pins, _ := l.Pins(); pins != refs[l] {
+			return fmt.Errorf("room %s has %d references, counted %d", l.Name(), refs[l], pins)
+		}
+		delete(refs, l)
+	}
+	if len(refs) > 0 {
+		return fmt.Errorf("%d dropped rooms have references", len(refs))
+	}
+	return nil
+}
+
+// CheckInvariants is for tests. It compares the departures with the roster, and returns their number.
+func (r *Room) CheckInvariants(roster *presence.Roster) (int, error) {
+	for user := range r.away {
+		if roster.Has(user) || user == everybody && roster.Members() > 0 {
+			return 0, fmt.Errorf("%q is present, and away", user)
+		}
+	}
+	return len(r.away), nil
+}

@@ -1,0 +1,65 @@
+package outbox
+
+import (
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// loss is the part of a record that tells one webhook which events a change of its settings has dropped. Events that
+// are deleted too early need no such record: a reader sees that their numbers are missing.
+type loss struct {
+	webhook, reason string
+	references      uint64 // how many references before this one are affected; 0: the events were never stored
+}
+
+// noteLosses stores the losses that a new table of webhooks causes. before and stopped are those of the previous table.
+func (o *Outbox) noteLosses(before []*hook, stopped []string) {
+	note := func(queue int, l loss) {
+		o.add(queue, &record{time: o.tx.Time, day: o.tx.Day(), bytes: 2 * referenceBytes, loss: &l}, nil)
+	}
+	var last [rpc.EventQueues]uint64 // without the references that are added here
+	for q := range last {
+		last[q] = o.queues[q].next() - 1
+	}
+	for _, b := range before {
+		h := o.hook(b.Name)
+		if h == nil {
+			continue
+		}
+		if !b.covers(h) {
+			h.changed = o.tx.Time
+			o.storeCursors(h)
+		}
+		for q, cursor := range h.cursors {
+			if cursor < last[q] && !h.covers(b) {
+				note(q, loss{h.Name, rpc.LostFilter, o.queues[q].next() - 1 - cursor})
+			}
+		}
+	}
+	for _, name := range stopped {
+		if o.hook(name) != nil {
+			note(0, loss{name, rpc.LostOff, 0})
+		}
+	}
+}
+
+// covers reports whether h surely wants all events that other wants. Different patterns count as different rooms.
+func (h *hook) covers(other *hook) bool {
+	missing := func(pattern string) bool { return !slices.Contains(h.Rooms, pattern) }
+	allRooms := len(h.Rooms) == 0 || !missing("*")
+	return other.kinds&^h.kinds == 0 && (allRooms || len(other.Rooms) > 0 && !slices.ContainsFunc(other.Rooms, missing))
+}
+
+// readLoss finds the event of a reference that is a loss.
+func (e *eventReader) readLoss(h *record) {
+	if h.loss.webhook != e.hook.Name {
+		return
+	}
+	own := e.done + 1
+	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: h.day, Seq: own, Last: own, Reason: h.loss.reason}
+	if h.loss.references > 0 {
+		x.Seq, x.Last = own-h.loss.references, own-1
+	}
+	e.find(x)
+}

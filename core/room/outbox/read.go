@@ -1,0 +1,319 @@
+package outbox
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Limits of one rpc.RoomEvents. A federation process sends it as one request, or divides it.
+const (
+	maxEvents     = 100
+	maxEventsSize = 256 << 10 // bytes; a single event may be larger
+	// readEvents is about how many events one call of Events reads. Its last batch is seldom full, and takes the receiver
+	// as long as a full one, so a call reads many batches.
+	readEvents = 10 * maxEvents
+	// scanReferences bounds the references that one call of Events reads. Most of them may be of no interest to the
+	// webhook.
+	scanReferences = 1000
+)
+
+// Events reads the events that a webhook wants from a queue, after the reference with the number after. It returns
+// about readEvents events, or more if they belong to one reference. passed is the number of the last reference that was
+// read: if there are no events up to it, the webhook has nothing to acknowledge.
+//
+// The cursor of a batch that ends within a reference is that of the reference before. So after an interruption, all
+// events of that reference are sent again.
+//
+// Errors: Corrupt; Unavailable (the reader's own error).
+func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after uint64) (batches []*rpc.RoomEvents, passed uint64, err *protocol.Error) {
+	if w == nil || queue >= rpc.EventQueues {
+		return nil, after, nil
+	}
+	first, lost, err := readNumbers(r)
+	if err != nil {
+		return nil, after, err
+	}
+	e := eventReader{store: r, shard: shard, queue: int(queue), hook: newHook(w), batch: &rpc.RoomEvents{Cursor: after}}
+	if e.shifts, err = readShifts(r); err != nil {
+		return nil, after, err
+	}
+	var unread error
+	e.origins, unread = readOrigins(r)
+	if errors.Is(unread, machine.ErrCorrupt) {
+		return nil, after, protocol.Errorf(protocol.Corrupt, "the origins of events cannot be read from this replica")
+	} else if unread != nil {
+		return nil, after, protocol.Errorf(protocol.Unavailable, "read events: %v", unread)
+	}
+	if from := first[queue]; after+1 < from {
+		e.add(&rpc.RoomEvent{
+			Id:   fmt.Sprintf("%d-%d-%d-to-%d", shard, queue, e.shifts.original(e.queue, after+1), e.shifts.original(e.queue, from-1)),
+			Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
+			Reason: rpc.LostBehind,
+		})
+		after = from - 1
+	}
+	e.done = after
+	refs, err := e.scan(after)
+	for i := 0; i < len(refs) && err == nil && e.count < readEvents && e.bytes < maxEventsSize; i++ {
+		e.found, e.index = e.found[:0], 0
+		if err = e.read(&refs[i]); err == nil {
+			for _, event := range e.found {
+				e.add(event)
+			}
+			e.done++
+		}
+	}
+	if err != nil && e.done == after && e.count == 0 {
+		return nil, after, err
+	}
+	if len(e.batch.Events) > 0 { // the events before an error are complete; the next call returns the error
+		e.close()
+	}
+	return e.batches, e.done, nil
+}
+
+// eventReader expands references to events.
+type eventReader struct {
+	store   machine.Reader
+	shard   uint32
+	queue   int
+	hook    *hook
+	shifts  shifts
+	origins origins
+
+	done    uint64           // number of the last reference that was read completely
+	index   int              // of the next event in its reference
+	found   []*rpc.RoomEvent // in the reference that is being read
+	batches []*rpc.RoomEvents
+	batch   *rpc.RoomEvents // the last one, which is not in batches yet
+	size    int             // bytes of batch
+	count   int             // of all events
+	bytes   int             // of all events
+}
+
+func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _ *protocol.Error) {
+	k := []byte{keyspace.Numbers}
+	v, ok, err := r.Get(k)
+	switch {
+	case err != nil:
+		return first, 0, protocol.Errorf(protocol.Unavailable, "read events: %v", err)
+	case !ok:
+		return first, 0, nil
+	}
+	content, err := machine.OpenValue(k, v)
+	if err == nil {
+		if first, lost, _, ok = decodeNumbers(content); ok {
+			return first, lost, nil
+		}
+	}
+	return first, 0, protocol.Errorf(protocol.Corrupt, "the numbers of events cannot be read from this replica")
+}
+
+// scan reads the references after a number.
+func (e *eventReader) scan(after uint64) (refs []record, bad *protocol.Error) {
+	err := e.store.Scan(eventKey(e.queue, after+1), []byte{keyspace.Event, byte(e.queue) + 1}, false, func(k, v []byte) bool {
+		content, err := machine.OpenValue(k, v)
+		h, ok := record{}, false
+		if err == nil {
+			h, ok = decodeRecord(content)
+		}
+		after++
+		if !ok || binary.BigEndian.Uint64(k[2:]) != after {
+			bad = protocol.Errorf(protocol.Corrupt, "event %d of queue %d cannot be read from this replica", after, e.queue)
+			return false
+		}
+		refs = append(refs, h)
+		return len(refs) < scanReferences
+	})
+	if err != nil {
+		return nil, protocol.Errorf(protocol.Unavailable, "read events: %v", err)
+	}
+	if len(refs) > 0 { // the next call returns the error
+		bad = nil
+	}
+	return refs, bad
+}
+
+// add appends an event to the last batch, or to a new one if that is full.
+func (e *eventReader) add(event *rpc.RoomEvent) {
+	size := proto.Size(event)
+	if n := len(e.batch.Events); n == maxEvents || n > 0 && e.size+size > maxEventsSize {
+		e.close()
+	}
+	e.batch.Events = append(e.batch.Events, event)
+	e.size += size
+	e.bytes += size
+	e.count++
+}
+
+func (e *eventReader) close() {
+	e.batch.Cursor = e.done
+	e.batches = append(e.batches, e.batch)
+	e.batch, e.size = &rpc.RoomEvents{}, 0
+}
+
+// read finds the events of one reference. Every event counts for the index, whether the webhook wants it or not.
+func (e *eventReader) read(h *record) *protocol.Error {
+	if h.region != nil {
+		e.readRegion(h)
+		return nil
+	}
+	if h.loss != nil {
+		e.readLoss(h)
+		return nil
+	}
+	about, known := AboutRoom(h.room)
+	if known && !e.hook.WantsRoom(about) {
+		return nil
+	}
+	event := func(kind string, day int64) *rpc.RoomEvent {
+		x := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: h.epoch, Members: h.members}
+		e.find(x)
+		return x
+	}
+	if h.occupied {
+		event(rpc.EventRoomOccupied, h.day)
+	}
+	if d := h.decision; d != nil {
+		d.fill(event(d.event, h.day))
+	}
+	for i, p := range h.joined {
+		x := event(rpc.EventMemberJoined, h.day)
+		x.User, x.Name = p.id, p.name
+		if h.profiles != nil {
+			x.Profile = []byte(h.profiles[i])
+		}
+	}
+	if h.count > 0 {
+		if err := e.messages(h, about); err != nil {
+			return err
+		}
+	}
+	for _, c := range h.sanctions {
+		kind := rpc.EventSanctionEnded
+		if c.given {
+			kind = rpc.EventSanctionGiven
+		}
+		x := event(kind, h.day)
+		x.Members, x.User, x.Action, x.UntilMs, x.Actor, x.Reason = 0, c.user, c.action, c.until, c.actor, c.reason
+	}
+	for _, p := range h.left {
+		x := event(rpc.EventMemberLeft, p.day)
+		x.User, x.Name = p.id, p.name
+	}
+	if h.unknown {
+		event(rpc.EventMembersUnknown, h.day)
+	}
+	if h.vacated {
+		event(rpc.EventRoomVacated, h.since)
+	}
+	return e.eraseNames(h)
+}
+
+func (e *eventReader) find(x *rpc.RoomEvent) {
+	if e.hook.kinds&kindOf(x.Type) != 0 {
+		e.found = append(e.found, x)
+	}
+}
+
+// id returns the id of the next event of a reference.
+func (e *eventReader) id() string {
+	e.index++
+	return fmt.Sprintf("%d-%d-%d-%d", e.origins.shardOf(e.shard, e.queue, e.done+1), e.queue, e.shifts.original(e.queue, e.done+1), e.index-1)
+}
+
+// messages finds the events of a block.
+func (e *eventReader) messages(h *record, about string) *protocol.Error {
+	if e.hook.kinds&(kindPublished|kindRetracted|kindPurged|kindHeld) == 0 {
+		e.index += int(h.count)
+		return nil
+	}
+	view := msglog.View{Room: h.room, Epoch: h.epoch, First: h.first, Head: h.last()}
+	for from := h.first; from <= h.last(); {
+		page, err := msglog.History(e.store, view, from, 0, 0, false)
+		if err != nil {
+			return err
+		}
+		if page.Count == 0 {
+			return view.Damaged(from)
+		}
+		from += uint64(page.Count)
+		for rest := page.Records; len(rest) > 0; {
+			_, encoded, after, ok := protocol.NextRecord(rest)
+			m := &wire.Message{}
+			if !ok || proto.Unmarshal(encoded, m) != nil {
+				return view.Damaged(from)
+			}
+			rest = after
+			e.message(h, about, m, encoded)
+		}
+	}
+	return nil
+}
+
+// message finds the event of one message. Messages that only their senders and moderators see were not published.
+func (e *eventReader) message(h *record, about string, m *wire.Message, encoded []byte) {
+	x := &rpc.RoomEvent{Id: e.id(), TimeMs: m.TimeMs, Room: about, Epoch: h.epoch, Seq: m.Seq, User: m.Sender, Name: m.Name}
+	switch {
+	case protocol.IsFeed(h.room):
+		if x.Room == "" {
+			x.Room = heldRoom(m)
+		}
+		if m.Kind != protocol.KindHeld || !e.hook.WantsRoom(x.Room) {
+			return
+		}
+		x.Type, x.Message = rpc.EventMessageHeld, encoded
+	case m.Purge != "":
+		x.Type, x.User, x.Name, x.Actor, x.Reason = rpc.EventMessagePurged, m.Purge, "", m.Sender, m.Text
+	case m.Retracts != 0:
+		x.Type, x.Seq, x.Actor, x.Reason = rpc.EventMessageRetracted, m.Retracts, m.Sender, m.Text
+		var shadow bool
+		x.User, x.Name, shadow = e.author(h, m.Retracts)
+		if shadow {
+			return
+		}
+	case m.Shadow:
+		return
+	default:
+		x.Type, x.Message = rpc.EventMessagePublished, encoded
+	}
+	e.find(x)
+}
+
+// author returns the author of a message that was retracted. It returns nothing if the message is no longer
+// stored.
+func (e *eventReader) author(h *record, seq uint64) (user, name string, shadow bool) {
+	page, err := msglog.History(e.store, msglog.View{Room: h.room, Epoch: h.epoch, First: seq, Head: seq}, seq, 1, 0, false)
+	if err != nil || page.Count != 1 {
+		return "", "", false
+	}
+	_, encoded, _, ok := protocol.NextRecord(page.Records)
+	m := &wire.Message{}
+	if !ok || proto.Unmarshal(encoded, m) != nil {
+		return "", "", false
+	}
+	return m.Sender, m.Name, m.Shadow
+}
+
+// heldRoom returns the room that a message of a moderation feed is about. It is only needed if the room's name is too
+// long to be part of the moderation feed's name.
+func heldRoom(m *wire.Message) string {
+	var item struct {
+		Room string `json:"room"`
+	}
+	if json.Unmarshal(m.Data, &item) != nil {
+		return ""
+	}
+	return item.Room
+}

@@ -1,0 +1,40 @@
+package outbox
+
+import "github.com/barrage-im/barrage/protocol/rpc"
+
+// regionChange is the part of a record that is about a region. Such records have no room, so all of them are in the
+// same queue, in order.
+type regionChange struct {
+	name                    string // empty: control has compacted changes before this shard could copy them
+	state, previous, reason string
+}
+
+// noteRegions stores a reference for each of control's changes after the one with the number known.
+func (o *Outbox) noteRegions(changes []*rpc.RegionChange, known uint64) {
+	note := func(day int64, c *regionChange) {
+		o.add(QueueOf(""), &record{time: o.tx.Time, day: day, bytes: 2 * referenceBytes, region: c}, nil)
+	}
+	for _, c := range changes {
+		if c.Number <= known {
+			continue
+		}
+		if c.Number > known+1 {
+			note(c.TimeMs, &regionChange{})
+		}
+		note(c.TimeMs, &regionChange{c.Region, c.State, c.Previous, c.Reason})
+		known = c.Number
+	}
+}
+
+// readRegion finds the event of a reference that is about a region. The webhook's patterns of rooms do not apply.
+func (e *eventReader) readRegion(h *record) {
+	if !e.hook.WantsEvent(rpc.EventRegionChanged) {
+		return
+	}
+	c := h.region
+	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventRegionChanged, TimeMs: h.day, Region: c.name, State: c.state, Previous: c.previous, Reason: c.reason}
+	if c.name == "" {
+		x.Type, x.Seq, x.Last, x.Reason = rpc.EventLost, e.done+1, e.done+1, rpc.LostBehind
+	}
+	e.find(x)
+}

@@ -1,0 +1,129 @@
+package outbox
+
+import (
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// The id of an event contains the number of its reference. A restore shifts all numbers, because the old cluster may
+// have used the next ones. The events that it carries over must keep their ids, or receivers would handle them twice.
+
+// shifts has one element for each restore whose references may still be stored, the oldest first.
+type shifts []shift
+
+// A shift says that the numbers below next are higher than they were when their references were stored.
+type shift struct {
+	by   uint64
+	next [rpc.EventQueues]uint64
+}
+
+// original returns the number with which a reference was first stored.
+func (all shifts) original(queue int, number uint64) uint64 {
+	for _, sh := range all {
+		if number < sh.next[queue] {
+			return number - sh.by
+		}
+	}
+	return number
+}
+
+// encodeAfter returns the stored form after a further restore, which has already moved the outbox.
+func (all shifts) encodeAfter(by uint64, o *Outbox) (content []byte) {
+	newest := shift{}
+	for q := range o.queues {
+		newest.next[q] = o.queues[q].next() - by
+	}
+	for _, sh := range append(all, newest) {
+		encoded, needed := keyspace.Uvarints(sh.by+by), false
+		for q, next := range sh.next {
+			encoded = binary.AppendUvarint(encoded, next+by)
+			needed = needed || next+by > o.queues[q].first
+		}
+		if needed {
+			content = append(content, encoded...)
+		}
+	}
+	return content
+}
+
+func readShifts(r machine.Reader) (all shifts, _ *protocol.Error) {
+	key := []byte{keyspace.Shifts}
+	value, ok, err := r.Get(key)
+	if err != nil {
+		return nil, protocol.Errorf(protocol.Unavailable, "read events: %v", err)
+	}
+	if !ok {
+		return nil, nil
+	}
+	content, err := machine.OpenValue(key, value)
+	f := keyspace.Fields{Rest: content}
+	for len(f.Rest) > 0 {
+		sh := shift{by: f.Uvarint()}
+		for q := range sh.next {
+			sh.next[q] = f.Uvarint()
+		}
+		all = append(all, sh)
+	}
+	if err != nil || f.Bad {
+		return nil, protocol.Errorf(protocol.Corrupt, "the earlier numbers of events cannot be read from this replica")
+	}
+	return all, nil
+}
+
+// StoreShift records that a restore has shifted all numbers of the loaded outbox.
+func (o *Outbox) StoreShift(by uint64) error {
+	if !o.enabled {
+		return nil
+	}
+	earlier, err := readShifts(o.tx.Store)
+	if err != nil {
+		return err
+	}
+	o.tx.Put([]byte{keyspace.Shifts}, earlier.encodeAfter(by, o))
+	return nil
+}
+
+// RebaseNumbers shifts the stored numbers of the queues.
+func RebaseNumbers(key, content []byte, by uint64) ([]byte, bool) {
+	f := keyspace.Fields{Rest: content}
+	lost := f.Uvarint()
+	rest, ok := RebaseCursors(key, f.Rest, by)
+	return append(keyspace.Uvarints(lost), rest...), ok
+}
+
+// RebaseCursors shifts the stored cursors of a webhook.
+func RebaseCursors(_, content []byte, by uint64) (shifted []byte, ok bool) {
+	f := keyspace.Fields{Rest: content}
+	for range rpc.EventQueues {
+		shifted = binary.AppendUvarint(shifted, f.Uvarint()+by)
+	}
+	return append(shifted, f.Rest...), !f.Bad
+}
+
+// RebaseOrigins shifts the stored origins.
+func RebaseOrigins(_, content []byte, by uint64) ([]byte, bool) {
+	all, err := decodeOrigins(content)
+	for i := range all {
+		for q := range all[i].next {
+			all[i].next[q] += by
+		}
+	}
+	return all.encode(), err == nil
+}
+
+// RebaseRecord shifts the epoch in a stored record, and the number in its key, which lacks its first byte.
+func RebaseRecord(key, content []byte, by uint64) ([]byte, bool) {
+	epoch, n := binary.Uvarint(content)
+	if n <= 0 || len(key) != 9 {
+		return nil, false
+	}
+	if epoch != 0 {
+		content = append(keyspace.Uvarints(epoch+by), content[n:]...)
+	}
+	binary.BigEndian.PutUint64(key[1:], binary.BigEndian.Uint64(key[1:])+by)
+	return content, true
+}

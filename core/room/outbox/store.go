@@ -1,0 +1,102 @@
+package outbox
+
+import (
+	"encoding/binary"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func eventKey(queue int, number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{keyspace.Event, byte(queue)}, number)
+}
+
+// storeNumbers stores the first number of each queue, and when something was lost.
+func (o *Outbox) storeNumbers() {
+	v := keyspace.Uvarints(uint64(o.lost))
+	for q := range o.queues {
+		v = binary.AppendUvarint(v, o.queues[q].first)
+	}
+	o.tx.Put([]byte{keyspace.Numbers}, binary.AppendUvarint(v, uint64(o.whole)))
+}
+
+// LoadNumbers loads the numbers of the queues, and reports whether they are valid. It precedes the other Load methods.
+func (o *Outbox) LoadNumbers(_, v []byte) bool {
+	first, lost, whole, ok := decodeNumbers(v)
+	o.enabled, o.lost, o.whole = true, lost, whole
+	for q := range first {
+		o.queues[q].first = first[q]
+	}
+	o.updatePassed()
+	return ok
+}
+
+func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, whole int64, ok bool) {
+	f := keyspace.Fields{Rest: v}
+	lost = int64(f.Uvarint())
+	for q := range first {
+		first[q] = f.Uvarint()
+	}
+	whole = int64(f.Optional())
+	return first, lost, whole, !f.Bad
+}
+
+// LoadRecord loads the next record of a queue. logOf returns the log of a room, or nil.
+func (o *Outbox) LoadRecord(k, v []byte, logOf func(room string) *msglog.Log) bool {
+	if !o.enabled || len(k) != 9 || k[0] >= rpc.EventQueues || binary.BigEndian.Uint64(k[1:]) != o.queues[k[0]].next() {
+		return false
+	}
+	h, ok := decodeRecord(v)
+	if !ok {
+		return false
+	}
+	l := logOf(h.room)
+	if h.count > 0 && (l == nil || l.Epoch() != h.epoch) {
+		return false
+	}
+	o.push(int(k[0]), &h, l)
+	return true
+}
+
+func cursorsKey(webhook string) []byte { return append([]byte{keyspace.Cursors}, webhook...) }
+
+func (o *Outbox) storeCursors(h *hook) {
+	var v []byte
+	for _, c := range h.cursors {
+		v = binary.AppendUvarint(v, c)
+	}
+	v = binary.AppendUvarint(binary.AppendUvarint(v, uint64(h.began)), h.replays)
+	if h.changed != 0 {
+		v = binary.AppendUvarint(v, uint64(h.changed))
+	}
+	o.tx.Put(cursorsKey(h.Name), v)
+	h.dirty = false
+}
+
+// LoadWebhooks loads the table of webhooks.
+func (o *Outbox) LoadWebhooks(_, v []byte) bool {
+	in := &rpc.Webhooks{}
+	if proto.Unmarshal(v, in) != nil || !o.enabled {
+		return false
+	}
+	o.setTable(in)
+	return true
+}
+
+// LoadCursors loads the cursors of a webhook, after LoadWebhooks.
+func (o *Outbox) LoadCursors(k, v []byte) bool {
+	h := o.hook(string(k))
+	if h == nil {
+		return false
+	}
+	f := keyspace.Fields{Rest: v}
+	for q := range h.cursors {
+		h.cursors[q] = f.Uvarint()
+	}
+	h.began, h.replays, h.changed = int64(f.Optional()), f.Optional(), int64(f.Optional())
+	o.updatePassed()
+	return !f.Bad
+}

@@ -1,0 +1,116 @@
+package outbox
+
+import (
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Trim deletes the references that are no longer needed, and those beyond the limits. It calls unpinned for each
+// room whose log can now delete blocks.
+func (o *Outbox) Trim(unpinned func(room string)) {
+	if !o.enabled {
+		return
+	}
+	budget, before := trimReferences, [rpc.EventQueues]uint64{}
+	for q := range o.queues {
+		queue := &o.queues[q]
+		before[q] = queue.first
+		for ; budget > 0 && o.expiry(q) <= o.tx.Time; budget-- {
+			if queue.first > o.passed[q] {
+				o.lost = o.tx.Day()
+				o.effects.Expired++
+			}
+			o.popReference(queue, unpinned)
+		}
+	}
+	for ; budget > 0 && o.overLimit(); budget-- {
+		queue := o.oldest(true) // events that are kept only for a replay never displace undelivered ones
+		if queue == nil {
+			queue = o.oldest(false)
+			o.lost = o.tx.Day()
+			o.effects.Overflowed++
+		}
+		o.popReference(queue, unpinned)
+	}
+	changed := false
+	for q := range o.queues {
+		if to := o.queues[q].first; to != before[q] {
+			o.deleteReferences(q, before[q], to)
+			changed = true
+		}
+	}
+	if changed {
+		o.storeNumbers()
+	}
+	o.trimErasures()
+}
+
+// overLimit reports whether a reference must be deleted. Delivered ones leave a quarter of the limit free: a replay
+// makes them undelivered, and new events must not push them out before they are sent.
+func (o *Outbox) overLimit() bool {
+	limit := min(o.keepBytes, o.ByteLimit)
+	return o.bytes > limit || o.bytes > limit/4*3 && o.oldest(true) != nil
+}
+
+func (o *Outbox) deleteReferences(queue int, from, to uint64) {
+	if to-from > singleDeletes {
+		o.tx.Batch.DeleteRange(eventKey(queue, from), eventKey(queue, to))
+		return
+	}
+	for number := from; number < to; number++ {
+		o.tx.Batch.Delete(eventKey(queue, number))
+	}
+}
+
+// expiry returns when the oldest reference of a queue is no longer needed, or too old.
+func (o *Outbox) expiry(q int) int64 {
+	queue := &o.queues[q]
+	switch {
+	case queue.refs.Len() == 0:
+		return txn.Never
+	case queue.first > o.passed[q]:
+		return queue.refs.At(0).time + keepEventsMS + 1
+	case o.replayMS == 0:
+		return 0
+	}
+	return ((queue.refs.At(0).time+o.replayMS)/1000 + 1) * 1000 // a full second, so that one entry deletes many
+}
+
+// oldest returns the queue with the oldest reference that all webhooks have received, or that some have not. It returns
+// nil if there is none.
+func (o *Outbox) oldest(received bool) (found *eventQueue) {
+	for q := range o.queues {
+		queue := &o.queues[q]
+		if queue.refs.Len() > 0 && (queue.first <= o.passed[q]) == received && (found == nil || queue.refs.At(0).time < found.refs.At(0).time) {
+			found = queue
+		}
+	}
+	return found
+}
+
+// popReference removes the oldest reference of a queue from memory.
+func (o *Outbox) popReference(queue *eventQueue, unpinned func(room string)) {
+	ref := *queue.refs.At(0)
+	queue.refs.Pop(1)
+	queue.first++
+	o.bytes -= int64(ref.bytes)
+	o.whole = max(o.whole, ref.time+1)
+	if ref.log != nil && ref.log.Unpin(ref.last) {
+		unpinned(ref.name)
+	}
+}
+
+// Due returns when a tick is needed for Trim.
+func (o *Outbox) Due() int64 {
+	due := txn.Never
+	if !o.enabled {
+		return due
+	}
+	for q := range o.queues {
+		due = min(due, o.expiry(q))
+	}
+	if due <= o.tx.Time || o.overLimit() {
+		return max(o.tx.Time, 1) // with the next tick
+	}
+	return due
+}

@@ -1,0 +1,51 @@
+package policy
+
+import "github.com/barrage-im/barrage/protocol/rpc"
+
+// A room at its publish rate has an allowance for messages with priority: a share of its rate and burst, and at least
+// these minimums. Moderators may use only half of the burst, so that the rest is left for reserved kinds.
+const (
+	allowanceShare    = 4
+	minAllowanceRate  = 5
+	minAllowanceBurst = 20
+)
+
+// A Bucket is the token bucket of a room's publish rate. Its unit is a thousandth of a publish.
+type Bucket struct {
+	tokens        int64 // 0 <= tokens <= 1000*publish_burst
+	allowanceUsed int64
+	tokensAt      int64 // when both were last updated
+}
+
+// NewBucket returns a full bucket.
+func NewBucket(p *rpc.Policy, now int64) Bucket {
+	return Bucket{tokens: 1000 * int64(p.PublishBurst), tokensAt: now}
+}
+
+// Take counts a publish for the room's rate. If that is used up, it returns how long to wait, in ms.
+func (b *Bucket) Take(p *rpc.Policy, now int64, priority rpc.Priority) (wait int64) {
+	rate, full := int64(p.PublishRate), 1000*int64(p.PublishBurst)
+	extraRate, extra := max(rate/allowanceShare, minAllowanceRate), max(full/allowanceShare, 1000*minAllowanceBurst)
+	elapsed := min(now-b.tokensAt, full+extra) // enough to refill both at any rate
+	b.tokens, b.tokensAt = min(full, b.tokens+elapsed*rate), now
+	b.allowanceUsed = max(b.allowanceUsed-max(elapsed, 0)*extraRate, 0)
+	switch {
+	case b.tokens >= 1000:
+		b.tokens -= 1000
+	case b.allowanceUsed+1000 <= extra*int64(priority)/int64(rpc.PriorityReserved):
+		b.allowanceUsed += 1000
+	default:
+		return (1000 - b.tokens + rate - 1) / rate
+	}
+	return 0
+}
+
+// Pack returns the stored form. Below rpc.LevelOverload, the upper half of counters is 0.
+func (b *Bucket) Pack() (counters, at uint64) {
+	return uint64(b.allowanceUsed)<<32 | uint64(b.tokens), uint64(b.tokensAt)
+}
+
+// UnpackBucket is the inverse of Bucket.Pack.
+func UnpackBucket(counters, at uint64) Bucket {
+	return Bucket{tokens: int64(uint32(counters)), allowanceUsed: int64(counters >> 32), tokensAt: int64(at)}
+}

@@ -1,0 +1,264 @@
+package room
+
+import (
+	"cmp"
+
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/lanes"
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/policy"
+	"github.com/barrage-im/barrage/core/room/sanction"
+	"github.com/barrage-im/barrage/core/room/settings"
+	"github.com/barrage-im/barrage/core/room/slowmode"
+	"github.com/barrage-im/barrage/core/room/track"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+const (
+	// noSpaceWait is when a client should retry if the shard has no space for a new room, key or message, in ms.
+	noSpaceWait = 1000
+	// bodyOverhead is the size that a body may have in addition to text and data: the fields sender, name and kind,
+	// and the tags and lengths of all five fields. A comment may have protocol.MaxDanmaku more.
+	bodyOverhead = protocol.MaxUser + protocol.MaxName + protocol.MaxKind + 5*4
+)
+
+var (
+	shadowMark    = protocol.RecordMark{Shadow: true}
+	moderatorMark = protocol.RecordMark{Moderator: true}
+)
+
+// A publisher decides whether a message may enter a room, and appends it.
+type publisher struct {
+	tx        *txn.Tx
+	rooms     *registry
+	policies  *policy.Table
+	lanes     *lanes.Table
+	logs      *msglog.Set
+	tracks    *track.Index
+	sanctions *sanction.Table
+	cooldowns *slowmode.Table
+	settings  *settings.Store
+
+	view    rpc.PublishView // the last command
+	last    *room           // its room, or nil; saves a lookup
+	scratch []byte
+}
+
+// endEntry drops the references to the entry's payload, and to a room that may be gone.
+func (pb *publisher) endEntry() { pb.view, pb.last = rpc.PublishView{}, nil }
+
+// apply applies an encoded rpc.Publish command.
+func (pb *publisher) apply(l *lanes.Lane, body []byte, res *rpc.Result) protocol.Code {
+	if !pb.view.Decode(body) {
+		return protocol.BadCommand
+	}
+	return pb.publish(l, &pb.view, res)
+}
+
+// publishAs appends a message that no edge has sent: an approved one, or a note in a moderation feed.
+func (pb *publisher) publishAs(name, key string, m *wire.Message, res *rpc.Result) protocol.Code {
+	return pb.publish(&lanes.Lane{}, &rpc.PublishView{
+		Room: []byte(name), User: []byte(m.GetSender()), Key: []byte(key), Service: true, Facts: rpc.FactsOf(m), Reserved: m.GetReserved(),
+		Body: protocol.AppendDanmaku(protocol.AppendBody(nil, m.GetSender(), m.GetName(), m.GetKind(), m.GetText(), m.GetData()), m.GetDanmaku()),
+	}, res)
+}
+
+// publish first checks whether the message is already stored. Then it returns that outcome, even if the publish would be
+// refused now.
+func (pb *publisher) publish(l *lanes.Lane, p *rpc.PublishView, res *rpc.Result) protocol.Code {
+	place, placed := protocol.PlaceOf(p.Body)
+	imported := len(place.ID) > 0
+	if !pb.valid(p) || placed && pb.tx.Level < rpc.LevelTracks || imported && p.Overtakes > 0 {
+		return protocol.BadCommand
+	}
+	key := pb.logs.HashKey(p.User, p.Key)
+	storedHash := protocol.BodyHash(p.Body)
+	sentHash := cmp.Or(p.Origin, storedHash) // differs if the filter has masked the text
+
+	if pb.last == nil || pb.last.log.Name() != string(p.Room) {
+		pb.last = pb.rooms.byName[string(p.Room)]
+	}
+	r := pb.last
+	if r != nil {
+		pb.rooms.touch(r)
+		res.Epoch, res.SlowModeMs = r.log.Epoch(), r.moderation.SlowModeMs()
+		if imported {
+			switch seq, wait := pb.tracks.FindImported(&r.log, key, place, p.User); {
+			case wait > 0:
+				return pb.retryLater(l, p, protocol.KeysFull, wait, res)
+			case seq != 0:
+				res.Seq, res.Duplicate = seq, true
+				return protocol.OK
+			}
+		}
+		if known, ok := r.log.Lookup(key); ok {
+			return resultOfRetry(known, sentHash, res)
+		}
+	}
+
+	cooldown, code := pb.admit(l, r, p, placed, res)
+	if code != protocol.OK {
+		return code
+	}
+	if r == nil {
+		if !pb.rooms.hasSpace(1) {
+			return pb.retryLater(l, p, protocol.Overloaded, noSpaceWait, res)
+		}
+		r = pb.rooms.create(string(p.Room))
+		pb.rooms.touch(r)
+		res.Epoch = r.log.Epoch()
+	}
+	if r.log.OverQuota(r.policy.Policy, len(p.Body)) {
+		return protocol.RoomFull
+	}
+	if code, wait := pb.reserve(r, imported, priorityOf(l, p, pb.tx.Level)); code != protocol.OK {
+		return pb.retryLater(l, p, code, max(wait, 1), res)
+	}
+
+	res.Seq, res.TimeMs = pb.append(r, p, key, sentHash), pb.tx.Day()
+	if placed {
+		pb.tracks.Add(&r.log, p)
+	}
+	if storedHash != sentHash {
+		r.log.MarkMasked()
+	}
+	if cooldown > 0 {
+		pb.cooldowns.Begin(rpc.UserInRoom(string(p.Room), string(p.User)), cooldown)
+	}
+	return protocol.OK
+}
+
+func resultOfRetry(known msglog.Known, sentHash uint64, res *rpc.Result) protocol.Code {
+	res.Seq, res.TimeMs = known.Seq, known.TimeMS
+	if known.BodyHash != sentHash {
+		return protocol.KeyConflict
+	}
+	res.Duplicate, res.Masked = true, known.Masked
+	return protocol.OK
+}
+
+// admit checks the rules that also apply if the room does not exist yet; r is nil then. It returns the cooldown that the
+// message will begin, in ms.
+func (pb *publisher) admit(l *lanes.Lane, r *room, p *rpc.PublishView, placed bool, res *rpc.Result) (cooldown int64, _ protocol.Code) {
+	rules, state, digest := pb.rulesOf(r, p)
+	switch {
+	case digest != p.Settings && !l.IsLeader(): // the edge has checked the message against other settings
+		res.Settings = pb.settings.Get(string(p.Room))
+		return 0, pb.retryLater(l, p, protocol.SettingsChanged, 0, res)
+	case p.Verdict == rpc.VerdictRefused: // the edge only wanted to know whether it is a retry
+		return 0, protocol.NotFound
+	case pb.tx.Expired(p.DeadlineMS):
+		return 0, protocol.Expired
+	}
+	res.SlowModeMs = state.SlowModeMs()
+	if x, left := pb.sanctions.Find(state, p); x != nil {
+		res.RetryAfterMs, res.Sanction = uint64(left), x
+		return 0, sanction.Refusal(x)
+	}
+	switch over := len(p.Body) - int(rules.MessageBytes) - bodyOverhead; {
+	case over > 0 && (!placed || over > protocol.MaxDanmaku):
+		return 0, protocol.TooLarge
+	case l.RoomSuspended(p):
+		return 0, protocol.OutOfOrder
+	case p.Verdict == rpc.VerdictNoSpace:
+		return 0, pb.retryLater(l, p, protocol.DiskFull, noSpaceWait, res)
+	case l.UserSuspended(p):
+		return 0, protocol.OutOfOrder
+	}
+	cooldown = int64(cmp.Or(res.SlowModeMs, rules.SlowModeMs))
+	if cooldown == 0 || !pb.cooldowns.Applies(p) {
+		return 0, protocol.OK
+	}
+	user := rpc.UserInRoom(string(p.Room), string(p.User))
+	if wait := pb.cooldowns.Wait(user, cooldown); wait > 0 {
+		pb.lanes.Suspend(l, user) // only this user's later messages must wait
+		res.RetryAfterMs = uint64(wait)
+		return 0, protocol.SlowMode
+	}
+	return cooldown, protocol.OK
+}
+
+// rulesOf returns the policy, the sanctions and the digest of the settings for a publish. r may be nil.
+func (pb *publisher) rulesOf(r *room, p *rpc.PublishView) (*policy.Effective, *rpc.ModerationState, uint64) {
+	if r != nil {
+		return r.policy, r.moderation, r.digest
+	}
+	name := string(p.Room)
+	digest, _ := pb.settings.Digest(name)
+	return pb.policies.Match(name), pb.sanctions.State(name), digest
+}
+
+// reserve counts a publish for the room's rate, unless it is imported. If the room accepts none at the moment, it
+// returns why, and for how long, in ms.
+func (pb *publisher) reserve(r *room, imported bool, priority rpc.Priority) (code protocol.Code, wait int64) {
+	code, wait = r.log.CheckSpace()
+	switch {
+	case code != protocol.OK:
+		return code, wait
+	case pb.logs.WindowFull():
+		return protocol.Overloaded, noSpaceWait
+	case imported:
+		return protocol.OK, 0
+	}
+	wait = r.log.Rate.Take(r.policy.Policy, pb.tx.Time, priority)
+	if wait > 0 {
+		return protocol.RateLimited, wait
+	}
+	return protocol.OK, 0
+}
+
+// retryLater refuses a publish temporarily. The lane's later publishes to the room must not overtake it.
+func (pb *publisher) retryLater(l *lanes.Lane, p *rpc.PublishView, code protocol.Code, wait int64, res *rpc.Result) protocol.Code {
+	res.RetryAfterMs = uint64(wait)
+	pb.lanes.Suspend(l, rpc.HoldKey(string(p.Room), rpc.Priority(p.Overtakes)))
+	return code
+}
+
+func (pb *publisher) append(r *room, p *rpc.PublishView, key msglog.KeyHash, sentHash uint64) (seq uint64) {
+	var mark *protocol.RecordMark
+	switch moderator := p.Rank >= uint64(rpc.Rank_MODERATOR) && pb.tx.Level >= rpc.LevelSamples; {
+	case p.Verdict == rpc.VerdictShadow:
+		mark = &shadowMark
+	case p.Reserved:
+		mark = &protocol.RecordMark{Reserved: true, Moderator: moderator}
+	case moderator:
+		mark = &moderatorMark
+	}
+	body := p.Body
+	if len(p.Facts) > 0 {
+		pb.scratch = append(append(pb.scratch[:0], p.Facts...), body...)
+		body = pb.scratch
+	}
+	return r.log.Append(key, sentHash, mark, body)
+}
+
+// valid returns false for a publish that no edge sends.
+func (pb *publisher) valid(p *rpc.PublishView) bool {
+	if p.Verdict == rpc.VerdictRefused && pb.tx.Level < rpc.LevelLookUp || p.Service && pb.tx.Level < rpc.LevelSlowMode {
+		return false
+	}
+	if p.Verdict == rpc.VerdictNoSpace && pb.tx.Level < rpc.LevelDiskFull {
+		return false
+	}
+	if p.Overtakes > 0 && pb.tx.Level < rpc.LevelOverload || p.Overtakes > uint64(rpc.PriorityReserved) {
+		return false
+	}
+	if (len(p.Facts) > 0 || p.Settings != 0 || p.Reserved) && pb.tx.Level < rpc.LevelSettings || len(p.Facts) > 0 && !protocol.ValidFacts(p.Facts) {
+		return false
+	}
+	return keyspace.ValidName(p.Room, protocol.MaxRoomName) && keyspace.ValidName(p.User, protocol.MaxUser) && keyspace.ValidName(p.Key, protocol.MaxKey) &&
+		p.Rank <= uint64(rpc.Rank_OWNER) && p.Verdict <= rpc.VerdictNoSpace && protocol.PlainBody(p.Body)
+}
+
+func priorityOf(l *lanes.Lane, p *rpc.PublishView, level uint32) rpc.Priority {
+	switch {
+	case level < rpc.LevelOverload:
+		return rpc.PriorityChat
+	case l.IsLeader(): // a moderator has approved it
+		return rpc.PriorityOf(rpc.Rank_MODERATOR, p.Reserved)
+	}
+	return rpc.PriorityOf(rpc.Rank(p.Rank), p.Reserved)
+}

@@ -1,0 +1,105 @@
+package room
+
+import (
+	"time"
+
+	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Time returns the shard's time, in Unix milliseconds.
+func (s *Shard) Time() int64 { return s.tx.Time }
+
+// Day returns the time of day of the last entry, in Unix milliseconds.
+func (s *Shard) Day() int64 { return s.tx.Day() }
+
+// Len returns the number of rooms.
+func (s *Shard) Len() int { return len(s.rooms.byName) }
+
+// PoliciesVersion returns the version of the policy table in the log, or 0 if there is none yet.
+func (s *Shard) PoliciesVersion() uint64 { return s.policies.Version() }
+
+// Info returns the current state of a room, or false if the room does not exist.
+func (s *Shard) Info(room string) (Info, bool) {
+	r := s.rooms.get(room)
+	if r == nil {
+		return Info{}, false
+	}
+	return r.info(s.policies), true
+}
+
+// List returns the rooms after the name after that match accepts (nil: all), sorted by name, at most limit of them.
+func (s *Shard) List(after string, limit int, match func(string) bool) []Info {
+	var out []Info
+	s.rooms.order.after(after, func(r *room) bool {
+		if len(out) >= limit {
+			return false
+		}
+		if match == nil || match(r.log.Name()) {
+			out = append(out, r.info(s.policies))
+		}
+		return true
+	})
+	return out
+}
+
+// ListRetained describes the histories of at most limit rooms after the name after, sorted by name.
+func (s *Shard) ListRetained(after string, limit int) (out []msglog.Retained) {
+	s.rooms.order.after(after, func(r *room) bool {
+		out = append(out, r.log.Retained())
+		return len(out) < limit
+	})
+	return out
+}
+
+// Members returns a page of a room's users, sorted by ID, after cursor (empty: from the beginning). It has at most
+// protocol.MaxMembers users. next is the cursor of the next page, or empty at the end. total is the number of
+// sessions. countsOnly reports that the room does not know all names. ok is false if the room does not exist.
+func (s *Shard) Members(room, cursor string, limit int) (users []*rpc.UserPresence, next string, total uint64, countsOnly, ok bool) {
+	r := s.rooms.get(room)
+	if r == nil {
+		return nil, "", 0, false, false
+	}
+	users, next = r.roster.List(cursor, limit)
+	return users, next, r.roster.Members(), !r.roster.Complete(), true
+}
+
+// Level returns the level that the shard's log has reached. No entry so far uses features of a higher level.
+func (s *Shard) Level() uint32 { return s.tx.Level }
+
+// Moderation returns the moderation of a room's name, whether or not the room exists; nil: none. It is shared and
+// never changed.
+func (s *Shard) Moderation(name string) *rpc.ModerationState { return s.sanctions.State(name) }
+
+// PatternsVersion returns the version of the sanctions of patterns in the log, or 0 if there are none yet.
+func (s *Shard) PatternsVersion() uint64 { return s.sanctions.PatternsVersion() }
+
+// Audit is audit.Log.List.
+func (s *Shard) Audit(after uint64, limit int) []*rpc.AuditRecord { return s.audit.List(after, limit) }
+
+// RenewalWait is lanes.Table.RenewalWait.
+func (s *Shard) RenewalWait(edge uint64, now int64) time.Duration {
+	return s.lanes.RenewalWait(edge, now)
+}
+
+// WebhooksVersion is outbox.Outbox.Version.
+func (s *Shard) WebhooksVersion() uint64 { return s.outbox.Version() }
+
+// Webhook is outbox.Outbox.Webhook.
+func (s *Shard) Webhook(name string, queue uint32) (w *rpc.Webhook, cursor uint64) {
+	return s.outbox.Webhook(name, queue)
+}
+
+// Replays is outbox.Outbox.Replays.
+func (s *Shard) Replays(webhook string) uint64 { return s.outbox.Replays(webhook) }
+
+// LastCut returns the id of the last reshard that the shard has carried out, or 0. A new shard begins with the id of the
+// split that made it.
+func (s *Shard) LastCut() uint64 { return s.resharder.last }
+
+// CutSince reports whether the shard has carried out a newer reshard than a reader's routes have. Then a room that it lacks
+// may have moved.
+func (s *Shard) CutSince(reshard uint64) bool { return s.resharder.last > reshard && !plantDropped }
+
+// Decision returns the command that has decided the newest reshard, or nil. It is shared and never changed.
+func (s *Shard) Decision() *rpc.CutShard { return s.resharder.decided }

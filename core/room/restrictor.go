@@ -1,0 +1,130 @@
+package room
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/audit"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A restrictor handles the actions that limit who may write: sanctions, slow mode and settings.
+type restrictor struct {
+	moderation
+	retractor *retractor
+}
+
+// maxOut bounds how long a user who was taken out must stay out, in ms. A longer time would be a ban that nobody sees.
+const maxOut = 60_000
+
+func validSanction(m *rpc.Moderate) bool {
+	return keyspace.ValidName(m.User, protocol.MaxUser) && m.DurationMs <= uint64(protocol.MaxSanction.Milliseconds())
+}
+
+func validTakeOut(m *rpc.Moderate) bool {
+	return m.Rank == uint32(rpc.Rank_BACK_END) && keyspace.ValidName(m.User, protocol.MaxUser) && m.DurationMs > 0 && m.DurationMs <= maxOut
+}
+
+func validSlowMode(m *rpc.Moderate) bool { return m.DurationMs <= rpc.MaxSlowMode }
+
+func (h *restrictor) impose(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
+	changed, code := h.sanctions.Impose(m)
+	if changed {
+		h.audit.AddModeration(m)
+	}
+	return code
+}
+
+func (h *restrictor) lift(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
+	changed, code := h.sanctions.Lift(m)
+	if changed {
+		h.audit.AddModeration(m)
+	}
+	return code
+}
+
+// ban may also purge the user's messages. At level 1 it never does: replicas of the first release ignore the field.
+func (h *restrictor) ban(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	if h.tx.Level >= rpc.LevelPurge && rpc.Purges(m) {
+		return h.banAndPurge(m, res)
+	}
+	return h.impose(m, res)
+}
+
+// banAndPurge does both or nothing. A room that does not exist has only copies to purge.
+func (h *restrictor) banAndPurge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	r := h.rooms.get(m.Room)
+	if r != nil {
+		if code := checkSpace(r, res); code != protocol.OK {
+			return code
+		}
+	}
+	if code := h.impose(m, res); code != protocol.OK {
+		return code
+	}
+	if r == nil {
+		h.retractor.purgeCopies(m)
+		return protocol.OK
+	}
+	code := h.retractor.purge(m, res)
+	if res.Duplicate { // the ban begins now, not with the earlier purge
+		res.TimeMs = h.tx.Day()
+	}
+	return code
+}
+
+// takeOut keeps a user out of a room for a moment, and reports whether the user is banned as well.
+func (h *restrictor) takeOut(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	if h.rooms.get(m.Room) == nil {
+		return protocol.NotFound
+	}
+	res.Duplicate = h.sanctions.HasBan(m.Room, m.User)
+	return h.impose(m, res)
+}
+
+// slow sets how long a user must wait between two messages. 0 restores the policy's value.
+func (h *restrictor) slow(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
+	if h.sanctions.State(m.Room).SlowModeMs() == uint32(m.DurationMs) {
+		return protocol.OK
+	}
+	if !h.sanctions.SetSlowMode(m.Room, uint32(m.DurationMs)) {
+		return protocol.Overloaded
+	}
+	if h.tx.Level >= rpc.LevelSettings { // it is one of the settings
+		was := h.settings.Get(m.Room)
+		h.settings.Set(m.Room, was, proto.CloneOf(was), m.Actor, []string{"slow_mode_ms"})
+	}
+	h.audit.AddModeration(m)
+	return protocol.OK
+}
+
+// configure changes the settings of a name: all that the command names, or none.
+func (h *restrictor) configure(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	if m.Configure == nil || protocol.CheckConfigure(m.Configure) != nil || protocol.IsFeed(m.Room) {
+		return protocol.BadArgument
+	}
+	old := h.settings.Get(m.Room)
+	res.Settings, res.SlowModeMs = old, h.sanctions.State(m.Room).SlowModeMs()
+	var created int64
+	if m.Configure.GetSet().GetPinned() != nil {
+		r := h.roomOfCopy(m)
+		if r == nil {
+			return protocol.NotFound
+		}
+		created = r.log.Created
+	}
+	change, code := h.settings.Plan(m, old, res.SlowModeMs, created)
+	if code != protocol.OK || len(change.Fields) == 0 {
+		return code
+	}
+	if !h.sanctions.SetSlowMode(m.Room, change.SlowModeMS) {
+		return protocol.Overloaded
+	}
+	h.settings.Set(m.Room, old, change.Next, m.Actor, change.Fields)
+	res.Settings, res.SlowModeMs = change.Next, change.SlowModeMS
+	h.audit.Add(m.Actor, m.Action, fmt.Sprintf("room %s, %s, as %s", m.Room, change, audit.RankName(m.Rank)))
+	return protocol.OK
+}

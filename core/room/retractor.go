@@ -1,0 +1,120 @@
+package room
+
+import (
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A retractor handles the actions that remove messages. It also removes their copies: pins, and texts in review queues.
+type retractor struct{ moderation }
+
+// retract appends the message that retracts another one.
+func (h *retractor) retract(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	r := h.rooms.get(m.Room)
+	if h.retractPin(r, m) {
+		return protocol.OK
+	}
+	if r == nil {
+		return protocol.NotFound
+	}
+	if by := r.log.RetractedBy(m.Seq); by != 0 {
+		return alreadyRetracted(r, by, res)
+	}
+	switch {
+	case m.Seq == 0 || r.log.IsRetraction(m.Seq):
+		return protocol.BadArgument
+	case m.Seq > r.log.Head():
+		return protocol.Future
+	case m.Seq < r.log.First():
+		return protocol.Trimmed
+	case h.tx.Expired(m.DeadlineMs):
+		return protocol.Expired
+	}
+	if code := checkSpace(r, res); code != protocol.OK {
+		return code
+	}
+	h.rooms.touch(r)
+	res.Seq = r.log.Retract(m, m.Seq)
+	if m.Action != rpc.ActionRetractOwn { // members could flood the audit log
+		h.audit.AddModeration(m)
+	}
+	h.retractCopies(r, m)
+	return protocol.OK
+}
+
+// retractOwn retracts a message for its author.
+func (h *retractor) retractOwn(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	switch r := h.rooms.get(m.Room); {
+	case h.retractPin(r, m):
+		return protocol.OK
+	case r != nil && m.Seq < r.log.First():
+		return protocol.Trimmed
+	case r == nil || r.log.Epoch() != m.Epoch:
+		return protocol.NotFound
+	case m.Message.GetSender() != m.Actor || m.Message.GetSeq() != m.Seq:
+		return protocol.Forbidden
+	}
+	m.Name, m.Reason = "", "" // everybody would get them, and the filter has not seen them
+	return h.retract(m, res)
+}
+
+// retractPin removes a pinned message that has outlasted the history or the room, which may be nil. It reports whether
+// the command was about that message.
+func (h *retractor) retractPin(r *room, m *rpc.Moderate) (removed bool) {
+	if r != nil && m.Seq >= r.log.First() {
+		return false
+	}
+	own := m.Action == rpc.ActionRetractOwn
+	h.settings.Unpin(m.Room, func(pin *wire.Message, createdIn int64) bool {
+		removed = pin.Seq == m.Seq && (r == nil || createdIn == r.log.Created) && (!own || pin.Sender == m.Actor)
+		return removed
+	})
+	if removed && !own {
+		h.audit.AddModeration(m)
+	}
+	return removed
+}
+
+// purge appends the message that retracts all earlier ones of a user.
+func (h *retractor) purge(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	r := h.rooms.get(m.Room)
+	if r == nil {
+		h.purgeCopies(m)
+		return protocol.NotFound
+	}
+	if by := max(r.log.PurgedBy(m.User), r.log.Cleared()); by != 0 && by == r.log.Head() { // nothing was written since, but something may be held
+		h.purgeCopies(m)
+		return alreadyRetracted(r, by, res)
+	}
+	if code := checkSpace(r, res); code != protocol.OK {
+		return code
+	}
+	h.rooms.touch(r)
+	res.Seq = r.log.Purge(m)
+	h.audit.AddModeration(&rpc.Moderate{Room: m.Room, Actor: m.Actor, Rank: m.Rank, Action: protocol.Purge, User: m.User, Reason: m.Reason})
+	h.purgeCopies(m)
+	return protocol.OK
+}
+
+// retractCopies removes the copies of a retracted message from view. A moderator's retraction decides its reports. Its
+// author's does not, or nobody could be held to account for a message that was deleted in time.
+func (h *retractor) retractCopies(r *room, m *rpc.Moderate) {
+	h.settings.Unpin(r.log.Name(), func(pin *wire.Message, createdIn int64) bool { return pin.Seq == m.Seq && createdIn == r.log.Created })
+	if r.reviewed && m.Action != rpc.ActionRetractOwn {
+		h.reviews.DenyReport(m, r.log.Created)
+	}
+}
+
+// purgeCopies removes a user's pinned message and the user's texts in the queue.
+func (h *retractor) purgeCopies(m *rpc.Moderate) {
+	h.settings.Unpin(m.Room, func(pin *wire.Message, _ int64) bool { return pin.Sender == m.User })
+	h.reviews.Purge(m)
+}
+
+// alreadyRetracted returns the result of the earlier retraction, which has the seq by.
+func alreadyRetracted(r *room, by uint64, res *rpc.Result) protocol.Code {
+	res.TimeMs, _ = r.log.Retraction(by)
+	res.Seq, res.Duplicate = by, true
+	return protocol.OK
+}

@@ -1,0 +1,184 @@
+// Package review keeps the queues of held and reported messages that wait for a moderator. They are only in the store,
+// so their number costs no memory.
+//
+// A queue belongs to a room's name, and is in the room's own shard. So one log entry both decides an item and publishes
+// or retracts its message: see docs/adr/0061-the-review-queue-is-in-the-rooms-shard.md. The caller does the latter.
+package review
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/policy"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// Limits of review queues. A full queue refuses new items (queue_full), so a flood pushes nothing out.
+const (
+	// MaxWaiting bounds the held messages that wait in one queue, and also the reported ones.
+	MaxWaiting = 1000
+	// MaxWaitingOfUser is the part of each that one member may use.
+	MaxWaitingOfUser = 10
+	// MaxDecided bounds the decisions that one queue keeps. The oldest are deleted.
+	MaxDecided = 10_000
+	// MaxBytes bounds the items of a shard that still have their text, on disk.
+	MaxBytes = 1 << 30
+
+	maxReporters = 10       // that an item names
+	maxItemBytes = 40 << 10 // the largest message, and what is said about it
+)
+
+// An Observer is told about every change of Queues.
+type Observer interface {
+	// QueueChanged gets the new state of a queue. Its version is 0 if the queue has no items left.
+	QueueChanged(room string, state *wire.ReviewState)
+	// ItemChanged gets an item that was reported or decided. event is the type of the webhook event.
+	ItemChanged(room, event string, item *wire.ReviewItem, actor, reason string)
+}
+
+// Queues holds the review queues of a shard.
+type Queues struct {
+	WaitingLimit, DecidedLimit uint64 // MaxWaiting and MaxDecided, except in tests
+
+	tx       *txn.Tx
+	policies *policy.Table // for the retention of texts
+	observer Observer
+	totals   totals
+}
+
+// New returns empty queues.
+func New(tx *txn.Tx, policies *policy.Table, observer Observer) *Queues {
+	return &Queues{WaitingLimit: MaxWaiting, DecidedLimit: MaxDecided, tx: tx, policies: policies, observer: observer}
+}
+
+// Exists reports whether a name has any items.
+func (q *Queues) Exists(room string) bool { return q.countsOf(room).version != 0 }
+
+// HasRoom reports whether a matching name has any items.
+func (q *Queues) HasRoom(match func(string) bool) bool { return q.tx.HasKey(keyspace.Queue, match) }
+
+// FindHeld returns the item of the message that a command holds, or nil.
+func (q *Queues) FindHeld(m *rpc.Moderate) *wire.ReviewItem {
+	return q.findItem(m.Room, identityOf(m.Held)).GetItem()
+}
+
+// AddHeld adds the message that a command holds.
+func (q *Queues) AddHeld(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	return q.addItem(m, heldItem(m.Held), res)
+}
+
+// ValidHeld reports whether a held message is well-formed.
+func ValidHeld(h *rpc.Held) bool {
+	m := h.GetItem().GetMessage()
+	return keyspace.ValidName(m.GetSender(), protocol.MaxUser) && keyspace.ValidName(h.Key, protocol.MaxKey) && proto.Size(h) <= maxItemBytes
+}
+
+// Report adds a reported message. Further reports of it only add their names. created is the room's creation time,
+// which tells it from earlier rooms of that name.
+func (q *Queues) Report(m *rpc.Moderate, created int64, res *rpc.Result) protocol.Code {
+	identity := identityOfReport(created, m.Message.Seq)
+	if old := q.findItem(m.Room, identity); old != nil {
+		res.Item, res.Duplicate = old.Item, true
+		if names := old.Item.Reporters; old.Item.State == protocol.StateWaiting && len(names) < maxReporters && !slices.Contains(names, m.Actor) {
+			next := proto.CloneOf(old)
+			next.Item.Reporters = append(next.Item.Reporters, m.Actor)
+			q.replaceItem(m.Room, old, next)
+		}
+		return protocol.OK
+	}
+	item := &wire.ReviewItem{Source: protocol.SourceReport, Message: m.Message, Reason: m.Reason, Reporters: []string{m.Actor}}
+	code := q.addItem(m, &rpc.StoredReview{Item: item, Identity: identity, ReportedIn: created}, res)
+	if code == protocol.OK {
+		q.observer.ItemChanged(m.Room, rpc.EventMessageReported, item, m.Actor, "")
+	}
+	return code
+}
+
+// ItemToDecide returns the item that a decision names. A message that was held below rpc.LevelSettings is only in the
+// moderation feed, and enters the queue now.
+func (q *Queues) ItemToDecide(m *rpc.Moderate, res *rpc.Result) (*rpc.StoredReview, protocol.Code) {
+	if m.Item != 0 || !ValidHeld(m.Held) {
+		if x := q.itemOf(m.Room, m.Item); x != nil {
+			return x, protocol.OK
+		}
+		return nil, protocol.NotFound
+	}
+	if x := q.findItem(m.Room, identityOf(m.Held)); x != nil {
+		return x, protocol.OK
+	}
+	x := heldItem(m.Held)
+	return x, q.addItem(m, x, res)
+}
+
+// Decide replaces a waiting item by next, and adds the decision of a moderation.
+func (q *Queues) Decide(m *rpc.Moderate, old, next *rpc.StoredReview, state string) {
+	item := next.Item
+	item.State, item.DecidedBy, item.DecidedMs, item.DecisionReason = state, m.Actor, q.tx.Day(), m.Reason
+	next.Decision = q.totals.number + 1
+	q.replaceItem(m.Room, old, next)
+	if q.countsOf(m.Room).decided > q.DecidedLimit {
+		for _, oldest := range q.tx.KeysAfter(keyspace.NameKey(keyspace.Decided, m.Room), 1) {
+			id := q.tx.ReadNumber(numberKey(keyspace.Decided, m.Room, binary.BigEndian.Uint64(oldest)))
+			q.replaceItem(m.Room, q.itemOf(m.Room, id), nil)
+		}
+	}
+	event := rpc.EventMessageApproved
+	if state == protocol.StateDenied {
+		event = rpc.EventMessageDenied
+	}
+	q.observer.ItemChanged(m.Room, event, item, m.Actor, m.Reason)
+}
+
+// addItem puts an item at the end of a queue, if there is space.
+func (q *Queues) addItem(m *rpc.Moderate, x *rpc.StoredReview, res *rpc.Result) protocol.Code {
+	counts, item := q.countsOf(m.Room), x.Item
+	ownShareUsed := m.Rank == uint32(rpc.Rank_MEMBER) && q.tx.ReadNumber(shareKey(m.Room, item)) >= MaxWaitingOfUser
+	if ownShareUsed || *counts.waiting(item.Source) >= q.WaitingLimit || q.totals.bytes >= MaxBytes {
+		return protocol.QueueFull
+	}
+	item.Id, item.State, item.TimeMs = q.totals.number+1, protocol.StateWaiting, q.tx.Day()
+	x.TextUntil = q.tx.Time + int64(q.policies.Match(m.Room).RetainAgeMs)
+	q.replaceItem(m.Room, nil, x)
+	res.Item = item
+	return protocol.OK
+}
+
+func (q *Queues) findItem(name string, identity []byte) *rpc.StoredReview {
+	if q.totals.bytes == 0 {
+		return nil
+	}
+	return q.itemOf(name, q.tx.ReadNumber(identityKey(name, identity)))
+}
+
+func heldItem(h *rpc.Held) *rpc.StoredReview {
+	in := h.Item
+	return &rpc.StoredReview{Key: h.Key, Identity: identityOf(h), Item: &wire.ReviewItem{
+		Source: protocol.SourceHeld, Message: in.Message, Rule: in.Rule, Match: in.Match, Categories: in.Categories, Reason: in.Reason,
+	}}
+}
+
+// identityOf recognises a held message that is sent again.
+func identityOf(h *rpc.Held) []byte {
+	m := h.Item.Message
+	sum := sha256.Sum256(protocol.AppendDanmaku(protocol.AppendBody(keyspace.AppendText(nil, h.Key), m.Sender, "", m.Kind, m.Text, m.Data), m.Danmaku))
+	return sum[:16]
+}
+
+// identityOfReport recognises a message of a room. It is shorter than that of a held one.
+func identityOfReport(created int64, seq uint64) []byte {
+	return keyspace.Uvarints(uint64(created), seq)
+}
+
+// DenyReport decides the report of a message that a command has retracted, if one waits. created is as for Report.
+func (q *Queues) DenyReport(m *rpc.Moderate, created int64) {
+	if x := q.findItem(m.Room, identityOfReport(created, m.Seq)); x.GetItem().GetState() == protocol.StateWaiting {
+		q.Decide(m, x, proto.CloneOf(x), protocol.StateDenied)
+	}
+}

@@ -1,0 +1,76 @@
+package review
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// FinishSplit divides the totals between two shards. divided has the parent's items.
+func (q *Queues) FinishSplit(divided machine.Reader, parent, child machine.Batch) (err error) {
+	if q.totals.number == 0 {
+		return nil
+	}
+	kept, moved := q.totals, q.totals // due may be too early on one side, which Expire corrects
+	if q.totals.bytes > 0 {
+		if kept.bytes, err = StoredBytes(divided); err != nil {
+			return err
+		}
+	}
+	moved.bytes -= kept.bytes
+	keyspace.Put(parent, countsKey(""), kept.encode())
+	keyspace.Put(child, countsKey(""), moved.encode())
+	return nil
+}
+
+// Bytes returns the size of the items that have their text.
+func (q *Queues) Bytes() uint64 { return q.totals.bytes }
+
+// StoredBytes computes Queues.Bytes from a store.
+func StoredBytes(r machine.Reader) (uint64, error) {
+	var s StreamSplit
+	err := keyspace.Scan(r, keyspace.Item, func(key, value []byte) error {
+		content, err := machine.OpenValue(key, value)
+		if err == nil {
+			_, err = s.Add(key, content)
+		}
+		return err
+	})
+	return s.bytes, err
+}
+
+// A StreamSplit does the work of FinishSplit for a stream of the key-value entries of one side.
+type StreamSplit struct {
+	totals *totals
+	bytes  uint64
+}
+
+// Add looks at an entry of any kind, and reports whether Finish replaces it.
+func (s *StreamSplit) Add(key, content []byte) (replaced bool, _ error) {
+	switch {
+	case key[0] == keyspace.Queue && len(key) == 1:
+		t, _ := decodeTotals(content)
+		s.totals = &t
+		return true, nil
+	case key[0] == keyspace.Item:
+		x := &rpc.StoredReview{}
+		if err := keyspace.Decode(key, content, x); err != nil {
+			return false, err
+		}
+		if x.TextUntil != 0 {
+			s.bytes += uint64(proto.Size(x))
+		}
+	}
+	return false, nil
+}
+
+// Finish returns the entry to add at the end. key is nil if there is none.
+func (s *StreamSplit) Finish() (key, content []byte) {
+	if s.totals == nil {
+		return nil, nil
+	}
+	s.totals.bytes = s.bytes
+	return countsKey(""), s.totals.encode()
+}

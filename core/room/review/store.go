@@ -1,0 +1,163 @@
+package review
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// totals is what memory has of all review queues.
+type totals struct {
+	number uint64 // counts the changes; ids, the order of decisions and versions come from it
+	bytes  uint64 // of the items that have their text
+	due    int64  // when the next text is too old; 0: there is none
+}
+
+// queueCounts is the record of one name's queue.
+type queueCounts struct{ held, reports, decided, version uint64 }
+
+func (c *queueCounts) waiting(source string) *uint64 {
+	if source == protocol.SourceHeld {
+		return &c.held
+	}
+	return &c.reports
+}
+
+func (c queueCounts) state() *wire.ReviewState {
+	return &wire.ReviewState{Waiting: uint32(c.held + c.reports), Version: c.version}
+}
+
+func decodeCounts(content []byte) queueCounts {
+	f := keyspace.Fields{Rest: content}
+	return queueCounts{f.Optional(), f.Optional(), f.Optional(), f.Optional()}
+}
+
+func countsKey(name string) []byte { return append([]byte{keyspace.Queue}, name...) }
+
+func numberKey(kind byte, name string, n uint64) []byte {
+	return binary.BigEndian.AppendUint64(keyspace.NameKey(kind, name), n)
+}
+
+func identityKey(name string, identity []byte) []byte {
+	return append(keyspace.NameKey(keyspace.Identity, name), identity...)
+}
+
+// shareKey counts the waiting items that one user has put into a queue.
+func shareKey(name string, item *wire.ReviewItem) []byte {
+	return append(append(keyspace.NameKey(keyspace.Share, name), item.Source[0]), submitter(item)...)
+}
+
+func submitter(item *wire.ReviewItem) string {
+	if len(item.Reporters) > 0 {
+		return item.Reporters[0]
+	}
+	return item.Message.Sender
+}
+
+// indexes returns the keys that refer to an item in its present state. The content of each is its id.
+func indexes(name string, x *rpc.StoredReview) (keys [][]byte) {
+	item := x.Item
+	if item.State == protocol.StateWaiting {
+		keys = append(keys, numberKey(keyspace.Waiting, name, item.Id))
+	} else {
+		keys = append(keys, numberKey(keyspace.Decided, name, x.Decision))
+	}
+	if x.TextUntil == 0 {
+		return keys
+	}
+	expiry := binary.BigEndian.AppendUint64([]byte{keyspace.TextUntil}, uint64(x.TextUntil))
+	keys = append(keys, identityKey(name, x.Identity), append(binary.BigEndian.AppendUint64(expiry, item.Id), name...))
+	for _, user := range slices.Compact([]string{item.Message.Sender, submitter(item)}) {
+		keys = append(keys, binary.BigEndian.AppendUint64(keyspace.AppendText(keyspace.NameKey(keyspace.TextOf, user), name), item.Id))
+	}
+	return keys
+}
+
+func (q *Queues) countsOf(name string) queueCounts {
+	if q.totals.number == 0 {
+		return queueCounts{}
+	}
+	return decodeCounts(q.tx.Read(countsKey(name)))
+}
+
+// itemOf returns an item of a name's queue, or nil.
+func (q *Queues) itemOf(name string, id uint64) *rpc.StoredReview {
+	x := &rpc.StoredReview{}
+	if id == 0 || !q.tx.ReadMessage(numberKey(keyspace.Item, name, id), x) {
+		return nil
+	}
+	return x
+}
+
+// replaceItem adds, changes or removes an item. old is nil to add one, and next is nil to remove one.
+func (q *Queues) replaceItem(name string, old, next *rpc.StoredReview) {
+	counts := q.countsOf(name)
+	if old != nil {
+		q.countItem(name, &counts, old, -1)
+		q.tx.Remove(numberKey(keyspace.Item, name, old.Item.Id))
+		for _, key := range indexes(name, old) {
+			q.tx.Remove(key)
+		}
+	}
+	if next != nil {
+		q.countItem(name, &counts, next, +1)
+		q.tx.WriteMessage(numberKey(keyspace.Item, name, next.Item.Id), next)
+		for _, key := range indexes(name, next) {
+			q.tx.Write(key, keyspace.Uvarints(next.Item.Id))
+		}
+		if next.TextUntil != 0 && (q.totals.due == 0 || next.TextUntil < q.totals.due) {
+			q.totals.due = next.TextUntil
+		}
+	}
+	q.totals.number++
+	q.storeTotals()
+	empty := counts.held+counts.reports+counts.decided == 0
+	counts.version = q.totals.number
+	if empty {
+		counts.version = 0
+		q.tx.Remove(countsKey(name))
+	} else {
+		q.tx.Write(countsKey(name), keyspace.Uvarints(counts.held, counts.reports, counts.decided, counts.version))
+	}
+	q.observer.QueueChanged(name, counts.state())
+}
+
+// countItem adds an item to all counts, or subtracts it.
+func (q *Queues) countItem(name string, counts *queueCounts, x *rpc.StoredReview, sign int) {
+	if x.TextUntil != 0 {
+		q.totals.bytes += uint64(sign * proto.Size(x))
+	}
+	if x.Item.State != protocol.StateWaiting {
+		counts.decided += uint64(sign)
+		return
+	}
+	*counts.waiting(x.Item.Source) += uint64(sign)
+	key := shareKey(name, x.Item)
+	if share := q.tx.ReadNumber(key) + uint64(sign); share > 0 {
+		q.tx.Write(key, keyspace.Uvarints(share))
+	} else {
+		q.tx.Remove(key)
+	}
+}
+
+func (q *Queues) storeTotals() { q.tx.Write(countsKey(""), q.totals.encode()) }
+
+func (t totals) encode() []byte { return keyspace.Uvarints(t.number, t.bytes, uint64(t.due)) }
+
+func decodeTotals(content []byte) (totals, bool) {
+	f := keyspace.Fields{Rest: content}
+	t := totals{f.Uvarint(), f.Uvarint(), int64(f.Uvarint())}
+	return t, !f.Bad
+}
+
+// LoadTotals loads the record of the empty name, and reports whether it is valid.
+func (q *Queues) LoadTotals(content []byte) (ok bool) {
+	q.totals, ok = decodeTotals(content)
+	return ok
+}

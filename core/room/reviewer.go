@@ -1,0 +1,121 @@
+package room
+
+import (
+	"fmt"
+	"strconv"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/audit"
+	"github.com/barrage-im/barrage/core/room/review"
+	"github.com/barrage-im/barrage/core/room/sanction"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// A reviewer handles the actions on review queues. It publishes or retracts a message together with the decision.
+type reviewer struct {
+	moderation
+	publisher *publisher
+}
+
+// report adds a message of the room to its queue.
+func (h *reviewer) report(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	r := h.roomOfCopy(m)
+	if r == nil {
+		return protocol.NotFound
+	}
+	return h.reviews.Report(m, r.log.Created, res)
+}
+
+// hold adds a message that the filter keeps back, unless the queue has it.
+func (h *reviewer) hold(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	if !review.ValidHeld(m.Held) {
+		return protocol.BadArgument
+	}
+	if item := h.reviews.FindHeld(m); item != nil {
+		res.Item, res.Duplicate = item, true
+		return protocol.OK
+	}
+	res.Sanction = h.sanctions.OfActor(m)
+	if res.Sanction != nil {
+		return sanction.Refusal(res.Sanction)
+	}
+	if m.Held.LookUp {
+		return protocol.NotFound
+	}
+	return h.reviews.AddHeld(m, res)
+}
+
+// decide approves or denies an item. The first decision stands.
+func (h *reviewer) decide(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	old, code := h.reviews.ItemToDecide(m, res)
+	if code != protocol.OK {
+		return code
+	}
+	state := protocol.StateApproved
+	if m.Action == protocol.Deny {
+		state = protocol.StateDenied
+	}
+	res.Item, res.Seq = old.Item, old.Item.Message.Seq
+	if old.Item.State != protocol.StateWaiting {
+		res.Duplicate = old.Item.State == state
+		if res.Duplicate {
+			return protocol.OK
+		}
+		return protocol.Decided
+	}
+	next := proto.CloneOf(old)
+	switch held := old.Item.Source == protocol.SourceHeld; {
+	case held && state == protocol.StateApproved:
+		code = h.publishHeld(m.Room, next, res)
+		if code != protocol.OK {
+			return code
+		}
+	case !held && state == protocol.StateDenied:
+		code = h.retractReported(m, old, res)
+		if code != protocol.OK {
+			return code
+		}
+	}
+	h.reviews.Decide(m, old, next, state)
+	res.Item, res.Duplicate = next.Item, false
+	text := fmt.Sprintf("room %s, item %d, user %s", m.Room, next.Item.Id, next.Item.Message.Sender) + audit.RankAndReason(m)
+	h.audit.Add(m.Actor, m.Action, text)
+	return protocol.OK
+}
+
+// publishHeld appends an approved message, and notes its place in the item. It has its author's key, so the author's
+// retry finds it.
+func (h *reviewer) publishHeld(name string, x *rpc.StoredReview, res *rpc.Result) protocol.Code {
+	m := x.Item.Message
+	code := h.publisher.publishAs(name, x.Key, m, res)
+	if code == protocol.KeyConflict { // the author has used the key for another message since
+		code = h.publisher.publishAs(name, "item "+strconv.FormatUint(x.Item.Id, 10), m, res)
+	}
+	m.Seq, m.TimeMs = res.Seq, res.TimeMs
+	return code
+}
+
+// retractReported retracts the message of a report, if the room still has it.
+func (h *reviewer) retractReported(m *rpc.Moderate, x *rpc.StoredReview, res *rpc.Result) protocol.Code {
+	seq := x.Item.Message.Seq
+	if r := h.rooms.get(m.Room); r != nil && r.log.Created == x.ReportedIn && seq >= r.log.First() && r.log.RetractedBy(seq) == 0 {
+		if code := checkSpace(r, res); code != protocol.OK {
+			return code
+		}
+		h.rooms.touch(r)
+		r.log.Retract(m, seq)
+	}
+	h.settings.Unpin(m.Room, func(pin *wire.Message, createdIn int64) bool { return pin.Seq == seq && createdIn == x.ReportedIn })
+	return protocol.OK
+}
+
+// note appends a message about an item of a review queue to the moderation feed.
+func (h *reviewer) note(m *rpc.Moderate, res *rpc.Result) protocol.Code {
+	if !protocol.IsFeed(m.Room) || m.Rank != uint32(rpc.Rank_OPERATOR) {
+		return protocol.BadArgument
+	}
+	return h.publisher.publishAs(m.Room, fmt.Sprintf("%s %d", m.Message.GetKind(), m.Item), m.Message, res)
+}

@@ -1,0 +1,65 @@
+package sanction
+
+import (
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Find returns the strongest sanction that forbids a publish, in the room itself or for a pattern, and for how
+// long it still applies (in ms; 0: until it is lifted). state is the result of State for the room.
+func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (x *rpc.Sanction, left int64) {
+	x = Strongest(state, p.User, uint32(p.Rank), t.tx.Time)
+	if Refusal(x) != protocol.Banned && len(t.patterns.byUser) > 0 {
+		if wide := t.patterns.sanctioned(p.Room, p.User, uint32(p.Rank)); x == nil || Refusal(wide) == protocol.Banned {
+			x = wide
+		}
+	}
+	switch {
+	case x.GetUntilMs() == 0:
+		return x, 0
+	case x.Rooms != "": // control ends it, by the time of day
+		return x, max(x.UntilMs-t.tx.Day(), 1)
+	}
+	return x, x.End() - t.tx.Time
+}
+
+// OfActor returns the strongest sanction of the user who has sent a moderation command, or nil.
+func (t *Table) OfActor(m *rpc.Moderate) *rpc.Sanction {
+	x, _ := t.Find(t.State(m.Room), &rpc.PublishView{Room: []byte(m.Room), User: []byte(m.Actor), Rank: uint64(m.Rank)})
+	return x
+}
+
+// HasBan reports whether there is a ban of a user, in the room itself or for a pattern.
+func (t *Table) HasBan(room, user string) bool {
+	return rpc.FindSanction(t.State(room), user, protocol.Ban) != nil ||
+		Refusal(t.patterns.sanctioned([]byte(room), []byte(user), 0)) == protocol.Banned
+}
+
+// Strongest returns the strongest sanction that applies to a user with a rank, or nil. m may be nil.
+func Strongest[T string | []byte](m *rpc.ModerationState, user T, rank uint32, now int64) *rpc.Sanction {
+	if m == nil {
+		return nil
+	}
+	for _, action := range [...]string{protocol.Ban, rpc.ActionOut, protocol.Mute} {
+		if s := rpc.FindSanction(m, user, action); applies(s, rank, now) {
+			return s
+		}
+	}
+	return nil
+}
+
+// applies reports whether a sanction applies to a user with a rank. s may be nil.
+func applies(s *rpc.Sanction, rank uint32, now int64) bool {
+	return rank < s.GetRank() && (s.End() == 0 || now < s.End())
+}
+
+// Refusal returns the code for a user under a sanction: Muted or Banned, or OK if x is nil.
+func Refusal(x *rpc.Sanction) protocol.Code {
+	switch {
+	case x == nil:
+		return protocol.OK
+	case x.Action == protocol.Mute:
+		return protocol.Muted
+	}
+	return protocol.Banned // or taken out
+}

@@ -1,0 +1,78 @@
+package sanction
+
+import (
+	"encoding/binary"
+
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// sanctionKey has the name after its length, as in a room key, and then the first letter of the action and the user.
+func sanctionKey(name string, x *rpc.Sanction) []byte {
+	k := append([]byte{keyspace.Sanction, byte(len(name))}, name...)
+	return append(append(k, x.Action[0]), x.User...)
+}
+
+func (t *Table) storeSanction(name string, x *rpc.Sanction) {
+	v := binary.AppendUvarint(keyspace.Uvarints(uint64(x.UntilMs)), uint64(x.Rank))
+	v = keyspace.AppendText(keyspace.AppendText(v, x.Actor), x.Reason)
+	if x.OverMs != 0 { // always 0 at level 1
+		v = binary.AppendUvarint(v, uint64(x.OverMs))
+	}
+	t.tx.Put(sanctionKey(name, x), v)
+}
+
+func slowKey(name string) []byte { return append([]byte{keyspace.Slow}, name...) }
+
+// loadModeration is moderationOf without the limit, because stored moderations must be loaded.
+func (t *Table) loadModeration(name string) *moderation {
+	if m := t.byName[name]; m != nil {
+		return m
+	}
+	return t.makeModeration(name)
+}
+
+// Load loads a stored sanction, and reports whether it is valid.
+func (t *Table) Load(k, v []byte) bool {
+	if len(k) < 1 || len(k) < 1+int(k[0])+2 {
+		return false
+	}
+	name, action, user := string(k[1:1+k[0]]), k[1+k[0]], string(k[2+k[0]:])
+	f := keyspace.Fields{Rest: v}
+	x := &rpc.Sanction{User: user, UntilMs: int64(f.Uvarint()), Rank: uint32(f.Uvarint()), Actor: f.Text(), Reason: f.Text()}
+	x.OverMs = int64(f.Optional())
+	switch action {
+	case protocol.Mute[0]:
+		x.Action = protocol.Mute
+	case protocol.Ban[0]:
+		x.Action = protocol.Ban
+	case rpc.ActionOut[0]:
+		x.Action = rpc.ActionOut
+	default:
+		return false
+	}
+	m := t.loadModeration(name)
+	if rpc.FindSanction(m.state, x.User, x.Action) != nil || f.Bad {
+		return false
+	}
+	m.state = m.state.With(x)
+	t.count++
+	return true
+}
+
+// LoadSlowMode is Load for a slow mode.
+func (t *Table) LoadSlowMode(k, v []byte) bool {
+	f := keyspace.Fields{Rest: v}
+	m := t.loadModeration(string(k))
+	m.state = m.state.WithSlowMode(uint32(f.Uvarint()))
+	return !f.Bad && m.slow() != 0
+}
+
+// EndLoad is called after everything is loaded. It visits all states, in any order.
+func (t *Table) EndLoad(visit func(room string, state *rpc.ModerationState)) {
+	for name, m := range t.byName {
+		t.schedule(m)
+		visit(name, m.state)
+	}
+}

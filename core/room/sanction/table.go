@@ -1,0 +1,199 @@
+// Package sanction keeps mutes, bans and the slow mode that moderators have set. They belong to a room's name, so they
+// exist even while the room does not.
+package sanction
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/core/room/container"
+	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/core/room/txn"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops/shrink"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Limits of moderation. A command that would exceed one is refused (overloaded).
+const (
+	// MaxSanctions bounds the sanctions on one room's name. Every edge that has the room keeps them, in about 30 MB.
+	MaxSanctions = 100_000
+	// maxWholeSanctions is that limit below rpc.LevelManySanctions, where edges may need them all in one message.
+	maxWholeSanctions = 4096
+	// MaxShardSanctions bounds the sanctions of a shard, to about 300 MB of memory.
+	MaxShardSanctions = 1 << 20
+	// MaxModerated bounds the room names of a shard that have sanctions or their own slow mode.
+	MaxModerated = 1 << 20
+	// maxModeratedBefore is that limit below rpc.LevelSettings.
+	maxModeratedBefore = 1 << 16
+)
+
+// An Observer is told about every change of a Table.
+type Observer interface {
+	// ModerationChanged gets the new state of a name, which may be empty.
+	ModerationChanged(room string, state *rpc.ModerationState, slowModeChanged bool)
+	// SanctionChanged gets a sanction that was given or has ended. actor is empty if it has expired.
+	SanctionChanged(room string, x *rpc.Sanction, given bool, actor, reason string)
+}
+
+// A Table holds the sanctions of a shard.
+type Table struct {
+	RoomLimit, ShardLimit, NameLimit int // MaxSanctions, MaxShardSanctions and MaxModerated, except in tests
+
+	tx       *txn.Tx
+	observer Observer
+	byName   map[string]*moderation // only names with a sanction or a slow mode
+	peak     shrink.Peak            // of byName
+	count    int                    // of the sanctions in byName
+	expiries container.Heap[*moderation]
+	patterns patterns
+}
+
+// moderation holds the sanctions and the slow mode of one name.
+type moderation struct {
+	container.Handle
+	name  string
+	state *rpc.ModerationState // replaced, never changed, because readers and edges share it
+	due   int64                // when the next sanction ends, or txn.Never
+}
+
+// New returns an empty table.
+func New(tx *txn.Tx, observer Observer) *Table {
+	return &Table{
+		RoomLimit: MaxSanctions, ShardLimit: MaxShardSanctions, NameLimit: MaxModerated,
+		tx: tx, observer: observer, byName: make(map[string]*moderation),
+	}
+}
+
+// State returns the sanctions and the slow mode of a name, or nil. The result is shared and never changed.
+func (t *Table) State(room string) *rpc.ModerationState { return t.byName[room].current() }
+
+// HasRoom reports whether a matching name has a state.
+func (t *Table) HasRoom(match func(string) bool) bool {
+	for name := range t.byName {
+		if match(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// Impose mutes or bans a user. It replaces an earlier sanction of the same kind, unless a user with a higher rank
+// has made that one.
+func (t *Table) Impose(m *rpc.Moderate) (changed bool, _ protocol.Code) {
+	x := &rpc.Sanction{User: m.User, Action: m.Action, Rank: m.Rank, Actor: m.Actor, Reason: m.Reason}
+	if m.DurationMs != 0 {
+		over := t.tx.Time + int64(m.DurationMs)
+		x.UntilMs = t.tx.Clock.Of(over)
+		if x.UntilMs != over {
+			x.OverMs = over
+		}
+	}
+	mod := t.byName[m.Room]
+	switch before := rpc.FindSanction(mod.current(), m.User, m.Action); {
+	case before == nil:
+		if t.count >= t.ShardLimit || mod.current().Len() >= t.maxSanctions() {
+			return false, protocol.Overloaded
+		}
+	case rpc.Outranks(before.Rank, m.Rank):
+		return false, protocol.Forbidden
+	case proto.Equal(before, x), m.Actor == rpc.SpamActor && t.tx.Level >= rpc.LevelSettings: // a rule shortens no mute
+		return false, protocol.OK
+	}
+	mod = t.moderationOf(m.Room)
+	if mod == nil {
+		return false, protocol.Overloaded
+	}
+	t.setModeration(mod, mod.state.With(x))
+	t.storeSanction(m.Room, x)
+	t.observer.SanctionChanged(m.Room, x, true, m.Actor, m.Reason)
+	return true, protocol.OK
+}
+
+// Lift removes a sanction, if there is one.
+func (t *Table) Lift(m *rpc.Moderate) (changed bool, _ protocol.Code) {
+	action := protocol.Mute
+	if m.Action == protocol.Unban {
+		action = protocol.Ban
+	}
+	mod := t.byName[m.Room]
+	x := rpc.FindSanction(mod.current(), m.User, action)
+	if x == nil {
+		return false, protocol.OK
+	}
+	if rpc.Outranks(x.Rank, m.Rank) {
+		return false, protocol.Forbidden
+	}
+	t.setModeration(mod, mod.state.Without(x))
+	t.tx.Batch.Delete(sanctionKey(m.Room, x))
+	t.observer.SanctionChanged(m.Room, x, false, m.Actor, m.Reason)
+	return true, protocol.OK
+}
+
+// SetSlowMode stores the slow mode of a name. It returns false if the shard has MaxModerated.
+func (t *Table) SetSlowMode(name string, ms uint32) bool {
+	if t.byName[name].slow() == ms {
+		return true
+	}
+	mod := t.moderationOf(name)
+	if mod == nil {
+		return false
+	}
+	t.setModeration(mod, mod.state.WithSlowMode(ms))
+	if ms == 0 {
+		t.tx.Batch.Delete(slowKey(name))
+	} else {
+		t.tx.Put(slowKey(name), keyspace.Uvarints(uint64(ms)))
+	}
+	return true
+}
+
+// maxSanctions returns how many sanctions a room's name may have.
+func (t *Table) maxSanctions() int {
+	if t.tx.Level < rpc.LevelManySanctions {
+		return min(t.RoomLimit, maxWholeSanctions)
+	}
+	return t.RoomLimit
+}
+
+// slow returns how long a user must wait between two messages, in ms; 0: the policy decides.
+func (m *moderation) slow() uint32 { return m.current().SlowModeMs() }
+
+// current returns the shared, read-only value; nil if there is none.
+func (m *moderation) current() *rpc.ModerationState {
+	if m == nil {
+		return nil
+	}
+	return m.state
+}
+
+// moderationOf returns the moderation of a name, and creates it if necessary. It returns nil if the shard already has
+// MaxModerated.
+func (t *Table) moderationOf(name string) *moderation {
+	limit := t.NameLimit
+	if t.tx.Level < rpc.LevelSettings {
+		limit = min(limit, maxModeratedBefore)
+	}
+	if m := t.byName[name]; m != nil || len(t.byName) >= limit {
+		return m
+	}
+	return t.makeModeration(name)
+}
+
+func (t *Table) makeModeration(name string) *moderation {
+	m := &moderation{name: name, state: &rpc.ModerationState{}, due: txn.Never}
+	t.byName[name] = m
+	return m
+}
+
+// setModeration replaces the moderation of a name, and reports the change to the observer. It removes a moderation that
+// has become empty.
+func (t *Table) setModeration(m *moderation, now *rpc.ModerationState) {
+	t.count += now.Len() - m.state.Len()
+	slow := now.SlowModeMs() != m.slow()
+	m.state = now
+	t.schedule(m)
+	if now.Len() == 0 && now.SlowModeMs() == 0 {
+		shrink.Delete(&t.byName, &t.peak, m.name)
+	}
+	t.observer.ModerationChanged(m.name, now, slow)
+}
