@@ -46,7 +46,7 @@ func TestHistoryByTimeMatchesAList(t *testing.T) {
 	})
 }
 
-func TestASearchByTimeReadsFewBlocks(t *testing.T) {
+func TestSearchByTimeReadsFewBlocks(t *testing.T) {
 	c := newChat(rpc.Level)
 	c.fill("a", 4000, 1)
 	store := &countingReader{Reader: &c.store}
@@ -55,7 +55,7 @@ func TestASearchByTimeReadsFewBlocks(t *testing.T) {
 	}
 }
 
-func TestASearchByTimeSurvivesTrimming(t *testing.T) {
+func TestSearchByTimeSurvivesTrimming(t *testing.T) {
 	c := newChat(rpc.Level)
 	c.fill("a", 10, 1)
 	c.wait(pastKeyWindow)

@@ -182,7 +182,7 @@ func TestOnlyTrimmingReadsColdBlocks(t *testing.T) {
 	}
 }
 
-func TestAFullRoomReadsEachOldBlockAboutOnce(t *testing.T) {
+func TestFullRoomReadsEachOldBlockAboutOnce(t *testing.T) {
 	for pause, most := range map[int64]int{10_000: 2, pastKeyWindow: 4} {
 		c := newChat(rpc.LevelColdHistory)
 		c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 100})))
@@ -247,7 +247,7 @@ func TestDamageOfColdHistoryIsFound(t *testing.T) {
 	}
 }
 
-func TestTheKeyWindowOfAShardHasALimit(t *testing.T) {
+func TestKeyWindowOfAShardHasALimit(t *testing.T) {
 	for level, want := range map[uint32]protocol.Code{2: protocol.OK, rpc.LevelColdHistory: protocol.Overloaded} {
 		c := newChat(level)
 		c.SetWindowLimit(1000)

@@ -12,7 +12,7 @@ import (
 
 // A shard whose time has followed a clock that was a day ahead stays ahead. People must still see the correct time of
 // day, and durations must be correct.
-func TestPeopleSeeTheTimeOfDay(t *testing.T) {
+func TestTimestampsUseTimeOfDay(t *testing.T) {
 	const (
 		today    = int64(1_800_000_000_000)
 		ahead    = 24 * 3600 * 1000

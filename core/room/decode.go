@@ -49,7 +49,7 @@ const (
 	opPatterns        = 24
 	opReplayEvents    = 27
 	opEraseName       = 28
-	opCutShard        = 29
+	opReshard         = 29
 )
 
 // Known reports whether every replica can apply an encoded rpc.Command of an edge. A core node refuses other commands
@@ -58,7 +58,7 @@ const (
 func Known(cmd []byte) bool {
 	c, err := parseCommand(cmd)
 	// Only the leader writes these, when all replicas are ready.
-	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns && c.op != opEraseName && c.op != opCutShard
+	return err == nil && c.op != opRaiseLevel && c.op != opWebhooks && c.op != opEventsDelivered && c.op != opReplayEvents && c.op != opPatterns && c.op != opEraseName && c.op != opReshard
 }
 
 // IsLease reports whether an encoded rpc.Command is a lease.
@@ -89,7 +89,7 @@ func parseCommand(cmd []byte) (command, error) {
 			return command{}, nil
 		}
 		switch num {
-		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opCutShard:
+		case opLease, opPublish, opPresence, opRelease, opModerate, opReact, opTick, opTerm, opPolicies, opRaiseLevel, opWebhooks, opEventsDelivered, opReplayEvents, opPatterns, opEraseName, opReshard:
 			if fields > 0 || kind != protowire.BytesType {
 				return command{}, nil
 			}

@@ -100,7 +100,7 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 		return s.outbox.Delivered(c.body)
 	case opReplayEvents:
 		return s.outbox.Replay(c.body, res)
-	case opCutShard:
+	case opReshard:
 		s.resharder.request(c.body, res) // the end of the entry sets the result
 		return protocol.OK
 	}

@@ -13,16 +13,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// restoredSide restores one side of a cut from the state before it, as a shard whose log is shifted by some indexes.
-func restoredSide(before *replica, cut *rpc.Cut, shard uint32, by int64) (*replica, error) {
+// restoredSide restores one side of a reshard from the state before it, as a shard whose log is shifted by some indexes.
+func restoredSide(before *replica, reshard *rpc.Cut, shard uint32, by int64) (*replica, error) {
 	r := &replica{Shard: room.New(shard), index: before.index + uint64(by)}
-	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastCut: cut}
+	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastCut: reshard}
 	each := func(visit func(key, value []byte) error) error { return machine.All(&before.store, visit) }
-	return r, errors.Join(room.DivideStream(cut, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
+	return r, errors.Join(room.DivideStream(reshard, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
 }
 
 // A room is the same whether a backup is divided while it is restored, or is restored whole.
-func TestARestoreDividesEventsAndReviewItems(t *testing.T) {
+func TestRestoreDividesEventsAndReviewItems(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -37,13 +37,13 @@ func TestARestoreDividesEventsAndReviewItems(t *testing.T) {
 			g.learn(e)
 			before.must(g.time, section(9, n+1, 1, leaseAfter(0), decoration(g, before, n+1)))
 		}
-		whole, err := restoredSide(before, cutOf(7, true).Cut, 1, 5000) // this cut moves nothing
+		whole, err := restoredSide(before, reshardOf(7, true).Cut, 1, 5000) // this reshard moves nothing
 		if err != nil {
 			t.Fatal(err)
 		}
-		cut := cutOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...).Cut
-		for _, shard := range []uint32{cut.From, cut.To} {
-			side, err := restoredSide(before, cut, shard, 5000)
+		reshard := reshardOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...).Cut
+		for _, shard := range []uint32{reshard.From, reshard.To} {
+			side, err := restoredSide(before, reshard, shard, 5000)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -52,7 +52,7 @@ func TestARestoreDividesEventsAndReviewItems(t *testing.T) {
 			}
 			for _, name := range roomNames {
 				want := newReplica()
-				if cut.Moves(name) == (shard == cut.To) {
+				if reshard.Moves(name) == (shard == reshard.To) {
 					want = whole
 				}
 				// Events from the restore itself, such as of members who leave, have ids of their own shard.
@@ -66,7 +66,7 @@ func TestARestoreDividesEventsAndReviewItems(t *testing.T) {
 }
 
 // A restore may shift the numbers of events down. Receivers drop an event whose id they have seen.
-func TestADividedBackupKeepsOldEventIDsAndGivesNewOnesItsOwn(t *testing.T) {
+func TestDividedBackupKeepsOldEventIDsAndGivesNewOnesItsOwn(t *testing.T) {
 	const quiet = "quiet"
 	if room.QueueOf(quiet) == room.QueueOf("live") {
 		t.Fatal("the rooms must have different queues")
@@ -77,7 +77,7 @@ func TestADividedBackupKeepsOldEventIDsAndGivesNewOnesItsOwn(t *testing.T) {
 		s.must(0, section(0, 0, 0, raiseLevel(rpc.Level), webhooks(1, &rpc.Webhook{Name: "w", Events: []string{rpc.EventMessagePublished}})))
 		s.must(0, section(1, 1, 1, leaseAfter(0), publish("live", "ann", "k", "old")))
 		old, _ := s.follow("w", room.QueueOf("live"))
-		child, err := restoredSide(s, cutOf(1, true, "*").Cut, 2, by)
+		child, err := restoredSide(s, reshardOf(1, true, "*").Cut, 2, by)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -45,8 +45,8 @@ func (s *Shard) SetModerationLimits(sanctions, all, names, records int) {
 // SetEventLimit sets the limit of the events that wait for webhooks, in bytes.
 func (s *Shard) SetEventLimit(bytes int) { s.tune(func() { s.outbox.ByteLimit = int64(bytes) }) }
 
-// SetPauseLimit sets the limit of the users who wait in slow mode.
-func (s *Shard) SetPauseLimit(users int) { s.tune(func() { s.cooldowns.Limit = users }) }
+// SetCooldownLimit sets the limit of the users who wait in slow mode.
+func (s *Shard) SetCooldownLimit(users int) { s.tune(func() { s.cooldowns.Limit = users }) }
 
 // SetWindowLimit sets the limit of the memory for the key window, in bytes.
 func (s *Shard) SetWindowLimit(bytes int) { s.tune(func() { s.logs.WindowLimit = bytes }) }

@@ -56,8 +56,8 @@ func TestKeysAreFoundInTheHistory(t *testing.T) {
 	}
 }
 
-// TestASearchForKeysIsBounded gives up in a history that is too long, and says so.
-func TestASearchForKeysIsBounded(t *testing.T) {
+// TestSearchForKeysIsBounded gives up in a history that is too long, and says so.
+func TestSearchForKeysIsBounded(t *testing.T) {
 	r := newReplica()
 	const now = 1 << 40
 	r.must(now, section(0, 0, 1, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 1e6, RetainBytes: 1 << 30, MessageBytes: protocol.MaxMessage, PublishBurst: 1e5})))
@@ -77,8 +77,8 @@ func TestASearchForKeysIsBounded(t *testing.T) {
 	}
 }
 
-// TestAQuietRoomKnowsThatItHasTrimmedNothingSince: yesterday's message is trimmed, and the job was made after it.
-func TestAQuietRoomKnowsThatItHasTrimmedNothingSince(t *testing.T) {
+// TestFindKeysInQuietRoom: yesterday's message is trimmed, and the job was made after it.
+func TestFindKeysInQuietRoom(t *testing.T) {
 	const old, now = 100 * hourMS, 125 * hourMS
 	for _, c := range []struct {
 		name  string

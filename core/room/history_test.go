@@ -55,7 +55,7 @@ func TestHistoryNeverServesDamage(t *testing.T) {
 
 // A reader's snapshot may be newer than the info. If messages were removed meanwhile, History must return an error
 // and not skip them.
-func TestHistoryTellsWhatWentMeanwhile(t *testing.T) {
+func TestHistoryReportsConcurrentRemoval(t *testing.T) {
 	r, info := threeBlocks()
 	r.store.Delete(r.blockKeys()[0])
 	if _, err := msglog.History(&r.store, info.View, 1, 0, 0, false); err.Code != protocol.Corrupt {

@@ -14,7 +14,7 @@ func raiseLevel(level uint32) []byte {
 	return encode(&rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: level}}})
 }
 
-func TestTheLeaderRaisesTheLevel(t *testing.T) {
+func TestLeaderRaisesTheLevel(t *testing.T) {
 	r := newReplica()
 	r.must(1000, section(1, 1, 1, lease("e", 5000)))
 	if r.Level() != 1 {
@@ -37,7 +37,7 @@ func TestTheLeaderRaisesTheLevel(t *testing.T) {
 	}
 }
 
-func TestALevelThatIsNotUnderstoodStopsTheReplica(t *testing.T) {
+func TestUnknownLevelStopsReplica(t *testing.T) {
 	r := newReplica()
 	r.must(1000, section(0, 0, 1, raiseLevel(2)))
 	before := r.store.Clone()

@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestABodyThatWouldReadAsAMarkIsRefused(t *testing.T) {
+func TestPublishRejectsMarkInBody(t *testing.T) {
 	r := newReplica()
 	bodies := []string{"\x40\x01", "\x4a\x01x", "\x58\x01", "\x08\x05", "\x10\x05", "\x00"}
 	commands := [][]byte{lease("e", 5000)}
@@ -41,7 +41,7 @@ func TestABodyThatWouldReadAsAMarkIsRefused(t *testing.T) {
 
 // A reader's snapshot may be newer than its info about the room. A retracted message must stay hidden as long as its
 // records exist.
-func TestNoReaderEverGetsWhatWasRetracted(t *testing.T) {
+func TestHistoryNeverServesRetractedText(t *testing.T) {
 	r := newReplica()
 	r.must(1000, section(0, 0, 0, policies(1, &rpc.Policy{Pattern: "*", RetainMessages: 2})))
 	r.must(1000, section(1, 1, 1, lease("e", 600_000), publish("a", "u", "k1", "secret"), publish("a", "u", "k2", "two")))
@@ -65,7 +65,7 @@ func TestNoReaderEverGetsWhatWasRetracted(t *testing.T) {
 	}
 }
 
-func TestAStoreWithoutATombstoneIsNotLoaded(t *testing.T) {
+func TestMissingTombstoneIsDetected(t *testing.T) {
 	r := prepared()
 	tombstones := machinetest.Keys(&r.store, 't')
 	if len(tombstones) == 0 {
@@ -166,7 +166,7 @@ func TestPoliciesOfModerationReachTheirRooms(t *testing.T) {
 }
 
 // Edges of 0.2.0 get all sanctions of a room in one message.
-func TestARoomHasManySanctionsOnlyFromTheirLevelOn(t *testing.T) {
+func TestSanctionLimitDependsOnLevel(t *testing.T) {
 	r := newReplica()
 	ban := func(i int) protocol.Code {
 		e := r.must(1000, section(0, 0, 0, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "ban", User: fmt.Sprint("u", i)})))

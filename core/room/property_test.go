@@ -27,7 +27,7 @@ func TestRandomLogs(t *testing.T) {
 			r.SetLimits(4, 3, 40, 12)
 			r.SetModerationLimits(3, 6, 3, 5)
 			r.SetEventLimit(2000)
-			r.SetPauseLimit(maxPauses)
+			r.SetCooldownLimit(maxCooldowns)
 		}
 		o := newObserver()
 		o.level = rapid.SampledFrom([]uint32{3, 2, 3, 1}).Draw(t, "level")
@@ -76,7 +76,7 @@ func TestRandomLogs(t *testing.T) {
 				before.Delete([]byte{'m'})
 				after := a.store.Clone()
 				after.Delete([]byte{'m'})
-				// The tick for a pause is due up to a second after its end, so any entry may remove it earlier.
+				// The tick for a cooldown is due up to a second after its end, so any entry may remove it earlier.
 				for _, store := range []machine.Batch{before, after} {
 					store.DeleteRange([]byte{'z'}, []byte{'z' + 1})
 				}
@@ -393,7 +393,7 @@ type observer struct {
 	log   map[string][]string // room@epoch → records in order
 	today int64               // the entry's time of day
 	moderated
-	pauses pauseModel
+	pauses cooldownModel
 }
 
 type published struct {
@@ -406,7 +406,7 @@ type published struct {
 func newObserver() *observer {
 	return &observer{
 		heads: map[string]uint64{}, live: map[string]string{}, keys: map[string]published{},
-		held: map[uint64]map[string]bool{}, log: map[string][]string{}, moderated: newModerated(), pauses: pauseModel{},
+		held: map[uint64]map[string]bool{}, log: map[string][]string{}, moderated: newModerated(), pauses: cooldownModel{},
 	}
 }
 
@@ -495,7 +495,7 @@ func (o *observer) publish(e *room.Effects, edge uint64, c sentCommand, r *rpc.R
 	at := fmt.Sprintf("%s@%d", c.room, r.Epoch)
 	id := at + " " + c.user + " " + c.key
 	before, known := o.keys[id]
-	who, pause := rpc.UserInRoom(c.room, c.user), o.pauseFor(c)
+	who, pause := rpc.UserInRoom(c.room, c.user), o.cooldownFor(c)
 	wait := o.pauses.wait(who, pause, e.Time)
 	known = known && e.Time <= before.time+protocol.KeyWindow.Milliseconds()
 	code := protocol.Code(r.Code)

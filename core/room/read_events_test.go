@@ -67,7 +67,7 @@ func TestBatchesHaveALimit(t *testing.T) {
 }
 
 // Events before a damaged record are delivered. Then the reader gets an error, and skips nothing.
-func TestADamagedEventIsNotSkipped(t *testing.T) {
+func TestDamagedEventIsNotSkipped(t *testing.T) {
 	r := followed()
 	for i := range 3 {
 		r.must(1000, section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), "hi")))

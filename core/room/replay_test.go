@@ -55,7 +55,7 @@ func (r *replica) reload(t *testing.T) {
 	}
 }
 
-func TestAReplayBringsTheSameEvents(t *testing.T) {
+func TestReplayBringsTheSameEvents(t *testing.T) {
 	r := hookedWith(0, hourMS)
 	for _, now := range []int64{10_000, 20_000, 30_000} {
 		r.sayAt(now, "a", fmt.Sprint("at ", now))
@@ -112,7 +112,7 @@ func TestDeliveredEventsDoNotDisplaceOthers(t *testing.T) {
 	}
 }
 
-func TestAReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
+func TestReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
 	r := hookedWith(0, hourMS)
 	r.SetEventLimit(20_000)
 	for i := range int64(200) {
@@ -127,9 +127,9 @@ func TestAReplayAtTheLimitLeavesSpaceForNewEvents(t *testing.T) {
 	}
 }
 
-// TestAReceiverIsDownForAnHour publishes a message in every second of an hour of the shard's time. Publishers get the same
+// TestWebhookDownForAnHour publishes a message in every second of an hour of the shard's time. Publishers get the same
 // answers as with a receiver that takes everything. Afterwards, each message is an event or is named by events.lost.
-func TestAReceiverIsDownForAnHour(t *testing.T) {
+func TestWebhookDownForAnHour(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const messages, size = 3600, 1000
 	const counted = size + 256 + 32 // at most: with its reference, and the rest of its record
@@ -165,7 +165,7 @@ func TestAReceiverIsDownForAnHour(t *testing.T) {
 	}
 }
 
-func TestAMessageThatOnlyAWebhookKeepsIsFoundForErasing(t *testing.T) {
+func TestErasureFindsPinnedBlocks(t *testing.T) {
 	r := hookedWith(0, hourMS)
 	r.must(2000, section(2, 1, 1, lease("e", 5000), publish("a", "eve", "k", "private")))
 	r.sayAt(600_000, "a", "this one pushes it out of the history")
@@ -178,7 +178,7 @@ func TestAMessageThatOnlyAWebhookKeepsIsFoundForErasing(t *testing.T) {
 	}
 }
 
-func TestAReplayIsIncompleteBeforeAWiderFilter(t *testing.T) {
+func TestReplayIsIncompleteBeforeAWiderFilter(t *testing.T) {
 	r := hookedWith(0, hourMS)
 	r.sayAt(10_000, "a", "early")
 	want := r.events("w")

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func cutOf(id uint64, split bool, patterns ...string) *rpc.CutShard {
+func reshardOf(id uint64, split bool, patterns ...string) *rpc.CutShard {
 	cmd := &rpc.CutShard{Cut: &rpc.Cut{Id: id, From: 1, To: 2, Split: split}}
 	for _, p := range patterns {
 		cmd.Cut.Rules = append(cmd.Cut.Rules, &rpc.CutRule{Pattern: p, Moves: true})
@@ -22,12 +22,12 @@ func cutOf(id uint64, split bool, patterns ...string) *rpc.CutShard {
 	return cmd
 }
 
-func cutShard(cmd *rpc.CutShard) []byte {
+func reshardCommand(cmd *rpc.CutShard) []byte {
 	return encode(&rpc.Command{Op: &rpc.Command_CutShard{CutShard: cmd}})
 }
 
-func leaseAfter(cut uint64) []byte {
-	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "e", Region: "eu", TtlMs: 5000, Cut: cut}}})
+func leaseAfter(reshard uint64) []byte {
+	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "e", Region: "eu", TtlMs: 5000, Cut: reshard}}})
 }
 
 func (s *site) lead(want protocol.Code, commands ...[]byte) *rpc.Result {
@@ -35,39 +35,39 @@ func (s *site) lead(want protocol.Code, commands ...[]byte) *rpc.Result {
 	return s.result(want, s.must(s.now, section(0, 0, 0, commands...)))
 }
 
-func TestTheFirstDecisionOfACutStands(t *testing.T) {
+func TestReshardDecisionIsFinal(t *testing.T) {
 	s := newSite(t)
-	cancel := cutOf(3, false, "x")
+	cancel := reshardOf(3, false, "x")
 	cancel.Cancel = true
-	s.lead(protocol.OK, cutShard(cancel))
+	s.lead(protocol.OK, reshardCommand(cancel))
 	s.restart()
-	for _, late := range []*rpc.CutShard{cutOf(3, false, "x"), cutOf(3, true, "x"), cutOf(2, false, "x")} {
-		if got := s.lead(protocol.OK, cutShard(late)).Cut; !proto.Equal(got, cancel) || s.LastCut() != 0 {
-			t.Errorf("%v gives %v, and the last cut is %d", late, got, s.LastCut())
+	for _, late := range []*rpc.CutShard{reshardOf(3, false, "x"), reshardOf(3, true, "x"), reshardOf(2, false, "x")} {
+		if got := s.lead(protocol.OK, reshardCommand(late)).Cut; !proto.Equal(got, cancel) || s.LastCut() != 0 {
+			t.Errorf("%v gives %v, and the last reshard is %d", late, got, s.LastCut())
 		}
 	}
-	s.lead(protocol.Overloaded, cutShard(cutOf(4, false, "x")), cutShard(cutOf(5, false, "y")))
+	s.lead(protocol.Overloaded, reshardCommand(reshardOf(4, false, "x")), reshardCommand(reshardOf(5, false, "y")))
 	cancel.Cut.Id = 4
 	s.restart()
-	if s.lead(protocol.OK, cutShard(cancel)).Cut.Cancel || s.LastCut() != 4 {
-		t.Errorf("a cut was cancelled after it was carried out; the last one is %d", s.LastCut())
+	if s.lead(protocol.OK, reshardCommand(cancel)).Cut.Cancel || s.LastCut() != 4 {
+		t.Errorf("a reshard was cancelled after it was carried out; the last one is %d", s.LastCut())
 	}
 	for _, spoil := range []func(*rpc.CutShard){
 		func(c *rpc.CutShard) { c.Cut.From = 7 }, func(c *rpc.CutShard) { c.Cut.To = 1 }, func(c *rpc.CutShard) { c.Cut = nil },
 		func(c *rpc.CutShard) { c.Members = nil }, func(c *rpc.CutShard) { c.FirstIndex = 1 },
 	} {
-		bad := cutOf(9, true, "x")
+		bad := reshardOf(9, true, "x")
 		spoil(bad)
-		s.lead(protocol.BadCommand, cutShard(bad))
+		s.lead(protocol.BadCommand, reshardCommand(bad))
 	}
-	if room.Known(cutShard(cutOf(9, false))) {
+	if room.Known(reshardCommand(reshardOf(9, false))) {
 		t.Error("an edge may send a cut")
 	}
 	old := withLobby(2)
-	s.result(protocol.BadCommand, old.must(1000, section(0, 0, 0, cutShard(cutOf(1, false, "x")))))
+	s.result(protocol.BadCommand, old.must(1000, section(0, 0, 0, reshardCommand(reshardOf(1, false, "x")))))
 }
 
-func TestNamesAreHandedOverOnlyIfNothingIsStoredForThem(t *testing.T) {
+func TestReshardMovesOnlyUnusedNames(t *testing.T) {
 	by := func(m *rpc.Moderate) []byte {
 		m.Room, m.Actor, m.Rank = "live", "op", uint32(rpc.Rank_OPERATOR)
 		return moderate(m)
@@ -84,23 +84,23 @@ func TestNamesAreHandedOverOnlyIfNothingIsStoredForThem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			s.lead(protocol.OK, webhooks(2))
-			handOver := cutShard(cutOf(1, false, "live"))
+			handOver := reshardCommand(reshardOf(1, false, "live"))
 			inSameEntry := s.lead(protocol.OK, append(commands, handOver)...).Cut
 			s.restart()
 			if later := s.lead(protocol.OK, handOver).Cut; inSameEntry != nil || later != nil || s.LastCut() != 0 {
 				t.Errorf("decided %v, then %v", inSameEntry, later)
 			}
-			if s.lead(protocol.OK, cutShard(cutOf(1, false, "other"))).Cut == nil || s.LastCut() != 1 {
+			if s.lead(protocol.OK, reshardCommand(reshardOf(1, false, "other"))).Cut == nil || s.LastCut() != 1 {
 				t.Error("other names were not handed over")
 			}
 		})
 	}
 }
 
-func TestACutFencesThoseThatDoNotKnowItAndKeepsTheMembers(t *testing.T) {
+func TestReshardFencesStaleRoutes(t *testing.T) {
 	s := &site{replica: withLobby(rpc.Level), t: t, now: 1000}
-	if e := s.must(s.now, section(0, 0, 0, cutShard(cutOf(5, false, "x")))); e.Cut.GetCut().GetId() != 5 {
-		t.Fatalf("the effects have the cut %v", e.Cut)
+	if e := s.must(s.now, section(0, 0, 0, reshardCommand(reshardOf(5, false, "x")))); e.Cut.GetCut().GetId() != 5 {
+		t.Fatalf("the effects have the reshard %v", e.Cut)
 	}
 	s.restart()
 	hi := publish("lobby", "u", "k", "hi")
@@ -114,9 +114,9 @@ func TestACutFencesThoseThatDoNotKnowItAndKeepsTheMembers(t *testing.T) {
 	if info, _ := s.Info("lobby"); info.Members != 1 || info.Head != 1 {
 		t.Errorf("the room has %d members and %d messages", info.Members, info.Head)
 	}
-	for cut, want := range map[uint64]protocol.Code{4: protocol.Fenced, 5: protocol.OK, 6: protocol.OK} {
-		s.lead(want, moderate(&rpc.Moderate{Room: "x", Actor: "op", Rank: uint32(rpc.Rank_OPERATOR), Action: protocol.Ban, User: "eve", Cut: cut}))
-		s.lead(want, encode(&rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: "eve", Rooms: "*", Cut: cut}}}))
+	for reshard, want := range map[uint64]protocol.Code{4: protocol.Fenced, 5: protocol.OK, 6: protocol.OK} {
+		s.lead(want, moderate(&rpc.Moderate{Room: "x", Actor: "op", Rank: uint32(rpc.Rank_OPERATOR), Action: protocol.Ban, User: "eve", Cut: reshard}))
+		s.lead(want, encode(&rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: "eve", Rooms: "*", Cut: reshard}}}))
 	}
 	s.wait(6000)
 	if s.List("", 1, nil)[0].Members != 0 {

@@ -56,7 +56,7 @@ func (s *site) head() uint64 {
 	return info.Head
 }
 
-func TestTheFirstDecisionStandsAndOutlastsTheText(t *testing.T) {
+func TestReviewDecisionIsFinal(t *testing.T) {
 	s := newSite(t)
 	item, undecided := s.hold(protocol.OK, "eve", "k", "see a.example"), s.hold(protocol.OK, "eve", "k2", "see b.example")
 	if again := s.hold(protocol.OK, "eve", "k", "see a.example"); again.Id != item.Id {
@@ -88,7 +88,7 @@ func TestTheFirstDecisionStandsAndOutlastsTheText(t *testing.T) {
 	}
 }
 
-func TestAFloodPushesNoItemOut(t *testing.T) {
+func TestReviewFloodEvictsNothing(t *testing.T) {
 	s := newSite(t)
 	s.SetReviewLimits(15, 2)
 	first := s.hold(protocol.OK, "ann", "k", "an honest question")
@@ -145,7 +145,7 @@ func TestReportsOfOneMessageAreOneItem(t *testing.T) {
 	}
 }
 
-func TestAMessageThatWasHeldBeforeTheUpgradeIsApprovedOnce(t *testing.T) {
+func TestReviewApprovesOldHeldMessageOnce(t *testing.T) {
 	s := newSite(t)
 	for range 2 {
 		s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Approve, Held: heldMessage("eve", "k", "from the feed")})

@@ -151,7 +151,7 @@ func TestSettingsOutlastTheRoomARestartAndARestore(t *testing.T) {
 	}
 }
 
-func TestAChangeOfSettingsHappensWhollyOrNotAtAll(t *testing.T) {
+func TestConfigureIsAtomic(t *testing.T) {
 	s := newSite(t)
 	first := s.configure(protocol.OK, rpc.Rank_MODERATOR, &wire.Configure{Set: &wire.Settings{Raid: true}, IfVersion: new(uint64)})
 	s.configure(protocol.OK, rpc.Rank_MODERATOR, &wire.Configure{Set: &wire.Settings{Raid: true}, IfVersion: new(uint64)}) // its retry
@@ -183,7 +183,7 @@ func TestAChangeOfSettingsHappensWhollyOrNotAtAll(t *testing.T) {
 	s.result(protocol.OK, s.must(s.now, section(0, 0, 0, moderate(other))))
 }
 
-func TestAPinGoesWithItsMessage(t *testing.T) {
+func TestPinGoesWithItsMessage(t *testing.T) {
 	for name, remove := range map[string]func(*site){
 		"retract": func(s *site) {
 			s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: 1})
@@ -230,7 +230,7 @@ func TestAPinGoesWithItsMessage(t *testing.T) {
 	}
 }
 
-func TestAMessageThatIsRetractedWhileItIsPinnedIsNotPinned(t *testing.T) {
+func TestPinLosesRaceWithRetraction(t *testing.T) {
 	s := newSite(t)
 	s.say(protocol.OK, "ann", "oops", 0)
 	copied, epoch := s.message(1)
@@ -240,7 +240,7 @@ func TestAMessageThatIsRetractedWhileItIsPinnedIsNotPinned(t *testing.T) {
 	})
 }
 
-func TestAMembersProfileIsListedAndReportedUntilItIsErased(t *testing.T) {
+func TestProfileIsVisibleUntilErased(t *testing.T) {
 	s := newSite(t)
 	profile, _ := proto.Marshal(&wire.Profile{Avatar: "/ann.png"})
 	users := []*rpc.UserPresence{{User: "ann", Sessions: 1, Profile: profile}, {User: "bob", Sessions: 1}}

@@ -24,10 +24,10 @@ import (
 
 // divided does with a shard that has applied a split what its replica does. The child goes on with the parent's indexes.
 func divided(whole *replica) (parent, child *replica, _ error) {
-	cut := whole.Decision().Cut
-	parent, child = &replica{Shard: whole.Shard, index: whole.index}, &replica{Shard: room.New(cut.To), index: whole.index}
+	reshard := whole.Decision().Cut
+	parent, child = &replica{Shard: whole.Shard, index: whole.index}, &replica{Shard: room.New(reshard.To), index: whole.index}
 	err := machine.All(&whole.store, func(key, value []byte) error {
-		kept, moved, err := whole.Divide(cut, key, value)
+		kept, moved, err := whole.Divide(reshard, key, value)
 		if kept != nil {
 			parent.store.Set(key, kept)
 		}
@@ -78,8 +78,8 @@ func (r *replica) about(name string, exact bool) string {
 	return out.String()
 }
 
-// TestASplitChangesNothingForARoom applies a random log with a split, and the same log with a cut that moves nothing.
-func TestASplitChangesNothingForARoom(t *testing.T) {
+// TestSplitChangesNothingForARoom applies a random log with a split, and the same log with a reshard that moves nothing.
+func TestSplitChangesNothingForARoom(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -94,13 +94,13 @@ func TestASplitChangesNothingForARoom(t *testing.T) {
 			g.learn(e)
 			whole.must(g.time, section(9, n+1, 1, leaseAfter(0), decoration(g, whole, n+1)))
 		}
-		cmd := cutOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...)
+		cmd := reshardOf(7, true, rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "*"}), 1, 2).Draw(t, "patterns")...)
 		unsplit := &replica{Shard: room.New(1), store: *whole.store.Clone(), index: whole.index}
 		if err := unsplit.Load(&unsplit.store); err != nil {
 			t.Fatal(err)
 		}
-		unsplit.must(g.time, section(0, 0, 0, cutShard(cutOf(7, false))))
-		whole.must(g.time, section(0, 0, 0, cutShard(cmd)))
+		unsplit.must(g.time, section(0, 0, 0, reshardCommand(reshardOf(7, false))))
+		whole.must(g.time, section(0, 0, 0, reshardCommand(cmd)))
 		parent, child, err := divided(whole)
 		if err != nil {
 			t.Fatal(err)
@@ -168,7 +168,7 @@ func decoration(g *generator, r *replica, n uint64) []byte {
 }
 
 // The indexes of pins and review queues are read only to delete, so a misplaced one would show late.
-func TestNoKeyNamesARoomOfTheOtherShard(t *testing.T) {
+func TestSplitMovesAllKeysOfRoom(t *testing.T) {
 	s := newSite(t)
 	s.say(protocol.OK, "ann", "hi", 0)
 	s.pin(1)
@@ -178,7 +178,7 @@ func TestNoKeyNamesARoomOfTheOtherShard(t *testing.T) {
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Ban, User: "eve", Purge: true})
 	s.hold(protocol.OK, "bob", "k3", "three")
 	s.say(protocol.OK, "ann", "slowly", 0)
-	s.lead(protocol.OK, cutShard(cutOf(1, true, "li*")))
+	s.lead(protocol.OK, reshardCommand(reshardOf(1, true, "li*")))
 	parent, _, err := divided(s.replica)
 	if err != nil {
 		t.Fatal(err)
@@ -197,9 +197,9 @@ func TestEventsKeepTheirIDsThroughSplitsAndARestore(t *testing.T) {
 	r := s.replica
 	var want []string
 	for id := range uint32(2) {
-		cmd := cutOf(uint64(id+1), true, "live")
+		cmd := reshardOf(uint64(id+1), true, "live")
 		cmd.Cut.From, cmd.Cut.To = id+1, id+2
-		r.must(s.now, section(0, 0, 0, cutShard(cmd)))
+		r.must(s.now, section(0, 0, 0, reshardCommand(cmd)))
 		var err error
 		if _, r, err = divided(r); err != nil {
 			t.Fatal(err)

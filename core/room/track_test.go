@@ -82,7 +82,7 @@ func (s *site) shown() (texts []string) {
 	return texts
 }
 
-func TestABusyMomentIsThinnedOutAndQuietOnesAreNot(t *testing.T) {
+func TestTrackThinsOnlyBusyMoments(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	s.importAll(3060, func(i int) uint32 {
 		if i < 60 {
@@ -119,7 +119,7 @@ func TestABusyMomentIsThinnedOutAndQuietOnesAreNot(t *testing.T) {
 	}
 }
 
-func TestLongCommentsFitIntoAnAnswer(t *testing.T) {
+func TestTrackPageFitsIntoResponse(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	s.importAll(5000, func(i int) uint32 { return uint32(i) }, strings.Repeat("x", protocol.MaxComment-1))
 	page := s.track(&rpc.TrackRequest{Max: protocol.MaxSegment})
@@ -140,7 +140,7 @@ func TestLongCommentsFitIntoAnAnswer(t *testing.T) {
 	}
 }
 
-func TestATrackIsKeptUntilAPolicySaysOtherwise(t *testing.T) {
+func TestTrackIsKeptUntilAPolicySaysOtherwise(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn, QuotaMessages: 3, RetainMessages: 1})
 	for i, text := range []string{"third", "second", "first"} {
 		s.comment(protocol.OK, "ann", text, &wire.Danmaku{AtMs: uint32(2 - i)})
@@ -171,7 +171,7 @@ func TestATrackIsKeptUntilAPolicySaysOtherwise(t *testing.T) {
 	}
 }
 
-func TestARoomThatBecomesKeptErasesEarlierRetractions(t *testing.T) {
+func TestRoomThatBecomesKeptErasesEarlierRetractions(t *testing.T) {
 	s := newSite(t)
 	s.say(protocol.OK, "ann", "stays", 0)
 	s.do(protocol.OK, "mia", rpc.Rank_MODERATOR, &rpc.Moderate{Action: protocol.Retract, Seq: s.say(protocol.OK, "eve", "must go", 0).Seq})
@@ -184,7 +184,7 @@ func TestARoomThatBecomesKeptErasesEarlierRetractions(t *testing.T) {
 	s.say(protocol.RoomFull, "ann", strings.Repeat("x", 200), 0)
 }
 
-func TestAnImportDoublesNothing(t *testing.T) {
+func TestImportIsIdempotent(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn, PublishRate: 1, PublishBurst: 1})
 	own := s.comment(protocol.OK, "ann", "written here", &wire.Danmaku{AtMs: 7})
 	s.comment(protocol.RateLimited, "ann", "too fast", &wire.Danmaku{AtMs: 7})
@@ -208,7 +208,7 @@ func TestAnImportDoublesNothing(t *testing.T) {
 	}
 }
 
-func TestADeletedTrackCanBeImportedAgain(t *testing.T) {
+func TestDeletedTrackCanBeImportedAgain(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	place := &wire.Danmaku{AtMs: 8, Id: "1"}
 	s.comment(protocol.OK, "bob", "a mistake", place)
@@ -222,7 +222,7 @@ func TestADeletedTrackCanBeImportedAgain(t *testing.T) {
 	}
 }
 
-func TestAnApprovedCommentKeepsItsPosition(t *testing.T) {
+func TestApprovedCommentKeepsItsPosition(t *testing.T) {
 	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
 	held := heldMessage("eve", "k", "see a.example")
 	held.Item.Message.Danmaku = &wire.Danmaku{AtMs: 90, Mode: protocol.ModeTop}
@@ -232,7 +232,7 @@ func TestAnApprovedCommentKeepsItsPosition(t *testing.T) {
 	}
 }
 
-func TestNoPositionIsStoredBelowItsLevel(t *testing.T) {
+func TestPositionsNeedTheirLevel(t *testing.T) {
 	s := &site{replica: newReplica(), t: t, now: 1000}
 	s.must(s.now, section(0, 0, 0, raiseLevel(rpc.LevelTracks-1)))
 	s.comment(protocol.BadCommand, "ann", "hi", &wire.Danmaku{})

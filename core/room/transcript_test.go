@@ -146,7 +146,7 @@ func (p *player) run(lines []string) string {
 		p.SetModerationLimits(int(a.number("sanctions")), int(a.number("all")), int(a.number("names")), int(a.number("audit")))
 		return ""
 	case "pause_limit":
-		p.SetPauseLimit(int(a.number("users")))
+		p.SetCooldownLimit(int(a.number("users")))
 		return ""
 	case "event_limit":
 		p.SetEventLimit(int(a.number("bytes")))

@@ -22,7 +22,7 @@ const awayMS = 3000
 const everybody = ""
 
 type absence struct {
-	time, day int64 // since when; the shard's time, and as people see it
+	time, day int64 // since when; the shard's time, and time of day
 	name      string
 }
 

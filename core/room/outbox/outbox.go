@@ -46,7 +46,7 @@ type Outbox struct {
 	hooks   []*hook  // those that are on or paused, by name
 	stopped []string // names of the others
 	queues  [rpc.EventQueues]eventQueue
-	lost    int64 // when a reference was last deleted before all webhooks had received it; as people see it
+	lost    int64 // when a reference was last deleted before all webhooks had received it; time of day
 	bytes   int64 // of all references
 	whole   int64 // all references from this time on are still kept; the shard's time
 

@@ -12,7 +12,7 @@ type record struct {
 	room    string
 	epoch   uint64 // 0: the room does not exist
 	time    int64  // the shard's time
-	day     int64  // as people see it
+	day     int64  // time of day
 	members uint64
 	bytes   int // counted by the outbox
 
@@ -24,7 +24,7 @@ type record struct {
 	left      []person
 	unknown   bool // the names of the members are unknown from here on
 	vacated   bool
-	since     int64 // when the last member left, as people see it
+	since     int64 // when the last member left, time of day
 
 	region *regionChange // set for a change of a region; the fields about a room are then empty
 	loss   *loss         // the same for a loss of events
@@ -36,7 +36,7 @@ type record struct {
 // person is a user who has joined or left.
 type person struct {
 	id, name string
-	day      int64 // when, as people see it
+	day      int64 // time of day
 }
 
 // sanctionChange is a sanction that was given or has ended.
@@ -44,7 +44,7 @@ type sanctionChange struct {
 	room          string // not stored; empty: it is already part of a record
 	given         bool
 	user, action  string
-	until         int64 // as people see it; 0: until it is lifted
+	until         int64 // time of day; 0: until it is lifted
 	actor, reason string
 }
 
