@@ -297,7 +297,8 @@ func (n *Node) SetClusterID(id string) error {
 
 // watch is the goroutine that checks the disk, and writes that hang.
 func (n *Node) watch(ctx context.Context) {
-	tick := time.NewTicker(min(diskEvery, n.cfg.WriteTimeout/2))
+	writes := watchdog{interval: min(diskEvery, n.cfg.WriteTimeout/2), hung: map[uint32]time.Duration{}}
+	tick := time.NewTicker(writes.interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -305,7 +306,7 @@ func (n *Node) watch(ctx context.Context) {
 			return
 		case now := <-tick.C:
 			for _, s := range n.Shards() {
-				d := s.logs.Hung(now)
+				d := writes.check(s.id, s.logs.Hung(now))
 				if hook := n.cfg.hooks.hung; hook != nil && d > 0 {
 					d += hook()
 				}
