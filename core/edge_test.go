@@ -65,7 +65,7 @@ func (c *cluster) attach(n *node, incarnation uint64, shard uint32) *testEdge {
 // again starts the next generation with a lease and all unanswered commands.
 func (e *testEdge) again() {
 	e.generation++
-	reshard := max(rpc.NewestCut(e.welcome.GetState()), rpc.NewestCut(e.state))
+	reshard := max(rpc.NewestReshard(e.welcome.GetState()), rpc.NewestReshard(e.state))
 	lease := encode(e.t, &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: "edge", Region: "r1", TtlMs: 60_000, Cut: reshard}}})
 	e.outstanding = append([][]byte{lease}, e.outstanding...)
 	e.next = uint64(len(e.outstanding)) + 1

@@ -248,7 +248,7 @@ func TestQuietRoomsStayAndAreDeliveredThroughSplits(t *testing.T) {
 	for i, shard := range []uint32{1, 3, 1} {
 		head := uint64(i + 1)
 		c.split(shard)
-		for state, _ := n.State(); rpc.NewestCut(state) < head; state, _ = n.State() {
+		for state, _ := n.State(); rpc.NewestReshard(state) < head; state, _ = n.State() {
 			for _, room := range rooms {
 				returning.subscribe(room, epochs[room], head, 0)
 			}

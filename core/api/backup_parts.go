@@ -51,7 +51,7 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 		errs := make([]error, len(parts))
 		var freezing sync.WaitGroup
 		for i, id := range ids {
-			q := &rpc.ShardQuery{Shard: id, Cut: rpc.NewestCut(state), Query: &rpc.ShardQuery_Backup{Backup: req}}
+			q := &rpc.ShardQuery{Shard: id, Cut: rpc.NewestReshard(state), Query: &rpc.ShardQuery_Backup{Backup: req}}
 			freezing.Go(func() {
 				errs[1+i] = s.atReplica(ctx, state, id,
 					func(shard *replica.Shard) error { return s.freeze(ctx, shard, req, &parts[1+i]) },
@@ -65,7 +65,7 @@ func (s *Server) freezeAll(ctx context.Context, req *rpc.BackupRequest) (parts [
 		if err == nil { // control last, so that it knows what the others refer to
 			err = s.freeze(ctx, s.shards.Control(), req, &parts[0])
 		}
-		if err == nil && rpc.NewestCut(current()) != rpc.NewestCut(state) {
+		if err == nil && rpc.NewestReshard(current()) != rpc.NewestReshard(state) {
 			err = errReroute
 		}
 		if err != nil {

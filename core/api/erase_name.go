@@ -29,7 +29,7 @@ func (s *Server) eraseName(ctx context.Context, erase *rpc.EraseName) (note stri
 	defer cancel()
 	for {
 		changed, state := s.directory.Changes(), s.shards.State()
-		erase.Cut = rpc.NewestCut(state)
+		erase.Cut = rpc.NewestReshard(state)
 		all := plan.ShardsFor(state, erase.GetRooms())
 		refusals := make([]*protocol.Error, len(all))
 		var calls sync.WaitGroup

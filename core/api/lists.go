@@ -112,7 +112,7 @@ func (s *Server) queryShards(ctx context.Context, state *rpc.ControlState, reque
 	errs := make([]error, len(requests))
 	var calls sync.WaitGroup
 	for i, a := range requests {
-		a.query.Cut = rpc.NewestCut(state)
+		a.query.Cut = rpc.NewestReshard(state)
 		calls.Go(func() {
 			errs[i] = s.atReplica(ctx, state, a.query.GetShard(), func(shard *replica.Shard) (err error) {
 				a.response, err = s.runQuery(ctx, shard, a.query)
@@ -176,7 +176,7 @@ func (s *Server) runQuery(ctx context.Context, shard *replica.Shard, q *rpc.Shar
 
 func (s *Server) listIn(shard *replica.Shard, q *rpc.ShardQuery) (*rpc.ShardAnswer, error) {
 	req, state := cmp.Or(q.GetList(), q.GetNames()), s.shards.State()
-	if rpc.NewestCut(state) != q.GetCut() {
+	if rpc.NewestReshard(state) != q.GetCut() {
 		return nil, errReroute
 	}
 	var infos []room.Info

@@ -79,7 +79,7 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		if now, _ := s.directory.Time(id); deadline != 0 && now != 0 {
 			m.DeadlineMs = deadline + now - s.cfg.Clock.Day().UnixMilli()
 		}
-		m.Cut = rpc.NewestCut(state)
+		m.Cut = rpc.NewestReshard(state)
 		res, code, err := callLeaderOnce(s, id,
 			func() (*rpc.Result, error) { return s.moderateHere(ctx, m) },
 			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.ModerateRoom(ctx, m) })
@@ -131,9 +131,9 @@ func (s *Server) moderateHere(ctx context.Context, m *rpc.Moderate) (*rpc.Result
 	if shard == nil {
 		return &rpc.Result{Code: uint32(protocol.NotLeader)}, nil
 	}
-	m.Cut = min(m.GetCut(), rpc.NewestCut(state)) // both nodes have used their routes
+	m.Cut = min(m.GetCut(), rpc.NewestReshard(state)) // both nodes have used their routes
 	if code, err := s.copyMessage(ctx, shard, m); err != nil || code != protocol.OK {
-		if shards.LastReshard(shard) > m.GetCut() || rpc.NewestCut(s.shards.State()) != rpc.NewestCut(state) {
+		if shards.LastReshard(shard) > m.GetCut() || rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) {
 			return &rpc.Result{Code: uint32(protocol.Fenced)}, nil
 		}
 		return &rpc.Result{Code: uint32(code)}, err

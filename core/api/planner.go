@@ -74,7 +74,7 @@ func (p planner) preview(ctx context.Context, before, after *rpc.ControlState) *
 			return p.count(ctx, timeout, before, change.Query(), ids)
 		})
 		now := p.s.shards.State()
-		split := rpc.NewestCut(now) > rpc.NewestCut(before) && control.Basis(now) == control.Basis(before)
+		split := rpc.NewestReshard(now) > rpc.NewestReshard(before) && control.Basis(now) == control.Basis(before)
 		if len(preview.Impact.UncountedShards) == 0 || !split || timeout <= 0 {
 			break
 		}
@@ -101,7 +101,7 @@ func (p planner) count(ctx context.Context, timeout time.Duration, state *rpc.Co
 				counted[a.query.GetShard()] = a.response.GetEffects()
 			}
 		}
-		if rpc.NewestCut(now) > rpc.NewestCut(state) {
+		if rpc.NewestReshard(now) > rpc.NewestReshard(state) {
 			return nil
 		}
 		return err

@@ -54,7 +54,7 @@ func (s *Server) route(ctx context.Context, method string, req any, handle grpc.
 		}
 		return s.atReplica(ctx, state, id, func(*replica.Shard) (err error) {
 			res, err = handle(ctx, req)
-			if rpc.NewestCut(s.shards.State()) != rpc.NewestCut(state) { // the handler has looked up the shard by itself
+			if rpc.NewestReshard(s.shards.State()) != rpc.NewestReshard(state) { // the handler has looked up the shard by itself
 				return errReroute
 			}
 			return err
@@ -129,7 +129,7 @@ func backoff(ctx context.Context, changed <-chan struct{}) bool {
 // routes that led to the shard.
 func (s *Server) atReplica(ctx context.Context, state *rpc.ControlState, id uint32, here func(*replica.Shard) error, there func(context.Context, *grpc.ClientConn) error) error {
 	if call.Forwarded(ctx) || s.directory.Local(id) != nil {
-		return s.fenced(id, rpc.NewestCut(state), here)
+		return s.fenced(id, rpc.NewestReshard(state), here)
 	}
 	other, ok := s.directory.Nearest(id, "")
 	if !ok {
@@ -219,7 +219,7 @@ func (s *Server) asLeader(ctx context.Context, room string, read func(*replica.S
 		return protocol.OK, status.Error(codes.Unavailable, err.Error())
 	}
 	err := read(shard)
-	if reshard := rpc.NewestCut(state); shards.Closed(shard) || shards.LastReshard(shard) > reshard || rpc.NewestCut(s.shards.State()) != reshard {
+	if reshard := rpc.NewestReshard(state); shards.Closed(shard) || shards.LastReshard(shard) > reshard || rpc.NewestReshard(s.shards.State()) != reshard {
 		return protocol.NotLeader, nil
 	}
 	return protocol.OK, err

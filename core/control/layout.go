@@ -28,7 +28,7 @@ func (c *Control) changeLayout(change func(*rpc.Layout)) {
 			}
 			l.Replicas, l.LastShard = append(l.Replicas, r), shard
 		}
-		l.LastCut = rpc.NewestCut(state)
+		l.LastCut = rpc.NewestReshard(state)
 		c.storeRoutes(&rpc.Routes{First: rpc.FirstShards(state), Cuts: c.routes.GetCuts()})
 	}
 	l.Revision++

@@ -112,7 +112,7 @@ func TestShardsDecisionOfReshardCounts(t *testing.T) {
 	}}})
 	state := r.State()
 	child := rpc.ReplicasOf(state, 4)
-	if got := fmt.Sprint(rpc.RoomShards(state), rpc.NewestCut(state), state.GetLayout().GetSplits(), child.GetVoters(), child.GetLearners()); got != "[1 2 4] 2 [] [c] [a]" {
+	if got := fmt.Sprint(rpc.RoomShards(state), rpc.NewestReshard(state), state.GetLayout().GetSplits(), child.GetVoters(), child.GetLearners()); got != "[1 2 4] 2 [] [c] [a]" {
 		t.Errorf("shards, newest cut, waiting splits, and the new shard's voters and learners: %s", got)
 	}
 }

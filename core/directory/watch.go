@@ -47,7 +47,7 @@ func (d *Directory) Run(ctx context.Context) {
 				watching.Go(func() { d.watch(ctx, n) })
 			}
 		}
-		if state.GetCluster() != seen.GetCluster() || state.GetLayout().GetRevision() != seen.GetLayout().GetRevision() || rpc.NewestCut(state) != rpc.NewestCut(seen) {
+		if state.GetCluster() != seen.GetCluster() || state.GetLayout().GetRevision() != seen.GetLayout().GetRevision() || rpc.NewestReshard(state) != rpc.NewestReshard(seen) {
 			d.changed.Wake()
 		}
 		seen = state

@@ -41,7 +41,7 @@ func (s *Server) Reroute() {
 	for _, id := range rpc.RoomShards(now.state) {
 		now.local[id], now.serving[id] = s.cfg.Directory.Local(id), s.shards.Serving(id)
 	}
-	if was := s.routes.Load(); rpc.NewestCut(now.state) == rpc.NewestCut(was.state) && maps.Equal(now.local, was.local) && maps.Equal(now.serving, was.serving) {
+	if was := s.routes.Load(); rpc.NewestReshard(now.state) == rpc.NewestReshard(was.state) && maps.Equal(now.local, was.local) && maps.Equal(now.serving, was.serving) {
 		return
 	}
 	s.routes.Store(now)
@@ -58,7 +58,7 @@ func (s *Server) Reroute() {
 // sourceOf returns where a feed is to read a room. needs is a reshard that the subscriber knows.
 func (f *feed) sourceOf(r *routes, name string, needs uint64) source {
 	switch id, ok := rpc.ShardOf(r.state, name); {
-	case !ok || rpc.NewestCut(r.state) < needs:
+	case !ok || rpc.NewestReshard(r.state) < needs:
 	case f.mirrors: // without a replica here, the other node soon asks elsewhere
 		if r.serving[id] != nil {
 			return source{shard: r.serving[id], tails: f.s.tails.Of(id)}

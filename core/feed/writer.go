@@ -50,7 +50,7 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	if !c.responded {
 		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
 	}
-	info, err := c.look(c.room, rpc.NewestCut(c.routes.state), !c.responded)
+	info, err := c.look(c.room, rpc.NewestReshard(c.routes.state), !c.responded)
 	if err != nil || !info.known {
 		return false, false, err
 	}
@@ -215,7 +215,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 		u.epoch, u.members, u.countsOnly = c.epoch, c.members, c.countsOnly
 	}
 	if u.all {
-		info, err := c.look(c.room, rpc.NewestCut(c.routes.state), true)
+		info, err := c.look(c.room, rpc.NewestReshard(c.routes.state), true)
 		if err != nil || !info.exists || info.Epoch != c.epoch {
 			return false, err // the room was dropped or moved meanwhile, and the cursor is marked for that
 		}

@@ -42,7 +42,7 @@ func carryOut(t *testing.T, state *rpc.ControlState, mustSplit func() bool) (mad
 			from.Shards, to.Shards = slices.DeleteFunc(from.Shards, func(s uint32) bool { return s == ch.Shard }), append(to.Shards, ch.Shard)
 			continue
 		}
-		ch.Cut.Id = rpc.NewestCut(state) + 1
+		ch.Cut.Id = rpc.NewestReshard(state) + 1
 		if ch.Cut.Split || mustSplit() {
 			ch.Cut.Split, ch.Cut.To = true, slices.Max(rpc.RoomShards(state))+1
 			to.Shards = append(to.Shards, ch.Cut.To)

@@ -15,7 +15,7 @@ func ShardsFor(state *rpc.ControlState, pattern string) (shards []uint32) {
 	if shard, ok := rpc.ShardOf(state, pattern); ok && !rpc.IsPattern(pattern) {
 		return []uint32{shard}
 	}
-	if pattern == "*" || len(pattern) > rpc.MaxPattern || rpc.NewestCut(state) == 0 {
+	if pattern == "*" || len(pattern) > rpc.MaxPattern || rpc.NewestReshard(state) == 0 {
 		return rpc.RoomShards(state)
 	}
 	subjects := subjectsOf(pattern)

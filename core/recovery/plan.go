@@ -38,7 +38,7 @@ func makePlan(state *rpc.ControlState, nodes []*rpc.NodeStatus, backupMS int64, 
 		return nil, protocol.Errorf(protocol.NotFound, "no node that responds has a replica of shard %d: start one, or recover it from a backup or empty%s", id, earlierCopies(state, id))
 	case p.Source == rpc.FromReplica:
 		p.Node, p.Rooms, p.Lost = holder, survivor.GetRooms(), lostAfter(survivor.GetAppliedMs(), survivor.GetAppliedMs())
-	case p.Source == rpc.FromBackup && (backup == nil || backup.GetCut() != rpc.NewestCut(state)):
+	case p.Source == rpc.FromBackup && (backup == nil || backup.GetCut() != rpc.NewestReshard(state)):
 		return nil, protocol.Errorf(protocol.EpochChanged, "the backup was not read by the current routes: run barrage core recover again")
 	case p.Source == rpc.FromBackup:
 		p.Rooms, p.Lost = backup.GetRooms(), lostAfter(backup.GetHistoryMs(), backup.GetSettingsMs())

@@ -119,7 +119,7 @@ func (s *Server) recover(ctx context.Context, actor string, req *rpc.RecoveryReq
 	}
 	p.NewShard = control.NextShard(state)
 	reshard := &rpc.Cut{
-		Id: max(state.GetLayout().GetLastCut(), rpc.NewestCut(state)) + 1, From: p.Shard, To: p.NewShard,
+		Id: max(state.GetLayout().GetLastCut(), rpc.NewestReshard(state)) + 1, From: p.Shard, To: p.NewShard,
 		Split: true, Recovery: true, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}},
 	}
 	if err := s.record(ctx, actor, &rpc.RecoveryStep{Step: &rpc.RecoveryStep_Reserve{Reserve: reshard.To}}); err != nil {

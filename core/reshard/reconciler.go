@@ -164,7 +164,7 @@ func (rec *Reconciler) CleanUp(_ context.Context, req *rpc.CleanUpRequest) (*rpc
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	state := rec.shards.State()
-	if reshard := rpc.NewestCut(state); reshard != rec.reshard {
+	if reshard := rpc.NewestReshard(state); reshard != rec.reshard {
 		rec.reshard, rec.changes = reshard, rec.changes+1
 	}
 	res := &rpc.StepResult{}

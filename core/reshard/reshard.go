@@ -22,7 +22,7 @@ type cachedPlan struct {
 func (c *Coordinator) changes(state *rpc.ControlState) ([]plan.Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := cachedPlan{wish: state.GetLayout().GetWish(), reshard: rpc.NewestCut(state), placements: state.GetPlacements()[0]}
+	p := cachedPlan{wish: state.GetLayout().GetWish(), reshard: rpc.NewestReshard(state), placements: state.GetPlacements()[0]}
 	if p.wish != c.cached.wish || p.reshard != c.cached.reshard || p.placements != c.cached.placements {
 		p.changes, p.err = plan.Changes(state)
 		c.cached = p

@@ -39,7 +39,7 @@ func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sou
 	}
 	p.add(c, problems)
 	d := &ShardData{
-		Info:     &rpc.RecoveryBackup{Cut: rpc.NewestCut(state), SettingsMs: c.settings.Time.UnixMilli(), NewerSettings: c.settings != c.history},
+		Info:     &rpc.RecoveryBackup{Cut: rpc.NewestReshard(state), SettingsMs: c.settings.Time.UnixMilli(), NewerSettings: c.settings != c.history},
 		Warnings: p.Warnings,
 		History:  func(visit visitor) error { return c.history.each(ctx, visit) },
 		Settings: func(visit visitor) error { return c.settings.each(ctx, visit) },

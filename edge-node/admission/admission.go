@@ -152,7 +152,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 		Reason string `json:"reason"`
 	}
 	answered := func(outcome backend.Outcome) {
-		switch ok := outcome == backend.Answered; {
+		switch ok := outcome == backend.Responded; {
 		case outcome == backend.Overloaded:
 			then(&protocol.Error{Code: protocol.Overloaded, Message: "the admission service is overloaded; try again", RetryAfter: 1000})
 		case ok && *a.Allow:

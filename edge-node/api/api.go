@@ -119,7 +119,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 	} else if download, ok := out.(rest.Download); ok {
 		defer download.Send(w, r) // after it is counted, because it may abort the request
 	} else {
-		rest.Answer(w, status, out)
+		rest.WriteJSON(w, status, out)
 	}
 	a.requests.WithLabelValues(to.Pattern, fmt.Sprint(status)).Inc()
 }

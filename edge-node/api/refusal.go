@@ -135,6 +135,6 @@ func (r *Refusal) write(w http.ResponseWriter) (status int) {
 	if r.Temporary {
 		w.Header().Set("Retry-After", strconv.FormatInt(max((r.RetryAfterMS+999)/1000, 1), 10))
 	}
-	rest.Answer(w, status, r)
+	rest.WriteJSON(w, status, r)
 	return status
 }

@@ -70,7 +70,7 @@ func ValidateURL(name, address, secret string) (errs []error) {
 }
 
 // readSecrets reads the secrets that sign requests, one per line.
-func readSecrets(path string) (secrets []signature.Pair, err error) {
+func readSecrets(path string) (secrets []signature.SigningKey, err error) {
 	text, err := textfile.ReadFile(path, maxSecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("%w; make the file with: %s", err, makeSecret)
@@ -83,7 +83,7 @@ func readSecrets(path string) (secrets []signature.Pair, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w; make the file with: %s", path, err, makeSecret)
 		}
-		secrets = append(secrets, signature.Pair{Secret: secret})
+		secrets = append(secrets, signature.SigningKey{Secret: secret})
 	}
 	if len(secrets) == 0 {
 		return nil, fmt.Errorf("%s is empty; make the file with: %s", path, makeSecret)

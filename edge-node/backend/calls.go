@@ -73,7 +73,7 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Answered   Outcome = iota
+	Responded  Outcome = iota
 	Failed             // the service gave no valid answer, so the caller's policy for that case decides
 	Overloaded         // this edge has too many calls, so the caller must reject the request temporarily
 )
@@ -212,7 +212,7 @@ func (c *Calls) record(err error, halfOpen bool) Outcome {
 		c.observer.Failed(reasonOf(err), err)
 		return Failed
 	}
-	return Answered
+	return Responded
 }
 
 // Reasons lists the reasons that Observer.Failed is called with, so that their counters

@@ -86,7 +86,7 @@ func TestOutcomes(t *testing.T) {
 				s := newService(256, tt.delay)
 				s.send(t.Context(), tt.from, tt.calls)
 				s.calls.Wait()
-				want := [...]int{Answered: tt.answered, Failed: tt.fails, Overloaded: tt.calls - tt.answered - tt.fails}
+				want := [...]int{Responded: tt.answered, Failed: tt.fails, Overloaded: tt.calls - tt.answered - tt.fails}
 				if s.outcomes != want || s.peak != tt.peak || s.failures != tt.fails {
 					t.Errorf("outcomes %v, %d at once, %d failures; want %v, %d, %d", s.outcomes, s.peak, s.failures, want, tt.peak, tt.fails)
 				}
@@ -131,7 +131,7 @@ func TestOwnBurstIsNoFailure(t *testing.T) {
 			}, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
 		}
 		s.calls.Wait()
-		if s.outcomes[Failed] > 0 || s.outcomes[Answered] < 100 {
+		if s.outcomes[Failed] > 0 || s.outcomes[Responded] < 100 {
 			t.Errorf("outcomes %v, want no failure", s.outcomes)
 		}
 	})
@@ -165,7 +165,7 @@ func TestBusyResponses(t *testing.T) {
 					}, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
 				}
 				s.calls.Wait()
-				if s.outcomes[Failed] > 0 || s.outcomes[Answered] < tt.capacity {
+				if s.outcomes[Failed] > 0 || s.outcomes[Responded] < tt.capacity {
 					t.Errorf("outcomes %v, want no failure", s.outcomes)
 				}
 				if s.failures == 0 {

@@ -32,7 +32,7 @@ type Client struct {
 	settings string // name of the service's settings, for errors
 	example  string // of an answer
 	url      *url.URL
-	secrets  []signature.Pair
+	secrets  []signature.SigningKey
 	client   *http.Client
 	ctx      context.Context //nolint:containedctx // the client's lifetime; Close ends it, and with it all requests
 	cancel   context.CancelFunc

@@ -84,7 +84,7 @@ func TestMembersThatOnlyFollowSayNothing(t *testing.T) {
 	for range 50 {
 		l.Plan(r, e, start, 0.5)
 		l.Sent(l.Interval())
-		if o := l.Answered(r, 0, start); counted(o) != held {
+		if o := l.Acked(r, 0, start); counted(o) != held {
 			t.Fatalf("a follower observed %+v", o)
 		}
 	}

@@ -62,7 +62,7 @@ func (c *client) beat() (alive bool) {
 	c.now = c.now.Add(interval)
 	c.tracker.Sent(interval)
 	c.plan(c.classes.Estimate(idle.Class{}, true, c.now))
-	c.classes.Observe(idle.Class{}, c.user, c.tracker.Answered(c.rules, 0, c.now), c.now)
+	c.classes.Observe(idle.Class{}, c.user, c.tracker.Acked(c.rules, 0, c.now), c.now)
 	return true
 }
 

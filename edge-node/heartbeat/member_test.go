@@ -75,13 +75,13 @@ func TestWhatAMemberSays(t *testing.T) {
 	held, fell, nothing := heartbeat.Observation{Held: true}, heartbeat.Observation{Fell: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	w.tracker.Sent(time.Minute)
-	if o := w.tracker.Answered(w.r, 0, w.now); o != (heartbeat.Observation{Lived: time.Minute}) {
+	if o := w.tracker.Acked(w.r, 0, w.now); o != (heartbeat.Observation{Lived: time.Minute}) {
 		t.Errorf("an answer after a short silence says %+v", o)
 	}
 	if o := w.lives(); counted(o) != held {
 		t.Errorf("an answer after the whole silence says %+v", o)
 	}
-	if o := w.tracker.Answered(w.r, 0, w.now); o != nothing {
+	if o := w.tracker.Acked(w.r, 0, w.now); o != nothing {
 		t.Errorf("the same answer again says %+v", o)
 	}
 	longer := w.tracker
@@ -113,7 +113,7 @@ func TestWhatAMemberSays(t *testing.T) {
 func TestAMissedBeatProvesNothing(t *testing.T) {
 	for name, fails := range map[string]func(w *walk){
 		"the client asks": func(w *walk) {
-			w.tracker.Failed(w.r, heartbeat.Failure{Silence: 100 * time.Second, Ping: heartbeat.Answered}, w.now)
+			w.tracker.Failed(w.r, heartbeat.Failure{Silence: 100 * time.Second, Ping: heartbeat.Acked}, w.now)
 		},
 		"the port is other": func(w *walk) { w.tracker.Rebound(w.r, 100*time.Second, w.now) },
 	} {
@@ -158,7 +158,7 @@ func TestAnAlarmIsTheEndOfWhatWasKnown(t *testing.T) {
 	}
 	w.is("at the alarm", w.r.Floor*98/100, w.r.Floor)
 	w.e.Alarm, w.e.Probe = false, true
-	w.tracker.Answered(w.r, 0, w.now)
+	w.tracker.Acked(w.r, 0, w.now)
 	w.now = w.now.Add(time.Minute)
 	w.tracker.Plan(w.r, w.e, w.now, 1)
 	for w.e.Probe = false; w.now.Unix() < int64(w.e.Since)+3*3600; {

@@ -40,7 +40,7 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 			}
 			l.Sent(silence)
 			planned, kept := l.Plan(r, nothing, now, 0.5), l.Saved(r, now)
-			l.Answered(r, 0, now)
+			l.Acked(r, 0, now)
 			// The report to the class is recorded only when the answer arrives.
 			if after := l.Saved(r, now); after.Proven != kept.Proven || after.Dead != kept.Dead {
 				t.Fatalf("beat %d: the client keeps %+v, and %+v once it has answered", beat, kept, after)
@@ -55,7 +55,7 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 			again := l // the next one is answered on either
 			again.Sent(planned)
 			back.Sent(planned)
-			if a, b := again.Answered(r, 0, now), back.Answered(r, 0, now); a != b {
+			if a, b := again.Acked(r, 0, now), back.Acked(r, 0, now); a != b {
 				t.Fatalf("beat %d: its class hears of %+v, and of %+v after a new connection", beat, a, b)
 			}
 		}

@@ -36,10 +36,10 @@ func (t *Tracker) Unanswered() (repeat bool) {
 	return repeat
 }
 
-// Answered records that the client has answered the heartbeat, which arrived late by this
+// Acked records that the client has answered the heartbeat, which arrived late by this
 // much by the client's clock. If the client sends another frame instead of an answer,
 // late is 0.
-func (t *Tracker) Answered(r Rules, late time.Duration, now time.Time) (o Observation) {
+func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observation) {
 	t.late = uint8(min(max(late, 0), maxLate) / time.Second)
 	silence := t.tried
 	t.tried = 0

@@ -10,7 +10,7 @@ import (
 // A Rush spreads the first heartbeats of clients that connect at the same time, so that
 // their later heartbeats are not all at the same time either. It is not safe for
 // concurrent use.
-type Rush struct {
+type Stagger struct {
 	window int64   // number of the current window of ten seconds
 	recent int     // connections that started in it
 	before int     // and in the previous one
@@ -26,7 +26,7 @@ const (
 // Phase returns after which part of the first interval a new connection has its first
 // heartbeat. It is 1 unless many clients connect at once. connections is the number of
 // all connections.
-func (r *Rush) Phase(now time.Time, connections int) float64 {
+func (r *Stagger) Phase(now time.Time, connections int) float64 {
 	window := steady.Nano(now) / int64(rushWindow)
 	if window != r.window {
 		if r.before = 0; window == r.window+1 {

@@ -29,7 +29,7 @@ func (w *walk) lives() heartbeat.Observation {
 	w.now = w.now.Add(silence)
 	w.tracker.Sent(silence)
 	w.tracker.Plan(w.r, w.e, w.now, 1)
-	return w.tracker.Answered(w.r, 0, w.now)
+	return w.tracker.Acked(w.r, 0, w.now)
 }
 
 func (w *walk) dies() heartbeat.Observation {
@@ -71,7 +71,7 @@ func TestDoubtEndsStepByStep(t *testing.T) {
 	w.dies()
 	for range 5 {
 		w.tracker.Sent(time.Minute)
-		w.tracker.Answered(w.r, 0, w.now)
+		w.tracker.Acked(w.r, 0, w.now)
 	}
 	for _, part := range []time.Duration{4, 2, 1} {
 		w.tracker.Plan(w.r, w.e, w.now, 1)

@@ -117,7 +117,7 @@ func TestClassesWithoutMembersAreForgotten(t *testing.T) {
 }
 
 func TestARushIsSpread(t *testing.T) {
-	var r heartbeat.Rush
+	var r heartbeat.Stagger
 	for i := range 50 {
 		if p := r.Phase(start.Add(time.Duration(i)*time.Second), 10_000); p != 1 {
 			t.Fatalf("client %d of a quiet minute begins at %v", i, p)
@@ -125,7 +125,7 @@ func TestARushIsSpread(t *testing.T) {
 	}
 	// 60 connections in each of two windows are a rush only if the windows are adjacent.
 	for gap, want := range map[time.Duration]bool{10 * time.Second: true, 20 * time.Second: false} {
-		r, spread := heartbeat.Rush{}, false
+		r, spread := heartbeat.Stagger{}, false
 		for i := range 120 {
 			at := start.Truncate(10 * time.Second).Add(time.Duration(i/60) * gap)
 			spread = r.Phase(at, 100) != 1 || spread

@@ -175,7 +175,7 @@ func TestTheClientWaitsForTheSecondBeat(t *testing.T) {
 			t.Error("a beat is not repeated just once")
 		}
 		before := l.Watchdog()
-		l.Answered(r, 7*time.Second, start)
+		l.Acked(r, 7*time.Second, start)
 		if l.Watchdog() != before+7*time.Second {
 			t.Errorf("beats are 7 s late, and the client waits %v longer", l.Watchdog()-before)
 		}
@@ -191,7 +191,7 @@ func TestAPortThatChangesIsEvidence(t *testing.T) {
 			t.Fatalf("after 40 s the port was another one, and the interval is %v", got)
 		}
 		l.Sent(l.Interval())
-		l.Answered(r, 0, start)
+		l.Acked(r, 0, start)
 	}
 }
 
@@ -247,7 +247,7 @@ func FuzzSaved(f *testing.F) {
 				continue
 			}
 			l.Sent(l.Interval())
-			l.Answered(r, time.Duration(silence), start)
+			l.Acked(r, time.Duration(silence), start)
 		}
 	})
 }

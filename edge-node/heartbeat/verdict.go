@@ -7,8 +7,8 @@ type Ping uint8
 
 // The results of a ping.
 const (
-	NoPing   Ping = iota // no ping was sent: the connection ended before a heartbeat was due
-	Answered             // answered on the old connection, whatever the client's port
+	NoPing Ping = iota // no ping was sent: the connection ended before a heartbeat was due
+	Acked              // answered on the old connection, whatever the client's port
 	Reset
 	Silent
 )
@@ -65,7 +65,7 @@ func (f Failure) Judge() Verdict {
 		return Moved
 	case f.Silence <= 0:
 		return Alive
-	case f.Ping == Answered:
+	case f.Ping == Acked:
 		return Revived
 	case f.Reconnect > atOnce:
 		return Outage

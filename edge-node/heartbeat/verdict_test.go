@@ -16,7 +16,7 @@ func TestFailuresAreToldApart(t *testing.T) {
 		dead    bool
 	}{
 		{heartbeat.Failure{}, heartbeat.Alive, "alive", false},
-		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Answered}, heartbeat.Revived, "revived", true},
+		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Acked}, heartbeat.Revived, "revived", true},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Reset, Reconnect: fast}, heartbeat.Refused, "refused", true},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Silent, Reconnect: fast}, heartbeat.Expired, "expired", true},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.NoPing, Reconnect: fast}, heartbeat.Cut, "cut", true},

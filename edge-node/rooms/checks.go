@@ -76,7 +76,7 @@ func (j *queuedPublish) hookAnswered(a rules.Answer, outcome backend.Outcome) {
 		j.err = overloaded("too many messages are waiting for the moderation hook; send the message again", 500)
 		return
 	}
-	ok := outcome == backend.Answered && j.verdict.apply(a, int(j.policy.GetMessageBytes()))
+	ok := outcome == backend.Responded && j.verdict.apply(a, int(j.policy.GetMessageBytes()))
 	if !ok && j.policy.GetHook() == hookClosed && !j.verdict.Report {
 		j.err = j.from.svc.unchecked()
 	}

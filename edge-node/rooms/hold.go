@@ -97,8 +97,8 @@ func (j *heldPublish) tellFeed() *protocol.Error {
 	return svc.core.Publish(upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j, Class: overload.Chat}, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item))
 }
 
-// Answered implements upstream.Owner: the moderation feed has stored the message, or refused it.
-func (j *heldPublish) Answered(_ *upstream.Publish, r *rpc.Result) {
+// OnResult implements upstream.Owner: the moderation feed has stored the message, or refused it.
+func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	code := protocol.Code(r.GetCode())
 	err := j.verdict.held()
 	switch {

@@ -178,5 +178,5 @@ func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 // An approvedPublish is the upstream.Owner of an approved message.
 type approvedPublish struct{ answered func(*rpc.Result) }
 
-func (a *approvedPublish) Answered(_ *upstream.Publish, r *rpc.Result) { a.answered(r) }
+func (a *approvedPublish) OnResult(_ *upstream.Publish, r *rpc.Result) { a.answered(r) }
 func (*approvedPublish) Flush()                                        {}

@@ -142,8 +142,8 @@ func (f *moderationFeed) report(room string, item *upstream.Message) {
 	f.met.items.WithLabelValues(string(item.Kind)).Inc()
 }
 
-// Answered implements upstream.Owner.
-func (f *moderationFeed) Answered(_ *upstream.Publish, r *rpc.Result) {
+// OnResult implements upstream.Owner.
+func (f *moderationFeed) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	if code := protocol.Code(r.GetCode()); code != protocol.OK && code != protocol.KeyConflict {
 		f.lost(code)
 	}

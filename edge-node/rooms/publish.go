@@ -207,8 +207,8 @@ func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Erro
 	return err
 }
 
-// Answered implements upstream.Owner: core has answered.
-func (s *Sender) Answered(p *upstream.Publish, r *rpc.Result) {
+// OnResult implements upstream.Owner: core has answered.
+func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 	defer s.guard()
 	s.svc.noteSlowMode(p.Room, r.GetSlowModeMs())
 	s.svc.settings.learn(p.Room, r.GetSettings())

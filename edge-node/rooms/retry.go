@@ -37,8 +37,8 @@ func lookUpOf(m *upstream.Message) *upstream.Message {
 // A keyLookUp is the upstream.Owner of a look-up.
 type keyLookUp struct{ *queuedPublish }
 
-// Answered implements upstream.Owner.
-func (j keyLookUp) Answered(p *upstream.Publish, r *rpc.Result) {
+// OnResult implements upstream.Owner.
+func (j keyLookUp) OnResult(p *upstream.Publish, r *rpc.Result) {
 	j.from.svc.settings.learn(p.Room, r.GetSettings())
 	j.resume(func() {
 		switch code := protocol.Code(r.GetCode()); code {

@@ -73,9 +73,9 @@ type reportedPublish struct {
 	item *upstream.Message
 }
 
-// Answered implements upstream.Owner.
-func (w *reportedPublish) Answered(p *upstream.Publish, r *rpc.Result) {
-	w.Sender.Answered(p, r)
+// OnResult implements upstream.Owner.
+func (w *reportedPublish) OnResult(p *upstream.Publish, r *rpc.Result) {
+	w.Sender.OnResult(p, r)
 	if protocol.Code(r.GetCode()) == protocol.OK {
 		defer w.guard()
 		w.svc.moderationFeed.report(w.room, w.item)

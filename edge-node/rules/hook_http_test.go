@@ -87,7 +87,7 @@ func TestTheBodyOfACheck(t *testing.T) {
 		{&rpc.CheckRequest{}, `{"room":"","user":"","name":"","role":"","tags":[],"back_end":false,"key":"","kind":"","text":"","data":"","verdict":"","region":"","deadline_ms":5000}`},
 	} {
 		answered := make(chan bool, 1)
-		if !h.Ask(t.Context(), overload.Chat, c.req, func(_ Answer, o backend.Outcome) { answered <- o == backend.Answered }) {
+		if !h.Ask(t.Context(), overload.Chat, c.req, func(_ Answer, o backend.Outcome) { answered <- o == backend.Responded }) {
 			t.Fatal("the check was not asked")
 		}
 		if got, want := <-bodies, "POST /check?shop=1 application/json "+c.want; got != want {

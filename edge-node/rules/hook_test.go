@@ -120,7 +120,7 @@ func ask(t *testing.T, h *Hook, text string) told {
 	paused := func() float64 { return testutil.ToFloat64(h.met.failures.WithLabelValues("open")) }
 	before := paused()
 	if !h.Ask(t.Context(), overload.Chat, &rpc.CheckRequest{Text: text}, func(a Answer, o backend.Outcome) {
-		answers <- told{a, o == backend.Answered, paused() == before}
+		answers <- told{a, o == backend.Responded, paused() == before}
 	}) {
 		return told{}
 	}

@@ -18,7 +18,7 @@ func (s *Session) command(f *wire.ClientFrame) {
 	}
 	_, ack := f.GetCommand().(*wire.ClientFrame_HeartbeatAck)
 	if ack {
-		s.withBeat(func() { s.beat.Answered(f.GetHeartbeatAck(), s.srv.now()) })
+		s.withBeat(func() { s.beat.Acked(f.GetHeartbeatAck(), s.srv.now()) })
 	}
 	if !s.acceptsCommands() || ack || !s.readsReplies(id) {
 		return

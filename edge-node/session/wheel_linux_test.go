@@ -63,7 +63,7 @@ func (n *crowd) second() {
 		for _, c := range n.asked {
 			s := c.session
 			s.beat.Heard(steady.Nano(n.now))
-			s.withBeat(func() { s.beat.Answered(&wire.HeartbeatAck{Seq: c.seq}, n.now) })
+			s.withBeat(func() { s.beat.Acked(&wire.HeartbeatAck{Seq: c.seq}, n.now) })
 		}
 		n.asked = n.asked[:0]
 		for _, s := range n.s.wheel.due(n.now) {

@@ -83,7 +83,7 @@ func (s *Server) sendDPlayer(w http.ResponseWriter, r *http.Request) *protocol.E
 	outcome := s.o.Rooms.Post(r.Context(), claims, []rooms.Post{post})[0]
 	switch {
 	case outcome.Err == nil:
-		rest.Answer(w, http.StatusOK, map[string]any{"code": 0, "data": map[string]uint64{"seq": outcome.Seq}})
+		rest.WriteJSON(w, http.StatusOK, map[string]any{"code": 0, "data": map[string]uint64{"seq": outcome.Seq}})
 	case outcome.Err.Code == protocol.Timeout: // the usual message asks for a retry with the same key
 		return protocol.Errorf(protocol.Timeout, "the server did not answer in time; reload to see whether the comment was stored")
 	}
@@ -126,5 +126,5 @@ var noMarkup = strings.NewReplacer("<", "‹", ">", "›")
 
 // refuseDPlayer answers with status 200, because otherwise DPlayer does not show the message.
 func refuseDPlayer(w http.ResponseWriter, err *protocol.Error) {
-	rest.Answer(w, http.StatusOK, map[string]any{"code": 1, "name": err.Code.Name(), "msg": noMarkup.Replace(err.Message)})
+	rest.WriteJSON(w, http.StatusOK, map[string]any{"code": 1, "name": err.Code.Name(), "msg": noMarkup.Replace(err.Message)})
 }

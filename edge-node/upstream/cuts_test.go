@@ -17,7 +17,7 @@ import (
 type accepting struct{ t *testing.T }
 
 func (accepting) Flush() {}
-func (a accepting) Answered(p *upstream.Publish, r *rpc.Result) {
+func (a accepting) OnResult(p *upstream.Publish, r *rpc.Result) {
 	if r.GetCode() != 0 {
 		a.t.Errorf("a publish to %s got code %d", p.Room, r.GetCode())
 	}

@@ -87,7 +87,7 @@ func (f *fakeCluster) publish() outcome {
 
 type outcome chan *rpc.Result
 
-func (o outcome) Answered(_ *Publish, r *rpc.Result) { o <- r }
+func (o outcome) OnResult(_ *Publish, r *rpc.Result) { o <- r }
 func (outcome) Flush()                               {}
 
 func TestAnEdgeLeavesANodeThatReportsProblems(t *testing.T) {

@@ -30,7 +30,7 @@ func push(l *lane, room, key string) *protocol.Error {
 // named is the owner of a publish, identified by the publish's key.
 type named string
 
-func (named) Answered(*Publish, *rpc.Result) {}
+func (named) OnResult(*Publish, *rpc.Result) {}
 func (named) Flush()                         {}
 
 func key(a answer) string { return string(a.publish.Owner.(named)) }

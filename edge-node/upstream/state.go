@@ -46,9 +46,9 @@ func (c *Client) learn(state *rpc.ControlState) {
 	old := c.state.Load()
 	same := old.GetCluster() == state.GetCluster()
 	switch {
-	case state == nil, old != nil && same && (old.GetVersion() > state.GetVersion() || rpc.NewestCut(old) > rpc.NewestCut(state)):
+	case state == nil, old != nil && same && (old.GetVersion() > state.GetVersion() || rpc.NewestReshard(old) > rpc.NewestReshard(state)):
 		return
-	case len(rpc.FirstShards(old)) == 0, same && rpc.NewestCut(old) == rpc.NewestCut(state):
+	case len(rpc.FirstShards(old)) == 0, same && rpc.NewestReshard(old) == rpc.NewestReshard(state):
 		c.state.Store(state)
 	case len(rpc.FirstShards(state)) == 0: // of a node that has no cluster yet
 		return

@@ -125,7 +125,7 @@ type Publish struct {
 // Answered must not block. Flush follows after a series of answers, so that the replies
 // can be sent in one write.
 type Owner interface {
-	Answered(p *Publish, r *rpc.Result)
+	OnResult(p *Publish, r *rpc.Result)
 	Flush()
 }
 
@@ -364,7 +364,7 @@ func (c *Client) lane(shard uint32, now time.Time) *lane {
 }
 
 func (c *Client) lease() []byte {
-	return encodeLease(c.cfg.Edge, c.cfg.Region, uint32(c.cfg.TTL.Milliseconds()), rpc.NewestCut(c.state.Load()))
+	return encodeLease(c.cfg.Edge, c.cfg.Region, uint32(c.cfg.TTL.Milliseconds()), rpc.NewestReshard(c.state.Load()))
 }
 
 // signal wakes the goroutine that sends proposals.
@@ -390,7 +390,7 @@ func pass(answers []answer) {
 			a.done(a.result)
 			continue
 		}
-		a.publish.Owner.Answered(a.publish, a.result)
+		a.publish.Owner.OnResult(a.publish, a.result)
 	}
 }
 

@@ -152,7 +152,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request, to *route) {
 		download.Send(w, r) // without callTimeout
 		return
 	}
-	rest.Answer(w, code, out)
+	rest.WriteJSON(w, code, out)
 }
 
 func (a *API) call(ctx context.Context, w http.ResponseWriter, r *http.Request, to *route) (any, *access.Caller, error) {

@@ -44,7 +44,7 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	if err := service.StartDrill(ctx, a.core, *in); err != nil {
 		return nil, err
 	}
-	a.await(ctx, rpc.Hearsay, func(now *rpc.ClusterStatusResponse) bool {
+	a.await(ctx, rpc.MaxReplicationLag, func(now *rpc.ClusterStatusResponse) bool {
 		return now.GetState().GetDrill().GetBeginsMs() != st.GetState().GetDrill().GetBeginsMs()
 	})
 	return &drillStatus{true, in.ForMS, in}, nil
@@ -65,6 +65,6 @@ func (a *API) endDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.await(ctx, rpc.Hearsay, func(st *rpc.ClusterStatusResponse) bool { return st.GetDrillLeftMs() == 0 })
+	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return st.GetDrillLeftMs() == 0 })
 	return a.showDrill(ctx, nil)
 }

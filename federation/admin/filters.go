@@ -78,6 +78,6 @@ func (a *API) removeFilter(ctx context.Context, in *filterIn) (*removal, error) 
 	if err := service.RemoveFilter(ctx, a.core, in.Set); err != nil {
 		return nil, err
 	}
-	a.await(ctx, rpc.Hearsay, func(st *rpc.ClusterStatusResponse) bool { return remote.SetOf(st.GetState(), in.Set) == nil })
+	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return remote.SetOf(st.GetState(), in.Set) == nil })
 	return &removal{in.Set}, nil
 }

@@ -44,7 +44,7 @@ func (a *API) removeNode(ctx context.Context, in *nodeIn) (*removal, error) {
 	if err := service.RemoveNode(ctx, a.core, in.Node, in.Lost); err != nil {
 		return nil, err
 	}
-	a.await(ctx, rpc.Hearsay, gone)
+	a.await(ctx, rpc.MaxReplicationLag, gone)
 	return &removal{in.Node}, nil
 }
 

@@ -152,6 +152,6 @@ func (a *API) pauseMoves(ctx context.Context, in *pauseMovesIn) (*placementList,
 }
 
 func (a *API) placementsWhen(ctx context.Context, shows func(*rpc.ControlState) bool) (*placementList, error) {
-	a.await(ctx, rpc.Hearsay, func(st *rpc.ClusterStatusResponse) bool { return shows(st.GetState()) })
+	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return shows(st.GetState()) })
 	return a.listPlacements(ctx, nil)
 }

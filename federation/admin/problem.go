@@ -36,7 +36,7 @@ func writeProblem(w http.ResponseWriter, err error) {
 		}
 	}
 	p.Name = p.Code
-	rest.Answer(w, p.Status, p)
+	rest.WriteJSON(w, p.Status, p)
 }
 
 func notFound(format string, args ...any) *Problem {

@@ -147,7 +147,7 @@ func (a *API) changed(ctx context.Context, name string, arrived func(*rpc.Region
 		if now == nil { // core stores nothing about a region that has always been active
 			now = &rpc.Region{State: rpc.RegionActive}
 		}
-		if arrived(now) || time.Since(began) > rpc.Hearsay {
+		if arrived(now) || time.Since(began) > rpc.MaxReplicationLag {
 			return find(s, name)
 		}
 		select {

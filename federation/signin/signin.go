@@ -70,7 +70,7 @@ func (s *Service) serve(w http.ResponseWriter, r *http.Request, route *rest.Rout
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	out, err := route.Serve(ctx, r)
 	if err == nil {
-		rest.Answer(w, http.StatusOK, out)
+		rest.WriteJSON(w, http.StatusOK, out)
 		return
 	}
 	p, ok := errors.AsType[*rest.Problem](err)

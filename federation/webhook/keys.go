@@ -50,7 +50,7 @@ func readKeys(path string) (*keys, error) {
 }
 
 // pair returns a key of a webhook by its number.
-func (k *keys) pair(name string, number uint32) signature.Pair {
+func (k *keys) pair(name string, number uint32) signature.SigningKey {
 	derive := func(purpose string) []byte {
 		out, err := hkdf.Key(sha256.New, k.root, nil, fmt.Sprintf("barrage webhook %s %d %s", purpose, number, name), ed25519.SeedSize)
 		if err != nil {
@@ -58,13 +58,13 @@ func (k *keys) pair(name string, number uint32) signature.Pair {
 		}
 		return out
 	}
-	return signature.Pair{Webhook: name, Secret: derive("hmac"), Private: ed25519.NewKeyFromSeed(derive("ed25519"))}
+	return signature.SigningKey{Webhook: name, Secret: derive("hmac"), Private: ed25519.NewKeyFromSeed(derive("ed25519"))}
 }
 
 // pairs returns the keys that sign now: the current one and the one before. So a receiver
 // can switch to the new key at any time.
-func (k *keys) pairs(name string, number uint32) []signature.Pair {
-	list := []signature.Pair{k.pair(name, number)}
+func (k *keys) pairs(name string, number uint32) []signature.SigningKey {
+	list := []signature.SigningKey{k.pair(name, number)}
 	if number > firstKey {
 		list = append(list, k.pair(name, number-1))
 	}

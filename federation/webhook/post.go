@@ -73,14 +73,14 @@ const (
 var results = []string{resultOK, resultRefused, resultGone, resultTimeout, resultUnreachable, resultForbidden}
 
 // post makes one attempt.
-func (p *poster) post(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.Pair) outcome {
+func (p *poster) post(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.SigningKey) outcome {
 	began := time.Now()
 	out := p.try(ctx, w, id, body, pairs)
 	out.began, out.took = began, time.Since(began)
 	return out
 }
 
-func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.Pair) outcome {
+func (p *poster) try(ctx context.Context, w *rpc.Webhook, id string, body []byte, pairs []signature.SigningKey) outcome {
 	if strings.HasPrefix(w.GetUrl(), "http:") {
 		ctx = context.WithValue(ctx, unencryptedKey{}, true)
 	}

@@ -13,9 +13,14 @@ const (
 	RegionLost     = "lost"
 )
 
-// Hearsay is how long a core node may need to learn of a change that the leader has
+// MaxReplicationLag is how long a core node may need to learn of a change that the leader has
 // made, for example after the node was without power.
-const Hearsay = 5 * time.Second
+const MaxReplicationLag = 5 * time.Second
+
+// Hearsay is the former name of MaxReplicationLag.
+//
+// Deprecated: Use MaxReplicationLag.
+const Hearsay = MaxReplicationLag
 
 // RegionOf returns the operators' decision about a region, or nil if there is none.
 func RegionOf(state *ControlState, name string) *Region {

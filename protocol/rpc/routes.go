@@ -24,8 +24,8 @@ func FirstShards(state *ControlState) []uint32 {
 	return FindPlacement(state, DefaultPlacement).GetShards()
 }
 
-// NewestCut returns the id of the newest cut of the routes, or 0. Cuts are published in the order of their ids.
-func NewestCut(state *ControlState) uint64 {
+// NewestReshard returns the id of the newest cut of the routes, or 0. Cuts are published in the order of their ids.
+func NewestReshard(state *ControlState) uint64 {
 	cuts := state.GetRoutes().GetCuts()
 	if len(cuts) == 0 {
 		return 0

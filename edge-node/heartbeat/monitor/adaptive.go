@@ -152,8 +152,8 @@ func (c *Conn) firstAsked() time.Time {
 	return steady.Time(c.asked)
 }
 
-// Answered handles the client's answer to a heartbeat.
-func (c *Conn) Answered(ack *wire.HeartbeatAck, now time.Time) {
+// Acked handles the client's answer to a heartbeat.
+func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 	a := c.adaptive
 	if a == nil || c.asked == 0 || ack.GetSeq() != a.seq {
 		return
@@ -163,7 +163,7 @@ func (c *Conn) Answered(ack *wire.HeartbeatAck, now time.Time) {
 	if c.before >= steady.Nano(first) {
 		c.retract(now)
 	}
-	c.mon.observe(a, a.tracker.Answered(*a.rules, fromMS(ack.GetLateMs()), now), now)
+	c.mon.observe(a, a.tracker.Acked(*a.rules, fromMS(ack.GetLateMs()), now), now)
 	// Over UDP the client's port may have changed. And a heartbeat that was sent before
 	// an alarm was planned from an estimate that is no longer valid.
 	a.rests = a.measures && !c.udp && c.mon.alarmed.Load() < steady.Nano(first)
@@ -197,7 +197,7 @@ func (c *Conn) Pinged(now time.Time) {
 		return // too early to mean that: the answer is probably on its way
 	}
 	c.asked, a.wake = 0, 0
-	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Answered}, now)
+	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Acked}, now)
 	c.pushPolicy(now)
 }
 

@@ -63,8 +63,8 @@ type Monitor struct {
 	cuts  cuts
 	early earlyCuts
 
-	mu   sync.Mutex // guards the field below
-	rush heartbeat.Rush
+	mu      sync.Mutex // guards the field below
+	stagger heartbeat.Stagger
 
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -122,7 +122,7 @@ func (m *Monitor) observe(a *adaptive, o heartbeat.Observation, now time.Time) {
 func (m *Monitor) phase(interval time.Duration, connections int, now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return time.Duration(m.rush.Phase(now, connections) * float64(interval))
+	return time.Duration(m.stagger.Phase(now, connections) * float64(interval))
 }
 
 // failureOf converts a client's report about the end of its last connection.

@@ -86,7 +86,7 @@ func waitEmpty(ctx context.Context, c operator.Call, o *drainOptions, v regionVi
 				left = remains(v)
 			case v.State == rpc.RegionDrained: // a federation process has already marked it as drained
 				return v, nil
-			case v.State != rpc.RegionActive || time.Since(began) > rpc.Hearsay:
+			case v.State != rpc.RegionActive || time.Since(began) > rpc.MaxReplicationLag:
 				return v, fmt.Errorf("another user has set %s to %s in the meantime", v.Region, v.State)
 			}
 			if left == "" {

@@ -71,7 +71,7 @@ func (a *apiServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func start(t *testing.T) *apiServer {
 	t.Helper()
-	pair := signature.Pair{Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
+	pair := signature.SigningKey{Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
 	a := &apiServer{hook: service.Webhook{
 		Name: "shop", URL: "https://example.com/x", Rooms: []string{"live:*"}, Events: []string{}, Key: 4, Off: "gone", PublicKey: pair.PublicText(), Secret: pair.SecretText(),
 	}}
@@ -260,7 +260,7 @@ func TestListen(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pair := signature.Pair{Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, 32))}
+		pair := signature.SigningKey{Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(bytes.Repeat([]byte{seed}, 32))}
 		signature.Sign(req.Header, "msg_1", time.Now(), []byte(body), pair)
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {

@@ -275,7 +275,7 @@ func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
 	k.isolate(t, c, leader, leader.Kill)
 	again := func(parts []trace.Part) (found trace.Part) {
 		for _, p := range named(parts, "publish") {
-			if p.Start.After(began) && p.Error == "" && slices.ContainsFunc(p.Events, func(e trace.Happening) bool { return e.Name == "sent again" }) {
+			if p.Start.After(began) && p.Error == "" && slices.ContainsFunc(p.Events, func(e trace.PartEvent) bool { return e.Name == "sent again" }) {
 				return p
 			}
 		}

@@ -121,7 +121,7 @@ func TestTheOfficialLibraryVerifiesPublicKeys(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	installed(t, webDir)
-	pair := signature.Pair{Webhook: "shop", Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
+	pair := signature.SigningKey{Webhook: "shop", Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
 	header, body := http.Header{}, `{"text":"hé"}`
 	signature.Sign(header, "msg_1", time.Now(), []byte(body), pair)
 	headers := map[string]string{}

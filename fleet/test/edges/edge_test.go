@@ -45,7 +45,7 @@ func (e *lightEdge) connected() *lightEdge {
 	return e
 }
 
-func (e *lightEdge) Answered(_ *upstream.Publish, r *rpc.Result) {
+func (e *lightEdge) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	if r.GetCode() != 0 {
 		e.cluster.t.Errorf("core has refused a command: %v", r)
 	}
@@ -66,7 +66,7 @@ func (e *lightEdge) publish(room, user string, n int) {
 func (e *lightEdge) moderate(m *rpc.Moderate) {
 	m.Actor, m.Rank = "mia", uint32(rpc.Rank_MODERATOR)
 	e.pending.Add(1)
-	if err := e.Moderate(m, func(r *rpc.Result) { e.Answered(nil, r) }); err != nil {
+	if err := e.Moderate(m, func(r *rpc.Result) { e.OnResult(nil, r) }); err != nil {
 		e.cluster.t.Fatal(err)
 	}
 }

@@ -23,7 +23,7 @@ func (p *Problem) Error() string { return p.Code + ": " + p.Message }
 func (p *Problem) Write(w http.ResponseWriter) {
 	named := *p
 	named.Name = p.Code
-	Answer(w, p.Status, named)
+	WriteJSON(w, p.Status, named)
 }
 
 // Invalid returns the Problem for a request that no route can accept.
@@ -60,9 +60,9 @@ func Unknown(w http.ResponseWriter, r *http.Request, mux *http.ServeMux, catchAl
 	return &Problem{Status: http.StatusMethodNotAllowed, Code: "bad_method", Message: "this path supports " + allow, Hint: "see /v1/openapi.json"}
 }
 
-// Answer writes an answer as JSON. Text stays as it is: & and < are not escaped, because no
+// WriteJSON writes an answer as JSON. Text stays as it is: & and < are not escaped, because no
 // browser reads the answer as a page.
-func Answer(w http.ResponseWriter, status int, out any) {
+func WriteJSON(w http.ResponseWriter, status int, out any) {
 	w.Header().Set("Content-Type", "application/json")
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="barrage"`)

@@ -37,25 +37,27 @@ const (
 	Tolerance = 5 * time.Minute
 )
 
-// Pair is one key of a webhook, for all kinds of signatures.
-type Pair struct {
+// SigningKey is one key of a webhook, for all kinds of signatures.
+type SigningKey struct {
 	Webhook string             // its name, without a full stop
 	Secret  []byte             // 24 to 64 bytes
 	Private ed25519.PrivateKey // nil: only the secret signs
 }
 
 // SecretText returns the shared secret in the form for a receiver's configuration.
-func (p Pair) SecretText() string { return secretPrefix + base64.StdEncoding.EncodeToString(p.Secret) }
+func (p SigningKey) SecretText() string {
+	return secretPrefix + base64.StdEncoding.EncodeToString(p.Secret)
+}
 
 // PublicText returns the public key in the form for a receiver's configuration.
-func (p Pair) PublicText() string {
+func (p SigningKey) PublicText() string {
 	return publicPrefix + base64.StdEncoding.EncodeToString(p.Private.Public().(ed25519.PublicKey))
 }
 
 // Sign sets the headers of a request. id must not contain a full stop, because full stops
 // separate the parts of the signed text. Every pair adds three signatures, or one if it
 // has only a secret.
-func Sign(header http.Header, id string, at time.Time, body []byte, pairs ...Pair) {
+func Sign(header http.Header, id string, at time.Time, body []byte, pairs ...SigningKey) {
 	seconds := strconv.FormatInt(at.Unix(), 10)
 	text := signed(id, seconds, body)
 	var list []string

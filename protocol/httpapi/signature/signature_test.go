@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 )
 
-func pair(letter string) signature.Pair {
-	return signature.Pair{Secret: []byte(strings.Repeat(letter, 32)), Private: ed25519.NewKeyFromSeed([]byte(strings.Repeat(letter, 32)))}
+func pair(letter string) signature.SigningKey {
+	return signature.SigningKey{Secret: []byte(strings.Repeat(letter, 32)), Private: ed25519.NewKeyFromSeed([]byte(strings.Repeat(letter, 32)))}
 }
 
 func key(t *testing.T, text string) signature.Key {
@@ -93,7 +93,7 @@ func TestASecretAloneSigns(t *testing.T) {
 		t.Fatal(err)
 	}
 	header, now, body := http.Header{}, time.Unix(1_800_000_000, 0), []byte("{}")
-	signature.Sign(header, "msg_1", now, body, signature.Pair{Secret: secret})
+	signature.Sign(header, "msg_1", now, body, signature.SigningKey{Secret: secret})
 	if err := key(t, pair("a").SecretText()).Verify(header, body, now); err != nil {
 		t.Error(err)
 	}

@@ -25,11 +25,11 @@ type Part struct {
 	End        time.Time      `json:"end"`
 	Error      string         `json:"error,omitempty"`
 	Attributes map[string]any `json:"attributes,omitempty"`
-	Events     []Happening    `json:"events,omitempty"`
+	Events     []PartEvent    `json:"events,omitempty"`
 }
 
 // A Happening is an event of a Part.
-type Happening struct {
+type PartEvent struct {
 	Name string    `json:"name"`
 	Time time.Time `json:"time"`
 }
@@ -74,7 +74,7 @@ func part(s *otlp.Span, process map[string]any) Part {
 		p.Error = cmp.Or(s.GetStatus().GetMessage(), "failed")
 	}
 	for _, e := range s.GetEvents() {
-		p.Events = append(p.Events, Happening{e.GetName(), at(e.GetTimeUnixNano())})
+		p.Events = append(p.Events, PartEvent{e.GetName(), at(e.GetTimeUnixNano())})
 	}
 	return p
 }

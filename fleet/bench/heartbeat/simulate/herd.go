@@ -11,7 +11,7 @@ import (
 func (o *Options) Herd(clients int, interval time.Duration, spread bool) float64 {
 	r := o.random(0)
 	rules := heartbeat.Rules{Floor: interval, Cap: interval}
-	var rush heartbeat.Rush
+	var stagger heartbeat.Stagger
 	beats := make([]int, int(interval/time.Second)+1)
 	for i := range clients {
 		now := time.Duration(i) * time.Second / time.Duration(clients)
@@ -19,14 +19,14 @@ func (o *Options) Herd(clients int, interval time.Duration, spread bool) float64
 		l := heartbeat.Begin(rules, heartbeat.Estimate{}, heartbeat.Saved{}, false, at)
 		phase := 1.0
 		if spread {
-			phase = rush.Phase(at, i)
+			phase = stagger.Phase(at, i)
 		}
 		next := l.Plan(rules, heartbeat.Estimate{}, at, r.Float64())
 		for now += time.Duration(phase * float64(next)); now < interval; {
 			beats[now/time.Second]++
 			l.Sent(next)
 			next = l.Plan(rules, heartbeat.Estimate{}, origin.Add(now), r.Float64())
-			l.Answered(rules, 0, origin.Add(now))
+			l.Acked(rules, 0, origin.Add(now))
 			now += next
 		}
 	}

@@ -95,9 +95,9 @@ func (l *learnt) done(now time.Duration, s silence) {
 	case answered:
 		l.tracker.Sent(s.length)
 		l.plan(at, l.estimate(at))
-		l.observe(l.tracker.Answered(l.rules, 0, at), at)
+		l.observe(l.tracker.Acked(l.rules, 0, at), at)
 	case missed, revived:
-		_, o := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Answered}, at)
+		_, o := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Acked}, at)
 		l.observe(o, at)
 		l.plan(at, l.estimate(at))
 	case cut:
