@@ -83,9 +83,12 @@ func (w *feedWriter) sendHistory(r storeRead) error {
 	c.behind = false
 	if c.mirror == nil {
 		w.reading = false
-	} else if w.remoteReads--; r.page.Count == 0 && r.refusal == nil {
-		c.delayedUntil, w.later = time.Now().Add(updateEvery), append(w.later, c)
-		return nil
+	} else {
+		w.remoteReads--
+		if r.page.Count == 0 && r.refusal == nil {
+			c.delayedUntil, w.delayed = time.Now().Add(updateEvery), append(w.delayed, c)
+			return nil
+		}
 	}
 	w.feed.mark(c)
 	switch {

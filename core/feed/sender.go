@@ -17,8 +17,8 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
-		for now := time.Now(); len(w.later) > 0 && !w.later[0].delayedUntil.After(now); {
-			f.mark(w.later.pop())
+		for now := time.Now(); len(w.delayed) > 0 && !w.delayed[0].delayedUntil.After(now); {
+			f.mark(w.delayed.pop())
 		}
 		round = f.take(round)
 		if err := w.serveRound(round); err != nil { //nolint:contextcheck // the request for an origin is for all feeds, so it must not end with this one
@@ -32,8 +32,8 @@ func (w *feedWriter) send(ctx context.Context, broken <-chan error) error {
 		var due <-chan time.Time
 		if len(w.bulk) > 0 {
 			signal(f.wake)
-		} else if len(w.later) > 0 {
-			timer.Reset(time.Until(w.later[0].delayedUntil))
+		} else if len(w.delayed) > 0 {
+			timer.Reset(time.Until(w.delayed[0].delayedUntil))
 			due = timer.C
 		}
 		select {
@@ -86,7 +86,7 @@ func (w *feedWriter) step(c *cursor) error {
 		w.feed.mark(c)
 	}
 	if delay {
-		w.later = append(w.later, c)
+		w.delayed = append(w.delayed, c)
 	}
 	if c.responded && c.moderation.more {
 		w.postpone(c)

@@ -20,7 +20,7 @@ type feedWriter struct {
 	stream feedPacker
 	blocks []msglog.Block
 
-	later       line // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
+	delayed     line // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
 	bulk        line // cursors that wait for their response, or for their next page of sanctions
 	behind      line // cursors that wait for a read from the store
 	reading     bool

@@ -122,18 +122,18 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	if shard.IsLeader() {
 		return m.join(ctx, m.cfg.Record(), m.cfg.Actor)
 	}
-	request := slices.Clone(seeds)
+	addresses := slices.Clone(seeds)
 	if _, leader, ok := shard.Leader(); ok && leader != m.shards.Self().GetAddress() {
-		request = slices.Insert(request, 0, leader)
+		addresses = slices.Insert(addresses, 0, leader)
 	}
 	var errs []error
-	for i := 0; i < len(request) && i < maxSeeds; i++ {
-		leader, err := m.joinAt(ctx, request[i], cluster)
+	for i := 0; i < len(addresses) && i < maxSeeds; i++ {
+		leader, err := m.joinAt(ctx, addresses[i], cluster)
 		if err == nil && leader == "" {
 			return nil
 		}
-		if leader != "" && !slices.Contains(request, leader) {
-			request = slices.Insert(request, i+1, leader)
+		if leader != "" && !slices.Contains(addresses, leader) {
+			addresses = slices.Insert(addresses, i+1, leader)
 		}
 		errs = append(errs, err)
 	}

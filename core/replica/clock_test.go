@@ -139,9 +139,9 @@ func TestClockContinuesAcrossLeaders(t *testing.T) {
 			}
 		}
 	}
-	least := time.Since(started)
-	if passed, most := time0().Sub(start), time.Since(began); passed < 0 || passed > most+time.Second || least-passed > 2*time.Second {
-		t.Errorf("the shard's time has advanced by %s, the real time by %s to %s", passed, least, most)
+	lower := time.Since(started)
+	if passed, upper := time0().Sub(start), time.Since(began); passed < 0 || passed > upper+time.Second || lower-passed > 2*time.Second {
+		t.Errorf("the shard's time has advanced by %s, the real time by %s to %s", passed, lower, upper)
 	}
 }
 

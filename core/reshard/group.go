@@ -68,8 +68,11 @@ func addMembers(ctx context.Context, shard *replica.Shard, wanted []replica.Peer
 				blocked = cmp.Or(blocked, res)
 				continue
 			}
-		} else if p.Voter = p.Voter || peers[i].Voter; p == peers[i] { // removeMembers takes votes
-			continue
+		} else {
+			p.Voter = p.Voter || peers[i].Voter // removeMembers takes votes
+			if p == peers[i] {
+				continue
+			}
 		}
 		switch err := shard.AddPeer(ctx, p); {
 		case err == nil:

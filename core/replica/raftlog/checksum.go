@@ -11,15 +11,15 @@ import (
 )
 
 const (
-	sealSchema = 1
-	sealLen    = 1 + 4
+	checksumSchema = 1
+	checksumLen    = 1 + 4
 )
 
 // encodeChecksum returns the checksum of a log record, over all fields that identify it. The leader stores it in
 // Log.Extensions, and it is copied with the record to every node. It is verified whenever the record is stored, read
 // or applied. raft-wal itself checks only the tail, and only when it opens the log.
 func encodeChecksum(l *raft.Log) []byte {
-	return binary.BigEndian.AppendUint32([]byte{sealSchema}, checksum(l))
+	return binary.BigEndian.AppendUint32([]byte{checksumSchema}, checksum(l))
 }
 
 func checksum(l *raft.Log) uint32 {
@@ -33,9 +33,9 @@ func checksum(l *raft.Log) uint32 {
 // Verify checks the checksum of a record.
 func Verify(l *raft.Log) error {
 	switch e := l.Extensions; {
-	case len(e) > 0 && e[0] > sealSchema:
+	case len(e) > 0 && e[0] > checksumSchema:
 		return fmt.Errorf("log record %d: %w", l.Index, integrity.ErrNewerSchema)
-	case len(e) != sealLen || e[0] != sealSchema || binary.BigEndian.Uint32(e[1:]) != checksum(l):
+	case len(e) != checksumLen || e[0] != checksumSchema || binary.BigEndian.Uint32(e[1:]) != checksum(l):
 		return fmt.Errorf("log record %d: %w", l.Index, integrity.ErrCorrupt)
 	}
 	return nil

@@ -90,7 +90,7 @@ func (g *Log) StoreLogs(logs []*raft.Log) error {
 	return g.store(logs)
 }
 
-// store returns when sealed entries are on disk.
+// store returns when the entries, which have their checksums, are on disk.
 func (g *Log) store(logs []*raft.Log) error {
 	return g.write("write log", &g.storing, func() error {
 		start := time.Now()

@@ -35,12 +35,12 @@ func TestDamagedRecordIsNeverSentOrStored(t *testing.T) {
 		}
 	}
 	bad := l
-	bad.Extensions = []byte{sealSchema + 1, 0, 0, 0, 0, 0}
+	bad.Extensions = []byte{checksumSchema + 1, 0, 0, 0, 0, 0}
 	if err := Verify(&bad); !errors.Is(err, integrity.ErrNewerSchema) {
 		t.Errorf("newer: %v", err)
 	}
 	bad.Index++
-	bad.Extensions = []byte{sealSchema, 0, 0, 0, 0}
+	bad.Extensions = []byte{checksumSchema, 0, 0, 0, 0}
 	if err := g.StoreLogs([]*raft.Log{&bad}); !errors.Is(err, integrity.ErrCorrupt) {
 		t.Errorf("stored a damaged record: %v", err)
 	}

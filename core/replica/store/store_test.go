@@ -82,8 +82,8 @@ func TestStoredRoomsAreCompressedBelowTheTopLevel(t *testing.T) {
 	if got["Snappy"] == 0 || len(got) != 1 {
 		t.Errorf("below the top level, there are bytes by compression %v; want only Snappy", got)
 	}
-	if most := uint64(rooms * len(text) / 4); got["Snappy"] > most {
-		t.Errorf("%d bytes of repeated text need %d bytes; want at most %d", rooms*len(text), got["Snappy"], most)
+	if limit := uint64(rooms * len(text) / 4); got["Snappy"] > limit {
+		t.Errorf("%d bytes of repeated text need %d bytes; want at most %d", rooms*len(text), got["Snappy"], limit)
 	}
 }
 
