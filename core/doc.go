@@ -12,7 +12,7 @@
 // leader copies the tables that it needs into the shard's own log, so all replicas see a change at the same position.
 //
 //	machine   the interface between a log and a state machine
-//	room      the state machine of rooms: order, history, message keys, presence, moderation, settings, review and event queues
+//	room      the state machine of rooms, with a package for each component: msglog, presence, outbox, review and others
 //	control   the state machine of the cluster
 //	replica   Raft, snapshots and splits, on top of its packages raftlog, store (Pebble) and raftnet
 //

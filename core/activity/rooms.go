@@ -42,14 +42,14 @@ func (r *Rooms) Applied(e *room.Effects) {
 		if protocol.IsFeed(b.Room) {
 			continue
 		}
-		if t, known := r.current[b.Room]; known || len(r.current) < maxCounted || r.makePlace(uint64(b.Count)) {
+		if t, known := r.current[b.Room]; known || len(r.current) < maxCounted || r.evict(uint64(b.Count)) {
 			r.current[b.Room] = tally{t.messages + uint64(b.Count), t.weight + uint64(b.Count)}
 		}
 	}
 }
 
-// makePlace lowers all weights for the sake of a room with n messages, and reports whether a room has left.
-func (r *Rooms) makePlace(n uint64) bool {
+// evict lowers all weights for the sake of a room with n messages, and reports whether a room has left.
+func (r *Rooms) evict(n uint64) bool {
 	for _, t := range r.current {
 		n = min(n, t.weight)
 	}

@@ -46,7 +46,7 @@ func (w *feedWriter) readNext(ctx context.Context) {
 
 func (s *Server) readStore(ctx context.Context, c *cursor, epoch, next uint64) storeRead {
 	r, reshard := storeRead{cursor: c}, shards.LastReshard(c.shard)
-	if info, _ := c.look(c.room, reshard, false); info.exists && info.Epoch == epoch {
+	if info, _ := c.lookup(c.room, reshard, false); info.exists && info.Epoch == epoch {
 		r.page, r.refusal, r.err = shards.ReadHistory(ctx, s.reads, c.shard, info.Info, next, protocol.MaxHistory, feedRound, false)
 	}
 	if shards.Closed(c.shard) || shards.LastReshard(c.shard) != reshard { // messages that have moved would look trimmed

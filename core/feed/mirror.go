@@ -201,7 +201,7 @@ func (m *mirror) take(frame *rpc.FeedResponse) {
 	}
 }
 
-func (m *mirror) look(name string) roomView {
+func (m *mirror) lookup(name string) roomView {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if r := m.rooms[name]; r != nil {

@@ -23,7 +23,7 @@ func TestPacingDelaysOnlyBusyRoomsWithManyEdges(t *testing.T) {
 			var last *cursor
 			for range c.edges {
 				last = watchRoom(h, "r")
-				h.place(last, 9, 1, 0)
+				h.seek(last, 9, 1, 0)
 			}
 			rounds := 0
 			serve := func() {

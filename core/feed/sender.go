@@ -100,10 +100,10 @@ func (w *feedWriter) postpone(c *cursor) {
 	}
 }
 
-// A line is a first-in first-out list of cursors.
-type line []*cursor
+// A cursorQueue is a first-in first-out list of cursors.
+type cursorQueue []*cursor
 
-func (l *line) pop() *cursor {
+func (l *cursorQueue) pop() *cursor {
 	c := (*l)[0]
 	(*l)[0], *l = nil, (*l)[1:]
 	if len(*l) == 0 {

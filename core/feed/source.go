@@ -107,12 +107,12 @@ type roomView struct {
 	review   *wire.ReviewState
 }
 
-// look reads a cursor's room. With stored, that includes what a replica has only in the store. reshard is the newest one
+// lookup reads a cursor's room. With stored, that includes what a replica has only in the store. reshard is the newest one
 // of the routes.
-func (s source) look(name string, reshard uint64, stored bool) (v roomView, err error) {
+func (s source) lookup(name string, reshard uint64, stored bool) (v roomView, err error) {
 	switch {
 	case s.mirror != nil:
-		return s.mirror.look(name), nil
+		return s.mirror.lookup(name), nil
 	case s.shard == nil:
 		return v, nil
 	}
@@ -120,7 +120,7 @@ func (s source) look(name string, reshard uint64, stored bool) (v roomView, err 
 	s.shard.View(func(m machine.Machine, r machine.Reader) {
 		rooms := m.(*room.Shard)
 		v.Info, v.exists = rooms.Info(name)
-		v.known = v.exists || !rooms.CutSince(reshard) // otherwise the room may be in another shard
+		v.known = v.exists || !rooms.ReshardedSince(reshard) // otherwise the room may be in another shard
 		if stored && (v.Configured || v.Reviewed) {
 			if v.settings, err = settings.Read(r, name); err == nil && v.Reviewed {
 				v.review, err = review.ReadState(r, name)

@@ -226,8 +226,8 @@ func (tc *tailCache) passLocked(t *tail) {
 	t.blocks = slices.Delete(t.blocks, 0, n)
 }
 
-// place sets the position of a cursor, and stores the room's head in the tail.
-func (tc *tailCache) place(c *cursor, epoch, next, head uint64) {
+// seek sets the position of a cursor, and stores the room's head in the tail.
+func (tc *tailCache) seek(c *cursor, epoch, next, head uint64) {
 	tc.mu.Lock()
 	defer tc.mu.Unlock()
 	c.epoch, c.next = epoch, next

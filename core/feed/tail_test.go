@@ -31,7 +31,7 @@ func TestTailIsKeptAsLongAsCursorNeedsIt(t *testing.T) {
 	h := new(tailCache)
 	quick, slow := watchRoom(h, "r"), watchRoom(h, "r")
 	for _, c := range []*cursor{quick, slow} {
-		h.place(c, 9, 1, 0)
+		h.seek(c, 9, 1, 0)
 	}
 	apply(h, block(9, 1, 3, "a"), block(9, 4, 2, "b"))
 	got, r := h.read(quick, nil)
@@ -65,7 +65,7 @@ func TestTailIsKeptAsLongAsCursorNeedsIt(t *testing.T) {
 func TestTailIsBounded(t *testing.T) {
 	h := new(tailCache)
 	c := watchRoom(h, "r")
-	h.place(c, 9, 1, 0)
+	h.seek(c, 9, 1, 0)
 	for i := range uint64(2 * maxTailBlocks) {
 		apply(h, block(9, i+1, 1, fmt.Sprintf("%01000d", i)))
 	}
@@ -85,13 +85,13 @@ func TestTailIsBounded(t *testing.T) {
 func TestTailDoesNotContinueAnotherEpoch(t *testing.T) {
 	h := new(tailCache)
 	c := watchRoom(h, "r")
-	h.place(c, 9, 1, 0)
+	h.seek(c, 9, 1, 0)
 	apply(h, block(9, 1, 1, "old"))
 	h.applied(&room.Effects{Gone: []room.Gone{{Room: "r", Epoch: 9}}, Blocks: []msglog.Block{block(12, 1, 1, "new")}})
 	if got, r := h.read(c, nil); r != otherEpoch || len(got) != 0 {
 		t.Fatalf("%v, %d blocks", r, len(got))
 	}
-	h.place(c, 12, 1, 1)
+	h.seek(c, 12, 1, 1)
 	if got, r := h.read(c, nil); r != inTail || got[0].Epoch != 12 {
 		t.Fatal(r)
 	}
@@ -114,7 +114,7 @@ func TestUpdatesAddUp(t *testing.T) {
 	}
 	h := new(tailCache)
 	c := watchRoom(h, "r")
-	h.place(c, 9, 1, 0)
+	h.seek(c, 9, 1, 0)
 	for i, u := range []room.Update{
 		{Joined: users("ann", "bob")},
 		{Left: users("ann"), Policy: &rpc.Policy{Pattern: "x"}},

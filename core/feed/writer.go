@@ -20,11 +20,11 @@ type feedWriter struct {
 	stream feedPacker
 	blocks []msglog.Block
 
-	delayed     line // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
-	bulk        line // cursors that wait for their response, or for their next page of sanctions
-	behind      line // cursors that wait for a read from the store
+	delayed     cursorQueue // cursors that wait for delayedUntil, in the order in which they were delayed; no delay is longer than updateEvery
+	bulk        cursorQueue // cursors that wait for their response, or for their next page of sanctions
+	behind      cursorQueue // cursors that wait for a read from the store
 	reading     bool
-	remote      line // the same for reads from other nodes
+	remote      cursorQueue // the same for reads from other nodes
 	remoteReads int
 	read        chan storeRead // the reads that have ended; it has space for all
 }
@@ -50,7 +50,7 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 	if !c.responded {
 		_, _ = c.tails.takeUpdate(c) // Subscribed, below, already contains the newest values
 	}
-	info, err := c.look(c.room, rpc.NewestReshard(c.routes.state), !c.responded)
+	info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), !c.responded)
 	if err != nil || !info.known {
 		return false, false, err
 	}
@@ -68,7 +68,7 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 		// The room was dropped. If it was created again, it is a new room, and all of its messages are new.
 		c.responded, c.early, c.request.Epoch, c.request.After = false, true, 0, 0
 		old := c.epoch
-		c.tails.place(c, 0, 0, 0)
+		c.tails.seek(c, 0, 0, 0)
 		return exists, false, w.stream.Send(&rpc.FeedResponse{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: c.room, Epoch: old}}})
 	case !c.responded && exists && (info.Epoch >= c.request.Epoch || other):
 		return true, false, w.respond(c, &info)
@@ -86,7 +86,7 @@ func (w *feedWriter) serve(c *cursor) (again, delay bool, err error) {
 		}
 		return false, false, nil // the tail cache marks the cursor when the room is created
 	}
-	c.tails.place(c, c.epoch, c.next, info.Head)
+	c.tails.seek(c, c.epoch, c.next, info.Head)
 	switch {
 	case c.next > info.Head:
 		return c.tails.hasUpdate(c), false, nil
@@ -119,7 +119,7 @@ func (w *feedWriter) respond(c *cursor, info *roomView) error {
 		start = info.First - 1
 	}
 	c.responded, c.updated, c.members, c.countsOnly = true, time.Time{}, info.Members, info.CountsOnly
-	c.tails.place(c, info.Epoch, start+1, info.Head)
+	c.tails.seek(c, info.Epoch, start+1, info.Head)
 	c.survive = w.s.survives(c)
 	m := &rpc.Subscribed{
 		Room: c.room, Epoch: info.Epoch, First: info.First, Head: info.Head, Members: info.Members, CountsOnly: info.CountsOnly,
@@ -215,7 +215,7 @@ func (w *feedWriter) sendUpdate(c *cursor) (delay bool, err error) {
 		u.epoch, u.members, u.countsOnly = c.epoch, c.members, c.countsOnly
 	}
 	if u.all {
-		info, err := c.look(c.room, rpc.NewestReshard(c.routes.state), true)
+		info, err := c.lookup(c.room, rpc.NewestReshard(c.routes.state), true)
 		if err != nil || !info.exists || info.Epoch != c.epoch {
 			return false, err // the room was dropped or moved meanwhile, and the cursor is marked for that
 		}

@@ -57,11 +57,11 @@ type Verifying interface {
 	Verify(r Reader) error
 }
 
-// Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastCut, and
+// Splitting is a Machine that can give a part of its state to a new shard, the child. If an entry raises LastReshard, and
 // Decision is then a split, the replica passes all KVs through Divide, and calls FinishSplit and LoadDivided.
 type Splitting interface {
-	// LastCut returns the id of the last reshard that was carried out, or 0.
-	LastCut() uint64
+	// LastReshard returns the id of the last reshard that was carried out, or 0.
+	LastReshard() uint64
 	// Decision returns the command that has decided the newest reshard, or nil.
 	Decision() *rpc.CutShard
 	// Divide returns the values that the two shards store under a key; nil: none. It uses no state, so it may overlap

@@ -174,7 +174,7 @@ func (s *Server) fillFromReplica(ctx context.Context, draft *replica.Draft, resh
 
 // fill writes the new shard, with the tables, erasures and deletions that control has now.
 func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cut, data *restore.ShardData) error {
-	x := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastCut: reshard}
+	x := &room.Restore{ID: reshard.To, Store: draft, Index: draft.Index, OldIndex: data.Info.GetHistoryIndex(), NewerSettings: data.Info.GetNewerSettings(), LastReshard: reshard}
 	if x.OldIndex != 0 {
 		if err := cmp.Or(room.DivideStream(reshard, reshard.To, data.History, x.AddHistory), draft.Commit()); err != nil {
 			return err

@@ -19,7 +19,7 @@ import (
 // lastReshard returns the id of the last reshard that the machine has carried out, or 0. view is held.
 func (s *Shard) lastReshard() uint64 {
 	if m, ok := s.machine.(machine.Splitting); ok {
-		return m.LastCut()
+		return m.LastReshard()
 	}
 	return 0
 }
@@ -28,7 +28,7 @@ func (s *Shard) lastReshard() uint64 {
 // generation. before is lastReshard before the entry. view is held to write.
 func (s *Shard) splitIfDecided(before uint64, at *store.Position) error {
 	m, ok := s.machine.(machine.Splitting)
-	if !ok || m.LastCut() == before || !m.Decision().GetCut().GetSplit() {
+	if !ok || m.LastReshard() == before || !m.Decision().GetCut().GetSplit() {
 		return nil
 	}
 	began, cmd := time.Now(), m.Decision()

@@ -125,7 +125,7 @@ func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) 
 	if err != nil {
 		return nil, err
 	}
-	x := &room.Restore{ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastCut: b.Plan.lastReshard(c.ID)}
+	x := &room.Restore{ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastReshard: b.Plan.lastReshard(c.ID)}
 	if c.history != nil {
 		x.OldIndex = c.history.Index
 		err = copyPart(ctx, c.history, x.AddHistory, store)

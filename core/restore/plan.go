@@ -168,7 +168,7 @@ func (p *Plan) better(a, b *Part) bool {
 		return b == nil || b.Differs
 	}
 	life := func(x *Part) int { return slices.Index(p.clusters, x.source.Cluster) }
-	return cmp.Or(cmp.Compare(life(a), life(b)), cmp.Compare(a.LastCut, b.LastCut), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
+	return cmp.Or(cmp.Compare(life(a), life(b)), cmp.Compare(a.LastReshard, b.LastReshard), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
 }
 
 // describe says what will be missing.

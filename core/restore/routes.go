@@ -38,7 +38,7 @@ func (p *Plan) findRoutes(sources []*Source) {
 
 // carriedOut returns the last reshard of a part; nil if there is none, or a later one was cancelled.
 func (p *Part) carriedOut() *rpc.Cut {
-	if reshard := p.decided.GetCut(); reshard.GetId() == p.LastCut {
+	if reshard := p.decided.GetCut(); reshard.GetId() == p.LastReshard {
 		return reshard
 	}
 	return nil
@@ -68,7 +68,7 @@ func (p *Plan) partOf(s *Source, shard uint32) *Part {
 		}
 	}
 	for _, reshard := range p.reshards {
-		if part != nil && part.Problem == "" && reshard.GetFrom() == shard && reshard.GetId() > part.LastCut {
+		if part != nil && part.Problem == "" && reshard.GetFrom() == shard && reshard.GetId() > part.LastReshard {
 			part = part.divided(reshard, shard)
 		}
 	}
@@ -79,7 +79,7 @@ func (p *Plan) partOf(s *Source, shard uint32) *Part {
 // different reshards may have the same id.
 func (p *Plan) fits(part *Part) bool {
 	known := func(reshard *rpc.Cut) bool {
-		return reshard.GetId() > part.LastCut || slices.ContainsFunc(p.reshards, func(c *rpc.Cut) bool { return proto.Equal(c, reshard) })
+		return reshard.GetId() > part.LastReshard || slices.ContainsFunc(p.reshards, func(c *rpc.Cut) bool { return proto.Equal(c, reshard) })
 	}
 	for _, reshard := range part.source.Shards[0].state.GetRoutes().GetCuts() {
 		if !known(reshard) {
@@ -87,7 +87,7 @@ func (p *Plan) fits(part *Part) bool {
 		}
 	}
 	// The source's control may be damaged, or behind the shard.
-	return part.LastCut <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
+	return part.LastReshard <= p.lastReshard(part.ID).GetId() && (part.carriedOut() == nil || known(part.carriedOut()))
 }
 
 // divided returns the side of a reshard that belongs to a shard. Its counts are missing until recount.
@@ -102,9 +102,9 @@ func (p *Part) recount(ctx context.Context) error {
 	if p == nil || !p.uncounted {
 		return nil
 	}
-	at, lastReshard := p.Time, p.LastCut
+	at, lastReshard := p.Time, p.LastReshard
 	err := p.count(func(visit visitor) error { return p.each(ctx, visit) })
-	p.Time, p.LastCut, p.uncounted = at, lastReshard, false
+	p.Time, p.LastReshard, p.uncounted = at, lastReshard, false
 	return err
 }
 

@@ -35,7 +35,7 @@ func source(name, cluster string, state *rpc.ControlState, shards map[uint32]*rp
 	for id, reshard := range shards {
 		s.Shards = append(s.Shards, &Part{
 			Shard: backup.Shard{ID: id}, Time: time.Unix(1e9, 0), source: s,
-			LastCut: reshard.GetId(), decided: &rpc.CutShard{Cut: reshard}, read: func(visitor) error { return nil },
+			LastReshard: reshard.GetId(), decided: &rpc.CutShard{Cut: reshard}, read: func(visitor) error { return nil },
 		})
 	}
 	return s

@@ -45,11 +45,11 @@ type visitor = func(key, value []byte) error
 // A Part is what a source has of one shard.
 type Part struct {
 	backup.Shard
-	Time    time.Time `json:"time"`               // of the backup, or of a directory's last entry
-	Problem string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
-	Stopped string    `json:"stopped,omitempty"`  // why it lacks the end of its log
-	Differs bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
-	LastCut uint64    `json:"last_cut,omitempty"` // that the shard had carried out
+	Time        time.Time `json:"time"`               // of the backup, or of a directory's last entry
+	Problem     string    `json:"problem,omitempty"`  // why this part of a directory cannot be used
+	Stopped     string    `json:"stopped,omitempty"`  // why it lacks the end of its log
+	Differs     bool      `json:"differs,omitempty"`  // a majority of the replicas had another state
+	LastReshard uint64    `json:"last_cut,omitempty"` // that the shard had carried out
 	Counts
 
 	read              func(visitor) error
@@ -253,7 +253,7 @@ func (p *Part) count(each func(visitor) error) error {
 		err := each(c.Add)
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
 		p.Time, p.history, p.settings = time.UnixMilli(c.DayMS).UTC(), c.History, c.Settings
-		p.LastCut, p.decided = c.LastCut, c.Decided
+		p.LastReshard, p.decided = c.LastReshard, c.Decided
 		return err
 	}
 	c := control.NewCounts()

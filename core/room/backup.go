@@ -24,7 +24,7 @@ func EachSetting(r machine.Reader, visit func(key, value []byte) error) error {
 type Counts struct {
 	Rooms, Messages, Sanctions, Audit uint64
 	DayMS                             int64 // time of day of the last entry
-	LastCut                           uint64
+	LastReshard                       uint64
 	Decided                           *rpc.CutShard // see Shard.Decision
 
 	// Sums of hashes, which do not depend on epochs. They can be compared within one process.
@@ -52,7 +52,7 @@ func (c *Counts) Add(key, value []byte) error {
 	case keyspace.Reshard:
 		var rs resharder
 		if rs.load(nil, content) {
-			c.LastCut, c.Decided = rs.last, rs.decided
+			c.LastReshard, c.Decided = rs.last, rs.decided
 		}
 	case keyspace.Room:
 		l, err := msglog.Open(key, value)

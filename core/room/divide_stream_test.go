@@ -16,7 +16,7 @@ import (
 // restoredSide restores one side of a reshard from the state before it, as a shard whose log is shifted by some indexes.
 func restoredSide(before *replica, reshard *rpc.Cut, shard uint32, by int64) (*replica, error) {
 	r := &replica{Shard: room.New(shard), index: before.index + uint64(by)}
-	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastCut: reshard}
+	x := &room.Restore{ID: shard, Store: &r.store, Index: r.index, OldIndex: before.index, LastReshard: reshard}
 	each := func(visit func(key, value []byte) error) error { return machine.All(&before.store, visit) }
 	return r, errors.Join(room.DivideStream(reshard, shard, each, x.AddHistory), x.Finish(nil, nil), r.Load(&r.store), r.Check(&r.store))
 }

@@ -93,13 +93,15 @@ func (s *Shard) Webhook(name string, queue uint32) (w *rpc.Webhook, cursor uint6
 // Replays is outbox.Outbox.Replays.
 func (s *Shard) Replays(webhook string) uint64 { return s.outbox.Replays(webhook) }
 
-// LastCut returns the id of the last reshard that the shard has carried out, or 0. A new shard begins with the id of the
+// LastReshard returns the id of the last reshard that the shard has carried out, or 0. A new shard begins with the id of the
 // split that made it.
-func (s *Shard) LastCut() uint64 { return s.resharder.last }
+func (s *Shard) LastReshard() uint64 { return s.resharder.last }
 
-// CutSince reports whether the shard has carried out a newer reshard than a reader's routes have. Then a room that it lacks
+// ReshardedSince reports whether the shard has carried out a newer reshard than a reader's routes have. Then a room that it lacks
 // may have moved.
-func (s *Shard) CutSince(reshard uint64) bool { return s.resharder.last > reshard && !plantDropped }
+func (s *Shard) ReshardedSince(reshard uint64) bool {
+	return s.resharder.last > reshard && !plantDropped
+}
 
 // Decision returns the command that has decided the newest reshard, or nil. It is shared and never changed.
 func (s *Shard) Decision() *rpc.CutShard { return s.resharder.decided }

@@ -42,15 +42,15 @@ func TestReshardDecisionIsFinal(t *testing.T) {
 	s.lead(protocol.OK, reshardCommand(cancel))
 	s.restart()
 	for _, late := range []*rpc.CutShard{reshardOf(3, false, "x"), reshardOf(3, true, "x"), reshardOf(2, false, "x")} {
-		if got := s.lead(protocol.OK, reshardCommand(late)).Cut; !proto.Equal(got, cancel) || s.LastCut() != 0 {
-			t.Errorf("%v gives %v, and the last reshard is %d", late, got, s.LastCut())
+		if got := s.lead(protocol.OK, reshardCommand(late)).Cut; !proto.Equal(got, cancel) || s.LastReshard() != 0 {
+			t.Errorf("%v gives %v, and the last reshard is %d", late, got, s.LastReshard())
 		}
 	}
 	s.lead(protocol.Overloaded, reshardCommand(reshardOf(4, false, "x")), reshardCommand(reshardOf(5, false, "y")))
 	cancel.Cut.Id = 4
 	s.restart()
-	if s.lead(protocol.OK, reshardCommand(cancel)).Cut.Cancel || s.LastCut() != 4 {
-		t.Errorf("a reshard was cancelled after it was carried out; the last one is %d", s.LastCut())
+	if s.lead(protocol.OK, reshardCommand(cancel)).Cut.Cancel || s.LastReshard() != 4 {
+		t.Errorf("a reshard was cancelled after it was carried out; the last one is %d", s.LastReshard())
 	}
 	for _, spoil := range []func(*rpc.CutShard){
 		func(c *rpc.CutShard) { c.Cut.From = 7 }, func(c *rpc.CutShard) { c.Cut.To = 1 }, func(c *rpc.CutShard) { c.Cut = nil },
@@ -87,10 +87,10 @@ func TestReshardMovesOnlyUnusedNames(t *testing.T) {
 			handOver := reshardCommand(reshardOf(1, false, "live"))
 			inSameEntry := s.lead(protocol.OK, append(commands, handOver)...).Cut
 			s.restart()
-			if later := s.lead(protocol.OK, handOver).Cut; inSameEntry != nil || later != nil || s.LastCut() != 0 {
+			if later := s.lead(protocol.OK, handOver).Cut; inSameEntry != nil || later != nil || s.LastReshard() != 0 {
 				t.Errorf("decided %v, then %v", inSameEntry, later)
 			}
-			if s.lead(protocol.OK, reshardCommand(reshardOf(1, false, "other"))).Cut == nil || s.LastCut() != 1 {
+			if s.lead(protocol.OK, reshardCommand(reshardOf(1, false, "other"))).Cut == nil || s.LastReshard() != 1 {
 				t.Error("other names were not handed over")
 			}
 		})

@@ -29,8 +29,8 @@ type Restore struct {
 	OldIndex uint64 // of the history; 0: there is none
 	// NewerSettings says that the settings come from AddSetting, and not with the history.
 	NewerSettings bool
-	// LastCut is the newest reshard of the routes that has made the shard or taken names from it; nil: none.
-	LastCut *rpc.Cut
+	// LastReshard is the newest reshard of the routes that has made the shard or taken names from it; nil: none.
+	LastReshard *rpc.Cut
 	// Control is the state of the running cluster that the shard will join; nil if the whole cluster is restored.
 	Control *rpc.ControlState
 
@@ -140,14 +140,14 @@ func (x *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion)
 
 // resetReshard replaces the old decision, which may be about a reshard whose id the new cluster will use again.
 func (x *Restore) resetReshard() error {
-	if x.LastCut == nil {
+	if x.LastReshard == nil {
 		return nil
 	}
-	decided, err := proto.Marshal(&rpc.CutShard{Cut: x.LastCut})
+	decided, err := proto.Marshal(&rpc.CutShard{Cut: x.LastReshard})
 	if err != nil {
 		return err
 	}
-	storeReshard(x.Store, x.LastCut.GetId(), decided)
+	storeReshard(x.Store, x.LastReshard.GetId(), decided)
 	return x.Store.Commit()
 }
 
@@ -217,7 +217,7 @@ func (x *Restore) retractLater() error {
 		if m.Action == protocol.Purge && x.shard.Level() < rpc.LevelPurge {
 			return fmt.Errorf("data of level 1 cannot erase user %q: restore without the list and without newer settings, and use barrage room erase once the level has risen", m.User)
 		}
-		m.Actor, m.Rank, m.Cut = restoreActor, uint32(rpc.Rank_OPERATOR), x.shard.LastCut()
+		m.Actor, m.Rank, m.Cut = restoreActor, uint32(rpc.Rank_OPERATOR), x.shard.LastReshard()
 		res, err := x.apply(wait, &rpc.Command{Op: &rpc.Command_Moderate{Moderate: m}})
 		switch code := protocol.Code(res.GetCode()); {
 		case err != nil:
@@ -250,7 +250,7 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 		if s.tx.Level < rpc.LevelEraseName || !hasNames && !s.moderator.deleter.hasCopiesBefore(e) {
 			continue
 		}
-		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastCut()}}})
+		res, err := x.apply(0, &rpc.Command{Op: &rpc.Command_EraseName{EraseName: &rpc.EraseName{User: e.User, Rooms: e.Rooms, Cut: s.LastReshard()}}})
 		if code := protocol.Code(res.GetCode()); err != nil || code != protocol.OK {
 			return cmp.Or(err, fmt.Errorf("erase the name of user %q in events: %s", e.User, code))
 		}

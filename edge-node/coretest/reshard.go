@@ -13,7 +13,7 @@ func (c *Core) Reshard(reshard *rpc.Cut) {
 		c.raiseLevel(from)
 		command := &rpc.CutShard{Cut: reshard, FirstIndex: c.index + 2, Members: []*rpc.ShardMember{{Voter: true}}}
 		mustSucceed(c.applyAsLeader(from, &rpc.Command{Op: &rpc.Command_CutShard{CutShard: command}}))
-		if from.LastCut() != reshard.GetId() {
+		if from.LastReshard() != reshard.GetId() {
 			panic("coretest: a shard cannot hand over rooms that exist; use a split")
 		}
 		if reshard.GetSplit() {

@@ -48,7 +48,7 @@ func (s *shard) split(reshard *rpc.Cut) (parent, child *machinetest.Memory) {
 
 // lease returns the command that begins a generation.
 func (s *shard) lease(ttlMS uint32) *rpc.Command {
-	return &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: ttlMS, Cut: s.LastCut()}}}
+	return &rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{TtlMs: ttlMS, Cut: s.LastReshard()}}}
 }
 
 // apply applies an entry with one section. Caller holds mu, as for all methods in this file.

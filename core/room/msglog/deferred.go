@@ -36,8 +36,8 @@ type deferredBlock struct {
 // deferredOverhead is roughly what a key and a room's record need in a batch, in bytes.
 const deferredOverhead = 64
 
-// of notes that a room has changed. The result is valid until the next call.
-func (d *deferred) of(l *Log) *deferredRoom {
+// markDirty records that a room has changed. The result is valid until the next call.
+func (d *deferred) markDirty(l *Log) *deferredRoom {
 	if l.deferred == 0 {
 		d.rooms = append(d.rooms, deferredRoom{log: l})
 		l.deferred = int32(len(d.rooms))
@@ -48,7 +48,7 @@ func (d *deferred) of(l *Log) *deferredRoom {
 // drop notes that a room is gone. Unless it has blocks to delete, it is evicted now: an idle shard may not write for
 // a long time.
 func (d *deferred) drop(l *Log) {
-	changed := d.of(l)
+	changed := d.markDirty(l)
 	if changed.first != 0 {
 		return
 	}
@@ -61,7 +61,7 @@ func (d *deferred) drop(l *Log) {
 // setBlock notes the block that begins with seq. Its value, still without the checksum, is values[from:].
 func (d *deferred) setBlock(l *Log, seq uint64, from int) {
 	d.blocks = append(d.blocks, deferredBlock{seq: seq, from: int32(from), to: int32(len(d.values))})
-	at, list := int32(len(d.blocks)), d.of(l)
+	at, list := int32(len(d.blocks)), d.markDirty(l)
 	if list.last == 0 {
 		list.first = at
 	} else {

@@ -84,7 +84,7 @@ func (l *Log) Head() uint64 { return l.head }
 func (l *Log) HasBlocks() bool { return l.oldest != 0 }
 
 // Save schedules a write of the log's record, with its Meta.
-func (l *Log) Save() { l.set.deferred.of(l) }
+func (l *Log) Save() { l.set.deferred.markDirty(l) }
 
 // EndEntry saves the log. Meta.Due must be up to date.
 func (l *Log) EndEntry() {

@@ -34,22 +34,22 @@ func (o *Outbox) AddRoom(r *Room, c Change) {
 	if r.wanted == 0 && !r.Pending() {
 		return
 	}
-	h := record{room: l.Name(), epoch: l.Epoch(), members: c.Members}
+	rec := record{room: l.Name(), epoch: l.Epoch(), members: c.Members}
 	count, size, retracts := l.Appended()
 	if count > 0 && (r.wanted&(kindPublished|kindHeld) != 0 || r.wanted&(kindRetracted|kindPurged) != 0 && retracts) {
-		h.first, h.count, h.bytes = l.Head()+1-uint64(count), count, int(size)
+		rec.first, rec.count, rec.bytes = l.Head()+1-uint64(count), count, int(size)
 	}
 	d := departures{Room: r, tx: o.tx, path: l.Path()}
 	if c.Roster != nil {
-		d.addMembers(c.Roster, &h)
+		d.addMembers(c.Roster, &rec)
 	}
 	if c.Due && r.Pending() {
-		d.report(&h)
+		d.report(&rec)
 	}
 	if c.Moderated {
-		o.takeSanctions(r.wanted, &h)
+		o.takeSanctions(r.wanted, &rec)
 	}
-	o.addEvents(&h, l)
+	o.addEvents(&rec, l)
 }
 
 // EndEntry stores the remaining events of an entry, after all calls of AddRoom, and returns the entry's effects.
@@ -76,31 +76,31 @@ func (o *Outbox) AddSanction(room string, x *rpc.Sanction, given bool, actor, re
 func (o *Outbox) addOrphanedSanctions() {
 	for i := range o.sanctionChanges {
 		if name := o.sanctionChanges[i].room; name != "" {
-			h := record{room: name}
-			o.takeSanctions(o.kindsOf(name), &h)
-			o.addEvents(&h, nil)
+			rec := record{room: name}
+			o.takeSanctions(o.kindsOf(name), &rec)
+			o.addEvents(&rec, nil)
 		}
 	}
 	clear(o.sanctionChanges)
 	o.sanctionChanges = o.sanctionChanges[:0]
 }
 
-func (o *Outbox) addEvents(h *record, l *msglog.Log) {
-	if !h.empty() {
-		h.time, h.day = o.tx.Time, o.tx.Day()
-		h.bytes += referenceBytes * (1 + len(h.joined) + len(h.left) + len(h.sanctions))
-		o.add(QueueOf(h.room), h, l)
+func (o *Outbox) addEvents(rec *record, l *msglog.Log) {
+	if !rec.empty() {
+		rec.time, rec.day = o.tx.Time, o.tx.Day()
+		rec.bytes += recordOverhead * (1 + len(rec.joined) + len(rec.left) + len(rec.sanctions))
+		o.add(QueueOf(rec.room), rec, l)
 	}
 }
 
-func (o *Outbox) takeSanctions(wanted kinds, h *record) {
+func (o *Outbox) takeSanctions(wanted kinds, rec *record) {
 	for i := range o.sanctionChanges {
 		c := &o.sanctionChanges[i]
-		if c.room != h.room {
+		if c.room != rec.room {
 			continue
 		}
 		if c.given && wanted&kindGiven != 0 || !c.given && wanted&kindEnded != 0 {
-			h.sanctions = append(h.sanctions, *c)
+			rec.sanctions = append(rec.sanctions, *c)
 		}
 		c.room = ""
 	}

@@ -37,29 +37,29 @@ type departures struct {
 }
 
 // addMembers adds the users who have joined to a record, and remembers those who have left.
-func (d departures) addMembers(c *presence.Changes, h *record) {
+func (d departures) addMembers(c *presence.Changes, rec *record) {
 	switch {
-	case c.Before == 0 && h.members > 0:
+	case c.Before == 0 && rec.members > 0:
 		returned := d.remove(everybody)
-		h.occupied = !returned && d.wanted&kindOccupied != 0
-	case c.Before > 0 && h.members == 0 && d.wanted&(kindOccupied|kindVacated) != 0:
+		rec.occupied = !returned && d.wanted&kindOccupied != 0
+	case c.Before > 0 && rec.members == 0 && d.wanted&(kindOccupied|kindVacated) != 0:
 		d.add(everybody, "")
 	}
 	if c.NamesDropped {
 		d.clear()
-		h.unknown = d.wanted&kindUnknown != 0
+		rec.unknown = d.wanted&kindUnknown != 0
 	}
 	var profiles []string
 	for _, m := range c.Joined {
 		returned := d.remove(m.ID)
 		if !returned && d.wanted&kindJoined != 0 {
-			h.joined = append(h.joined, person{id: m.ID, name: m.Name})
+			rec.joined = append(rec.joined, person{id: m.ID, name: m.Name})
 			profiles = append(profiles, m.Profile)
 		}
 	}
 	if size := len(strings.Join(profiles, "")); size > 0 {
-		h.profiles = profiles
-		h.bytes += size
+		rec.profiles = profiles
+		rec.bytes += size
 	}
 	if d.wanted&(kindJoined|kindLeft) != 0 {
 		for _, m := range c.Left {
@@ -97,7 +97,7 @@ func (d departures) clear() {
 }
 
 // report adds the users who have been away for long enough.
-func (d departures) report(h *record) {
+func (d departures) report(rec *record) {
 	for _, user := range slices.Sorted(maps.Keys(d.away)) {
 		a := d.away[user]
 		if d.tx.Time < a.time+awayMS {
@@ -106,9 +106,9 @@ func (d departures) report(h *record) {
 		d.remove(user)
 		switch {
 		case user == everybody && d.wanted&kindVacated != 0:
-			h.vacated, h.since = true, a.day
+			rec.vacated, rec.since = true, a.day
 		case user != everybody && d.wanted&kindLeft != 0:
-			h.left = append(h.left, person{user, a.name, a.day})
+			rec.left = append(rec.left, person{user, a.name, a.day})
 		}
 	}
 }

@@ -86,8 +86,8 @@ func (o *Outbox) EndLoad() {
 	slices.SortFunc(o.erasures.Items(), func(a, b erasure) int { return cmp.Compare(a.until, b.until) })
 }
 
-// eraseNames applies the rules to the events that were found in a reference.
-func (e *eventReader) eraseNames(h *record) *protocol.Error {
+// eraseNames applies the rules to the events that were found in a record.
+func (e *eventReader) eraseNames(rec *record) *protocol.Error {
 	for _, x := range e.found {
 		if x.Name == "" && len(x.Profile) == 0 || x.Type != rpc.EventMemberJoined && x.Type != rpc.EventMemberLeft {
 			continue
@@ -95,7 +95,7 @@ func (e *eventReader) eraseNames(h *record) *protocol.Error {
 		prefix := erasurePrefix(x.User)
 		err := e.store.Scan(prefix, machine.PrefixEnd(prefix), false, func(k, _ []byte) bool {
 			f := keyspace.Fields{Rest: k[len(prefix):]}
-			if until := int64(f.Uvarint()); h.time <= until && protocol.MatchPattern(string(f.Rest), x.Room) {
+			if until := int64(f.Uvarint()); rec.time <= until && protocol.MatchPattern(string(f.Rest), x.Room) {
 				x.Name, x.Profile = "", nil
 				return false
 			}

@@ -40,7 +40,7 @@ func (o *Outbox) CheckInvariants(store machine.Reader, count func(kind byte) int
 			}
 		}
 		for _, h := range o.hooks {
-			if h.cursors[q] < o.passed[q] || h.cursors[q] >= queue.next() || h.dirty {
+			if h.cursors[q] < o.delivered[q] || h.cursors[q] >= queue.next() || h.dirty {
 				return fmt.Errorf("webhook %s has received %d of queue %d", h.Name, h.cursors[q], q)
 			}
 		}

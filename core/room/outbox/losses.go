@@ -10,15 +10,15 @@ import (
 // are deleted too early need no such record: a reader sees that their numbers are missing.
 type loss struct {
 	webhook, reason string
-	references      uint64 // how many references before this one are affected; 0: the events were never stored
+	references      uint64 // how many records before this one are affected; 0: the events were never stored
 }
 
 // noteLosses stores the losses that a new table of webhooks causes. before and stopped are those of the previous table.
 func (o *Outbox) noteLosses(before []*hook, stopped []string) {
 	note := func(queue int, l loss) {
-		o.add(queue, &record{time: o.tx.Time, day: o.tx.Day(), bytes: 2 * referenceBytes, loss: &l}, nil)
+		o.add(queue, &record{time: o.tx.Time, day: o.tx.Day(), bytes: 2 * recordOverhead, loss: &l}, nil)
 	}
-	var last [rpc.EventQueues]uint64 // without the references that are added here
+	var last [rpc.EventQueues]uint64 // without the records that are added here
 	for q := range last {
 		last[q] = o.queues[q].next() - 1
 	}
@@ -51,15 +51,15 @@ func (h *hook) covers(other *hook) bool {
 	return other.kinds&^h.kinds == 0 && (allRooms || len(other.Rooms) > 0 && !slices.ContainsFunc(other.Rooms, missing))
 }
 
-// readLoss finds the event of a reference that is a loss.
-func (e *eventReader) readLoss(h *record) {
-	if h.loss.webhook != e.hook.Name {
+// readLoss finds the event of a record that is a loss.
+func (e *eventReader) readLoss(rec *record) {
+	if rec.loss.webhook != e.hook.Name {
 		return
 	}
 	own := e.done + 1
-	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: h.day, Seq: own, Last: own, Reason: h.loss.reason}
-	if h.loss.references > 0 {
-		x.Seq, x.Last = own-h.loss.references, own-1
+	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventLost, TimeMs: rec.day, Seq: own, Last: own, Reason: rec.loss.reason}
+	if rec.loss.references > 0 {
+		x.Seq, x.Last = own-rec.loss.references, own-1
 	}
 	e.find(x)
 }

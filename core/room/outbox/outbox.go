@@ -19,17 +19,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Limits of the events that wait for webhooks. Above them, the oldest references are deleted, and the webhooks that have
+// Limits of the events that wait for webhooks. Above them, the oldest records are deleted, and the webhooks that have
 // not received them get events.lost.
 const (
-	// referenceBytes is the overhead that is counted for each reference: for its memory, and for the block that
+	// recordOverhead is the overhead that is counted for each record: for its memory, and for the block that
 	// it keeps.
-	referenceBytes = 256
+	recordOverhead = 256
 
 	keepEventsMS = int64(rpc.MaxEventAgeMS)
-	// trimReferences bounds the references that one entry deletes.
-	trimReferences = 4096
-	// singleDeletes is the largest number of a queue's references that are deleted one by one. At the byte limit
+	// maxTrimmed bounds the records that one entry deletes.
+	maxTrimmed = 4096
+	// singleDeletes is the largest number of a queue's records that are deleted one by one. At the byte limit
 	// every entry deletes a few, and that many deleted ranges would slow down all reads of the store.
 	singleDeletes = 64
 )
@@ -42,13 +42,13 @@ type Outbox struct {
 	audit   *audit.Log
 	enabled bool // whether the shard has ever had webhooks; until then nothing is stored
 
-	version uint64   // of the webhooks
-	hooks   []*hook  // those that are on or paused, by name
-	stopped []string // names of the others
-	queues  [rpc.EventQueues]eventQueue
-	lost    int64 // when a reference was last deleted before all webhooks had received it; time of day
-	bytes   int64 // of all references
-	whole   int64 // all references from this time on are still kept; the shard's time
+	version       uint64   // of the webhooks
+	hooks         []*hook  // those that are on or paused, by name
+	stopped       []string // names of the others
+	queues        [rpc.EventQueues]eventQueue
+	lost          int64 // when a record was last deleted before all webhooks had received it; time of day
+	bytes         int64 // of all records
+	completeSince int64 // all records from this time on are still kept; the shard's time
 
 	erasures container.Queue[erasure] // the oldest first
 
@@ -56,7 +56,7 @@ type Outbox struct {
 	keepBytes, replayMS int64  // the most that a webhook asks for
 	regionChange        uint64 // number of the newest one
 
-	passed [rpc.EventQueues]uint64 // the number up to which all webhooks have received a queue
+	delivered [rpc.EventQueues]uint64 // the number up to which all webhooks have received a queue
 
 	// Of the current entry.
 	sanctionChanges []sanctionChange
@@ -89,7 +89,7 @@ func (o *Outbox) HasRoom(match func(string) bool) bool {
 	return false
 }
 
-// eventQueue has consecutive references. The number of the first one continues to grow when there are none.
+// eventQueue has consecutive records. The number of the first one continues to grow when there are none.
 type eventQueue struct {
 	first uint64
 	refs  container.Queue[reference]
@@ -121,33 +121,33 @@ func QueueOf(room string) int {
 	return int(h * mix >> 60)
 }
 
-// updatePassed updates passed from the cursors of the webhooks.
-func (o *Outbox) updatePassed() {
-	for q := range o.passed {
-		o.passed[q] = math.MaxUint64
+// updateDelivered recomputes delivered from the cursors of the webhooks.
+func (o *Outbox) updateDelivered() {
+	for q := range o.delivered {
+		o.delivered[q] = math.MaxUint64
 		for _, h := range o.hooks {
-			o.passed[q] = min(o.passed[q], h.cursors[q])
+			o.delivered[q] = min(o.delivered[q], h.cursors[q])
 		}
 	}
 }
 
 // add stores a record at the end of a queue. l has its messages, if there are any.
-func (o *Outbox) add(queue int, h *record, l *msglog.Log) {
+func (o *Outbox) add(queue int, rec *record, l *msglog.Log) {
 	k := append(o.tx.Key[:0], keyspace.Event, byte(queue))
 	k = binary.BigEndian.AppendUint64(k, o.queues[queue].next())
-	v := h.append(machine.BeginValue(o.tx.Value))
+	v := rec.append(machine.BeginValue(o.tx.Value))
 	o.tx.Batch.Set(k, machine.EndValue(k, v))
 	o.tx.Key, o.tx.Value = k, v
-	o.push(queue, h, l)
+	o.push(queue, rec, l)
 	o.effects.Queues |= 1 << queue
 }
 
 // push adds the reference to a record that is already stored.
-func (o *Outbox) push(queue int, h *record, l *msglog.Log) {
-	ref := reference{time: h.time, bytes: h.bytes, name: h.room}
-	if h.count > 0 {
-		ref.log, ref.last = l, h.last()
-		l.Pin(h.first)
+func (o *Outbox) push(queue int, rec *record, l *msglog.Log) {
+	ref := reference{time: rec.time, bytes: rec.bytes, name: rec.room}
+	if rec.count > 0 {
+		ref.log, ref.last = l, rec.last()
+		l.Pin(rec.first)
 	}
 	o.queues[queue].refs.Push(ref)
 	o.bytes += int64(ref.bytes)

@@ -23,17 +23,17 @@ const (
 	// readEvents is about how many events one call of Events reads. Its last batch is seldom full, and takes the receiver
 	// as long as a full one, so a call reads many batches.
 	readEvents = 10 * maxEvents
-	// scanReferences bounds the references that one call of Events reads. Most of them may be of no interest to the
+	// maxScanned bounds the records that one call of Events reads. Most of them may be of no interest to the
 	// webhook.
-	scanReferences = 1000
+	maxScanned = 1000
 )
 
-// Events reads the events that a webhook wants from a queue, after the reference with the number after. It returns
-// about readEvents events, or more if they belong to one reference. passed is the number of the last reference that was
+// Events reads the events that a webhook wants from a queue, after the record with the number after. It returns
+// about readEvents events, or more if they belong to one record. passed is the number of the last record that was
 // read: if there are no events up to it, the webhook has nothing to acknowledge.
 //
-// The cursor of a batch that ends within a reference is that of the reference before. So after an interruption, all
-// events of that reference are sent again.
+// The cursor of a batch that ends within a record is that of the record before. So after an interruption, all
+// events of that record are sent again.
 //
 // Errors: Corrupt; Unavailable (the reader's own error).
 func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after uint64) (batches []*rpc.RoomEvents, passed uint64, err *protocol.Error) {
@@ -83,7 +83,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	return e.batches, e.done, nil
 }
 
-// eventReader expands references to events.
+// eventReader expands records to events.
 type eventReader struct {
 	store   machine.Reader
 	shard   uint32
@@ -92,9 +92,9 @@ type eventReader struct {
 	shifts  shifts
 	origins origins
 
-	done    uint64           // number of the last reference that was read completely
-	index   int              // of the next event in its reference
-	found   []*rpc.RoomEvent // in the reference that is being read
+	done    uint64           // number of the last record that was read completely
+	index   int              // of the next event in its record
+	found   []*rpc.RoomEvent // in the record that is being read
 	batches []*rpc.RoomEvents
 	batch   *rpc.RoomEvents // the last one, which is not in batches yet
 	size    int             // bytes of batch
@@ -120,21 +120,21 @@ func readNumbers(r machine.Reader) (first [rpc.EventQueues]uint64, lost int64, _
 	return first, 0, protocol.Errorf(protocol.Corrupt, "the numbers of events cannot be read from this replica")
 }
 
-// scan reads the references after a number.
+// scan reads the records after a number.
 func (e *eventReader) scan(after uint64) (refs []record, bad *protocol.Error) {
 	err := e.store.Scan(eventKey(e.queue, after+1), []byte{keyspace.Event, byte(e.queue) + 1}, false, func(k, v []byte) bool {
 		content, err := machine.OpenValue(k, v)
-		h, ok := record{}, false
+		rec, ok := record{}, false
 		if err == nil {
-			h, ok = decodeRecord(content)
+			rec, ok = decodeRecord(content)
 		}
 		after++
 		if !ok || binary.BigEndian.Uint64(k[2:]) != after {
 			bad = protocol.Errorf(protocol.Corrupt, "event %d of queue %d cannot be read from this replica", after, e.queue)
 			return false
 		}
-		refs = append(refs, h)
-		return len(refs) < scanReferences
+		refs = append(refs, rec)
+		return len(refs) < maxScanned
 	})
 	if err != nil {
 		return nil, protocol.Errorf(protocol.Unavailable, "read events: %v", err)
@@ -163,62 +163,62 @@ func (e *eventReader) close() {
 	e.batch, e.size = &rpc.RoomEvents{}, 0
 }
 
-// read finds the events of one reference. Every event counts for the index, whether the webhook wants it or not.
-func (e *eventReader) read(h *record) *protocol.Error {
-	if h.region != nil {
-		e.readRegion(h)
+// read finds the events of one record. Every event counts for the index, whether the webhook wants it or not.
+func (e *eventReader) read(rec *record) *protocol.Error {
+	if rec.region != nil {
+		e.readRegion(rec)
 		return nil
 	}
-	if h.loss != nil {
-		e.readLoss(h)
+	if rec.loss != nil {
+		e.readLoss(rec)
 		return nil
 	}
-	about, known := AboutRoom(h.room)
+	about, known := AboutRoom(rec.room)
 	if known && !e.hook.WantsRoom(about) {
 		return nil
 	}
 	event := func(kind string, day int64) *rpc.RoomEvent {
-		x := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: h.epoch, Members: h.members}
+		x := &rpc.RoomEvent{Id: e.id(), Type: kind, TimeMs: day, Room: about, Epoch: rec.epoch, Members: rec.members}
 		e.find(x)
 		return x
 	}
-	if h.occupied {
-		event(rpc.EventRoomOccupied, h.day)
+	if rec.occupied {
+		event(rpc.EventRoomOccupied, rec.day)
 	}
-	if d := h.decision; d != nil {
-		d.fill(event(d.event, h.day))
+	if d := rec.decision; d != nil {
+		d.fill(event(d.event, rec.day))
 	}
-	for i, p := range h.joined {
-		x := event(rpc.EventMemberJoined, h.day)
+	for i, p := range rec.joined {
+		x := event(rpc.EventMemberJoined, rec.day)
 		x.User, x.Name = p.id, p.name
-		if h.profiles != nil {
-			x.Profile = []byte(h.profiles[i])
+		if rec.profiles != nil {
+			x.Profile = []byte(rec.profiles[i])
 		}
 	}
-	if h.count > 0 {
-		if err := e.messages(h, about); err != nil {
+	if rec.count > 0 {
+		if err := e.messages(rec, about); err != nil {
 			return err
 		}
 	}
-	for _, c := range h.sanctions {
+	for _, c := range rec.sanctions {
 		kind := rpc.EventSanctionEnded
 		if c.given {
 			kind = rpc.EventSanctionGiven
 		}
-		x := event(kind, h.day)
+		x := event(kind, rec.day)
 		x.Members, x.User, x.Action, x.UntilMs, x.Actor, x.Reason = 0, c.user, c.action, c.until, c.actor, c.reason
 	}
-	for _, p := range h.left {
+	for _, p := range rec.left {
 		x := event(rpc.EventMemberLeft, p.day)
 		x.User, x.Name = p.id, p.name
 	}
-	if h.unknown {
-		event(rpc.EventMembersUnknown, h.day)
+	if rec.unknown {
+		event(rpc.EventMembersUnknown, rec.day)
 	}
-	if h.vacated {
-		event(rpc.EventRoomVacated, h.since)
+	if rec.vacated {
+		event(rpc.EventRoomVacated, rec.since)
 	}
-	return e.eraseNames(h)
+	return e.eraseNames(rec)
 }
 
 func (e *eventReader) find(x *rpc.RoomEvent) {
@@ -227,20 +227,20 @@ func (e *eventReader) find(x *rpc.RoomEvent) {
 	}
 }
 
-// id returns the id of the next event of a reference.
+// id returns the id of the next event of a record.
 func (e *eventReader) id() string {
 	e.index++
 	return fmt.Sprintf("%d-%d-%d-%d", e.origins.shardOf(e.shard, e.queue, e.done+1), e.queue, e.shifts.original(e.queue, e.done+1), e.index-1)
 }
 
 // messages finds the events of a block.
-func (e *eventReader) messages(h *record, about string) *protocol.Error {
+func (e *eventReader) messages(rec *record, about string) *protocol.Error {
 	if e.hook.kinds&(kindPublished|kindRetracted|kindPurged|kindHeld) == 0 {
-		e.index += int(h.count)
+		e.index += int(rec.count)
 		return nil
 	}
-	view := msglog.View{Room: h.room, Epoch: h.epoch, First: h.first, Head: h.last()}
-	for from := h.first; from <= h.last(); {
+	view := msglog.View{Room: rec.room, Epoch: rec.epoch, First: rec.first, Head: rec.last()}
+	for from := rec.first; from <= rec.last(); {
 		page, err := msglog.History(e.store, view, from, 0, 0, false)
 		if err != nil {
 			return err
@@ -256,17 +256,17 @@ func (e *eventReader) messages(h *record, about string) *protocol.Error {
 				return view.Damaged(from)
 			}
 			rest = after
-			e.message(h, about, m, encoded)
+			e.message(rec, about, m, encoded)
 		}
 	}
 	return nil
 }
 
 // message finds the event of one message. Messages that only their senders and moderators see were not published.
-func (e *eventReader) message(h *record, about string, m *wire.Message, encoded []byte) {
-	x := &rpc.RoomEvent{Id: e.id(), TimeMs: m.TimeMs, Room: about, Epoch: h.epoch, Seq: m.Seq, User: m.Sender, Name: m.Name}
+func (e *eventReader) message(rec *record, about string, m *wire.Message, encoded []byte) {
+	x := &rpc.RoomEvent{Id: e.id(), TimeMs: m.TimeMs, Room: about, Epoch: rec.epoch, Seq: m.Seq, User: m.Sender, Name: m.Name}
 	switch {
-	case protocol.IsFeed(h.room):
+	case protocol.IsFeed(rec.room):
 		if x.Room == "" {
 			x.Room = heldRoom(m)
 		}
@@ -279,7 +279,7 @@ func (e *eventReader) message(h *record, about string, m *wire.Message, encoded 
 	case m.Retracts != 0:
 		x.Type, x.Seq, x.Actor, x.Reason = rpc.EventMessageRetracted, m.Retracts, m.Sender, m.Text
 		var shadow bool
-		x.User, x.Name, shadow = e.author(h, m.Retracts)
+		x.User, x.Name, shadow = e.author(rec, m.Retracts)
 		if shadow {
 			return
 		}
@@ -293,8 +293,8 @@ func (e *eventReader) message(h *record, about string, m *wire.Message, encoded 
 
 // author returns the author of a message that was retracted. It returns nothing if the message is no longer
 // stored.
-func (e *eventReader) author(h *record, seq uint64) (user, name string, shadow bool) {
-	page, err := msglog.History(e.store, msglog.View{Room: h.room, Epoch: h.epoch, First: seq, Head: seq}, seq, 1, 0, false)
+func (e *eventReader) author(rec *record, seq uint64) (user, name string, shadow bool) {
+	page, err := msglog.History(e.store, msglog.View{Room: rec.room, Epoch: rec.epoch, First: seq, Head: seq}, seq, 1, 0, false)
 	if err != nil || page.Count != 1 {
 		return "", "", false
 	}

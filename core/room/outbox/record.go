@@ -48,64 +48,62 @@ type sanctionChange struct {
 	actor, reason string
 }
 
-func (h *record) last() uint64 { return h.first + uint64(h.count) - 1 }
+func (rec *record) last() uint64 { return rec.first + uint64(rec.count) - 1 }
 
-func (h *record) empty() bool {
-	return !h.occupied && len(h.joined) == 0 && h.count == 0 && len(h.sanctions) == 0 && len(h.left) == 0 && !h.unknown && !h.vacated && h.decision == nil
+func (rec *record) empty() bool {
+	return !rec.occupied && len(rec.joined) == 0 && rec.count == 0 && len(rec.sanctions) == 0 && len(rec.left) == 0 && !rec.unknown && !rec.vacated && rec.decision == nil
 }
 
-// append encodes h for the store.
-func (h *record) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, h.epoch) // first, so that RebaseRecord finds it
-	dst = keyspace.AppendText(dst, h.room)
-	flags := uint64(0)
-	if h.occupied {
-		flags |= 1
+// The flags of a stored record.
+const (
+	hasOccupied = 1 << iota
+	hasUnknown
+	hasVacated
+	hasRegion
+	hasLoss
+	hasDecision
+	hasProfiles
+)
+
+func (rec *record) flags() (flags uint64) {
+	for i, set := range [...]bool{rec.occupied, rec.unknown, rec.vacated, rec.region != nil, rec.loss != nil, rec.decision != nil, rec.profiles != nil} {
+		if set {
+			flags |= 1 << i
+		}
 	}
-	if h.unknown {
-		flags |= 2
-	}
-	if h.vacated {
-		flags |= 4
-	}
-	if h.region != nil {
-		flags |= 8
-	}
-	if h.loss != nil {
-		flags |= 16
-	}
-	if h.decision != nil {
-		flags |= 32
-	}
-	if h.profiles != nil {
-		flags |= 64
-	}
+	return flags
+}
+
+// append encodes the record for the store.
+func (rec *record) append(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, rec.epoch) // first, so that RebaseRecord finds it
+	dst = keyspace.AppendText(dst, rec.room)
 	for _, n := range []uint64{
-		uint64(h.time), uint64(h.day), h.members, uint64(h.bytes), flags, h.first, uint64(h.count), uint64(h.since),
+		uint64(rec.time), uint64(rec.day), rec.members, uint64(rec.bytes), rec.flags(), rec.first, uint64(rec.count), uint64(rec.since),
 	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
-	if c := h.region; c != nil {
+	if c := rec.region; c != nil {
 		for _, text := range []string{c.name, c.state, c.previous, c.reason} {
 			dst = keyspace.AppendText(dst, text)
 		}
 	}
-	if l := h.loss; l != nil {
+	if l := rec.loss; l != nil {
 		dst = binary.AppendUvarint(keyspace.AppendText(keyspace.AppendText(dst, l.webhook), l.reason), l.references)
 	}
-	for _, list := range [][]person{h.joined, h.left} {
+	for _, list := range [][]person{rec.joined, rec.left} {
 		dst = binary.AppendUvarint(dst, uint64(len(list)))
 		for _, p := range list {
 			dst = binary.AppendUvarint(keyspace.AppendText(keyspace.AppendText(dst, p.id), p.name), uint64(p.day))
 		}
 	}
-	if h.decision != nil {
-		dst = h.decision.append(dst)
+	if rec.decision != nil {
+		dst = rec.decision.append(dst)
 	}
-	for _, profile := range h.profiles {
+	for _, profile := range rec.profiles {
 		dst = keyspace.AppendText(dst, profile)
 	}
-	for _, c := range h.sanctions { // up to the end
+	for _, c := range rec.sanctions { // up to the end
 		given := uint64(0)
 		if c.given {
 			given = 1
@@ -118,34 +116,34 @@ func (h *record) append(dst []byte) []byte {
 	return dst
 }
 
-func decodeRecord(v []byte) (h record, ok bool) {
+func decodeRecord(v []byte) (rec record, ok bool) {
 	f := keyspace.Fields{Rest: v}
-	h.epoch, h.room = f.Uvarint(), f.Text()
-	h.time, h.day, h.members, h.bytes = int64(f.Uvarint()), int64(f.Uvarint()), f.Uvarint(), int(f.Uvarint())
+	rec.epoch, rec.room = f.Uvarint(), f.Text()
+	rec.time, rec.day, rec.members, rec.bytes = int64(f.Uvarint()), int64(f.Uvarint()), f.Uvarint(), int(f.Uvarint())
 	flags := f.Uvarint()
-	h.occupied, h.unknown, h.vacated = flags&1 != 0, flags&2 != 0, flags&4 != 0
-	h.first, h.count, h.since = f.Uvarint(), uint32(f.Uvarint()), int64(f.Uvarint())
-	if flags&8 != 0 {
-		h.region = &regionChange{f.Text(), f.Text(), f.Text(), f.Text()}
+	rec.occupied, rec.unknown, rec.vacated = flags&hasOccupied != 0, flags&hasUnknown != 0, flags&hasVacated != 0
+	rec.first, rec.count, rec.since = f.Uvarint(), uint32(f.Uvarint()), int64(f.Uvarint())
+	if flags&hasRegion != 0 {
+		rec.region = &regionChange{f.Text(), f.Text(), f.Text(), f.Text()}
 	}
-	if flags&16 != 0 {
-		h.loss = &loss{f.Text(), f.Text(), f.Uvarint()}
+	if flags&hasLoss != 0 {
+		rec.loss = &loss{f.Text(), f.Text(), f.Uvarint()}
 	}
-	for _, list := range []*[]person{&h.joined, &h.left} {
+	for _, list := range []*[]person{&rec.joined, &rec.left} {
 		for n := f.Uvarint(); n > 0 && !f.Bad; n-- {
 			*list = append(*list, person{f.Text(), f.Text(), int64(f.Uvarint())})
 		}
 	}
-	if flags&32 != 0 {
-		h.decision = decodeDecision(&f)
+	if flags&hasDecision != 0 {
+		rec.decision = decodeDecision(&f)
 	}
-	for i := 0; flags&64 != 0 && i < len(h.joined); i++ {
-		h.profiles = append(h.profiles, f.Text())
+	for i := 0; flags&hasProfiles != 0 && i < len(rec.joined); i++ {
+		rec.profiles = append(rec.profiles, f.Text())
 	}
 	for len(f.Rest) > 0 && !f.Bad {
 		c := sanctionChange{given: f.Uvarint() == 1, until: int64(f.Uvarint())}
 		c.user, c.action, c.actor, c.reason = f.Text(), f.Text(), f.Text(), f.Text()
-		h.sanctions = append(h.sanctions, c)
+		rec.sanctions = append(rec.sanctions, c)
 	}
-	return h, !f.Bad
+	return rec, !f.Bad
 }

@@ -9,10 +9,10 @@ type regionChange struct {
 	state, previous, reason string
 }
 
-// noteRegions stores a reference for each of control's changes after the one with the number known.
+// noteRegions stores a record for each of control's changes after the one with the number known.
 func (o *Outbox) noteRegions(changes []*rpc.RegionChange, known uint64) {
 	note := func(day int64, c *regionChange) {
-		o.add(QueueOf(""), &record{time: o.tx.Time, day: day, bytes: 2 * referenceBytes, region: c}, nil)
+		o.add(QueueOf(""), &record{time: o.tx.Time, day: day, bytes: 2 * recordOverhead, region: c}, nil)
 	}
 	for _, c := range changes {
 		if c.Number <= known {
@@ -26,13 +26,13 @@ func (o *Outbox) noteRegions(changes []*rpc.RegionChange, known uint64) {
 	}
 }
 
-// readRegion finds the event of a reference that is about a region. The webhook's patterns of rooms do not apply.
-func (e *eventReader) readRegion(h *record) {
+// readRegion finds the event of a record that is about a region. The webhook's patterns of rooms do not apply.
+func (e *eventReader) readRegion(rec *record) {
 	if !e.hook.WantsEvent(rpc.EventRegionChanged) {
 		return
 	}
-	c := h.region
-	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventRegionChanged, TimeMs: h.day, Region: c.name, State: c.state, Previous: c.previous, Reason: c.reason}
+	c := rec.region
+	x := &rpc.RoomEvent{Id: e.id(), Type: rpc.EventRegionChanged, TimeMs: rec.day, Region: c.name, State: c.state, Previous: c.previous, Reason: c.reason}
 	if c.name == "" {
 		x.Type, x.Seq, x.Last, x.Reason = rpc.EventLost, e.done+1, e.done+1, rpc.LostBehind
 	}

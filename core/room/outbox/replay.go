@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Replay moves the cursors of a webhook back, so that it receives recent events again. The references keep their
+// Replay moves the cursors of a webhook back, so that it receives recent events again. The records keep their
 // numbers, so the events have the same ids. No cursor moves forward.
 func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 	in := &rpc.ReplayEvents{}
@@ -22,7 +22,7 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 		return protocol.NotFound
 	}
 	requested := o.tx.Time - int64(in.LastMs)
-	since := max(requested, h.began, o.whole)
+	since := max(requested, h.began, o.completeSince)
 	for q := range o.queues {
 		queue := &o.queues[q]
 		older := sort.Search(queue.refs.Len(), func(i int) bool { return queue.refs.At(i).time >= since })
@@ -30,7 +30,7 @@ func (o *Outbox) Replay(body []byte, res *rpc.Result) protocol.Code {
 	}
 	h.replays++
 	o.storeCursors(h)
-	o.updatePassed()
+	o.updateDelivered()
 	o.effects.Queues = 1<<rpc.EventQueues - 1 // readers must begin again
 	o.audit.Add(in.Actor, "replay_webhook", fmt.Sprintf("%s: the last %d s of shard %d", h.Name, (o.tx.Time-since)/1000, o.tx.Shard))
 	since = max(since, h.changed) // earlier events were stored for another filter, so some may be missing

@@ -9,19 +9,19 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// The id of an event contains the number of its reference. A restore shifts all numbers, because the old cluster may
+// The id of an event contains the number of its record. A restore shifts all numbers, because the old cluster may
 // have used the next ones. The events that it carries over must keep their ids, or receivers would handle them twice.
 
-// shifts has one element for each restore whose references may still be stored, the oldest first.
+// shifts has one element for each restore whose records may still be stored, the oldest first.
 type shifts []shift
 
-// A shift says that the numbers below next are higher than they were when their references were stored.
+// A shift says that the numbers below next are higher than they were when their records were stored.
 type shift struct {
 	by   uint64
 	next [rpc.EventQueues]uint64
 }
 
-// original returns the number with which a reference was first stored.
+// original returns the number with which a record was first stored.
 func (all shifts) original(queue int, number uint64) uint64 {
 	for _, sh := range all {
 		if number < sh.next[queue] {

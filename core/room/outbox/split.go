@@ -12,12 +12,12 @@ import (
 // SplitRecord gives one shard a record without events, because the numbers of a queue must have no holes. Events
 // that are about no room stay with the parent.
 func SplitRecord(split *rpc.Cut, key, value, content []byte) (parent, child []byte, err error) {
-	h, ok := decodeRecord(content)
+	rec, ok := decodeRecord(content)
 	if !ok {
 		return nil, nil, fmt.Errorf("stored event %x: %w", key, machine.ErrCorrupt)
 	}
-	blank := machine.EndValue(key, (&record{time: h.time, day: h.day, bytes: referenceBytes}).append(machine.BeginValue(nil)))
-	if h.room != "" && split.Moves(h.room) {
+	blank := machine.EndValue(key, (&record{time: rec.time, day: rec.day, bytes: recordOverhead}).append(machine.BeginValue(nil)))
+	if rec.room != "" && split.Moves(rec.room) {
 		return blank, value, nil
 	}
 	return value, blank, nil
@@ -74,19 +74,19 @@ func (s *StreamSplit) Finish() (key, content []byte) {
 	return []byte{keyspace.Origins}, s.origins.encode()
 }
 
-// The id of an event contains the shard that has stored its reference. An inherited event must keep its id, or
+// The id of an event contains the shard that has stored its record. An inherited event must keep its id, or
 // receivers would handle it twice.
 
-// origins has one element for each ancestor whose references may still be stored, the oldest first.
+// origins has one element for each ancestor whose records may still be stored, the oldest first.
 type origins []origin
 
-// An origin says that the references below next were stored by a shard, or by an older one.
+// An origin says that the records below next were stored by a shard, or by an older one.
 type origin struct {
 	shard uint32
 	next  [rpc.EventQueues]uint64
 }
 
-// shardOf returns the shard that has stored a reference of the shard own.
+// shardOf returns the shard that has stored a record of the shard own.
 func (all origins) shardOf(own uint32, queue int, number uint64) uint32 {
 	for _, o := range all {
 		if number < o.next[queue] {

@@ -20,28 +20,28 @@ func (o *Outbox) storeNumbers() {
 	for q := range o.queues {
 		v = binary.AppendUvarint(v, o.queues[q].first)
 	}
-	o.tx.Put([]byte{keyspace.Numbers}, binary.AppendUvarint(v, uint64(o.whole)))
+	o.tx.Put([]byte{keyspace.Numbers}, binary.AppendUvarint(v, uint64(o.completeSince)))
 }
 
 // LoadNumbers loads the numbers of the queues, and reports whether they are valid. It precedes the other Load methods.
 func (o *Outbox) LoadNumbers(_, v []byte) bool {
-	first, lost, whole, ok := decodeNumbers(v)
-	o.enabled, o.lost, o.whole = true, lost, whole
+	first, lost, completeSince, ok := decodeNumbers(v)
+	o.enabled, o.lost, o.completeSince = true, lost, completeSince
 	for q := range first {
 		o.queues[q].first = first[q]
 	}
-	o.updatePassed()
+	o.updateDelivered()
 	return ok
 }
 
-func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, whole int64, ok bool) {
+func decodeNumbers(v []byte) (first [rpc.EventQueues]uint64, lost, completeSince int64, ok bool) {
 	f := keyspace.Fields{Rest: v}
 	lost = int64(f.Uvarint())
 	for q := range first {
 		first[q] = f.Uvarint()
 	}
-	whole = int64(f.Optional())
-	return first, lost, whole, !f.Bad
+	completeSince = int64(f.Optional())
+	return first, lost, completeSince, !f.Bad
 }
 
 // LoadRecord loads the next record of a queue. logOf returns the log of a room, or nil.
@@ -49,15 +49,15 @@ func (o *Outbox) LoadRecord(k, v []byte, logOf func(room string) *msglog.Log) bo
 	if !o.enabled || len(k) != 9 || k[0] >= rpc.EventQueues || binary.BigEndian.Uint64(k[1:]) != o.queues[k[0]].next() {
 		return false
 	}
-	h, ok := decodeRecord(v)
+	rec, ok := decodeRecord(v)
 	if !ok {
 		return false
 	}
-	l := logOf(h.room)
-	if h.count > 0 && (l == nil || l.Epoch() != h.epoch) {
+	l := logOf(rec.room)
+	if rec.count > 0 && (l == nil || l.Epoch() != rec.epoch) {
 		return false
 	}
-	o.push(int(k[0]), &h, l)
+	o.push(int(k[0]), &rec, l)
 	return true
 }
 
@@ -97,6 +97,6 @@ func (o *Outbox) LoadCursors(k, v []byte) bool {
 		h.cursors[q] = f.Uvarint()
 	}
 	h.began, h.replays, h.changed = int64(f.Optional()), f.Optional(), int64(f.Optional())
-	o.updatePassed()
+	o.updateDelivered()
 	return !f.Bad
 }

@@ -5,18 +5,18 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Trim deletes the references that are no longer needed, and those beyond the limits. It calls unpinned for each
+// Trim deletes the records that are no longer needed, and those beyond the limits. It calls unpinned for each
 // room whose log can now delete blocks.
 func (o *Outbox) Trim(unpinned func(room string)) {
 	if !o.enabled {
 		return
 	}
-	budget, before := trimReferences, [rpc.EventQueues]uint64{}
+	budget, before := maxTrimmed, [rpc.EventQueues]uint64{}
 	for q := range o.queues {
 		queue := &o.queues[q]
 		before[q] = queue.first
 		for ; budget > 0 && o.expiry(q) <= o.tx.Time; budget-- {
-			if queue.first > o.passed[q] {
+			if queue.first > o.delivered[q] {
 				o.lost = o.tx.Day()
 				o.effects.Expired++
 			}
@@ -35,7 +35,7 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 	changed := false
 	for q := range o.queues {
 		if to := o.queues[q].first; to != before[q] {
-			o.deleteReferences(q, before[q], to)
+			o.deleteRecords(q, before[q], to)
 			changed = true
 		}
 	}
@@ -45,14 +45,14 @@ func (o *Outbox) Trim(unpinned func(room string)) {
 	o.trimErasures()
 }
 
-// overLimit reports whether a reference must be deleted. Delivered ones leave a quarter of the limit free: a replay
+// overLimit reports whether a record must be deleted. Delivered ones leave a quarter of the limit free: a replay
 // makes them undelivered, and new events must not push them out before they are sent.
 func (o *Outbox) overLimit() bool {
 	limit := min(o.keepBytes, o.ByteLimit)
 	return o.bytes > limit || o.bytes > limit/4*3 && o.oldest(true) != nil
 }
 
-func (o *Outbox) deleteReferences(queue int, from, to uint64) {
+func (o *Outbox) deleteRecords(queue int, from, to uint64) {
 	if to-from > singleDeletes {
 		o.tx.Batch.DeleteRange(eventKey(queue, from), eventKey(queue, to))
 		return
@@ -62,13 +62,13 @@ func (o *Outbox) deleteReferences(queue int, from, to uint64) {
 	}
 }
 
-// expiry returns when the oldest reference of a queue is no longer needed, or too old.
+// expiry returns when the oldest record of a queue is no longer needed, or too old.
 func (o *Outbox) expiry(q int) int64 {
 	queue := &o.queues[q]
 	switch {
 	case queue.refs.Len() == 0:
 		return txn.Never
-	case queue.first > o.passed[q]:
+	case queue.first > o.delivered[q]:
 		return queue.refs.At(0).time + keepEventsMS + 1
 	case o.replayMS == 0:
 		return 0
@@ -76,25 +76,25 @@ func (o *Outbox) expiry(q int) int64 {
 	return ((queue.refs.At(0).time+o.replayMS)/1000 + 1) * 1000 // a full second, so that one entry deletes many
 }
 
-// oldest returns the queue with the oldest reference that all webhooks have received, or that some have not. It returns
+// oldest returns the queue with the oldest record that all webhooks have received, or that some have not. It returns
 // nil if there is none.
 func (o *Outbox) oldest(received bool) (found *eventQueue) {
 	for q := range o.queues {
 		queue := &o.queues[q]
-		if queue.refs.Len() > 0 && (queue.first <= o.passed[q]) == received && (found == nil || queue.refs.At(0).time < found.refs.At(0).time) {
+		if queue.refs.Len() > 0 && (queue.first <= o.delivered[q]) == received && (found == nil || queue.refs.At(0).time < found.refs.At(0).time) {
 			found = queue
 		}
 	}
 	return found
 }
 
-// popReference removes the oldest reference of a queue from memory.
+// popReference removes the oldest record of a queue from memory.
 func (o *Outbox) popReference(queue *eventQueue, unpinned func(room string)) {
 	ref := *queue.refs.At(0)
 	queue.refs.Pop(1)
 	queue.first++
 	o.bytes -= int64(ref.bytes)
-	o.whole = max(o.whole, ref.time+1)
+	o.completeSince = max(o.completeSince, ref.time+1)
 	if ref.log != nil && ref.log.Unpin(ref.last) {
 		unpinned(ref.name)
 	}

@@ -34,7 +34,7 @@ var (
 type hook struct {
 	*rpc.Webhook
 	kinds   kinds
-	cursors [rpc.EventQueues]uint64 // the number of the last event reference that it has received, by queue
+	cursors [rpc.EventQueues]uint64 // the number of the last record that it has received, by queue
 	began   int64                   // since when it is on; the shard's time
 	replays uint64                  // how often its cursors were moved back
 	changed int64                   // when its filter was last widened; the shard's time. 0 below rpc.LevelWebhookPause
@@ -121,7 +121,7 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 			o.tx.Batch.Delete(cursorsKey(b.Name))
 		}
 	}
-	o.updatePassed()
+	o.updateDelivered()
 	if o.tx.Level >= rpc.LevelWebhookPause {
 		o.noteLosses(before, stopped)
 	}
@@ -183,7 +183,7 @@ func (o *Outbox) Delivered(body []byte) protocol.Code {
 			o.storeCursors(h)
 		}
 	}
-	o.updatePassed()
+	o.updateDelivered()
 	return protocol.OK
 }
 
