@@ -159,19 +159,19 @@ func TestTheBackEndIsAskedAgainAboutAUserWhoWasTakenOut(t *testing.T) {
 }
 
 func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {
-	answers := func(text string) func(string) string { return func(string) string { return text } }
+	responses := func(text string) func(string) string { return func(string) string { return text } }
 	t.Run("open", func(t *testing.T) {
-		_, e := gated(t, "open", answers("{}"), func(c *Config) { c.Admission.Connect = "open" })
+		_, e := gated(t, "open", responses("{}"), func(c *Config) { c.Admission.Connect = "open" })
 		enter(t, e, "tcp", "ann").join("lobby")
 	})
 	t.Run("closed", func(t *testing.T) {
-		_, e := gated(t, "closed", answers(`{"allow":"yes"}`), func(c *Config) { c.Admission.Connect = "off" })
+		_, e := gated(t, "closed", responses(`{"allow":"yes"}`), func(c *Config) { c.Admission.Connect = "off" })
 		if f := enter(t, e, "tcp", "ann").call(joining("lobby")); code(f) != protocol.Unavailable || f.GetError().GetRetryAfterMs() == 0 {
 			t.Errorf("join: %v", f)
 		}
 	})
 	t.Run("closed to connections", func(t *testing.T) {
-		_, e := gated(t, "", answers("no"))
+		_, e := gated(t, "", responses("no"))
 		ann := dial(t, e, "tcp")
 		ann.send(connect("anonymous:ann"))
 		if c := ann.closed(); protocol.Code(c.GetCode()) != protocol.CloseOverloaded || c.GetReconnect() == nil {

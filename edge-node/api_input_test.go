@@ -52,7 +52,7 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 				if !known {
 					t.Fatal("add this operation to wrongTypes")
 				}
-				call := func(token, path, body string) answered {
+				call := func(token, path, body string) apiResult {
 					return (&backend{t, b.edge, token}).call(strings.ToUpper(method), strings.NewReplacer("{room}", "lobby", "{user}", "bob").Replace(path), body)
 				}
 				good := bodies[pattern]
@@ -101,7 +101,7 @@ func TestARefusalArrivesAfterALargeBody(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+			if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 				t.Fatal(err)
 			}
 			const request = "POST %s HTTP/1.1\r\nHost: edge\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n%s"
@@ -185,24 +185,24 @@ func TestThePortsOfAnEdgeSayWhatTheyAreFor(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	clients := "http" + strings.TrimSuffix(strings.TrimPrefix(b.edge.Endpoints()[0], "ws"), "/v1/ws")
 	ready := "http://" + b.edge.listeners.api.Addr().String() + "/readyz"
-	ask := func(method, url, body string) string {
+	request := func(method, url, body string) string {
 		r, _ := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			return err.Error()
 		}
-		defer answer.Body.Close()
-		text, _ := io.ReadAll(answer.Body)
-		return answer.Status + " " + string(text)
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body)
+		return response.Status + " " + string(text)
 	}
 	for method, body := range map[string]string{http.MethodPost: `{"text":"hi"}`, http.MethodGet: ""} {
-		if got := ask(method, clients+"/v1/rooms/lobby/messages", body); !strings.Contains(got, "listen.api") {
+		if got := request(method, clients+"/v1/rooms/lobby/messages", body); !strings.Contains(got, "listen.api") {
 			t.Errorf("%s to the clients' port: %s", method, got)
 		}
 	}
-	await.True(t, "the API to be ready", func() bool { return ask(http.MethodGet, ready, "") == "200 OK ok\n" })
+	await.True(t, "the API to be ready", func() bool { return request(http.MethodGet, ready, "") == "200 OK ok\n" })
 	b.edge.Drain(t.Context())
-	if got := ask(http.MethodGet, ready, ""); strings.HasPrefix(got, "200") {
+	if got := request(http.MethodGet, ready, ""); strings.HasPrefix(got, "200") {
 		t.Errorf("after a drain: %s", got)
 	}
 }

@@ -26,14 +26,14 @@ type backend struct {
 	token string
 }
 
-// An answered request: the status, the header Retry-After and the body.
-type answered struct {
+// An apiResult has the status, the header Retry-After and the body.
+type apiResult struct {
 	status int
 	retry  string
 	body   map[string]any
 }
 
-func (b *backend) call(method, path, body string, header ...string) answered {
+func (b *backend) call(method, path, body string, header ...string) apiResult {
 	b.t.Helper()
 	r, err := http.NewRequestWithContext(b.t.Context(), method, "http://"+b.edge.listeners.api.Addr().String()+path, strings.NewReader(body))
 	if err != nil {
@@ -54,7 +54,7 @@ func (b *backend) call(method, path, body string, header ...string) answered {
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	a := answered{status: res.StatusCode, retry: res.Header.Get("Retry-After")}
+	a := apiResult{status: res.StatusCode, retry: res.Header.Get("Retry-After")}
 	if err := json.Unmarshal(text, &a.body); err != nil {
 		b.t.Fatalf("%s %s: %v in %q", method, path, err, text)
 	}
@@ -85,13 +85,13 @@ func (b *backend) checkDescribed(r *http.Request, status int, name string) {
 	}
 }
 
-func (b *backend) post(path, body string) answered {
+func (b *backend) post(path, body string) apiResult {
 	b.t.Helper()
 	return b.call(http.MethodPost, path, body)
 }
 
 // want fails unless the request was refused with a code, a message and a hint.
-func (a answered) want(t *testing.T, status int, name, message string) {
+func (a apiResult) want(t *testing.T, status int, name, message string) {
 	t.Helper()
 	text, _ := a.body["message"].(string)
 	if hint, _ := a.body["hint"].(string); a.status != status || a.body["name"] != name || hint == "" || !strings.Contains(text, message) {
@@ -236,7 +236,7 @@ func TestRequestsOfBackEndsThatAreRefused(t *testing.T) {
 func TestALateRepetitionIsADuplicate(t *testing.T) {
 	core := startCore(t)
 	b, _ := startAPI(t, core)
-	job := func(room, key, text string, age time.Duration) answered {
+	job := func(room, key, text string, age time.Duration) apiResult {
 		return b.post("/v1/rooms/"+room+"/messages", fmt.Sprintf(`{"text":%q,"key":%q,"sent_ms":%d}`, text, key, time.Now().Add(-age).UnixMilli()))
 	}
 	if a := job("lobby", "k1", "one", time.Hour); a.status != 200 || a.body["duplicate"] == true {
@@ -269,8 +269,8 @@ func TestABackEndModerates(t *testing.T) {
 	if a := b.call(http.MethodDelete, "/v1/rooms/lobby/members/bob?reason=bye", ""); a.status != 200 || a.body["until_ms"] == nil {
 		t.Fatalf("take out: %v", a)
 	}
-	if told := expelled(t, bob, "lobby"); told.GetReason() != "bye" || told.GetUntilMs() == 0 || protocol.Code(told.GetCode()) != protocol.Forbidden {
-		t.Errorf("bob was told %v", told)
+	if notice := expelled(t, bob, "lobby"); notice.GetReason() != "bye" || notice.GetUntilMs() == 0 || protocol.Code(notice.GetCode()) != protocol.Forbidden {
+		t.Errorf("bob was told %v", notice)
 	}
 	refused(t, bob.call(joining("lobby")), protocol.Banned)
 	if a := b.post("/v1/rooms/lobby/moderation", `{"action":"ban","user":"bob"}`); a.status != 200 {

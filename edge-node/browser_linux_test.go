@@ -128,11 +128,11 @@ func edgeForPages(t *testing.T, n *nat, floor time.Duration) (url, token string)
 func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()
-	const floor, forgets = 15 * time.Second, 50 * time.Second
-	n := newNAT(t, "silent", forgets)
+	const floor, natTimeout = 15 * time.Second, 50 * time.Second
+	n := newNAT(t, "silent", natTimeout)
 	url, token := edgeForPages(t, n, floor)
 	next := n.browse(t, url, token)
-	for silent := floor; silent < forgets; {
+	for silent := floor; silent < natTimeout; {
 		interval := next().interval
 		if interval == 0 {
 			t.Fatal("the page has lost its connection")
@@ -158,9 +158,9 @@ func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
 func TestLongChromiumFollowsWhatAPhoneHasLearnt(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()
-	const floor, forgets = 2 * time.Second, 6 * time.Second
+	const floor, natTimeout = 2 * time.Second, 6 * time.Second
 	const tick = 100 * time.Millisecond // a heartbeat is up to this late on an idle machine
-	n := newNAT(t, "reset", forgets)
+	n := newNAT(t, "reset", natTimeout)
 	url, token := edgeForPages(t, n, floor)
 	began, learnt := time.Now(), false
 	n.nap(t, nap{URLs: []string{url}, Token: token, Plain: true}, func(s napper) bool {
@@ -182,12 +182,12 @@ func TestLongChromiumFollowsWhatAPhoneHasLearnt(t *testing.T) {
 		case event.message:
 			messages++
 			t.Logf("the message took %v", time.Since(published).Round(time.Millisecond))
-		case event.interval == 0 && interval+tick+2*stall() >= forgets:
+		case event.interval == 0 && interval+tick+2*stall() >= natTimeout:
 			t.Logf("the edge has stalled for %v, so its heartbeat was late", stall())
 			return
 		case event.interval == 0:
 			t.Fatalf("the page has lost its connection at the interval %v", interval)
-		case event.interval <= floor || event.interval >= forgets:
+		case event.interval <= floor || event.interval >= natTimeout:
 			t.Fatalf("the page has the interval %v", event.interval)
 		default:
 			interval = event.interval

@@ -83,7 +83,9 @@ func TestTokensWithADateInMillisecondsAreRevokedToo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	look := func() answered { return (&backend{t, b.edge, signed}).call(http.MethodGet, "/v1/rooms?name=lobby", "") }
+	look := func() responded {
+		return (&backend{t, b.edge, signed}).call(http.MethodGet, "/v1/rooms?name=lobby", "")
+	}
 	if a := look(); a.status != 200 {
 		t.Fatalf("before the revocation: %v", a)
 	}
@@ -104,8 +106,8 @@ func TestAnEdgeThatWasAwayLearnsOfRevocations(t *testing.T) {
 	core.Stop()
 	now := time.Now()
 	made, until := now.Add(-2*rpc.DisconnectFor).UnixMilli(), now.Add(time.Hour).UnixMilli()
-	core.Cut(&rpc.Disconnect{User: "ann", MadeMs: made, UntilMs: until})
-	core.Cut(&rpc.Disconnect{User: "bob", MadeMs: made, UntilMs: until, BeforeMs: made})
+	core.PushDisconnect(&rpc.Disconnect{User: "ann", MadeMs: made, UntilMs: until})
+	core.PushDisconnect(&rpc.Disconnect{User: "bob", MadeMs: made, UntilMs: until, BeforeMs: made})
 	serveCore(t, core)
 	old.closedWith(protocol.CloseTokenExpired)
 	for _, c := range []*peer{back, ann} {

@@ -243,7 +243,7 @@ func TestLargeItemsAreCut(t *testing.T) {
 	ann := enter(t, e, "tcp", "ann")
 	for i, c := range []struct {
 		text, data string
-		cut        bool
+		truncated  bool
 	}{
 		{"holdword", "a document", false},
 		{"holdword", strings.Repeat("d", 3500), true},
@@ -255,7 +255,7 @@ func TestLargeItemsAreCut(t *testing.T) {
 			t.Fatal(f)
 		}
 		m, data := item(t, core, protocol.FeedRoom("lobby"), i)
-		if size := len(m.GetText()) + len(m.GetData()); size > 4096 || (data["cut"] == true) != c.cut {
+		if size := len(m.GetText()) + len(m.GetData()); size > 4096 || (data["cut"] == true) != c.truncated {
 			t.Errorf("item %d has %d bytes, cut: %v", i, size, data["cut"])
 		}
 		if !strings.HasPrefix(c.text, m.GetText()) || len(m.GetText()) < min(len(c.text), 3000) {

@@ -175,7 +175,7 @@ func steady(ctx context.Context, e *Edge, name string, next func(uint64) *wire.C
 		if err := conn.WriteFrames(protocol.AppendClient(nil, protocol.Proto, f)); err != nil {
 			return err
 		}
-		for answered := false; !answered; {
+		for responded := false; !responded; {
 			b, err := conn.ReadFrame()
 			if err != nil {
 				return err
@@ -187,7 +187,7 @@ func steady(ctx context.Context, e *Edge, name string, next func(uint64) *wire.C
 			if r.GetError() != nil {
 				return fmt.Errorf("command %d: %v", id, r.GetError())
 			}
-			answered = r.GetId() == id
+			responded = r.GetId() == id
 		}
 		if ctx.Err() != nil {
 			return nil

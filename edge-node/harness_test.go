@@ -25,7 +25,7 @@ import (
 const (
 	// patience is how long a test waits for an expected event. It is less than the default
 	// heartbeat interval, which would end a silent connection anyway.
-	patience = 20 * time.Second
+	waitTimeout = 20 * time.Second
 	// prompt is the limit of promptly. It is less than the default lease.
 	prompt = 10 * time.Second
 	// stall is how long a busy machine may keep a goroutine waiting. A timeout that must
@@ -61,7 +61,7 @@ func startEdgeWith(t testing.TB, core *coretest.Core, reg *prometheus.Registry, 
 	cfg := Default()
 	cfg.Name, cfg.Region, cfg.Core, cfg.Anonymous = "edge-1", "eu", []string{core.Address()}, true
 	cfg.Listen = Listen{HTTP: "127.0.0.1:0", TCP: "127.0.0.1:0"}
-	cfg.Drain, cfg.Hold = 200*time.Millisecond, patience
+	cfg.Drain, cfg.Hold = 200*time.Millisecond, waitTimeout
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -172,7 +172,7 @@ func dial(t testing.TB, e *Edge, format string) *peer {
 
 func dialURL(t testing.TB, url string, o transport.DialOptions) *peer {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	conn, err := transport.Dial(ctx, url, o)
 	if err != nil {
@@ -276,7 +276,7 @@ func (c *peer) reply(id uint64) *wire.ServerFrame {
 // wait returns the first frame, old or new, that matches.
 func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.ServerFrame {
 	c.t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitTimeout)
 	for {
 		c.mu.Lock()
 		for _, f := range c.frames {
@@ -293,7 +293,7 @@ func (c *peer) wait(what string, match func(*wire.ServerFrame) bool) *wire.Serve
 		select {
 		case <-came:
 		case <-deadline:
-			c.t.Fatalf("%s: not received within %v", what, patience)
+			c.t.Fatalf("%s: not received within %v", what, waitTimeout)
 		}
 	}
 }
@@ -309,7 +309,7 @@ func (c *peer) closed() *wire.Close {
 		err = c.err
 		return err != nil
 	})
-	if took := ran(); took > patience {
+	if took := ran(); took > waitTimeout {
 		c.t.Fatalf("the connection ended only after %v", took)
 	}
 	_ = c.conn.Close()
@@ -382,7 +382,7 @@ func (c *peer) expect(room string, first, last uint64) {
 	if first > last {
 		c.t.Fatalf("the test expects messages %d to %d, which is an empty range", first, last)
 	}
-	end := time.Now().Add(patience)
+	end := time.Now().Add(waitTimeout)
 	for {
 		seqs, _, gaps := c.log(room)
 		if n := len(seqs); n > 0 && seqs[n-1] >= last || time.Now().After(end) {

@@ -59,11 +59,11 @@ func checked(t *testing.T, mode string, check func(context.Context, *rpc.CheckRe
 
 func TestTheStrongerOfHookAndRulesCounts(t *testing.T) {
 	var mu sync.Mutex
-	asked := map[string]*rpc.CheckRequest{}
+	requested := map[string]*rpc.CheckRequest{}
 	core, e := checked(t, "closed", func(_ context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		asked[req.GetText()] = req
+		requested[req.GetText()] = req
 		word, _, _ := strings.Cut(req.GetText(), " ")
 		res := &rpc.CheckResponse{Verdict: word, Reason: "because", Categories: []string{"model"}}
 		if word == "mask" {
@@ -122,10 +122,10 @@ func TestTheStrongerOfHookAndRulesCounts(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if asked["pass holdword"] != nil {
+	if requested["pass holdword"] != nil {
 		t.Error("the hook was asked about a message that the rules hold")
 	}
-	if req := asked["pass flagword"]; req.GetVerdict() != "flag" || req.GetRoom() != "lobby" || req.GetUser() == "" || req.GetRegion() != "eu" || req.GetDeadlineMs() != 4000 || req.GetKey() == "" {
+	if req := requested["pass flagword"]; req.GetVerdict() != "flag" || req.GetRoom() != "lobby" || req.GetUser() == "" || req.GetRegion() != "eu" || req.GetDeadlineMs() != 4000 || req.GetKey() == "" {
 		t.Errorf("asked: %v", req)
 	}
 	faults(t, core)
@@ -224,7 +224,7 @@ func TestARefusalByCoreReachesWhatWaits(t *testing.T) {
 	})
 	ann := enter(t, e, "tcp", "ann")
 	first := ann.send(ordered("lobby", "k1", "first", 1))
-	await.True(t, "core has the first", func() bool { return e.core.Unanswered() == 1 })
+	await.True(t, "core has the first", func() bool { return e.core.Pending() == 1 })
 	slow := ann.send(ordered("lobby", "k2", "slow", 2))
 	<-waits
 	close(refused)
@@ -312,9 +312,9 @@ func TestADeadHookOpenAndClosed(t *testing.T) {
 }
 
 func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
-	asked, ended := make(chan struct{}, 8), make(chan struct{}, 8)
+	requested, ended := make(chan struct{}, 8), make(chan struct{}, 8)
 	core, e := checked(t, "closed", func(ctx context.Context, _ *rpc.CheckRequest) (*rpc.CheckResponse, error) {
-		asked <- struct{}{}
+		requested <- struct{}{}
 		<-ctx.Done()
 		ended <- struct{}{}
 		return nil, ctx.Err()
@@ -324,7 +324,7 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 		ann.send(publish("lobby", fmt.Sprint("k", n), "text"))
 	}
 	for range 3 {
-		<-asked
+		<-requested
 	}
 	ran := stopwatch(t)
 	_ = ann.conn.Close()

@@ -49,16 +49,16 @@ type napper struct {
 // watchStalls returns a function that reports the longest time for which this process has not run.
 func watchStalls(ctx context.Context) (longest func() time.Duration) {
 	const every = 10 * time.Millisecond
-	var most atomic.Int64
+	var peak atomic.Int64
 	go func() {
 		for last := time.Now(); ctx.Err() == nil; {
 			time.Sleep(every)
 			now := time.Now()
-			most.Store(max(most.Load(), int64(now.Sub(last)-every)))
+			peak.Store(max(peak.Load(), int64(now.Sub(last)-every)))
 			last = now
 		}
 	}()
-	return func() time.Duration { return time.Duration(most.Load()) }
+	return func() time.Duration { return time.Duration(peak.Load()) }
 }
 
 // With napEnv, the test program is the client process. TestMain is for all systems.
@@ -124,14 +124,14 @@ func (n nap) take(ctx context.Context, url string, single bool, tell func(napper
 	defer c.Close()
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
-	asked := time.Now()
+	requested := time.Now()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if n.Asks > 0 && time.Since(asked) >= n.Asks {
+		if n.Asks > 0 && time.Since(requested) >= n.Asks {
 			_, err := c.Ping(ctx)
 			mu.Lock()
 			if err != nil {
@@ -139,7 +139,7 @@ func (n nap) take(ctx context.Context, url string, single bool, tell func(napper
 			}
 			state.Asked++
 			mu.Unlock()
-			asked = time.Now()
+			requested = time.Now()
 		}
 		mu.Lock()
 		state.Known = c.IdleLimits()

@@ -266,11 +266,11 @@ func TestSilentClientIsAskedThenClosed(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.Heartbeat, c.Limits.HeartbeatTimeout = time.Second, stall })
-	answers, mute := enter(t, e, "tcp", "answers"), enter(t, e, "ws-json", "mute")
+	responses, mute := enter(t, e, "tcp", "answers"), enter(t, e, "ws-json", "mute")
 	mute.ignore()
-	answers.wait("heartbeat", func(f *wire.ServerFrame) bool { return f.GetHeartbeat() != nil })
+	responses.wait("heartbeat", func(f *wire.ServerFrame) bool { return f.GetHeartbeat() != nil })
 	mute.closedWith(protocol.CloseHeartbeat)
-	if f := answers.call(ping()); f.GetPong() == nil {
+	if f := responses.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping: %v", f)
 	}
 }
@@ -288,13 +288,13 @@ func TestDrainAsksThenCloses(t *testing.T) {
 	}
 	core.Silence(true) // the drain waits for an unanswered publish, so it cannot end too early
 	before := all[0].send(publish("lobby", "k1", "in flight"))
-	await.True(t, "the edge has the publish", func() bool { return e.core.Unanswered() == 1 })
+	await.True(t, "the edge has the publish", func() bool { return e.core.Pending() == 1 })
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		e.Drain(t.Context())
 	}()
-	all[0].wait("reconnect", asked)
+	all[0].wait("reconnect", requested)
 	during := all[0].send(publish("lobby", "k2", "during the drain"))
 	await.True(t, "core has both publishes", func() bool { return len(core.Texts("lobby")) == 2 })
 	core.Silence(false)
@@ -303,7 +303,7 @@ func TestDrainAsksThenCloses(t *testing.T) {
 		t.Error("a publish during the drain was not answered")
 	}
 	for _, c := range all {
-		f := c.wait("reconnect", asked).GetReconnect()
+		f := c.wait("reconnect", requested).GetReconnect()
 		if len(f.GetEndpoints()) != 1 || f.GetWaitMaxMs() == 0 {
 			t.Errorf("asked with %v", f)
 		}

@@ -53,8 +53,8 @@ type listeners struct {
 	shutOnce sync.Once
 }
 
-// answerGrace is how long requests of applications' servers may take to end after a drain.
-const answerGrace = time.Second
+// responseGrace is how long requests of applications' servers may take to end after a drain.
+const responseGrace = time.Second
 
 type clientListener struct {
 	kinds   []transport.Kind // the transports on this port
@@ -323,7 +323,7 @@ func (l *listeners) shut() {
 func (l *listeners) close() {
 	l.shut()
 	if l.apiServer != nil { // requests that have their result may still be writing it
-		ctx, cancel := context.WithTimeout(context.Background(), answerGrace)
+		ctx, cancel := context.WithTimeout(context.Background(), responseGrace)
 		_ = l.apiServer.Shutdown(ctx)
 		cancel()
 	}

@@ -20,7 +20,7 @@ func requestEvents(t *testing.T, e *Edge, room string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(waitTimeout))
 	fmt.Fprintf(nc, "GET /v1/rooms/%s/events HTTP/1.1\r\nHost: edge\r\n\r\n", room)
 	if _, err := nc.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)

@@ -195,9 +195,9 @@ func TestModerationIsSentAgainAfterAReset(t *testing.T) {
 		t.Errorf("core received %v", list)
 	}
 	c.call(publish("lobby", "k3", "three"))
-	answers := len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == mod }))
-	if answers != 1 || len(core.Faults()) != 0 {
-		t.Errorf("%d answers, faults %v", answers, core.Faults())
+	responses := len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == mod }))
+	if responses != 1 || len(core.Faults()) != 0 {
+		t.Errorf("%d answers, faults %v", responses, core.Faults())
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 // watchPresence returns a room that the test feeds in place of core, and a function that waits
 // until its member receives a count.
-func watchPresence(t *testing.T) (room *hub.Room, epoch uint64, told func(members uint64) *wire.Presence) {
+func watchPresence(t *testing.T) (room *hub.Room, epoch uint64, notice func(members uint64) *wire.Presence) {
 	t.Helper()
 	e := startEdge(t, startCore(t))
 	watcher := enter(t, e, "tcp", "watcher")
@@ -19,29 +19,29 @@ func watchPresence(t *testing.T) (room *hub.Room, epoch uint64, told func(member
 	if err != nil {
 		t.Fatal(err)
 	}
-	told = func(members uint64) *wire.Presence {
+	notice = func(members uint64) *wire.Presence {
 		return watcher.wait("a new count", func(f *wire.ServerFrame) bool { return f.GetPresence().GetMembers() == members }).GetPresence()
 	}
 	enter(t, e, "tcp", "other").join("lobby")
-	told(2)
-	return e.hub.Room("lobby"), epoch, told
+	notice(2)
+	return e.hub.Room("lobby"), epoch, notice
 }
 
 func TestMembersHearOfACountThatChangedWhileCoreWasAway(t *testing.T) {
 	skipIfShort(t, "waits for timers")
-	room, epoch, told := watchPresence(t)
+	room, epoch, notice := watchPresence(t)
 	room.Subscribed(&rpc.Subscribed{Room: "lobby", Epoch: epoch, Members: 7, Policy: room.Policy()})
-	told(7)
+	notice(7)
 }
 
 // A push does not say whether joined or left came first.
 func TestAPushNamesOnlyTheLastChangeOfAUser(t *testing.T) {
 	skipIfShort(t, "waits for timers")
-	room, epoch, told := watchPresence(t)
+	room, epoch, notice := watchPresence(t)
 	ann, bob := []*rpc.UserPresence{{User: "ann"}}, []*rpc.UserPresence{{User: "bob"}}
 	room.Update(&rpc.RoomUpdate{Epoch: epoch, Members: 3, Joined: ann, Left: bob})
 	room.Update(&rpc.RoomUpdate{Epoch: epoch, Members: 4, Joined: bob, Left: ann})
-	if p := told(4); len(p.GetJoined()) != 1 || len(p.GetLeft()) != 1 || p.GetJoined()[0].GetUser() != "bob" || p.GetLeft()[0].GetUser() != "ann" {
+	if p := notice(4); len(p.GetJoined()) != 1 || len(p.GetLeft()) != 1 || p.GetJoined()[0].GetUser() != "bob" || p.GetLeft()[0].GetUser() != "ann" {
 		t.Errorf("got %v; want that bob joined and ann left", p)
 	}
 }

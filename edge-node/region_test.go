@@ -15,7 +15,7 @@ import (
 
 func inState(name, state string) *rpc.Region { return &rpc.Region{Name: name, State: state} }
 
-func asked(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
+func requested(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
 
 func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 	need.Tier(t, need.Slow)
@@ -46,7 +46,7 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 		t.Error("a publish during the drain was not answered")
 	}
 	for i, c := range all {
-		f := c.wait("reconnect", asked).GetReconnect()
+		f := c.wait("reconnect", requested).GetReconnect()
 		if list := f.GetEndpoints(); len(list) != 1 || list[0] != "ws://us.example" {
 			t.Errorf("client %d got the endpoints %v", i, list)
 		}
@@ -60,11 +60,11 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 	if got := all[0].closed(); protocol.Code(got.GetCode()) != protocol.CloseDraining || len(got.GetReconnect().GetEndpoints()) != 1 {
 		t.Errorf("the client that stayed was closed with %v", got)
 	}
-	said := func() *rpc.Edge { return core.Edge(e.core.Incarnation()) }
-	promptly(t, "core knows that no client is left", func() bool { return said().GetDraining() && said().GetSessions() == 0 })
+	reported := func() *rpc.Edge { return core.Edge(e.core.Incarnation()) }
+	promptly(t, "core knows that no client is left", func() bool { return reported().GetDraining() && reported().GetSessions() == 0 })
 
 	core.PutRegions()
-	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil && !said().GetDraining() })
+	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil && !reported().GetDraining() })
 	back := enter(t, e, "ws-json", "ann")
 	back.join("lobby")
 	if back.call(publish("lobby", "k2", "back")).GetPublished() == nil {
@@ -81,7 +81,7 @@ func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
 	first, second := enter(t, e, "tcp", "ann"), enter(t, e, "tcp", "bob")
 	core.PutRegions(inState("eu", rpc.RegionDraining))
 	await.True(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
-	promptly(t, "a client is asked to move", func() bool { return len(first.received(asked))+len(second.received(asked)) > 0 })
+	promptly(t, "a client is asked to move", func() bool { return len(first.received(requested))+len(second.received(requested)) > 0 })
 	core.PutRegions(inState("eu", rpc.RegionActive))
 	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil })
 	for range 2 { // the second time during another drain

@@ -126,7 +126,7 @@ func TestUnmuteIsOnlyToldWhenNoMuteIsLeft(t *testing.T) {
 	if protocol.Code(err.GetSanction().GetCode()) != protocol.Forbidden {
 		t.Errorf("refused with %v", err)
 	}
-	if told := ann.received(func(f *wire.ServerFrame) bool { return f.GetSanction() != nil }); len(told) > 0 {
-		t.Errorf("got %v", told)
+	if notice := ann.received(func(f *wire.ServerFrame) bool { return f.GetSanction() != nil }); len(notice) > 0 {
+		t.Errorf("got %v", notice)
 	}
 }

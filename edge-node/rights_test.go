@@ -15,14 +15,14 @@ import (
 // that it was.
 func expelled(t *testing.T, c *peer, room string) *wire.Sanction {
 	t.Helper()
-	told := c.wait("removed from "+room, func(f *wire.ServerFrame) bool {
+	notice := c.wait("removed from "+room, func(f *wire.ServerFrame) bool {
 		return f.GetSanction().GetAction() == protocol.Ban && f.GetSanction().GetRoom() == room
 	}).GetSanction()
-	if told.GetReason() == "" {
-		t.Errorf("notified without a reason: %v", told)
+	if notice.GetReason() == "" {
+		t.Errorf("notified without a reason: %v", notice)
 	}
 	refused(t, c.call(leaving(room)), protocol.NotJoined)
-	return told
+	return notice
 }
 
 func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
@@ -45,8 +45,8 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 		if f.GetRefreshed() == nil {
 			t.Fatalf("refresh: %v", f)
 		}
-		if told := expelled(t, c, "secret"); protocol.Code(told.GetCode()) != protocol.Forbidden {
-			t.Errorf("got %v", told)
+		if notice := expelled(t, c, "secret"); protocol.Code(notice.GetCode()) != protocol.Forbidden {
+			t.Errorf("got %v", notice)
 		}
 		for _, f := range []*wire.ClientFrame{
 			joining("secret"), reading("secret"), publish("secret", "k", "x"),
@@ -123,8 +123,8 @@ func TestABanReachesWhoLosesTheRole(t *testing.T) {
 		t.Fatalf("the ban must not apply to a moderator: %v", f)
 	}
 	core.PolicyAhead(func(p *rpc.Policy) { p.Moderators = nil })
-	if told := expelled(t, mia, "lobby"); told.GetReason() != "spam" || told.GetCode() != 0 {
-		t.Errorf("got %v", told)
+	if notice := expelled(t, mia, "lobby"); notice.GetReason() != "spam" || notice.GetCode() != 0 {
+		t.Errorf("got %v", notice)
 	}
 }
 

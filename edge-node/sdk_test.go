@@ -52,7 +52,7 @@ func sdk(t *testing.T, name, scheme string, roots *x509.CertPool, edges ...*Edge
 	for _, e := range edges {
 		urls = append(urls, endpoints(e, scheme)...)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	c, err := client.Dial(ctx, client.Config{Endpoints: urls, TLS: &tls.Config{RootCAs: roots}, Token: func(context.Context) (string, error) { return "anonymous:" + name, nil }})
 	if err != nil {

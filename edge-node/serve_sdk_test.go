@@ -11,7 +11,7 @@ import (
 
 const script = `export const hello = "grüß dich";`
 
-func ask(t *testing.T, method string, header ...string) *httptest.ResponseRecorder {
+func request(t *testing.T, method string, header ...string) *httptest.ResponseRecorder {
 	t.Helper()
 	r := httptest.NewRequestWithContext(t.Context(), method, sdkPath, nil)
 	for i := 0; i < len(header); i += 2 {
@@ -32,7 +32,7 @@ func body(t *testing.T, from io.Reader) string {
 }
 
 func TestAnyPageMayImportTheSDK(t *testing.T) {
-	res := ask(t, http.MethodGet, "Origin", "https://elsewhere.example")
+	res := request(t, http.MethodGet, "Origin", "https://elsewhere.example")
 	for name, want := range map[string]string{
 		"Access-Control-Allow-Origin": "*", "Cross-Origin-Resource-Policy": "cross-origin",
 		"Content-Type": "text/javascript; charset=utf-8", "X-Content-Type-Options": "nosniff",
@@ -51,7 +51,7 @@ func TestTheSDKIsCompressedForThoseWhoTakeIt(t *testing.T) {
 	for accept, want := range map[string]bool{
 		"gzip, deflate, br, zstd": true, "br;q=1, GZIP ; q=0.5": true, "": false, "br": false, "gzip;q=0": false, "gzip; q=0, br": false,
 	} {
-		res := ask(t, http.MethodGet, "Accept-Encoding", accept)
+		res := request(t, http.MethodGet, "Accept-Encoding", accept)
 		if got := res.Header().Get("Content-Encoding") == "gzip"; got != want {
 			t.Errorf("%q: compressed %t", accept, got)
 		}
@@ -71,23 +71,23 @@ func TestTheSDKIsCompressedForThoseWhoTakeIt(t *testing.T) {
 
 func TestTheSDKIsNotSentTwice(t *testing.T) {
 	for _, accept := range []string{"", "gzip"} {
-		tag := ask(t, http.MethodGet, "Accept-Encoding", accept).Header().Get("ETag")
-		again := ask(t, http.MethodGet, "Accept-Encoding", accept, "If-None-Match", tag)
+		tag := request(t, http.MethodGet, "Accept-Encoding", accept).Header().Get("ETag")
+		again := request(t, http.MethodGet, "Accept-Encoding", accept, "If-None-Match", tag)
 		if len(tag) < 10 || again.Code != http.StatusNotModified || body(t, again.Body) != "" {
 			t.Errorf("%q: tag %s, then %d", accept, tag, again.Code)
 		}
 	}
-	part := ask(t, http.MethodGet, "Accept-Encoding", "gzip", "Range", "bytes=0-5")
+	part := request(t, http.MethodGet, "Accept-Encoding", "gzip", "Range", "bytes=0-5")
 	if got := body(t, part.Body); part.Code != http.StatusPartialContent || got != "export" {
 		t.Errorf("a range of the file: %d %q", part.Code, got)
 	}
 }
 
 func TestTheSDKIsOnlyRead(t *testing.T) {
-	if res := ask(t, http.MethodHead); res.Code != http.StatusOK || body(t, res.Body) != "" {
+	if res := request(t, http.MethodHead); res.Code != http.StatusOK || body(t, res.Body) != "" {
 		t.Errorf("HEAD: %d", res.Code)
 	}
-	res := ask(t, http.MethodPost)
+	res := request(t, http.MethodPost)
 	if got := body(t, res.Body); res.Code != http.StatusMethodNotAllowed || !strings.Contains(got, "use GET") || res.Header().Get("Allow") != "GET, HEAD" {
 		t.Errorf("POST: %d %q", res.Code, got)
 	}

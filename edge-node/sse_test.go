@@ -30,7 +30,7 @@ type reader struct {
 func events(t *testing.T, e *Edge, path string, header ...string) reader {
 	t.Helper()
 	url := "http" + strings.TrimSuffix(strings.TrimPrefix(e.Endpoints()[0], "ws"), "/v1/ws") + path
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 	t.Cleanup(cancel)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -39,19 +39,19 @@ func events(t *testing.T, e *Edge, path string, header ...string) reader {
 	for i := 0; i+1 < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
 	}
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = answer.Body.Close() })
-	lines := bufio.NewScanner(answer.Body)
+	t.Cleanup(func() { _ = response.Body.Close() })
+	lines := bufio.NewScanner(response.Body)
 	lines.Buffer(nil, 1<<20)
 	last := "" // id of the event before, which holds until there is another
 	rest := func() (string, error) {
-		b, err := io.ReadAll(answer.Body)
+		b, err := io.ReadAll(response.Body)
 		return string(b), err
 	}
-	return reader{answer.StatusCode, answer.Header.Get("Content-Type"), func() event {
+	return reader{response.StatusCode, response.Header.Get("Content-Type"), func() event {
 		t.Helper()
 		now := event{id: last}
 		for lines.Scan() {
@@ -159,13 +159,13 @@ func TestOnlyNamedOriginsMaySendCookiesForEvents(t *testing.T) {
 		url := "http" + strings.TrimSuffix(strings.TrimPrefix(e.Endpoints()[0], "ws"), "/ws") + "/rooms/lobby/events"
 		r, _ := http.NewRequestWithContext(t.Context(), http.MethodOptions, url, nil)
 		r.Header.Set("Origin", page)
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = answer.Body.Close()
-		h := answer.Header
-		if got := fmt.Sprintf("%d %s %s", answer.StatusCode, h.Get("Access-Control-Allow-Origin"), h.Get("Access-Control-Allow-Credentials")); got != want {
+		_ = response.Body.Close()
+		h := response.Header
+		if got := fmt.Sprintf("%d %s %s", response.StatusCode, h.Get("Access-Control-Allow-Origin"), h.Get("Access-Control-Allow-Credentials")); got != want {
 			t.Errorf("with %s allowed: got %q, want %q", allowed, got, want)
 		}
 	}
@@ -228,7 +228,7 @@ func TestReadersOfEventsMoveWithADrain(t *testing.T) {
 	wanted(t, next, "end", "nil")
 	select {
 	case <-drained:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Error("the edge waits for a reader that has gone")
 	}
 }

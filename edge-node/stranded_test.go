@@ -46,14 +46,14 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 		}
 		return !draining
 	})
-	hint := quic.wait("reconnect", asked).GetReconnect()
+	hint := quic.wait("reconnect", requested).GetReconnect()
 	if hint.GetWaitMinMs() == 0 || len(hint.GetEndpoints()) != 1 {
 		t.Errorf("asked with %v", hint)
 	}
 	if f := tcp.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping over TCP: %v", f)
 	}
-	if list := tcp.received(asked); len(list) > 0 {
+	if list := tcp.received(requested); len(list) > 0 {
 		t.Errorf("a client over TCP was asked to move: %v", list)
 	}
 }
@@ -96,7 +96,7 @@ func TestADrainingEdgeIsReadyForKubernetes(t *testing.T) {
 	defer stop()
 	ended := make(chan error, 1)
 	go func() { ended <- serve(ctx, cfg, Options{Plaintext: true}, status, nil) }()
-	ask := func(path string) int {
+	request := func(path string) int {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+status.Addr().String()+path, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -108,7 +108,7 @@ func TestADrainingEdgeIsReadyForKubernetes(t *testing.T) {
 		_ = res.Body.Close()
 		return res.StatusCode
 	}
-	await.True(t, "the edge is ready", func() bool { return ask("/readyz") == http.StatusOK })
+	await.True(t, "the edge is ready", func() bool { return request("/readyz") == http.StatusOK })
 	var urls []string
 	await.True(t, "core has the edge's URLs", func() bool { urls = core.Endpoints(); return len(urls) > 0 })
 	conn, err := transport.Dial(t.Context(), urls[0], transport.DialOptions{})
@@ -116,8 +116,8 @@ func TestADrainingEdgeIsReadyForKubernetes(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop()
-	await.True(t, "the edge drains", func() bool { return ask("/readyz") == http.StatusServiceUnavailable })
-	if code := ask("/readyz?draining=ok"); code != http.StatusOK {
+	await.True(t, "the edge drains", func() bool { return request("/readyz") == http.StatusServiceUnavailable })
+	if code := request("/readyz?draining=ok"); code != http.StatusOK {
 		t.Errorf("/readyz?draining=ok answered %d", code)
 	}
 	_ = conn.Close() // the last client

@@ -76,7 +76,7 @@ func TestACallersTraceGoesThroughABatchToTheChecks(t *testing.T) {
 		"Traceparent", "00-"+id+"-"+span+"-01")
 
 	var outcomes, own []string
-	for _, p := range collector.Wait(t, patience, "the spans arrive", func(parts []trace.Part) bool { return len(parts) >= 3 }) {
+	for _, p := range collector.Wait(t, waitTimeout, "the spans arrive", func(parts []trace.Part) bool { return len(parts) >= 3 }) {
 		if p.Trace != id || p.Parent != span {
 			t.Errorf("not a child of the caller: %+v", p)
 		}

@@ -97,23 +97,23 @@ func AppendDanmaku(dst []byte, d *wire.Danmaku) []byte {
 	return protowire.AppendBytes(append(dst, danmakuTag...), b)
 }
 
-// cutDanmaku returns the encoded Danmaku of a body. ok is false if it has none.
-func cutDanmaku(body []byte) (encoded []byte, ok bool) {
+// danmakuField returns the encoded Danmaku of a body. ok is false if it has none.
+func danmakuField(body []byte) (encoded []byte, ok bool) {
 	for len(body) > 1 && body[0] < 0x80 {
-		if _, body, ok = cutText(body); !ok {
+		if _, body, ok = consumeText(body); !ok {
 			return nil, false
 		}
 	}
 	if len(body) <= len(danmakuTag) || string(body[:len(danmakuTag)]) != danmakuTag {
 		return nil, false
 	}
-	encoded, _, ok = cutText(body[1:])
+	encoded, _, ok = consumeText(body[1:])
 	return encoded, ok
 }
 
 // DanmakuOf decodes the Danmaku of a body, or what AppendDanmaku has made. It returns nil if there is none.
 func DanmakuOf(body []byte) *wire.Danmaku {
-	encoded, ok := cutDanmaku(body)
+	encoded, ok := danmakuField(body)
 	if !ok {
 		return nil
 	}
@@ -132,7 +132,7 @@ type Place struct {
 
 // PlaceOf is DanmakuOf for two fields. It allocates nothing, because core calls it for every message.
 func PlaceOf(body []byte) (p Place, ok bool) {
-	encoded, ok := cutDanmaku(body)
+	encoded, ok := danmakuField(body)
 	if !ok {
 		return p, false
 	}

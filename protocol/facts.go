@@ -22,16 +22,16 @@ func AppendFacts(dst []byte, backEnd bool, profile []byte) []byte {
 
 // ValidFacts reports whether facts have the form that AppendFacts gives them.
 func ValidFacts(facts []byte) bool {
-	backEnd, profile, rest, ok := cutFacts(facts)
+	backEnd, profile, rest, ok := consumeFacts(facts)
 	_, valid := appendProfileJSON(make([]byte, 0, 512), profile)
 	return ok && valid && len(rest) == 0 && len(profile) <= MaxProfile && (backEnd || len(profile) > 0)
 }
 
-// cutFacts splits the facts from the body. b is a message after its mark.
-func cutFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
-	backEnd, b = cutFlag(b, backEndTag)
+// consumeFacts splits the facts from the body. b is a message after its mark.
+func consumeFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
+	backEnd, b = consumeFlag(b, backEndTag)
 	if len(b) > 0 && b[0] == profileTag {
-		if profile, b, ok = cutText(b); !ok {
+		if profile, b, ok = consumeText(b); !ok {
 			return false, nil, b, false
 		}
 	}
@@ -40,7 +40,7 @@ func cutFacts(b []byte) (backEnd bool, profile, body []byte, ok bool) {
 
 // appendFactsJSON appends the members for the facts with which b begins, each after a comma.
 func appendFactsJSON(dst, b []byte) ([]byte, bool) {
-	backEnd, profile, _, ok := cutFacts(b)
+	backEnd, profile, _, ok := consumeFacts(b)
 	if backEnd {
 		dst = append(dst, `,"back_end":true`...)
 	}
@@ -57,7 +57,7 @@ func appendProfileJSON(dst, profile []byte) ([]byte, bool) {
 		tag, list := byte(protowire.EncodeTag(protowire.Number(number+1), protowire.BytesType)), number == 0
 		n := 0
 		for ; len(profile) > 0 && profile[0] == tag && (list || n == 0); n++ {
-			text, rest, ok := cutText(profile)
+			text, rest, ok := consumeText(profile)
 			if !ok {
 				return dst, false
 			}

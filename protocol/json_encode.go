@@ -149,7 +149,7 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 	if !ok {
 		return dst, false
 	}
-	mark, body, ok := cutMark(rest)
+	mark, body, ok := consumeMark(rest)
 	if !ok {
 		return dst, false
 	}
@@ -195,7 +195,7 @@ func appendRecordJSON(dst, message []byte) ([]byte, bool) {
 		dst = append(dst, `,"moderator":true`...)
 	}
 	dst, ok = appendFactsJSON(dst, body)
-	_, _, body, _ = cutFacts(body)
+	_, _, body, _ = consumeFacts(body)
 	return append(appendDanmakuJSON(dst, body), '}'), ok
 }
 

@@ -71,9 +71,9 @@ func (m *RecordMark) append(dst []byte) []byte {
 	return dst
 }
 
-// cutMark splits the mark from facts and body. b is a message after seq and time. ok is false
+// consumeMark splits the mark from facts and body. b is a message after seq and time. ok is false
 // if the mark is damaged.
-func cutMark(b []byte) (mark RecordMark, body []byte, ok bool) {
+func consumeMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 	if len(b) > 0 && b[0] == retractsTag {
 		v, n := binary.Uvarint(b[1:])
 		if n <= 0 {
@@ -82,30 +82,30 @@ func cutMark(b []byte) (mark RecordMark, body []byte, ok bool) {
 		mark.Retracts, b = v, b[1+n:]
 	}
 	if len(b) > 0 && b[0] == goneTag {
-		text, rest, ok := cutText(b)
+		text, rest, ok := consumeText(b)
 		if !ok {
 			return RecordMark{}, b, false
 		}
 		mark.Gone, b = goneText(text), rest
 	}
-	mark.Reserved, b = cutFlag(b, reservedTag)
-	mark.Shadow, b = cutFlag(b, shadowTag)
+	mark.Reserved, b = consumeFlag(b, reservedTag)
+	mark.Shadow, b = consumeFlag(b, shadowTag)
 	if len(b) > 0 && b[0] == purgeTag {
-		text, rest, ok := cutText(b)
+		text, rest, ok := consumeText(b)
 		if !ok {
 			return RecordMark{}, b, false
 		}
 		mark.Purge, b = string(text), rest
 	}
-	mark.Moderator, b = cutFlag(b, moderatorTag)
+	mark.Moderator, b = consumeFlag(b, moderatorTag)
 	// Refuse fields that are damaged, repeated or out of order: a copy of the record would read
 	// differently.
 	again := len(b) > 0 && (b[0] == retractsTag || b[0] == goneTag || b[0] == reservedTag || b[0] == shadowTag || b[0] == purgeTag || b[0] == moderatorTag)
 	return mark, b, !again
 }
 
-// cutFlag splits a field of the type bool from the rest, if b begins with it. A damaged one stays.
-func cutFlag(b []byte, tag byte) (set bool, rest []byte) {
+// consumeFlag splits a field of the type bool from the rest, if b begins with it. A damaged one stays.
+func consumeFlag(b []byte, tag byte) (set bool, rest []byte) {
 	if len(b) == 0 || b[0] != tag {
 		return false, b
 	}
@@ -116,8 +116,8 @@ func cutFlag(b []byte, tag byte) (set bool, rest []byte) {
 	return v != 0, b[1+n:]
 }
 
-// cutText splits the text field with which b begins from the rest.
-func cutText(b []byte) (text, rest []byte, ok bool) {
+// consumeText splits the text field with which b begins from the rest.
+func consumeText(b []byte) (text, rest []byte, ok bool) {
 	size, n := binary.Uvarint(b[1:])
 	if n <= 0 || size > uint64(len(b)-1-n) {
 		return nil, b, false
@@ -150,7 +150,7 @@ func RecordMarkOf(message []byte) (mark RecordMark, ok bool) {
 	if !ok {
 		return RecordMark{}, false
 	}
-	mark, _, ok = cutMark(rest)
+	mark, _, ok = consumeMark(rest)
 	return mark, ok
 }
 
@@ -165,7 +165,7 @@ func ForEachMarkedRecord(records []byte, visit func(seq uint64, mark RecordMark,
 		if !ok {
 			return errDamaged
 		}
-		mark, _, ok := cutMark(marked)
+		mark, _, ok := consumeMark(marked)
 		if !ok {
 			return errDamaged
 		}
@@ -248,8 +248,8 @@ func openRecord(record []byte) (r opened, ok bool) {
 	if !ok {
 		return opened{}, false
 	}
-	mark, rest, ok := cutMark(marked)
-	_, _, body, whole := cutFacts(rest)
+	mark, rest, ok := consumeMark(marked)
+	_, _, body, whole := consumeFacts(rest)
 	return opened{seq, timeMS, mark, body, rest}, ok && whole
 }
 

@@ -121,10 +121,10 @@ func TestADamagedMarkIsReported(t *testing.T) {
 	_, message, _, _ := protocol.NextRecord(record)
 	for i := range message {
 		whole := protocol.AppendMarkedRecord(nil, 1, 0, protocol.RecordMark{}, nil)
-		cut := append([]byte{whole[0], byte(i)}, message[:i]...)
-		_, jsonErr := protocol.AppendRecordsJSON(nil, cut)
+		truncated := append([]byte{whole[0], byte(i)}, message[:i]...)
+		_, jsonErr := protocol.AppendRecordsJSON(nil, truncated)
 		_, markOK := protocol.RecordMarkOf(message[:i])
-		each := protocol.ForEachMarkedRecord(cut, func(uint64, protocol.RecordMark, []byte) bool { return true })
+		each := protocol.ForEachMarkedRecord(truncated, func(uint64, protocol.RecordMark, []byte) bool { return true })
 		if markOK != (each == nil) || !markOK && jsonErr == nil {
 			t.Errorf("cut to %d bytes: mark %t, visit %v, JSON %v", i, markOK, each, jsonErr)
 		}
@@ -151,15 +151,15 @@ func FuzzMarkedRecord(f *testing.F) {
 	f.Add(run(1))
 	f.Add([]byte("z\x1e\b\xac0X0X000000000000000000000000")) // a mark that is repeated
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, cut := range []func(dst, record []byte) ([]byte, error){protocol.AppendTombstone, protocol.AppendWithheld, protocol.AppendUnmarked} {
-			out, err := cut(nil, b)
+		for _, truncated := range []func(dst, record []byte) ([]byte, error){protocol.AppendTombstone, protocol.AppendWithheld, protocol.AppendUnmarked} {
+			out, err := truncated(nil, b)
 			if err != nil {
 				continue
 			}
 			if protocol.RecordSeq(out) != protocol.RecordSeq(b) {
 				t.Fatalf("%x became %x", b, out)
 			}
-			again, err := cut(nil, out)
+			again, err := truncated(nil, out)
 			if err != nil || !bytes.Equal(again, out) {
 				t.Fatalf("%x, cut again: %x, %v", out, again, err)
 			}

@@ -195,7 +195,7 @@ func BodySender(body []byte) []byte {
 	if len(body) < 2 || body[0] != senderTag {
 		return nil
 	}
-	sender, _, _ := cutText(body)
+	sender, _, _ := consumeText(body)
 	return sender
 }
 

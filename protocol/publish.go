@@ -105,8 +105,8 @@ func (w *fields) next() (f field, more bool) {
 	return f, true
 }
 
-// cutFrame splits a frame that consists of an id and one message.
-func cutFrame(frame []byte, limit int, bodyTag byte) (id uint64, body []byte, ok bool) {
+// splitFrame splits a frame that consists of an id and one message.
+func splitFrame(frame []byte, limit int, bodyTag byte) (id uint64, body []byte, ok bool) {
 	if len(frame) > limit {
 		return 0, nil, false
 	}
@@ -128,7 +128,7 @@ func cutFrame(frame []byte, limit int, bodyTag byte) (id uint64, body []byte, ok
 // false, p is undefined and DecodeClient must read the frame: it may still be valid.
 func (p *Publish) Decode(frame []byte) bool {
 	*p = Publish{}
-	id, body, ok := cutFrame(frame, MaxClientFrame, publishTag)
+	id, body, ok := splitFrame(frame, MaxClientFrame, publishTag)
 	if !ok {
 		return false
 	}
@@ -172,7 +172,7 @@ func (p *Publish) Decode(frame []byte) bool {
 // false, p is undefined and DecodeServer must read the frame: it may still be valid.
 func (p *Published) Decode(frame []byte) bool {
 	*p = Published{}
-	id, body, ok := cutFrame(frame, MaxServerFrame, publishedTag)
+	id, body, ok := splitFrame(frame, MaxServerFrame, publishedTag)
 	if !ok {
 		return false
 	}

@@ -138,10 +138,10 @@ func TestADamagedRunIsReported(t *testing.T) {
 	whole := run(3)
 	corrupt := &protocol.Error{Code: protocol.Corrupt}
 	for i := 1; i < len(whole); i++ {
-		cut := whole[:i]
-		_, err := protocol.AppendRecordsJSON(nil, cut)
+		truncated := whole[:i]
+		_, err := protocol.AppendRecordsJSON(nil, truncated)
 		visited := 0
-		each := protocol.ForEachRecord(cut, func(_ uint64, _ int64, record []byte) bool { visited += len(record); return true })
+		each := protocol.ForEachRecord(truncated, func(_ uint64, _ int64, record []byte) bool { visited += len(record); return true })
 		if visited == i { // cut between two records
 			continue
 		}

@@ -102,7 +102,7 @@ func countRepeats(records []byte, contents [][]byte) (n uint64) {
 func recordContent(record []byte) []byte {
 	r, ok := openRecord(record)
 	for ok && len(r.body) > 0 && (r.body[0] == senderTag || r.body[0] == nameTag) {
-		_, r.body, ok = cutText(r.body)
+		_, r.body, ok = consumeText(r.body)
 	}
 	return r.body
 }

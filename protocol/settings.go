@@ -75,25 +75,25 @@ func CheckConfigure(c *wire.Configure) error {
 		return Errorf(BadArgument, "data has %d bytes; the limit is %d", len(s.GetData()), MaxSettingsData)
 	}
 	for _, list := range []struct {
-		name   string
-		values []string
-		most   int
-		check  func(string) error
+		name    string
+		values  []string
+		maximum int
+		check   func(string) error
 	}{
 		{"tags", s.GetTags(), MaxWriterTags, CheckTag},
 		{"moderators", s.GetModerators(), MaxRoomModerators, CheckUser},
 		{"words", s.GetWords(), MaxRoomWords, checkWord},
 	} {
-		if err := checkList(list.name, list.values, list.most, list.check); err != nil {
+		if err := checkList(list.name, list.values, list.maximum, list.check); err != nil {
 			return err
 		}
 	}
 	return CheckSpamRules("spam", s.GetSpam())
 }
 
-func checkList(name string, values []string, most int, check func(string) error) error {
-	if len(values) > most {
-		return Errorf(BadArgument, "%s has %d entries; the limit is %d", name, len(values), most)
+func checkList(name string, values []string, maximum int, check func(string) error) error {
+	if len(values) > maximum {
+		return Errorf(BadArgument, "%s has %d entries; the limit is %d", name, len(values), maximum)
 	}
 	for i, v := range values {
 		if err := check(v); err != nil {

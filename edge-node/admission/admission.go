@@ -22,8 +22,8 @@ import (
 
 const (
 	maxReason = 256 // bytes; a longer reason is cut
-	// complainEvery is the pause between log lines about clients without an answer.
-	complainEvery = time.Minute
+	// logInterval is the pause between log lines about clients without an answer.
+	logInterval = time.Minute
 )
 
 // A Question is about one client. Room is empty when the client connects.
@@ -78,7 +78,7 @@ func New(cfg Config, region string, m *overload.Manager, log *slog.Logger, reg p
 	c := &Check{
 		cfg: cfg, region: region, client: client, log: log.With("address", client.Name()), met: newMetrics(),
 		users:     limit.NewTable(questionRate, questionBurst, maxDecisions),
-		complaint: rate.Sometimes{Interval: complainEvery},
+		complaint: rate.Sometimes{Interval: logInterval},
 	}
 	c.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, c, m)
 	if err := c.met.register(reg); err != nil {
@@ -102,7 +102,7 @@ func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
 		return nil
 	}
 	refusal := make(chan *protocol.Error, 1)
-	c.ask(ctx, c.cfg.Connect, q, func(err *protocol.Error) { refusal <- err })
+	c.request(ctx, c.cfg.Connect, q, func(err *protocol.Error) { refusal <- err })
 	err := <-refusal
 	switch {
 	case err == nil:
@@ -123,7 +123,7 @@ func (c *Check) Join(ctx context.Context, policy string, q Question, then func(*
 		then(refusal)
 		return
 	}
-	c.ask(ctx, policy, q, then)
+	c.request(ctx, policy, q, then)
 }
 
 // needless returns the decision if there is nothing to ask, or nobody.
@@ -137,8 +137,8 @@ func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
 	return nil, false
 }
 
-// ask asks the back end, and remembers its decision.
-func (c *Check) ask(ctx context.Context, policy string, about Question, then func(*protocol.Error)) {
+// request asks the back end, and remembers its decision.
+func (c *Check) request(ctx context.Context, policy string, about Question, then func(*protocol.Error)) {
 	q := question{
 		Type: "join", User: about.User, Name: about.Name, Room: about.Room, Role: about.Role,
 		Tags:   append([]string{}, about.Tags...), // nil would become null
@@ -151,7 +151,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 		Allow  *bool  `json:"allow"`
 		Reason string `json:"reason"`
 	}
-	answered := func(outcome backend.Outcome) {
+	onResponse := func(outcome backend.Outcome) {
 		switch ok := outcome == backend.Responded; {
 		case outcome == backend.Overloaded:
 			then(&protocol.Error{Code: protocol.Overloaded, Message: "the admission service is overloaded; try again", RetryAfter: 1000})
@@ -162,7 +162,7 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 			c.decisions.remember(about, "", time.Now().Add(refusedFor))
 			then(nil)
 		case ok:
-			reason := rules.CutText(cmp.Or(a.Reason, "the application has denied access"), maxReason)
+			reason := rules.TruncateText(cmp.Or(a.Reason, "the application has denied access"), maxReason)
 			c.decisions.remember(about, reason, time.Now().Add(refusedFor))
 			then(&protocol.Error{Code: protocol.Forbidden, Message: reason})
 		default:
@@ -181,10 +181,10 @@ func (c *Check) ask(ctx context.Context, policy string, about Question, then fun
 			return fmt.Errorf(`%w: it has no field "allow"; the service has to answer with JSON such as {"allow":true}`, backend.ErrInvalid)
 		}
 		c.met.seconds.Observe(time.Since(began).Seconds())
-		c.met.answers[*a.Allow].Inc()
+		c.met.responses[*a.Allow].Inc()
 		return nil
-	}, answered) {
-		answered(backend.Overloaded)
+	}, onResponse) {
+		onResponse(backend.Overloaded)
 	}
 }
 

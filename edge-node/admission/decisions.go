@@ -52,7 +52,7 @@ func (c *Check) Admit(ctx context.Context, policy string, q Question) *protocol.
 	}
 	r, first := c.decisions.await(q)
 	if first {
-		c.askFor(context.WithoutCancel(ctx), policy, q) // others may wait for it too
+		c.fetchDecision(context.WithoutCancel(ctx), policy, q) // others may wait for it too
 	}
 	select {
 	case <-r.done:
@@ -62,8 +62,8 @@ func (c *Check) Admit(ctx context.Context, policy string, q Question) *protocol.
 	}
 }
 
-// Forget makes the user's next command in a room ask the back end again.
-func (c *Check) Forget(user, room string) {
+// Invalidate makes the user's next command in a room ask the back end again.
+func (c *Check) Invalidate(user, room string) {
 	if c == nil {
 		return
 	}
@@ -72,9 +72,9 @@ func (c *Check) Forget(user, room string) {
 	delete(c.decisions.latest, subject{user, room})
 }
 
-// askFor makes the request that callers of Admit wait for.
-func (c *Check) askFor(ctx context.Context, policy string, q Question) {
-	then := func(refusal *protocol.Error) { c.decisions.answer(q, refusal) }
+// fetchDecision makes the request that callers of Admit wait for.
+func (c *Check) fetchDecision(ctx context.Context, policy string, q Question) {
+	then := func(refusal *protocol.Error) { c.decisions.resolve(q, refusal) }
 	if refusal, known := c.Known(policy, q); known { // an earlier request has just ended
 		then(refusal)
 		return
@@ -83,7 +83,7 @@ func (c *Check) askFor(ctx context.Context, policy string, q Question) {
 		then(&protocol.Error{Code: protocol.RateLimited, Message: "you use too many rooms that need an admission check; slow down", RetryAfter: wait.Milliseconds() + 1})
 		return
 	}
-	c.ask(ctx, policy, q, then)
+	c.request(ctx, policy, q, then)
 }
 
 // decisions are the back end's latest answers, and the requests that callers of Admit wait for.
@@ -91,13 +91,13 @@ type decisions struct {
 	mu      sync.Mutex // guards the fields below
 	latest  map[subject]decision
 	peak    shrink.Peak // of latest
-	pending map[asked]*request
+	pending map[decisionKey]*request
 }
 
 type subject struct{ user, room string }
 
-// asked is all of a question that the answer may depend on.
-type asked struct {
+// decisionKey is all of a question that the answer may depend on.
+type decisionKey struct {
 	subject
 	facts uint64
 }
@@ -173,22 +173,22 @@ func (c *Check) Sweep(now time.Time) {
 func (d *decisions) await(q Question) (r *request, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := asked{subject{q.User, q.Room}, q.facts()}
+	key := decisionKey{subject{q.User, q.Room}, q.facts()}
 	if r = d.pending[key]; r != nil {
 		return r, false
 	}
 	if d.pending == nil {
-		d.pending = make(map[asked]*request)
+		d.pending = make(map[decisionKey]*request)
 	}
 	r = &request{done: make(chan struct{})}
 	d.pending[key] = r
 	return r, true
 }
 
-func (d *decisions) answer(q Question, refusal *protocol.Error) {
+func (d *decisions) resolve(q Question, refusal *protocol.Error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	key := asked{subject{q.User, q.Room}, q.facts()}
+	key := decisionKey{subject{q.User, q.Room}, q.facts()}
 	d.pending[key].refusal = refusal
 	close(d.pending[key].done)
 	delete(d.pending, key)

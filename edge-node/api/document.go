@@ -50,8 +50,8 @@ func describe(routes []route) ([]byte, error) {
 // statuses returns the HTTP statuses of codes, each with the names of its codes.
 func statuses(codes []protocol.Code) map[int]string {
 	meanings := map[int]string{}
-	for _, code := range slices.Sorted(maps.Keys(answers)) {
-		if status := answers[code].status; slices.Contains(codes, code) {
+	for _, code := range slices.Sorted(maps.Keys(errorResponses)) {
+		if status := errorResponses[code].status; slices.Contains(codes, code) {
 			meanings[status] = strings.TrimPrefix(meanings[status]+", "+code.Name(), ", ")
 		}
 	}

@@ -13,8 +13,8 @@ import (
 
 func TestAnswersHaveAllFieldsOfTheFrames(t *testing.T) {
 	for _, c := range []struct {
-		answer any
-		frame  proto.Message
+		errorResponse any
+		frame         proto.Message
 	}{
 		{roomjson.Message{}, &wire.Message{}},
 		{roomjson.Profile{}, &wire.Profile{}},
@@ -35,14 +35,14 @@ func TestAnswersHaveAllFieldsOfTheFrames(t *testing.T) {
 		{sanction{}, &wire.Sanction{}},
 	} {
 		has := map[string]bool{}
-		for _, f := range reflect.VisibleFields(reflect.TypeOf(c.answer)) {
+		for _, f := range reflect.VisibleFields(reflect.TypeOf(c.errorResponse)) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			has[name] = true
 		}
 		fields := c.frame.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			if name := string(fields.Get(i).Name()); !has[name] {
-				t.Errorf("%T lacks %s, which %T has", c.answer, name, c.frame)
+				t.Errorf("%T lacks %s, which %T has", c.errorResponse, name, c.frame)
 			}
 		}
 	}

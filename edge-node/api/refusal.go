@@ -39,15 +39,15 @@ type sanction struct {
 }
 
 // An answer says how a code is reported over HTTP.
-type answer struct {
+type errorResponse struct {
 	status int
 	hint   string
 }
 
 const again = "send the same request again after retry_after_ms; with a key, a message is never stored twice"
 
-// answers has the codes that callers may get. Others are a bad request.
-var answers = map[protocol.Code]answer{
+// errorResponses has the codes that callers may get. Others are a bad request.
+var errorResponses = map[protocol.Code]errorResponse{
 	protocol.Malformed:        {http.StatusBadRequest, "send JSON as in /v1/openapi.json"},
 	protocol.BadArgument:      {http.StatusBadRequest, "correct the request; /v1/openapi.json describes it"},
 	protocol.BadRoom:          {http.StatusBadRequest, "use the name in the form that the message describes"},
@@ -88,9 +88,9 @@ var answers = map[protocol.Code]answer{
 func (r *Refusal) Error() string { return r.Name + ": " + r.Message }
 
 func refusalOf(e *protocol.Error) *Refusal {
-	a, known := answers[e.Code]
+	a, known := errorResponses[e.Code]
 	if !known {
-		a = answers[protocol.BadArgument]
+		a = errorResponses[protocol.BadArgument]
 	}
 	r := &Refusal{
 		Code: e.Code, Name: e.Code.Name(), Message: e.Message, Hint: a.hint, Temporary: e.Code.Temporary(),
@@ -131,7 +131,7 @@ func asRefusal(err error) *Refusal {
 
 // write sends the refusal.
 func (r *Refusal) write(w http.ResponseWriter) (status int) {
-	status = cmp.Or(answers[r.Code].status, http.StatusBadRequest)
+	status = cmp.Or(errorResponses[r.Code].status, http.StatusBadRequest)
 	if r.Temporary {
 		w.Header().Set("Retry-After", strconv.FormatInt(max((r.RetryAfterMS+999)/1000, 1), 10))
 	}

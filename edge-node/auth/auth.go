@@ -125,7 +125,7 @@ func newVerifier(cfg Config, log *slog.Logger, now func() time.Time) (*Verifier,
 			return nil, err
 		}
 		i := &issuer{audience: c.Audience, prefix: c.Prefix}
-		i.badProfile.Interval, i.badTags.Interval = complainEvery, complainEvery
+		i.badProfile.Interval, i.badTags.Interval = logInterval, logInterval
 		i.fixed.Store(&fixed)
 		v.issuers[c.Issuer] = i
 	}
@@ -259,7 +259,7 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, error) {
 			if c.Issuer == "" {
 				return nil, refuse("issuer", "the token names no issuer (iss)")
 			}
-			return nil, refuse("issuer", "the token's issuer %s is not configured on this edge; see auth.issuer", cut(c.Issuer))
+			return nil, refuse("issuer", "the token's issuer %s is not configured on this edge; see auth.issuer", quoteTruncated(c.Issuer))
 		}
 		for _, parameter := range []string{"crit", "b64"} {
 			if _, has := t.Header[parameter]; has {
@@ -303,8 +303,8 @@ func (v *Verifier) claimsOf(c *token.Payload, from *issuer) (*Claims, error) {
 	return claims, nil
 }
 
-// complainEvery is the pause between log lines about one claim of one issuer.
-const complainEvery = 10 * time.Minute
+// logInterval is the pause between log lines about one claim of one issuer.
+const logInterval = 10 * time.Minute
 
 // noteIgnored counts and logs why a part of a claim was left out, if one was.
 func (v *Verifier) noteIgnored(c *token.Payload, claim string, why error, sometimes *rate.Sometimes) {
@@ -363,9 +363,9 @@ func (i *issuer) checkAudience(aud []string) error {
 	case len(aud) == 0:
 		return refuse("audience", "the token names no audience (aud)")
 	case len(i.audience) == 0:
-		return refuse("audience", "the token is for the audience %s; set auth.audience in the edge's configuration", cut(aud[0]))
+		return refuse("audience", "the token is for the audience %s; set auth.audience in the edge's configuration", quoteTruncated(aud[0]))
 	}
-	return refuse("audience", "the token is for the audience %s, not for this service", cut(aud[0]))
+	return refuse("audience", "the token is for the audience %s, not for this service", quoteTruncated(aud[0]))
 }
 
 // classify converts an error of the parser to a refusal that does not repeat the token.
@@ -378,7 +378,7 @@ func classify(err error, parsed *jwt.Token, raw string) *refusal {
 		return refuse("malformed", "the token's claims cannot be read: %s", wrong)
 	}
 	if algorithm, ok := token.Supported(parsed); !ok && !errors.Is(err, jwt.ErrTokenMalformed) {
-		return refuse("algorithm", "the token's algorithm %s is not supported; sign with one of %v", cut(algorithm), token.Algorithms())
+		return refuse("algorithm", "the token's algorithm %s is not supported; sign with one of %v", quoteTruncated(algorithm), token.Algorithms())
 	}
 	switch {
 	case errors.Is(err, jwt.ErrTokenExpired):
@@ -395,11 +395,11 @@ func classify(err error, parsed *jwt.Token, raw string) *refusal {
 	return refuse("malformed", "the token is not a well-formed JWT")
 }
 
-// cut quotes and shortens a text from an unverified token, for an error message.
-func cut(s string) string {
-	const most = 64
-	if len(s) > most {
-		s = s[:most] + "…"
+// quoteTruncated quotes and shortens a text from an unverified token, for an error message.
+func quoteTruncated(s string) string {
+	const maximum = 64
+	if len(s) > maximum {
+		s = s[:maximum] + "…"
 	}
 	return fmt.Sprintf("%+q", s)
 }

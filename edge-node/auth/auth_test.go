@@ -26,15 +26,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var discard = slog.New(slog.DiscardHandler)
 
-// pair is a signing key, and the file with its public key or secret.
-type pair struct {
+// keyPair is a signing key, and the file with its public key or secret.
+type keyPair struct {
 	algorithm string
 	private   any
 	public    []byte // PEM, or the secret
 	path      string // file with public
 }
 
-func newPair(t testing.TB, algorithm string) pair {
+func newKeyPair(t testing.TB, algorithm string) keyPair {
 	t.Helper()
 	private, public, err := newKey(algorithm)
 	if err != nil {
@@ -47,7 +47,7 @@ func newPair(t testing.TB, algorithm string) pair {
 	if public == nil {
 		public = private
 	}
-	return pair{algorithm, key, public, file(t, public)}
+	return keyPair{algorithm, key, public, file(t, public)}
 }
 
 // rsaKey is made only once, because that takes up to a second. No test needs two.
@@ -92,7 +92,7 @@ func verifierAt(t testing.TB, cfg Config, now func() time.Time) *Verifier {
 	return v
 }
 
-func testConfig(keys ...pair) Config {
+func testConfig(keys ...keyPair) Config {
 	c := Default()
 	for _, k := range keys {
 		c.Keys = append(c.Keys, k.algorithm+":"+k.path)
@@ -108,7 +108,7 @@ func claims() token.Claims {
 	return c
 }
 
-func (p pair) sign(t testing.TB, c token.Claims, id string) string {
+func (p keyPair) sign(t testing.TB, c token.Claims, id string) string {
 	t.Helper()
 	s, err := token.Sign(c, p.algorithm, p.private, id)
 	if err != nil {
@@ -118,7 +118,7 @@ func (p pair) sign(t testing.TB, c token.Claims, id string) string {
 }
 
 // raw signs any claims, including those that token.Sign refuses.
-func (p pair) raw(t testing.TB, header, payload map[string]any) string {
+func (p keyPair) raw(t testing.TB, header, payload map[string]any) string {
 	t.Helper()
 	tok := jwt.New(jwt.GetSigningMethod(p.algorithm))
 	maps.Copy(tok.Header, header)
@@ -149,7 +149,7 @@ func counted(t *testing.T, v *Verifier, reason string) float64 {
 
 func TestEveryAlgorithmVerifies(t *testing.T) {
 	for _, algorithm := range token.Algorithms() {
-		p := newPair(t, algorithm)
+		p := newKeyPair(t, algorithm)
 		got, err := verifier(t, testConfig(p)).Verify(t.Context(), p.sign(t, claims(), "any"))
 		if err != nil {
 			t.Errorf("%s: %v", algorithm, err)
@@ -197,8 +197,8 @@ func part(v any) string {
 // Forged, damaged and invalid tokens are refused. The reason is counted, and the message
 // does not repeat the token.
 func TestBadTokens(t *testing.T) {
-	ed, rs, es, hs := newPair(t, token.EdDSA), newPair(t, token.RS256), newPair(t, token.ES256), newPair(t, token.HS256)
-	stranger := newPair(t, token.EdDSA)
+	ed, rs, es, hs := newKeyPair(t, token.EdDSA), newKeyPair(t, token.RS256), newKeyPair(t, token.ES256), newKeyPair(t, token.HS256)
+	stranger := newKeyPair(t, token.EdDSA)
 	payload := map[string]any{"sub": "mallory", "exp": noon.Add(time.Hour).Unix()}
 	with := func(changes map[string]any) map[string]any {
 		m := maps.Clone(payload)
@@ -317,7 +317,7 @@ func trailing(c byte) byte {
 }
 
 func TestNobodyIsRefusedForADisplayName(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	v := verifier(t, testConfig(p))
 	for name, want := range map[string]string{
 		"山田\u3000太郎": "山田 太郎", "John  Smith ": "John Smith", "\x1b[31m": "[31m",
@@ -331,7 +331,7 @@ func TestNobodyIsRefusedForADisplayName(t *testing.T) {
 }
 
 func TestRefusalsNameTheTrueCause(t *testing.T) {
-	p, hs := newPair(t, token.EdDSA), newPair(t, token.HS256)
+	p, hs := newKeyPair(t, token.EdDSA), newKeyPair(t, token.HS256)
 	v := verifier(t, testConfig(p, hs))
 	foreign, err := jwt.NewWithClaims(jwt.SigningMethodHS512, jwt.MapClaims{"sub": "ann", "exp": noon.Add(time.Hour).Unix()}).SignedString(hs.private)
 	if err != nil {
@@ -354,7 +354,7 @@ func TestRefusalsNameTheTrueCause(t *testing.T) {
 
 // Tokens may have claims for other services. These must not lead to a refusal.
 func TestClaimsThatDecideNothingKeepNobodyOut(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	v := verifier(t, testConfig(p))
 	raw := p.raw(t, nil, map[string]any{
 		"sub": "ann", "exp": noon.Add(time.Hour).Unix(), "rooms": []any{map[string]any{"pattern": "*", "verbs": []any{"join"}}},
@@ -367,10 +367,10 @@ func TestClaimsThatDecideNothingKeepNobodyOut(t *testing.T) {
 
 // Ed25519 is another name for EdDSA, used by WebCrypto and RFC 9864.
 func TestEd25519ByItsOtherName(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	c := claims()
 	raw := p.raw(t, map[string]any{"alg": "Ed25519"}, map[string]any{"sub": "ann", "exp": c.ExpiresAt.Unix()})
-	set := bytes.Replace(keySet(t, map[string]pair{"k": p}), []byte(`"EdDSA"`), []byte(`"Ed25519"`), 1)
+	set := bytes.Replace(keySet(t, map[string]keyPair{"k": p}), []byte(`"EdDSA"`), []byte(`"Ed25519"`), 1)
 	for name, cfg := range map[string]Config{
 		"a key file": {Issuer: Issuer{Keys: []string{"Ed25519:" + p.path}}},
 		"a key set":  {Issuer: Issuer{JWKSFile: file(t, set)}},
@@ -386,7 +386,7 @@ func TestEd25519ByItsOtherName(t *testing.T) {
 
 // Times just inside and just outside the leeway.
 func TestLeeway(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	for name, c := range map[string]struct {
 		exp, nbf time.Duration
 		ok       bool
@@ -411,7 +411,7 @@ func TestLeeway(t *testing.T) {
 }
 
 func TestYear9999IsTakenAndNoExpiryOnlyWhenAllowed(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	c := claims()
 	c.ExpiresAt = jwt.NewNumericDate(time.Date(9999, 12, 31, 0, 0, 0, 0, time.UTC))
 	if _, err := verifier(t, testConfig(p)).Verify(t.Context(), p.sign(t, c, "")); err != nil {
@@ -428,14 +428,14 @@ func TestYear9999IsTakenAndNoExpiryOnlyWhenAllowed(t *testing.T) {
 
 // A key of one issuer must not verify tokens of another, whatever the key id is.
 func TestIssuersDoNotShareKeys(t *testing.T) {
-	a, b := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
+	a, b := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
 	cfg := Default()
 	cfg.Issuers = []Issuer{
 		{Issuer: "https://a", Audience: []string{"chat"}, Keys: []string{"EdDSA@k1:" + a.path}},
 		{Issuer: "https://b", Keys: []string{"EdDSA@k1:" + b.path}},
 	}
 	v := verifier(t, cfg)
-	sign := func(p pair, issuer, audience, id string) string {
+	sign := func(p keyPair, issuer, audience, id string) string {
 		c := claims()
 		c.Issuer = issuer
 		if audience != "" {
@@ -479,7 +479,7 @@ func TestReplyDoesNotEndTheConnection(t *testing.T) {
 }
 
 func TestNobodyConfiguredNobodyTaken(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	if _, err := verifier(t, Default()).Verify(t.Context(), p.sign(t, claims(), "")); codeOf(err) != protocol.CloseUnauthenticated {
 		t.Errorf("got %v", err)
 	}
@@ -488,7 +488,7 @@ func TestNobodyConfiguredNobodyTaken(t *testing.T) {
 func BenchmarkVerify(b *testing.B) {
 	for _, algorithm := range token.Algorithms() {
 		b.Run(algorithm, func(b *testing.B) {
-			p := newPair(b, algorithm)
+			p := newKeyPair(b, algorithm)
 			v, raw := verifier(b, testConfig(p)), p.sign(b, claims(), "")
 			b.ReportAllocs()
 			for b.Loop() {
@@ -501,7 +501,7 @@ func BenchmarkVerify(b *testing.B) {
 }
 
 func FuzzVerify(f *testing.F) {
-	p := newPair(f, token.HS256)
+	p := newKeyPair(f, token.HS256)
 	cfg := testConfig(p)
 	v := verifier(f, cfg)
 	good := p.sign(f, claims(), "k")

@@ -13,7 +13,7 @@ import (
 
 // A token of a request is verified once. It becomes invalid when it expires or its key is removed.
 func TestTokensOfRequestsAreRemembered(t *testing.T) {
-	key, now := newPair(t, token.EdDSA), noon
+	key, now := newKeyPair(t, token.EdDSA), noon
 	cfg := testConfig(key)
 	v := verifierAt(t, cfg, func() time.Time { return now })
 	c := claims()
@@ -39,7 +39,7 @@ func TestTokensOfRequestsAreRemembered(t *testing.T) {
 	if _, err := v.VerifyRequest(t.Context(), raw); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(key.path, newPair(t, token.EdDSA).public, 0o600); err != nil {
+	if err := os.WriteFile(key.path, newKeyPair(t, token.EdDSA).public, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	v.Reload()
@@ -49,7 +49,7 @@ func TestTokensOfRequestsAreRemembered(t *testing.T) {
 }
 
 func BenchmarkVerifyRequest(b *testing.B) {
-	key := newPair(b, token.EdDSA)
+	key := newKeyPair(b, token.EdDSA)
 	v := verifier(b, testConfig(key))
 	raw := key.sign(b, claims(), "")
 	b.ReportAllocs()

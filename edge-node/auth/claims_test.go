@@ -17,7 +17,7 @@ import (
 )
 
 func TestUsablePartsOfProfileAndTagsAreKept(t *testing.T) {
-	p := newPair(t, "HS256")
+	p := newKeyPair(t, "HS256")
 	for _, c := range []struct {
 		claims  string
 		profile *wire.Profile
@@ -69,7 +69,7 @@ func TestUsablePartsOfProfileAndTagsAreKept(t *testing.T) {
 }
 
 func TestAConfinedIssuerSignsOnlyForItsOwnUsers(t *testing.T) {
-	p := newPair(t, "HS256")
+	p := newKeyPair(t, "HS256")
 	cfg := testConfig(p)
 	cfg.Issuers = []Issuer{{Issuer: "shop", Prefix: "shop:", Keys: cfg.Keys}}
 	v, c := verifier(t, cfg), claims()

@@ -14,7 +14,7 @@ import (
 
 // Keys with which tokens could be forged are refused at the start.
 func TestKeysThatAreRefused(t *testing.T) {
-	ed, rs := newPair(t, token.EdDSA), newPair(t, token.RS256)
+	ed, rs := newKeyPair(t, token.EdDSA), newKeyPair(t, token.RS256)
 	private, _, err := token.NewKey(token.EdDSA)
 	if err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 }
 
 func TestConfigurationIsLoadedByFlagsAndFile(t *testing.T) {
-	p := newPair(t, token.EdDSA)
+	p := newKeyPair(t, token.EdDSA)
 	cfg := struct {
 		Auth Config `yaml:"auth"`
 	}{Default()}
@@ -81,11 +81,11 @@ func TestConfigurationIsLoadedByFlagsAndFile(t *testing.T) {
 }
 
 func TestKeySetFile(t *testing.T) {
-	h, e := newPair(t, token.HS256), newPair(t, token.EdDSA)
+	h, e := newKeyPair(t, token.HS256), newKeyPair(t, token.EdDSA)
 	cfg := Default()
-	cfg.JWKSFile = file(t, keySet(t, map[string]pair{"h": h, "e": e}))
+	cfg.JWKSFile = file(t, keySet(t, map[string]keyPair{"h": h, "e": e}))
 	v := verifier(t, cfg)
-	for id, p := range map[string]pair{"h": h, "e": e} {
+	for id, p := range map[string]keyPair{"h": h, "e": e} {
 		if _, err := v.Verify(t.Context(), p.sign(t, claims(), id)); err != nil {
 			t.Errorf("%s: %v", id, err)
 		}
@@ -96,12 +96,12 @@ func TestKeySetFile(t *testing.T) {
 }
 
 func TestKeysAreReadAgain(t *testing.T) {
-	old, renewed := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
-	provider := newProvider(t, serve(keySet(t, map[string]pair{"k1": old})))
+	old, renewed := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	provider := newProvider(t, serve(keySet(t, map[string]keyPair{"k1": old})))
 	cfg := testConfig(old)
 	cfg.Issuers = []Issuer{{Issuer: "remote", JWKSURL: provider.URL}}
 	v := verifier(t, cfg)
-	remote := func(p pair, id string) error {
+	remote := func(p keyPair, id string) error {
 		c := claims()
 		c.Issuer = "remote"
 		_, err := v.Verify(t.Context(), p.sign(t, c, id))
@@ -110,7 +110,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	if err := remote(old, "k1"); err != nil {
 		t.Fatal(err)
 	}
-	taken := func(p pair) bool {
+	taken := func(p keyPair) bool {
 		_, err := v.Verify(t.Context(), p.sign(t, claims(), ""))
 		return err == nil
 	}
@@ -127,7 +127,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	if !taken(old) {
 		t.Error("after a reload with a broken file, the old key is not in use")
 	}
-	provider.set(serve(keySet(t, map[string]pair{"k2": renewed})))
+	provider.set(serve(keySet(t, map[string]keyPair{"k2": renewed})))
 	replace(renewed.public)
 	if taken(old) || !taken(renewed) {
 		t.Error("after a reload, the new key is not in use")
@@ -138,18 +138,18 @@ func TestKeysAreReadAgain(t *testing.T) {
 }
 
 func TestAReloadDuringAFetchFetchesAgain(t *testing.T) {
-	old, renewed := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
-	oldSet, asked, reloaded := serve(keySet(t, map[string]pair{"k1": old})), make(chan struct{}), make(chan struct{})
+	old, renewed := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	oldSet, requested, reloaded := serve(keySet(t, map[string]keyPair{"k1": old})), make(chan struct{}), make(chan struct{})
 	provider := newProvider(t, func(w http.ResponseWriter, r *http.Request) {
-		close(asked)
+		close(requested)
 		<-reloaded
 		oldSet(w, r)
 	})
 	cfg := testConfig(old)
 	cfg.Issuers = []Issuer{{Issuer: "remote", JWKSURL: provider.URL}}
 	v := verifier(t, cfg)
-	<-asked
-	provider.set(serve(keySet(t, map[string]pair{"k2": renewed})))
+	<-requested
+	provider.set(serve(keySet(t, map[string]keyPair{"k2": renewed})))
 	v.Reload()
 	close(reloaded)
 

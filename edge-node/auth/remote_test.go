@@ -31,34 +31,34 @@ type provider struct {
 	*httptest.Server
 	fetched chan struct{} // one for each request, before it is answered
 
-	mu     sync.Mutex // guards answer
-	answer http.HandlerFunc
+	mu       sync.Mutex // guards answer
+	response http.HandlerFunc
 }
 
-func newProvider(t *testing.T, answer http.HandlerFunc) *provider {
+func newProvider(t *testing.T, response http.HandlerFunc) *provider {
 	t.Helper()
-	p := &provider{fetched: make(chan struct{}, 100), answer: answer}
+	p := &provider{fetched: make(chan struct{}, 100), response: response}
 	p.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.fetched <- struct{}{}
 		p.mu.Lock()
-		answer := p.answer
+		response := p.response
 		p.mu.Unlock()
-		answer(w, r)
+		response(w, r)
 	}))
 	t.Cleanup(p.Close)
 	return p
 }
 
-func (p *provider) set(answer http.HandlerFunc) {
+func (p *provider) set(response http.HandlerFunc) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.answer = answer
+	p.response = response
 }
 
 func fails(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }
 
 // keySet encodes the public keys as a JSON Web Key Set, with their ids.
-func keySet(t testing.TB, pairs map[string]pair) []byte {
+func keySet(t testing.TB, pairs map[string]keyPair) []byte {
 	t.Helper()
 	var set struct {
 		Keys []map[string]string `json:"keys"`
@@ -122,7 +122,7 @@ func remoteVerifier(t *testing.T, now func() time.Time, urls ...string) *Verifie
 
 // by signs a token of an issuer. It is valid for a year, so that it does not expire when
 // a test advances the clock.
-func (p pair) by(t *testing.T, issuer int, id string) string {
+func (p keyPair) by(t *testing.T, issuer int, id string) string {
 	c := claims()
 	c.Issuer = fmt.Sprintf("https://issuer-%d", issuer)
 	c.ExpiresAt = jwt.NewNumericDate(noon.Add(365 * 24 * time.Hour))
@@ -132,12 +132,12 @@ func (p pair) by(t *testing.T, issuer int, id string) string {
 func (p *provider) fetches() int { return len(p.fetched) }
 
 func TestKeysOfEveryKindAreFetched(t *testing.T) {
-	pairs := map[string]pair{}
+	pairs := map[string]keyPair{}
 	for _, a := range []string{token.EdDSA, token.ES256, token.RS256} {
-		pairs[a] = newPair(t, a)
+		pairs[a] = newKeyPair(t, a)
 	}
-	secret := newPair(t, token.HS256)
-	all := map[string]pair{"secret": secret}
+	secret := newKeyPair(t, token.HS256)
+	all := map[string]keyPair{"secret": secret}
 	maps.Copy(all, pairs)
 	p := newProvider(t, serve(keySet(t, all)))
 	v := remoteVerifier(t, func() time.Time { return noon }, p.URL)
@@ -153,11 +153,11 @@ func TestKeysOfEveryKindAreFetched(t *testing.T) {
 
 // Two issuers use the same key id for different keys.
 func TestSameKeyIDUnderTwoIssuers(t *testing.T) {
-	a, b := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
-	pa, pb := newProvider(t, serve(keySet(t, map[string]pair{"k": a}))), newProvider(t, serve(keySet(t, map[string]pair{"k": b})))
+	a, b := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	pa, pb := newProvider(t, serve(keySet(t, map[string]keyPair{"k": a}))), newProvider(t, serve(keySet(t, map[string]keyPair{"k": b})))
 	v := remoteVerifier(t, func() time.Time { return noon }, pa.URL, pb.URL)
 	for _, c := range []struct {
-		key    pair
+		key    keyPair
 		issuer int
 		ok     bool
 	}{{a, 0, true}, {b, 1, true}, {a, 1, false}, {b, 0, false}} {
@@ -169,8 +169,8 @@ func TestSameKeyIDUnderTwoIssuers(t *testing.T) {
 
 // Any number of unknown key ids causes only one fetch in ten seconds.
 func TestUnknownKeyIDsCauseFewFetches(t *testing.T) {
-	known, stranger := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
-	p := newProvider(t, serve(keySet(t, map[string]pair{"k": known})))
+	known, stranger := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	p := newProvider(t, serve(keySet(t, map[string]keyPair{"k": known})))
 	c := &clock{at: noon}
 	v := remoteVerifier(t, c.now, p.URL)
 	if _, err := v.Verify(t.Context(), known.by(t, 0, "k")); err != nil {
@@ -207,14 +207,14 @@ func TestUnknownKeyIDsCauseFewFetches(t *testing.T) {
 }
 
 func TestNewKeyIsFoundWhenATokenNeedsIt(t *testing.T) {
-	old, next := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
-	p := newProvider(t, serve(keySet(t, map[string]pair{"old": old})))
+	old, next := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	p := newProvider(t, serve(keySet(t, map[string]keyPair{"old": old})))
 	c := &clock{at: noon}
 	v := remoteVerifier(t, c.now, p.URL)
 	if _, err := v.Verify(t.Context(), old.by(t, 0, "old")); err != nil {
 		t.Fatal(err)
 	}
-	p.set(serve(keySet(t, map[string]pair{"next": next})))
+	p.set(serve(keySet(t, map[string]keyPair{"next": next})))
 	c.advance(minFetchGap)
 	var all sync.WaitGroup
 	for range 20 {
@@ -237,8 +237,8 @@ func TestNewKeyIsFoundWhenATokenNeedsIt(t *testing.T) {
 
 // During an outage of the provider, clients can connect until the keys are too old.
 func TestStaleKeysServeThroughAnOutage(t *testing.T) {
-	k := newPair(t, token.EdDSA)
-	p := newProvider(t, serve(keySet(t, map[string]pair{"k": k})))
+	k := newKeyPair(t, token.EdDSA)
+	p := newProvider(t, serve(keySet(t, map[string]keyPair{"k": k})))
 	c := &clock{at: noon}
 	v := remoteVerifier(t, c.now, p.URL)
 	if _, err := v.Verify(t.Context(), k.by(t, 0, "k")); err != nil {
@@ -260,7 +260,7 @@ func TestStaleKeysServeThroughAnOutage(t *testing.T) {
 	if refused, _ := errors.AsType[*protocol.Error](err); refused.RetryAfter <= 0 {
 		t.Errorf("the error has no RetryAfter: %v", refused)
 	}
-	p.set(serve(keySet(t, map[string]pair{"k": k})))
+	p.set(serve(keySet(t, map[string]keyPair{"k": k})))
 	c.advance(minFetchGap)
 	if _, err := v.Verify(t.Context(), k.by(t, 0, "k")); err != nil {
 		t.Errorf("after the outage: %v", err)
@@ -274,21 +274,21 @@ func TestWaitingEndsWithTheCaller(t *testing.T) {
 	v := remoteVerifier(t, func() time.Time { return noon }, p.URL)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := v.Verify(ctx, newPair(t, token.EdDSA).by(t, 0, "k")); codeOf(err) != protocol.CloseOverloaded {
+	if _, err := v.Verify(ctx, newKeyPair(t, token.EdDSA).by(t, 0, "k")); codeOf(err) != protocol.CloseOverloaded {
 		t.Errorf("got %v", err)
 	}
 }
 
 // The size of a provider's answer is limited, and redirects are not followed.
 func TestHostileProviders(t *testing.T) {
-	good := keySet(t, map[string]pair{"k": newPair(t, token.EdDSA)})
+	good := keySet(t, map[string]keyPair{"k": newKeyPair(t, token.EdDSA)})
 	reached := make(chan struct{}, 1)
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		reached <- struct{}{}
 		_, _ = w.Write(good)
 	}))
 	defer elsewhere.Close()
-	for name, answer := range map[string]http.HandlerFunc{
+	for name, response := range map[string]http.HandlerFunc{
 		"redirect": func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, elsewhere.URL, http.StatusFound)
 		},
@@ -300,7 +300,7 @@ func TestHostileProviders(t *testing.T) {
 		"500":         fails,
 		"wrong curve": serve([]byte(`{"keys":[{"kty":"EC","crv":"P-256","x":"AAAA","y":"AAAA"}]}`)),
 	} {
-		p := newProvider(t, answer)
+		p := newProvider(t, response)
 		f, err := keys.NewGuarded(p.URL, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -317,8 +317,8 @@ func TestHostileProviders(t *testing.T) {
 }
 
 func TestLargeKeySets(t *testing.T) {
-	k := newPair(t, token.EdDSA)
-	one := keySet(t, map[string]pair{"KID": k})
+	k := newKeyPair(t, token.EdDSA)
+	one := keySet(t, map[string]keyPair{"KID": k})
 	one = one[bytes.IndexByte(one, '[')+1 : bytes.LastIndexByte(one, ']')]
 	set := func(n int) []byte { // the first key has an unsupported type
 		text := []byte(`{"keys":[{"kty":"EC","crv":"P-521"}`)
@@ -348,7 +348,7 @@ func TestLargeKeySets(t *testing.T) {
 }
 
 func FuzzKeySet(f *testing.F) {
-	f.Add(string(keySet(f, map[string]pair{"k": newPair(f, token.EdDSA), "r": newPair(f, token.RS256), "h": newPair(f, token.HS256)})))
+	f.Add(string(keySet(f, map[string]keyPair{"k": newKeyPair(f, token.EdDSA), "r": newKeyPair(f, token.RS256), "h": newKeyPair(f, token.HS256)})))
 	f.Add(`{"keys":[{"kty":"RSA","n":"AQAB","e":"AQAB"}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		found, _, err := keys.ParseSet([]byte(text), false)
@@ -364,13 +364,13 @@ func FuzzKeySet(f *testing.F) {
 }
 
 func TestWithdrawnKeyIsRejectedInRequests(t *testing.T) {
-	old, next := newPair(t, token.EdDSA), newPair(t, token.EdDSA)
-	p, c := newProvider(t, serve(keySet(t, map[string]pair{"old": old}))), &clock{at: noon}
+	old, next := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
+	p, c := newProvider(t, serve(keySet(t, map[string]keyPair{"old": old}))), &clock{at: noon}
 	v, raw := remoteVerifier(t, c.now, p.URL), old.by(t, 0, "old")
 	if _, err := v.VerifyRequest(t.Context(), raw); err != nil {
 		t.Fatal(err)
 	}
-	p.set(serve(keySet(t, map[string]pair{"next": next})))
+	p.set(serve(keySet(t, map[string]keyPair{"next": next})))
 	c.advance(2 * time.Minute)
 	if _, err := v.VerifyRequest(t.Context(), next.by(t, 0, "next")); err != nil { // fetches the keys
 		t.Fatal(err)

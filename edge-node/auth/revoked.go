@@ -32,7 +32,7 @@ type revocation struct {
 func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rpc.Disconnect {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forgetEnded(now)
+	r.removeExpired(now)
 	fresh := make(map[string]*rpc.Disconnect)
 	for _, d := range news.GetDisconnects() {
 		if old := r.of[d.GetUser()]; d.GetMadeMs() < old.made || d.GetMadeMs() == old.made && d.GetVersion() <= old.version {
@@ -54,10 +54,10 @@ func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rp
 func (r *Revocations) Sweep(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forgetEnded(now)
+	r.removeExpired(now)
 }
 
-func (r *Revocations) forgetEnded(now time.Time) {
+func (r *Revocations) removeExpired(now time.Time) {
 	for user, old := range r.of {
 		if now.After(old.until) {
 			shrink.Delete(&r.of, &r.peak, user)

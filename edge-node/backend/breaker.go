@@ -14,7 +14,7 @@ const (
 // is pure code; Calls locks around it.
 type breaker struct {
 	failures int
-	pause    time.Duration // 0: closed
+	cooldown time.Duration // 0: closed
 	until    time.Time     // if open: when the next call is allowed
 	trying   bool
 }
@@ -22,7 +22,7 @@ type breaker struct {
 // allow reports whether a call may be made now, and whether it tries out a service after a
 // pause. The caller must call done or gaveUp after each allowed call.
 func (b *breaker) allow(now time.Time) (allowed, halfOpen bool) {
-	if b.pause == 0 {
+	if b.cooldown == 0 {
 		return true, false
 	}
 	if b.trying || now.Before(b.until) {
@@ -33,22 +33,22 @@ func (b *breaker) allow(now time.Time) (allowed, halfOpen bool) {
 }
 
 // done records the result of a call. It returns true if the breaker has opened or closed.
-func (b *breaker) done(answered, halfOpen bool, now time.Time) (changed bool) {
-	if answered {
-		changed = b.pause != 0
+func (b *breaker) done(recordResponse, halfOpen bool, now time.Time) (changed bool) {
+	if recordResponse {
+		changed = b.cooldown != 0
 		*b = breaker{}
 		return changed
 	}
 	b.failures++
 	switch {
-	case b.pause == 0 && b.failures >= breakAfter:
-		b.pause, changed = minBreak, true
-	case b.pause != 0 && halfOpen:
-		b.pause = min(2*b.pause, maxBreak)
+	case b.cooldown == 0 && b.failures >= breakAfter:
+		b.cooldown, changed = minBreak, true
+	case b.cooldown != 0 && halfOpen:
+		b.cooldown = min(2*b.cooldown, maxBreak)
 	default: // still closed, or the call started before the breaker opened
 		return false
 	}
-	b.trying, b.until = false, now.Add(b.pause)
+	b.trying, b.until = false, now.Add(b.cooldown)
 	return changed
 }
 
@@ -62,7 +62,7 @@ func (b *breaker) gaveUp(halfOpen bool) {
 
 // wait returns how long it is until the next call is allowed.
 func (b *breaker) wait(now time.Time) time.Duration {
-	if b.pause == 0 {
+	if b.cooldown == 0 {
 		return 0
 	}
 	return max(b.until.Sub(now), 0)

@@ -8,10 +8,10 @@ import (
 func TestBreakerTranscript(t *testing.T) {
 	var b breaker
 	now := time.Unix(0, 0)
-	call := func(answered bool) bool {
-		allowed, trial := b.allow(now)
+	call := func(recordResponse bool) bool {
+		allowed, probe := b.allow(now)
 		if allowed {
-			b.done(answered, trial, now)
+			b.done(recordResponse, probe, now)
 		}
 		return allowed
 	}
@@ -29,16 +29,16 @@ func TestBreakerTranscript(t *testing.T) {
 	if call(true) || b.wait(now) != minBreak {
 		t.Fatalf("the breaker did not open after %d failures", breakAfter)
 	}
-	for pause := minBreak; pause < 4*maxBreak; pause *= 2 {
-		now = now.Add(min(pause, maxBreak) - time.Millisecond)
+	for cooldown := minBreak; cooldown < 4*maxBreak; cooldown *= 2 {
+		now = now.Add(min(cooldown, maxBreak) - time.Millisecond)
 		if allowed, _ := b.allow(now); allowed {
-			t.Fatalf("a call was allowed before the pause of %s was over", pause)
+			t.Fatalf("a call was allowed before the pause of %s was over", cooldown)
 		}
 		now = now.Add(time.Millisecond)
-		_, trial := b.allow(now)
+		_, probe := b.allow(now)
 		b.gaveUp(false) // calls from before the pause end while the trial runs
 		b.done(false, false, now)
-		if again, _ := b.allow(now); !trial || again {
+		if again, _ := b.allow(now); !probe || again {
 			t.Fatal("after the pause, exactly one call must be allowed")
 		}
 		b.done(false, true, now)

@@ -23,8 +23,8 @@ const (
 	MaxDeadline = 5 * time.Second
 	// MaxInFlight limits the calls at the same time; each keeps its request in memory.
 	MaxInFlight = 4096
-	// MaxAnswer limits the answers of services, in bytes on the wire.
-	MaxAnswer = 128 << 10
+	// MaxResponse limits the answers of services, in bytes on the wire.
+	MaxResponse = 128 << 10
 	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a fifth, which holds
 	// any request of an import.
 	maxCalls = 2 * MaxInFlight
@@ -160,7 +160,7 @@ func (c *Calls) run(ctx context.Context, place *request, call func(context.Conte
 		err = errDeadline
 	}
 	if err == nil {
-		c.places.answered(place, time.Since(began))
+		c.places.recordResponse(place, time.Since(began))
 	}
 	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls have made fail.
 	if err != nil && (ctx.Err() != nil || c.congested(place, err)) {

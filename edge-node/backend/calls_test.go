@@ -68,11 +68,11 @@ func (s *service) send(ctx context.Context, from overload.Source, n int) {
 
 func TestOutcomes(t *testing.T) {
 	for name, tt := range map[string]struct {
-		from            overload.Source
-		calls           int
-		delay           time.Duration
-		peak            int
-		answered, fails int
+		from             overload.Source
+		calls            int
+		delay            time.Duration
+		peak             int
+		responded, fails int
 	}{
 		"a burst waits for its places":          {final, 1000, 70 * time.Millisecond, 256, 1000, 0},
 		"the excess is no failure":              {final, 5000, 250 * time.Millisecond, 256, 1024, 0},
@@ -86,7 +86,7 @@ func TestOutcomes(t *testing.T) {
 				s := newService(256, tt.delay)
 				s.send(t.Context(), tt.from, tt.calls)
 				s.calls.Wait()
-				want := [...]int{Responded: tt.answered, Failed: tt.fails, Overloaded: tt.calls - tt.answered - tt.fails}
+				want := [...]int{Responded: tt.responded, Failed: tt.fails, Overloaded: tt.calls - tt.responded - tt.fails}
 				if s.outcomes != want || s.peak != tt.peak || s.failures != tt.fails {
 					t.Errorf("outcomes %v, %d at once, %d failures; want %v, %d, %d", s.outcomes, s.peak, s.failures, want, tt.peak, tt.fails)
 				}
@@ -191,10 +191,10 @@ func TestWindowRecoversFromRejections(t *testing.T) {
 	if !w.rejected(1, now) {
 		t.Error("the first rejection after a start counts as a failure")
 	}
-	w.answered(false, 5*time.Millisecond, now)
+	w.recordResponse(false, 5*time.Millisecond, now)
 	w.rejected(5, now)
 	for range 10 {
-		w.answered(false, 180*time.Millisecond, now.Add(3*time.Second))
+		w.recordResponse(false, 180*time.Millisecond, now.Add(3*time.Second))
 	}
 	if w.all != fewCalls+10 {
 		t.Errorf("%d calls at once after ten slow verdicts, want %d", w.all, fewCalls+10)

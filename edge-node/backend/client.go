@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	maxAnswerHeader = 16 << 10 // bytes
+	maxResponseHeader = 16 << 10 // bytes
 	// idleTimeout closes connections that a burst of requests has left behind.
 	idleTimeout = time.Minute
 )
@@ -66,7 +66,7 @@ func NewClient(settings string, u *url.URL, secretFile string, inFlight int, exa
 			DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: MaxDeadline, DisableCompression: true,
 			// Every request may keep its connection, so that the next ones need no handshake.
 			MaxIdleConns: inFlight, MaxIdleConnsPerHost: inFlight, IdleConnTimeout: idleTimeout,
-			MaxResponseHeaderBytes: maxAnswerHeader,
+			MaxResponseHeaderBytes: maxResponseHeader,
 			// All requests share one HTTP/2 connection. Without pings, they would keep using it for
 			// minutes after the network has lost it.
 			HTTP2: &http.HTTP2Config{SendPingTimeout: MaxDeadline, PingTimeout: MaxDeadline},
@@ -88,7 +88,7 @@ func (c *Client) Close() error {
 
 // Post sends a question, and reads the answer. An error that wraps ErrInvalid means that the
 // service has answered with status 200, but with an invalid answer.
-func (c *Client) Post(ctx context.Context, question, answer any) error {
+func (c *Client) Post(ctx context.Context, question, response any) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)() //nolint:contextcheck // Close ends all requests
@@ -117,14 +117,14 @@ func (c *Client) Post(ctx context.Context, question, answer any) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, MaxAnswer+1)) // to the end, so that the connection can be used again
+	text, err := io.ReadAll(io.LimitReader(resp.Body, MaxResponse+1)) // to the end, so that the connection can be used again
 	if resp.StatusCode != http.StatusOK {
 		return c.statusError(resp.StatusCode)
 	}
 	if err != nil {
 		return err
 	}
-	return c.parse(resp.Header.Get("Content-Type"), text, answer)
+	return c.parse(resp.Header.Get("Content-Type"), text, response)
 }
 
 // statusError says what to do about a status other than 200.
@@ -144,15 +144,15 @@ func (c *Client) statusError(status int) error {
 }
 
 // parse reads an answer of status 200.
-func (c *Client) parse(contentType string, body []byte, answer any) error {
-	if len(body) > MaxAnswer {
-		return fmt.Errorf("%w: it has more than %d bytes", ErrInvalid, MaxAnswer)
+func (c *Client) parse(contentType string, body []byte, response any) error {
+	if len(body) > MaxResponse {
+		return fmt.Errorf("%w: it has more than %d bytes", ErrInvalid, MaxResponse)
 	}
 	// An error page of a proxy or of PHP often has status 200, but another type.
 	if kind, _, _ := mime.ParseMediaType(contentType); kind != "application/json" {
 		return fmt.Errorf("%w: its type is %.80q; the service has to set the header Content-Type: application/json", ErrInvalid, contentType)
 	}
-	if err := json.Unmarshal(body, answer); err != nil {
+	if err := json.Unmarshal(body, response); err != nil {
 		return fmt.Errorf("%w: %w; the service has to answer with JSON such as %s", ErrInvalid, err, c.example)
 	}
 	return nil

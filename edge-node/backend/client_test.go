@@ -51,9 +51,9 @@ func newClient(t *testing.T, address, secrets string) *Client {
 
 func post(t *testing.T, c *Client) error {
 	t.Helper()
-	var answer struct{ OK bool }
-	err := c.Post(t.Context(), map[string]string{"text": "hé"}, &answer)
-	if err == nil && !answer.OK {
+	var response struct{ OK bool }
+	err := c.Post(t.Context(), map[string]string{"text": "hé"}, &response)
+	if err == nil && !response.OK {
 		t.Error("the answer was not read")
 	}
 	return err
@@ -136,17 +136,17 @@ func TestAServiceMayCloseIdleConnections(t *testing.T) {
 }
 
 func TestCloseEndsRequests(t *testing.T) {
-	asked := make(chan struct{})
+	requested := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // the server notices the end of the connection only after the body
-		close(asked)
+		close(requested)
 		<-r.Context().Done()
 	}))
 	defer server.Close()
 	c := newClient(t, server.URL, secretText)
 	done := make(chan error, 1)
 	go func() { done <- c.Post(context.WithoutCancel(t.Context()), nil, nil) }()
-	<-asked
+	<-requested
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}

@@ -54,10 +54,10 @@ func (p *places) release(req *request) {
 	}
 }
 
-func (p *places) answered(req *request, took time.Duration) {
+func (p *places) recordResponse(req *request, took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.window.answered(req.class == overload.Bulk, took, time.Now())
+	p.window.recordResponse(req.class == overload.Bulk, took, time.Now())
 }
 
 // timedOut reports whether this edge's own calls have caused the timeout.

@@ -32,8 +32,8 @@ func newWindow(l Limits) window {
 	return window{limits: l, all: l.InFlight, bulk: 1, fastest: l.Deadline}
 }
 
-// answered records a response. Bulk work backs off before live chat would time out.
-func (w *window) answered(bulk bool, took time.Duration, now time.Time) {
+// recordResponse records a response. Bulk work backs off before live chat would time out.
+func (w *window) recordResponse(bulk bool, took time.Duration, now time.Time) {
 	w.lastResponse, w.lastRejection, w.rejectingFor = now, time.Time{}, 0
 	w.fastest = min(took, w.fastest+(took-w.fastest)/1024)
 	step := -1

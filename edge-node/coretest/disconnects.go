@@ -17,12 +17,12 @@ func (c *Core) Disconnect(_ context.Context, req *rpc.DisconnectUser) (*rpc.Cont
 			d.BeforeMs = req.GetBeforeMs()
 		}
 	}
-	c.Cut(d)
+	c.PushDisconnect(d)
 	return &rpc.ControlResult{}, nil
 }
 
-// Cut sends a disconnect to the attached edges, and to those that attach later.
-func (c *Core) Cut(d *rpc.Disconnect) {
+// PushDisconnect sends a disconnect to the attached edges, and to those that attach later.
+func (c *Core) PushDisconnect(d *rpc.Disconnect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	d.Version = uint64(len(c.disconnects) + 1)

@@ -12,14 +12,14 @@ import (
 func TestDeathsAreCountedForMinutes(t *testing.T) {
 	classes := known(here)
 	for user := range uint64(10) {
-		if classes.Observe(here, user, fell, start.Add(time.Duration(user)*time.Hour)) {
+		if classes.Observe(here, user, lost, start.Add(time.Duration(user)*time.Hour)) {
 			t.Fatalf("death %d, an hour after the one before, is an alarm", user+1)
 		}
 	}
 	classes = known(here)
 	alarm := false
 	for user := range uint64(4) { // on both sides of the end of a span
-		alarm = alarm || classes.Observe(here, user, fell, start.Truncate(5*time.Minute).Add(5*time.Minute+time.Duration(int64(user)-3)*time.Second))
+		alarm = alarm || classes.Observe(here, user, lost, start.Truncate(5*time.Minute).Add(5*time.Minute+time.Duration(int64(user)-3)*time.Second))
 	}
 	if !alarm {
 		t.Error("four deaths in three seconds are none")
@@ -36,7 +36,7 @@ func TestAClassBeginsAnewAfterAnAlarm(t *testing.T) {
 	}
 	alarm := false
 	for user := range uint64(9) {
-		alarm = classes.Observe(here, user, fell, at) || alarm
+		alarm = classes.Observe(here, user, lost, at) || alarm
 	}
 	if _, prober := classes.Join(here, true, at, 0); !alarm || prober {
 		t.Errorf("an alarm: %v; and somebody is to probe in it: %v", alarm, prober)
@@ -49,7 +49,7 @@ func TestAClassBeginsAnewAfterAnAlarm(t *testing.T) {
 	if e := classes.Estimate(here, true, at); e.Interval == 0 {
 		t.Fatalf("nothing is learnt: %+v", e)
 	}
-	if classes.Observe(here, 60, fell, at) {
+	if classes.Observe(here, 60, lost, at) {
 		t.Error("the first death after it is an alarm")
 	}
 }
@@ -60,7 +60,7 @@ func TestTroubleOfTheEdgeTeachesNothing(t *testing.T) {
 	classes := known(here, faraway, third)
 	for user := range uint64(5) {
 		for _, c := range []idle.Class{here, faraway, third} {
-			classes.Observe(c, user, fell, start)
+			classes.Observe(c, user, lost, start)
 		}
 	}
 	before := classes.List(1, start)[0].Alive

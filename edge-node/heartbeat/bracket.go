@@ -36,14 +36,14 @@ func (t *Tracker) due(now time.Time) bool {
 	if t.guess {
 		return true
 	}
-	age := ages[min(int(t.held), len(ages)-1)]
+	age := ages[min(int(t.confirmations), len(ages)-1)]
 	return now.Unix()-int64(t.tested) >= int64(age/time.Second)
 }
 
-// holds records that a test has confirmed the bracket.
-func (t *Tracker) holds(now time.Time) {
-	t.tested, t.told, t.guess = unix(now), false, false
-	t.held = min(t.held+1, uint8(len(ages)-1))
+// confirm records that a test has confirmed the bracket.
+func (t *Tracker) confirm(now time.Time) {
+	t.tested, t.reported, t.guess = unix(now), false, false
+	t.confirmations = min(t.confirmations+1, uint8(len(ages)-1))
 }
 
 // survived updates the bracket after an answered heartbeat.
@@ -59,17 +59,17 @@ func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 			t.dead, t.guess = silence.times(near), true
 		}
 	}
-	if silence > t.cut {
-		t.cut, t.cuts = 0, 0
+	if silence > t.disconnect {
+		t.disconnect, t.disconnects = 0, 0
 	}
 	if silence > t.proven {
-		t.proven, t.told = silence, false
+		t.proven, t.reported = silence, false
 	}
 	if t.dead != 0 && silence >= t.dead {
-		t.dead, t.held, t.guess = 0, 0, false
+		t.dead, t.confirmations, t.guess = 0, 0, false
 	}
 	if t.proven >= longest && silence >= longest.times(shortest) && t.due(now) {
-		t.holds(now)
+		t.confirm(now)
 	}
 }
 
@@ -81,9 +81,9 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 	floor := inMillis(r.Floor)
 	switch {
 	case silence > t.proven && t.dead != 0 && silence >= t.dead:
-		t.holds(now)
+		t.confirm(now)
 	case silence > t.proven:
-		t.dead, t.held, t.tested, t.told, t.guess = silence, 0, unix(now), false, false
+		t.dead, t.confirmations, t.tested, t.reported, t.guess = silence, 0, unix(now), false, false
 	case t.proven <= floor: // shorter silences are not tested
 	case t.doubt == sure:
 		t.doubt = quarter
@@ -102,8 +102,8 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 // restart discards the bracket. safe is the silence that is still considered proven.
 func (t *Tracker) restart(safe millis, now time.Time) {
 	t.proven, t.dead, t.tested = safe, 0, unix(now)
-	t.cut, t.cuts = 0, 0
-	t.doubt, t.guess, t.told, t.held = sure, false, false, 0
+	t.disconnect, t.disconnects = 0, 0
+	t.doubt, t.guess, t.reported, t.confirmations = sure, false, false, 0
 }
 
 func (m millis) times(f float64) millis { return millis(float64(m) * f) }

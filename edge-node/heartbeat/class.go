@@ -22,7 +22,7 @@ type class struct {
 	elected uint32 // when a prober was last chosen
 
 	recent window // how many members kept and lost their connections
-	fallen recentUsers
+	losses recentUsers
 	voted  recentUsers
 
 	ceiling  ceiling
@@ -129,42 +129,42 @@ func (k *class) dying() bool { return k.interval > 0 && k.recent.dying(k.members
 // counts.
 type window struct {
 	span       int64
-	held, fell uint32
+	kept, lost uint32
 }
 
 // Thresholds at which a class counts as dying.
 const (
-	windowSpan = 5 * time.Minute
-	fellLeast  = 3  // lost connections of different users
-	fellShare  = 20 // at least one in this many members
-	fellToHeld = 2  // and at least one loss for this many answered heartbeats
+	windowSpan  = 5 * time.Minute
+	minLosses   = 3  // lost connections of different users
+	lossShare   = 20 // at least one in this many members
+	acksPerLoss = 2  // and at least one loss for this many answered heartbeats
 )
 
-func (w *window) count(fell bool, now time.Time) {
+func (w *window) count(lost bool, now time.Time) {
 	if span := now.Unix() / int64(windowSpan/time.Second); span != w.span {
 		past := min(max(span-w.span, 0), 31)
-		w.span, w.held, w.fell = span, w.held>>past, w.fell>>past
+		w.span, w.kept, w.lost = span, w.kept>>past, w.lost>>past
 	}
-	if fell {
-		w.fell++
+	if lost {
+		w.lost++
 	} else {
-		w.held++
+		w.kept++
 	}
 }
 
 func (w window) dying(members int) bool {
-	return w.fell >= max(fellLeast, uint32(members/fellShare)) && w.fell*fellToHeld >= w.held
+	return w.lost >= max(minLosses, uint32(members/lossShare)) && w.lost*acksPerLoss >= w.kept
 }
 
 // without returns the counts without those of o.
 func (w window) without(o window) window {
-	return window{w.span, w.held - min(o.held, w.held), w.fell - min(o.fell, w.fell)}
+	return window{w.span, w.kept - min(o.kept, w.kept), w.lost - min(o.lost, w.lost)}
 }
 
 // How often one user counts.
 const (
 	voteEvery = time.Hour
-	fallEvery = 10 * time.Minute
+	lossEvery = 10 * time.Minute
 )
 
 // recentUsers remembers which users have counted recently, so that one user cannot outvote the

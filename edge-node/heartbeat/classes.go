@@ -74,7 +74,7 @@ func NewClasses(limit int) *Classes {
 func (t *Classes) get(c idle.Class, now time.Time) *class {
 	k := t.known[c]
 	if k == nil {
-		if len(t.known) >= t.limit && !t.forgetOne(now) {
+		if len(t.known) >= t.limit && !t.evictOne(now) {
 			return nil
 		}
 		k = &class{}
@@ -84,9 +84,9 @@ func (t *Classes) get(c idle.Class, now time.Time) *class {
 	return k
 }
 
-// forgetOne deletes one class without members to free a place. It checks some classes,
+// evictOne deletes one class without members to free a place. It checks some classes,
 // and deletes the one that has been unused for longest.
-func (t *Classes) forgetOne(now time.Time) bool {
+func (t *Classes) evictOne(now time.Time) bool {
 	const some = 64
 	var oldest idle.Class
 	looked, used := 0, unix(now)
@@ -169,11 +169,11 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 	if k.ceiling.observe(source, o, now) {
 		k.update(now)
 	}
-	if o.Held || o.Fell && k.fallen.counts(source, now, fallEvery) {
-		k.recent.count(o.Fell, now)
-		t.all.count(o.Fell, now)
+	if o.Kept || o.Lost && k.losses.counts(source, now, lossEvery) {
+		k.recent.count(o.Lost, now)
+		t.all.count(o.Lost, now)
 	}
-	if o.Fell && k.dying() {
+	if o.Lost && k.dying() {
 		if t.all.without(k.recent).dying(0) {
 			t.frozen = unix(now.Add(freeze)) // all classes lose connections, so the fault is at this edge
 			return false

@@ -11,12 +11,12 @@ import (
 )
 
 var (
-	here     = idle.Class{Network: "AS1"}
-	bracket  = heartbeat.Observation{Survived: 280 * time.Second, Dead: 300 * time.Second}
-	held     = heartbeat.Observation{Held: true}
-	fell     = heartbeat.Observation{Fell: true}
-	faraway  = idle.Class{Network: "AS2"}
-	somebody = uint64(1 << 40)
+	here          = idle.Class{Network: "AS1"}
+	bracket       = heartbeat.Observation{Survived: 280 * time.Second, Dead: 300 * time.Second}
+	confirmations = heartbeat.Observation{Kept: true}
+	lost          = heartbeat.Observation{Lost: true}
+	faraway       = idle.Class{Network: "AS2"}
+	somebody      = uint64(1 << 40)
 )
 
 // known is a table in which a class has an estimate.
@@ -72,7 +72,7 @@ func TestMembersThatOnlyFollowSayNothing(t *testing.T) {
 	classes := known(here)
 	before := classes.List(1, start)[0]
 	for user := range uint64(1000) {
-		classes.Observe(here, user, held, start)
+		classes.Observe(here, user, confirmations, start)
 	}
 	if after := classes.List(1, start)[0]; after != before {
 		t.Errorf("the class was %+v and is %+v", before, after)
@@ -84,7 +84,7 @@ func TestMembersThatOnlyFollowSayNothing(t *testing.T) {
 	for range 50 {
 		l.Plan(r, e, start, 0.5)
 		l.Sent(l.Interval())
-		if o := l.Acked(r, 0, start); counted(o) != held {
+		if o := l.Acked(r, 0, start); counted(o) != confirmations {
 			t.Fatalf("a follower observed %+v", o)
 		}
 	}
@@ -121,7 +121,7 @@ func TestOneUserCannotOutvoteOthers(t *testing.T) {
 	classes := known(here)
 	for i := range 500 {
 		classes.Observe(here, somebody, heartbeat.Observation{Survived: 30 * time.Second, Dead: 31 * time.Second}, start.Add(time.Duration(i)*time.Second))
-		classes.Observe(here, somebody, fell, start.Add(time.Duration(i)*time.Second))
+		classes.Observe(here, somebody, lost, start.Add(time.Duration(i)*time.Second))
 	}
 	if e := classes.Estimate(here, true, start.Add(500*time.Second)); !near(e.Interval, 280*time.Second) || e.Since != 0 {
 		t.Errorf("one user has moved the class to %+v", e)
@@ -138,12 +138,12 @@ func TestManyDeathsEndAnEstimate(t *testing.T) {
 
 	at := start.Add(2 * time.Hour)
 	for user := range uint64(10) {
-		classes.Observe(here, user, held, at)
-		classes.Observe(faraway, user, held, at)
+		classes.Observe(here, user, confirmations, at)
+		classes.Observe(faraway, user, confirmations, at)
 	}
 	alarms := 0
 	for user := range uint64(8) {
-		if classes.Observe(here, user, fell, at) {
+		if classes.Observe(here, user, lost, at) {
 			alarms++
 		}
 	}
@@ -177,8 +177,8 @@ func TestManyDeathsEndAnEstimate(t *testing.T) {
 func TestFewDeathsAreNoAlarm(t *testing.T) {
 	classes := known(here)
 	for user := range uint64(100) {
-		classes.Observe(here, user, held, start)
-		if user%10 == 0 && classes.Observe(here, user, fell, start) {
+		classes.Observe(here, user, confirmations, start)
+		if user%10 == 0 && classes.Observe(here, user, lost, start) {
 			t.Fatal("one death in ten beats is an alarm")
 		}
 	}
@@ -187,7 +187,7 @@ func TestFewDeathsAreNoAlarm(t *testing.T) {
 		classes.Join(here, true, start, 0.5)
 	}
 	for user := range uint64(20) {
-		if classes.Observe(here, user, fell, start) {
+		if classes.Observe(here, user, lost, start) {
 			t.Fatalf("%d deaths among 1000 members are an alarm", user+1)
 		}
 	}
@@ -201,7 +201,7 @@ func TestTroubleOfTheEdgeIsNoAlarm(t *testing.T) {
 	classes := known(all...)
 	for user := range uint64(10) {
 		for _, c := range all {
-			if classes.Observe(c, user, fell, start) {
+			if classes.Observe(c, user, lost, start) {
 				t.Fatalf("%v has an alarm though everybody dies", c)
 			}
 		}

@@ -14,11 +14,11 @@ var start = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // client is an idle client behind a NAT that drops packets of unknown connections.
 type client struct {
-	patience time.Duration // of the NAT
-	rules    heartbeat.Rules
-	classes  *heartbeat.Classes
-	user     uint64
-	rand     *rand.Rand
+	idleTimeout time.Duration // of the NAT
+	rules       heartbeat.Rules
+	classes     *heartbeat.Classes
+	user        uint64
+	rand        *rand.Rand
 
 	now     time.Time
 	tracker heartbeat.Tracker
@@ -26,9 +26,9 @@ type client struct {
 	deaths  int
 }
 
-func newClient(patience time.Duration) *client {
+func newClient(idleTimeout time.Duration) *client {
 	c := &client{
-		patience: patience, rules: heartbeat.RulesFor(idle.TCP, false, 0, 0), classes: heartbeat.NewClasses(0),
+		idleTimeout: idleTimeout, rules: heartbeat.RulesFor(idle.TCP, false, 0, 0), classes: heartbeat.NewClasses(0),
 		rand: rand.New(rand.NewPCG(1, 2)), now: start,
 	}
 	return c
@@ -52,7 +52,7 @@ func (c *client) plan(e heartbeat.Estimate) {
 // beat lets the interval pass.
 func (c *client) beat() (alive bool) {
 	interval := c.tracker.Interval()
-	if interval >= c.patience {
+	if interval >= c.idleTimeout {
 		c.deaths++
 		c.now = c.now.Add(c.tracker.Watchdog() + 10*time.Second)
 		c.classes.Leave(idle.Class{}, c.now)
@@ -74,7 +74,7 @@ func (c *client) settle(t *testing.T) {
 		c.beat()
 	}
 	c.deaths = 0
-	c.near(t, c.patience)
+	c.near(t, c.idleTimeout)
 }
 
 // near checks that the interval is right for a silence that the connection survives.

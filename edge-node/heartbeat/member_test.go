@@ -72,13 +72,13 @@ func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 
 // What a class learns from lost connections and from answers.
 func TestWhatAMemberSays(t *testing.T) {
-	held, fell, nothing := heartbeat.Observation{Held: true}, heartbeat.Observation{Fell: true}, heartbeat.Observation{}
+	confirmations, lost, nothing := heartbeat.Observation{Kept: true}, heartbeat.Observation{Lost: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	w.tracker.Sent(time.Minute)
 	if o := w.tracker.Acked(w.r, 0, w.now); o != (heartbeat.Observation{Lived: time.Minute}) {
 		t.Errorf("an answer after a short silence says %+v", o)
 	}
-	if o := w.lives(); counted(o) != held {
+	if o := w.lives(); counted(o) != confirmations {
 		t.Errorf("an answer after the whole silence says %+v", o)
 	}
 	if o := w.tracker.Acked(w.r, 0, w.now); o != nothing {
@@ -88,7 +88,7 @@ func TestWhatAMemberSays(t *testing.T) {
 	if _, o := longer.Failed(w.r, heartbeat.Failure{Silence: known280 * 2, Ping: heartbeat.Silent}, w.now); o != nothing {
 		t.Errorf("a death after more than the class says is %+v", o)
 	}
-	if o := w.dies(); o != fell {
+	if o := w.dies(); o != lost {
 		t.Errorf("a death where the class says that all is well is %+v", o)
 	}
 	w.dies()
@@ -101,10 +101,10 @@ func TestWhatAMemberSays(t *testing.T) {
 	}
 	w = newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
-	if o := w.lives(); counted(o) != held {
+	if o := w.lives(); counted(o) != confirmations {
 		t.Errorf("an answer of a prober that has found its bracket says %+v", o)
 	}
-	if o := w.tracker.Rebound(w.r, 100*time.Second, w.now); o != fell {
+	if o := w.tracker.Rebound(w.r, 100*time.Second, w.now); o != lost {
 		t.Errorf("another port after a silence that was safe says %+v", o)
 	}
 }
@@ -139,7 +139,7 @@ func TestEachBeatMayBeRepeatedOnce(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, false)
 	for range 2 {
 		w.tracker.Sent(time.Minute)
-		if !w.tracker.Unanswered() || w.tracker.Unanswered() {
+		if !w.tracker.Unacked() || w.tracker.Unacked() {
 			t.Error("it is not repeated just once")
 		}
 	}

@@ -17,16 +17,16 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 300 {
 		now := start.Truncate(unit)
-		patience := time.Duration(random.Int64N(int64(time.Hour)))
+		idleTimeout := time.Duration(random.Int64N(int64(time.Hour)))
 		l := heartbeat.Begin(r, nothing, heartbeat.Saved{}, random.IntN(2) == 0, now)
 		l.Plan(r, nothing, now, 0)
 		for beat := range 80 {
 			silence := l.Interval()
 			now = now.Add(unit * time.Duration(random.IntN(200)))
 			if random.IntN(20) == 0 {
-				patience = time.Duration(random.Int64N(int64(time.Hour)))
+				idleTimeout = time.Duration(random.Int64N(int64(time.Hour)))
 			}
-			if silence >= patience {
+			if silence >= idleTimeout {
 				f := heartbeat.Failure{Silence: silence, Ping: heartbeat.Silent}
 				back := heartbeat.Begin(r, nothing, l.Saved(r, now), false, now)
 				_, a := l.Failed(r, f, now)

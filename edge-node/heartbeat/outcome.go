@@ -8,9 +8,9 @@ type Observation struct {
 	// its connection has survived, and the shortest that it has not. Dead is 0 if it has
 	// survived the cap.
 	Survived, Dead time.Duration
-	// Held and Fell report whether a member has survived a silence that was considered
+	// Kept and Lost report whether a member has survived a silence that was considered
 	// safe.
-	Held, Fell bool
+	Kept, Lost bool
 	// Lived is a silence that the connection has just survived. Limit is one after which
 	// a proxy cuts it.
 	Lived, Limit time.Duration
@@ -27,10 +27,10 @@ func (t *Tracker) Counts(silence time.Duration, now time.Time) bool {
 	return now.Add(time.Second-silence).Unix() >= int64(t.since)
 }
 
-// Unanswered records that the answer is late. It returns true if the heartbeat must be
+// Unacked records that the answer is late. It returns true if the heartbeat must be
 // sent again. If it returns false, the session waits for the client's watchdog, and then
 // calls Failed.
-func (t *Tracker) Unanswered() (repeat bool) {
+func (t *Tracker) Unacked() (repeat bool) {
 	repeat = !t.repeated
 	t.repeated = true
 	return repeat
@@ -53,9 +53,9 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 	if o.Lived = silence.duration(); silence < t.proven.times(shortest) {
 		return o
 	}
-	o.Held = t.member()
-	if _, open := t.probe(r, now); t.prober && !open && !t.told {
-		t.told = true
+	o.Kept = t.member()
+	if _, open := t.probe(r, now); t.prober && !open && !t.reported {
+		t.reported = true
 		o.Survived, o.Dead = t.proven.duration(), t.dead.duration()
 	}
 	return o
@@ -69,10 +69,10 @@ func (t *Tracker) member() bool { return t.prober || t.dead == 0 }
 // of its last connection: then call Begin with what the client has saved, then Failed,
 // then Plan.
 func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observation) {
-	v = f.Judge()
+	v = f.Classify()
 	t.tried = 0
-	if v == Cut {
-		o = t.wasCut(r, f.Silence, now)
+	if v == Disconnected {
+		o = t.onDisconnect(r, f.Silence, now)
 	} else if v.Dead() {
 		o = t.dies(r, f.Silence, now)
 	}
@@ -89,7 +89,7 @@ func (t *Tracker) Rebound(r Rules, silence time.Duration, now time.Time) Observa
 
 func (t *Tracker) dies(r Rules, silence time.Duration, now time.Time) (o Observation) {
 	s := inMillis(min(silence, r.Cap))
-	o.Fell = s <= t.proven && t.proven > inMillis(r.Floor) && t.member()
+	o.Lost = s <= t.proven && t.proven > inMillis(r.Floor) && t.member()
 	t.died(r, s, now)
 	return o
 }
@@ -107,7 +107,7 @@ func (t *Tracker) Probe(r Rules, now time.Time) (silence time.Duration, ok bool)
 // Probed records whether the separate connection has survived the silence. If it has ended
 // before the silence that Probe asks for, it was cut.
 func (t *Tracker) Probed(r Rules, silence time.Duration, alive bool, now time.Time) Observation {
-	asked, _ := t.probe(r, now)
+	requested, _ := t.probe(r, now)
 	switch {
 	case alive:
 		t.survived(r, inMillis(silence), now)
@@ -115,8 +115,8 @@ func (t *Tracker) Probed(r Rules, silence time.Duration, alive bool, now time.Ti
 			return Observation{}
 		}
 		return Observation{Lived: silence}
-	case inMillis(silence) < asked:
-		return t.wasCut(r, silence, now)
+	case inMillis(silence) < requested:
+		return t.onDisconnect(r, silence, now)
 	}
 	return t.dies(r, silence, now)
 }

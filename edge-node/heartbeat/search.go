@@ -74,7 +74,7 @@ func (t *Tracker) learn(r Rules, e Estimate, now time.Time) {
 		t.prober, t.tried, t.since = false, 0, unix(now)
 		t.follow(r, e)
 	case !t.prober && t.closed() && e.Interval > 0 && inMillis(e.Interval) < t.dead && t.due(now):
-		t.holds(now) // the class has found no longer timeout, and its probers keep testing that
+		t.confirm(now) // the class has found no longer timeout, and its probers keep testing that
 	case t.searches():
 	case e.Probe:
 		t.prober = true

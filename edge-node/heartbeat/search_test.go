@@ -40,18 +40,18 @@ func (w *walk) dies() heartbeat.Observation {
 }
 
 // is checks the next interval.
-func (w *walk) is(what string, least, most time.Duration) {
+func (w *walk) is(what string, minimum, maximum time.Duration) {
 	w.t.Helper()
-	if got := w.tracker.Interval(); got < least || got > most {
-		w.t.Errorf("%s: the interval is %v, want %v to %v", what, got, least, most)
+	if got := w.tracker.Interval(); got < minimum || got > maximum {
+		w.t.Errorf("%s: the interval is %v, want %v to %v", what, got, minimum, maximum)
 	}
 }
 
 // until answers heartbeats after silences shorter than patience, until there is an observation for the class.
-func (w *walk) until(patience time.Duration) (o heartbeat.Observation) {
+func (w *walk) until(idleTimeout time.Duration) (o heartbeat.Observation) {
 	w.t.Helper()
 	for end := w.now.Add(48 * time.Hour); w.now.Before(end); {
-		if w.tracker.Interval() >= patience {
+		if w.tracker.Interval() >= idleTimeout {
 			w.dies()
 		} else if o = w.lives(); o.Survived > 0 {
 			return o

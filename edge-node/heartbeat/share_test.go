@@ -98,7 +98,7 @@ func TestAnAlarmReachesOtherEdges(t *testing.T) {
 	before := two.Estimate(here, true, start)
 	at := start.Add(time.Hour)
 	for user := range uint64(5) {
-		one.Observe(here, user, fell, at)
+		one.Observe(here, user, lost, at)
 	}
 	all.add(one.Take(10, at), at)
 	two.Put(all.totals(), at)

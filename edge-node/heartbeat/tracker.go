@@ -8,22 +8,22 @@ import (
 // after which the network drops the connection. It has 40 bytes and no pointers. It is
 // not safe for concurrent use.
 type Tracker struct {
-	proven   millis // the longest silence that the connection has survived, or is assumed to survive; at least the floor
-	dead     millis // the shortest silence that it did not survive; more than proven; 0: none
-	interval millis // the last result of Plan
-	tried    millis // the silence before the unanswered heartbeat; 0: none
-	cut      millis // the silence before the last cut, while that is not believed; 0: none
-	tested   uint32 // when the bracket was last confirmed, in Unix seconds
-	since    uint32 // when the oldest part of this state was learnt, in Unix seconds
-	mode     Mode
-	doubt    doubt
-	prober   bool  // the connection searches for its class
-	guess    bool  // dead is only a guess, and is tested next
-	told     bool  // this bracket has been reported to the class
-	repeated bool  // the unanswered heartbeat has been sent twice
-	held     uint8 // how many tests in a row have confirmed the bracket
-	cuts     uint8 // how many cuts in a row are not believed yet
-	late     uint8 // by how many seconds heartbeats arrive late, by the client's clock
+	proven        millis // the longest silence that the connection has survived, or is assumed to survive; at least the floor
+	dead          millis // the shortest silence that it did not survive; more than proven; 0: none
+	interval      millis // the last result of Plan
+	tried         millis // the silence before the unanswered heartbeat; 0: none
+	disconnect    millis // the silence before the last cut, while that is not believed; 0: none
+	tested        uint32 // when the bracket was last confirmed, in Unix seconds
+	since         uint32 // when the oldest part of this state was learnt, in Unix seconds
+	mode          Mode
+	doubt         doubt
+	prober        bool  // the connection searches for its class
+	guess         bool  // dead is only a guess, and is tested next
+	reported      bool  // this bracket has been reported to the class
+	repeated      bool  // the unanswered heartbeat has been sent twice
+	confirmations uint8 // how many tests in a row have confirmed the bracket
+	disconnects   uint8 // how many cuts in a row are not believed yet
+	late          uint8 // by how many seconds heartbeats arrive late, by the client's clock
 }
 
 // millis is a time in milliseconds.
@@ -44,18 +44,18 @@ type Saved struct {
 
 // Bits of Saved.State.
 const (
-	stateDoubt  = 1<<2 - 1
-	stateProber = 1 << 2
-	stateTold   = 1 << 3
-	stateGuess  = 1 << 4
-	stateHeld   = 5 // shift of held, which has two bits
-	stateTested = 7 // shift of the time at which the bracket was tested, in units of testedUnit seconds
-	testedUnit  = 2 * 60
+	stateDoubt         = 1<<2 - 1
+	stateProber        = 1 << 2
+	stateReported      = 1 << 3
+	stateGuess         = 1 << 4
+	stateConfirmations = 5 // shift of held, which has two bits
+	stateTested        = 7 // shift of the time at which the bracket was tested, in units of testedUnit seconds
+	testedUnit         = 2 * 60
 
-	// heldCut is a value that held never has. It says that Saved.Dead is a cut that is not believed
-	// yet. Then stateGuess says that there was a closed bracket, and stateTold that it is the second
+	// unconfirmedDisconnect is a value that held never has. It says that Saved.Dead is a cut that is not believed
+	// yet. Then stateGuess says that there was a closed bracket, and stateReported that it is the second
 	// cut. Released SDKs store nothing but the three numbers of Saved.
-	heldCut = 3
+	unconfirmedDisconnect = 3
 )
 
 // Begin returns the state of a new connection. It starts from what the client has saved,
@@ -74,21 +74,21 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 	if s.State != 0 {
 		t.doubt = min(doubt(s.State&stateDoubt), again)
 		t.prober = prober || r.Search && s.State&stateProber != 0
-		t.told = s.State&stateTold != 0
+		t.reported = s.State&stateReported != 0
 		t.guess = s.State&stateGuess != 0 && t.dead > 0
-		t.held = uint8(s.State >> stateHeld & 3)
+		t.confirmations = uint8(s.State >> stateConfirmations & 3)
 		t.tested = uint32(min(uint64(t.tested), uint64(s.State>>stateTested)*testedUnit))
 		t.since = t.tested
 	}
-	if t.held == heldCut {
-		t.cut, t.cuts, t.dead = inMillis(s.Dead), 1, 0
-		if t.told {
-			t.cuts++
+	if t.confirmations == unconfirmedDisconnect {
+		t.disconnect, t.disconnects, t.dead = inMillis(s.Dead), 1, 0
+		if t.reported {
+			t.disconnects++
 		}
 		if s.State&stateGuess != 0 {
 			t.dead = t.proven.times(tight)
 		}
-		t.held, t.told, t.guess = 0, false, false
+		t.confirmations, t.reported, t.guess = 0, false, false
 	}
 	return t
 }
@@ -96,17 +96,17 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 // Saved returns what the client should store now. It assumes that the unanswered
 // heartbeat arrives, because that heartbeat carries this state to the client.
 func (t *Tracker) Saved(r Rules, now time.Time) Saved {
-	after := t.ifAnswered(r, now)
-	if after.cuts > 0 {
-		after.held, after.told, after.guess = heldCut, after.cuts > 1, after.closed() && !after.guess
-		after.dead = after.cut
+	after := t.ifAcked(r, now)
+	if after.disconnects > 0 {
+		after.confirmations, after.reported, after.guess = unconfirmedDisconnect, after.disconnects > 1, after.closed() && !after.guess
+		after.dead = after.disconnect
 	}
-	state := uint32(after.doubt) | uint32(after.held)<<stateHeld | after.tested/testedUnit<<stateTested
+	state := uint32(after.doubt) | uint32(after.confirmations)<<stateConfirmations | after.tested/testedUnit<<stateTested
 	if after.prober {
 		state |= stateProber
 	}
-	if after.told {
-		state |= stateTold
+	if after.reported {
+		state |= stateReported
 	}
 	if after.guess {
 		state |= stateGuess
@@ -114,8 +114,8 @@ func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 	return Saved{after.proven.duration(), after.dead.duration(), state}
 }
 
-// ifAnswered returns the state for the case that the unanswered heartbeat arrives.
-func (t *Tracker) ifAnswered(r Rules, now time.Time) Tracker {
+// ifAcked returns the state for the case that the unanswered heartbeat arrives.
+func (t *Tracker) ifAcked(r Rules, now time.Time) Tracker {
 	after := *t
 	if t.tried > 0 {
 		after.survived(r, t.tried, now)
@@ -132,7 +132,7 @@ func (t *Tracker) SetMode(m Mode) { t.mode = m }
 // arrives. random is in [0, 1).
 func (t *Tracker) Plan(r Rules, e Estimate, now time.Time, random float64) time.Duration {
 	t.learn(r, e, now)
-	after := t.ifAnswered(r, now)
+	after := t.ifAcked(r, now)
 	t.interval = inMillis(after.next(r, now, random))
 	return t.interval.duration()
 }
@@ -172,7 +172,7 @@ func (t *Tracker) Candidate(r Rules) bool { return r.CanProbe(t.mode) && !t.sear
 
 // Resign makes a prober that has found nothing yet an ordinary member, and reports whether it did.
 func (t *Tracker) Resign() bool {
-	if !t.prober || t.told || t.dead != 0 {
+	if !t.prober || t.reported || t.dead != 0 {
 		return false
 	}
 	t.prober = false

@@ -9,9 +9,9 @@ import (
 )
 
 func TestAConnectionFindsItsInterval(t *testing.T) {
-	for _, patience := range []time.Duration{28 * time.Second, 31 * time.Second, time.Minute, 280 * time.Second, 900 * time.Second, 2 * time.Hour} {
-		t.Run(patience.String(), func(t *testing.T) {
-			c := newClient(patience)
+	for _, idleTimeout := range []time.Duration{28 * time.Second, 31 * time.Second, time.Minute, 280 * time.Second, 900 * time.Second, 2 * time.Hour} {
+		t.Run(idleTimeout.String(), func(t *testing.T) {
+			c := newClient(idleTimeout)
 			c.settle(t)
 			for range 50 { // and stays there
 				if c.now.Sub(start) < 5*time.Hour && !c.beat() {
@@ -24,16 +24,16 @@ func TestAConnectionFindsItsInterval(t *testing.T) {
 
 func TestAFewBeatsAreEnough(t *testing.T) {
 	for _, test := range []struct {
-		patience time.Duration
-		beats    int
+		idleTimeout time.Duration
+		beats       int
 	}{{2 * time.Hour, 6}, {280 * time.Second, 8}} {
-		c := newClient(test.patience)
+		c := newClient(test.idleTimeout)
 		c.connect()
 		n := 1
-		for ; !c.beat() || c.tracker.Saved(c.rules, c.now).Proven < min(c.patience, c.rules.Cap)*9/10; n++ {
+		for ; !c.beat() || c.tracker.Saved(c.rules, c.now).Proven < min(c.idleTimeout, c.rules.Cap)*9/10; n++ {
 		}
 		if n > test.beats {
-			t.Errorf("%v: %d beats, want %d at most", test.patience, n, test.beats)
+			t.Errorf("%v: %d beats, want %d at most", test.idleTimeout, n, test.beats)
 		}
 	}
 }
@@ -83,10 +83,10 @@ func TestOneDeathChangesNothingForLong(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	before := c.saved
-	c.patience = 0 // a router restarts
+	c.idleTimeout = 0 // a router restarts
 	c.beat()
-	c.patience = 280 * time.Second
-	if c.tracker.Interval() > c.patience/2 {
+	c.idleTimeout = 280 * time.Second
+	if c.tracker.Interval() > c.idleTimeout/2 {
 		t.Errorf("after a death it risks %v at once", c.tracker.Interval())
 	}
 	for range 4 {
@@ -95,13 +95,13 @@ func TestOneDeathChangesNothingForLong(t *testing.T) {
 	if c.deaths != 1 || c.saved.Proven != before.Proven || c.saved.Dead != before.Dead {
 		t.Errorf("%d deaths, and the bracket moved from %v to %v", c.deaths, before, c.saved)
 	}
-	c.near(t, c.patience)
+	c.near(t, c.idleTimeout)
 }
 
 func TestANetworkThatBecomesImpatient(t *testing.T) {
 	c := newClient(1200 * time.Second)
 	c.settle(t)
-	c.patience /= 4
+	c.idleTimeout /= 4
 	from := c.now
 	for range 20 {
 		c.beat()
@@ -112,14 +112,14 @@ func TestANetworkThatBecomesImpatient(t *testing.T) {
 	if after := c.now.Sub(from); after > 3*time.Hour {
 		t.Errorf("it took %v", after)
 	}
-	c.near(t, c.patience)
+	c.near(t, c.idleTimeout)
 }
 
 func TestANetworkThatBecomesPatient(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	settled := c.now
-	c.patience = 2 * time.Hour
+	c.idleTimeout = 2 * time.Hour
 	for c.now.Sub(settled) < 4*time.Hour {
 		if c.tracker.Interval() > 300*time.Second {
 			t.Fatalf("tested again after %v already", c.now.Sub(settled))
@@ -171,7 +171,7 @@ func TestTheClientWaitsForTheSecondBeat(t *testing.T) {
 			t.Errorf("at %v the client waits %v longer, and the beat is repeated after %v", interval, slack, l.Repeat())
 		}
 		l.Sent(l.Interval())
-		if !l.Unanswered() || l.Unanswered() {
+		if !l.Unacked() || l.Unacked() {
 			t.Error("a beat is not repeated just once")
 		}
 		before := l.Watchdog()
@@ -196,7 +196,7 @@ func TestAPortThatChangesIsEvidence(t *testing.T) {
 }
 
 func TestProbesRunBesideTheConnection(t *testing.T) {
-	const patience = 280 * time.Second
+	const idleTimeout = 280 * time.Second
 	r := heartbeat.RulesFor(idle.TCP, false, 0, 0)
 	l := heartbeat.Begin(r, heartbeat.Estimate{}, heartbeat.Saved{}, true, start)
 	if _, ok := l.Probe(r, start); ok {
@@ -209,11 +209,11 @@ func TestProbesRunBesideTheConnection(t *testing.T) {
 			t.Fatalf("the connection itself is risked: %v is longer than %v", got, proven)
 		}
 		if silence, ok := l.Probe(r, start); ok {
-			l.Probed(r, silence, silence < patience, start)
+			l.Probed(r, silence, silence < idleTimeout, start)
 		}
 	}
-	if got := l.Plan(r, heartbeat.Estimate{}, start, 1); got < patience*85/100 || got > patience {
-		t.Errorf("the interval is %v, want nearly %v", got, patience)
+	if got := l.Plan(r, heartbeat.Estimate{}, start, 1); got < idleTimeout*85/100 || got > idleTimeout {
+		t.Errorf("the interval is %v, want nearly %v", got, idleTimeout)
 	}
 }
 
@@ -222,7 +222,7 @@ func TestAClientThatComesBackGoesOn(t *testing.T) {
 	c.settle(t)
 	c.now = c.now.Add(time.Hour)
 	c.connect()
-	c.near(t, c.patience)
+	c.near(t, c.idleTimeout)
 	for range 10 {
 		if !c.beat() {
 			t.Error("it searches again")

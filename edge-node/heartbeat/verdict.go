@@ -28,14 +28,14 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	Alive   Verdict = iota // the connection did not fail
-	Revived                // the NAT had dropped the connection's state, and created it again for the client's ping
-	Refused                // the state was dropped, and the ping was answered with a reset
-	Expired                // the state was dropped, and the ping got no answer
-	Cut                    // a proxy or another device closed the connection during the silence
-	Outage                 // the network was unavailable, which says nothing about its timeout
-	Moved                  // the client has changed its network, which says nothing about the timeout either
-	Closed                 // the server ended the connection
+	Alive        Verdict = iota // the connection did not fail
+	Revived                     // the NAT had dropped the connection's state, and created it again for the client's ping
+	Refused                     // the state was dropped, and the ping was answered with a reset
+	Expired                     // the state was dropped, and the ping got no answer
+	Disconnected                // a proxy or another device closed the connection during the silence
+	Outage                      // the network was unavailable, which says nothing about its timeout
+	Moved                       // the client has changed its network, which says nothing about the timeout either
+	Closed                      // the server ended the connection
 	verdicts
 )
 
@@ -50,14 +50,16 @@ func (v Verdict) String() string {
 }
 
 // Dead reports whether the network had dropped or closed the connection.
-func (v Verdict) Dead() bool { return v == Revived || v == Refused || v == Expired || v == Cut }
+func (v Verdict) Dead() bool {
+	return v == Revived || v == Refused || v == Expired || v == Disconnected
+}
 
 // atOnce is the longest time that a new connection takes in a working network. If it
 // takes longer, the network was unavailable, and that ended the old connection.
 const atOnce = 5 * time.Second
 
-// Judge determines the cause of a failure.
-func (f Failure) Judge() Verdict {
+// Classify determines the cause of a failure.
+func (f Failure) Classify() Verdict {
 	switch {
 	case f.OtherServer:
 		return Closed
@@ -74,5 +76,5 @@ func (f Failure) Judge() Verdict {
 	case f.Ping == Silent:
 		return Expired
 	}
-	return Cut
+	return Disconnected
 }

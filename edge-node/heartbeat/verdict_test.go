@@ -19,13 +19,13 @@ func TestFailuresAreToldApart(t *testing.T) {
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Acked}, heartbeat.Revived, "revived", true},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Reset, Reconnect: fast}, heartbeat.Refused, "refused", true},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Silent, Reconnect: fast}, heartbeat.Expired, "expired", true},
-		{heartbeat.Failure{Silence: minute, Ping: heartbeat.NoPing, Reconnect: fast}, heartbeat.Cut, "cut", true},
+		{heartbeat.Failure{Silence: minute, Ping: heartbeat.NoPing, Reconnect: fast}, heartbeat.Disconnected, "cut", true},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Silent, Reconnect: slow}, heartbeat.Outage, "outage", false},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Reset, Reconnect: slow}, heartbeat.Outage, "outage", false},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Silent, Reconnect: fast, OtherNetwork: true}, heartbeat.Moved, "moved", false},
 		{heartbeat.Failure{Silence: minute, Ping: heartbeat.Reset, Reconnect: fast, OtherServer: true}, heartbeat.Closed, "closed", false},
 	} {
-		got := test.failure.Judge()
+		got := test.failure.Classify()
 		if got != test.want || got.String() != test.label || got.Dead() != test.dead {
 			t.Errorf("%+v is %q (dead: %v), want %q", test.failure, got, got.Dead(), test.want)
 		}
@@ -41,6 +41,6 @@ func TestOnlyDeathsMoveTheBracket(t *testing.T) {
 	for range 5 {
 		f := heartbeat.Failure{Silence: c.tracker.Interval(), Ping: heartbeat.Silent, Reconnect: time.Minute}
 		c.connect(f) // the network was unavailable
-		c.near(t, c.patience)
+		c.near(t, c.idleTimeout)
 	}
 }

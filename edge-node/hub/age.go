@@ -39,8 +39,8 @@ func (h *Hub) Delay() time.Duration { return max(h.age.value(), h.work.wait()) }
 // arrival returns when a message reached this edge (steady.Nano). For a message before the tail
 // it returns the time of the oldest one, and now if the tail does not know.
 func (t *tail) arrival(seq uint64, now time.Time) int64 {
-	if i := t.find(seq); i < len(t.chunks) && t.chunks[i].arrived != 0 {
-		return t.chunks[i].arrived
+	if i := t.find(seq); i < len(t.chunks) && t.chunks[i].arrivedAt != 0 {
+		return t.chunks[i].arrivedAt
 	}
 	return steady.Nano(now)
 }

@@ -104,8 +104,8 @@ func (p *pageRead) run(ctx context.Context) {
 	}
 	for _, m := range p.joins {
 		h.work.putLow(task{do: func() {
-			if !m.isAnswered() {
-				h.answerFromTail(m)
+			if !m.hasResponse() {
+				h.respondFromTail(m)
 			}
 		}})
 	}

@@ -23,18 +23,18 @@ type earlier struct {
 func (r *Room) Subscription() *rpc.Subscribe {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ask := &rpc.Subscribe{Room: r.name, Sanctions: r.moderation.Load().Digest()}
+	req := &rpc.Subscribe{Room: r.name, Sanctions: r.moderation.Load().Digest()}
 	if r.live {
-		ask.Epoch, ask.After = r.epoch, r.tail.head
-		return ask
+		req.Epoch, req.After = r.epoch, r.tail.head
+		return req
 	}
 	for _, m := range r.waiters {
-		ask.Recent = max(ask.Recent, m.Join.Recent)
-		if m.Join.Resume && (ask.Resume == nil || m.Join.Since < ask.Resume.GetAfter()) {
-			ask.Resume = &rpc.Resume{Epoch: m.Join.Epoch, After: m.Join.Since}
+		req.Recent = max(req.Recent, m.Join.Recent)
+		if m.Join.Resume && (req.Resume == nil || m.Join.Since < req.Resume.GetAfter()) {
+			req.Resume = &rpc.Resume{Epoch: m.Join.Epoch, After: m.Join.Since}
 		}
 	}
-	return ask
+	return req
 }
 
 // wantedBase returns where the tail should begin for a join. Caller holds mu.
@@ -98,14 +98,14 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	waiters := r.earlier.waiters
 	r.earlier.waiters = nil
 	r.mu.Unlock()
-	h.answerJoins(slices.DeleteFunc(waiters[served:], (*Member).isAnswered)) // they may want more
-	for _, m := range slices.DeleteFunc(waiters[:served], (*Member).isAnswered) {
-		h.answerFromTail(m)
+	h.respondToJoins(slices.DeleteFunc(waiters[served:], (*Member).hasResponse)) // they may want more
+	for _, m := range slices.DeleteFunc(waiters[:served], (*Member).hasResponse) {
+		h.respondFromTail(m)
 	}
 }
 
-// isAnswered reports whether m's join has its answer. sweep answers joins that have waited for too long.
-func (m *Member) isAnswered() bool { return m.answered.Load() }
+// hasResponse reports whether m's join has its answer. sweep answers joins that have waited for too long.
+func (m *Member) hasResponse() bool { return m.responded.Load() }
 
 // readTail reads the messages in (after, to] that history still has, or the newest ones of them
 // that fit into a tail; nil if that fails. first is the oldest seq in history; 0: unknown.

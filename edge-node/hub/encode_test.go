@@ -53,8 +53,8 @@ func TestABatchIsCompressedOnceWhereItPays(t *testing.T) {
 			v.post("room", test.text)
 			synctest.Wait()
 			got, compressed := content(last)
-			if want, unasked := content(plain); unasked || got != want || compressed != test.compressed || len(copies) != 1 {
-				t.Errorf("%d members, %d bytes: %d copies, compressed %v and %v: %q, want %q", test.members, len(test.text), len(copies), compressed, unasked, got, want)
+			if want, unrequested := content(plain); unrequested || got != want || compressed != test.compressed || len(copies) != 1 {
+				t.Errorf("%d members, %d bytes: %d copies, compressed %v and %v: %q, want %q", test.members, len(test.text), len(copies), compressed, unrequested, got, want)
 			}
 		})
 	}

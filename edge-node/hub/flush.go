@@ -45,15 +45,15 @@ func (r *Room) queueFlush() {
 // A flush is one batch of messages, encoded once for each format, for the members whose
 // cursor is at from. The workers divide the room's member groups among themselves.
 type flush struct {
-	room     *Room
-	epoch    uint64
-	from, to uint64
-	byFormat [transport.AllFormats][]byte
-	head     uint64 // where members should be afterwards; if that is after to, they catch up
-	arrived  int64  // steady.Nano: when the batch's messages reached this edge
-	cut      bool   // more messages wait than fit into one batch: flush again immediately
-	groups   []*memberGroup
-	done     atomic.Int32 // groups that are finished
+	room      *Room
+	epoch     uint64
+	from, to  uint64
+	byFormat  [transport.AllFormats][]byte
+	head      uint64 // where members should be afterwards; if that is after to, they catch up
+	arrivedAt int64  // steady.Nano: when the batch's messages reached this edge
+	truncated bool   // more messages wait than fit into one batch: flush again immediately
+	groups    []*memberGroup
+	done      atomic.Int32 // groups that are finished
 
 	// The shadow messages among the records, and the batches for the members that may see
 	// them.
@@ -93,7 +93,7 @@ func (r *Room) flush() {
 		r.mu.Unlock()
 		return
 	}
-	f.records, f.shadows, f.arrived = records, r.tail.shadows(f.from, f.to), r.tail.arrival(f.from+1, now)
+	f.records, f.shadows, f.arrivedAt = records, r.tail.shadows(f.from, f.to), r.tail.arrival(f.from+1, now)
 	for format, n := range r.formats {
 		f.deflate[format] = n >= deflateMembers
 	}
@@ -106,7 +106,7 @@ func (r *Room) flush() {
 	if len(r.traced) > 0 {
 		f.delivery = r.deliver(f, now)
 	}
-	f.cut = f.head < head
+	f.truncated = f.head < head
 	formats := r.formats
 	r.mu.Unlock()
 
@@ -137,7 +137,7 @@ func (f *flush) work(i int) {
 	f.send(f.groups[i])
 	if int(f.done.Add(1)) == len(f.groups) {
 		f.delivery.end(f.room)
-		f.room.flushDone(f.cut)
+		f.room.flushDone(f.truncated)
 	}
 }
 
@@ -148,7 +148,7 @@ func (f *flush) send(s *memberGroup) {
 	clock := h.clock.Load()
 	writes, size, busy := 0, 0, 0
 	var covered, leftOut uint64
-	arrived := int64(math.MaxInt64)
+	arrivedAt := int64(math.MaxInt64)
 	s.mu.Lock()
 	var totals *push
 	if len(f.groups) > 1 {
@@ -191,7 +191,7 @@ func (f *flush) send(s *memberGroup) {
 			m.sent.Store(clock)
 			writes++
 			size += len(encoded)
-			arrived = min(arrived, b.arrived)
+			arrivedAt = min(arrivedAt, b.arrivedAt)
 			if b.to < b.head {
 				m.delayed = true
 				m.resume()
@@ -209,7 +209,7 @@ func (f *flush) send(s *memberGroup) {
 	}
 	s.mu.Unlock()
 	if writes > 0 {
-		h.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrived)))
+		h.observeAge(time.Duration(max(0, steady.Nano(h.now())-arrivedAt)))
 	}
 	f.delivery.add(writes, busy)
 	h.met.writes.Add(float64(writes))
@@ -221,7 +221,7 @@ func (f *flush) send(s *memberGroup) {
 }
 
 // flushDone flushes again if messages have arrived meanwhile.
-func (r *Room) flushDone(cut bool) {
+func (r *Room) flushDone(truncated bool) {
 	now := r.hub.now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -230,7 +230,7 @@ func (r *Room) flushDone(cut bool) {
 	if r.closed {
 		return
 	}
-	if r.sweep || cut {
+	if r.sweep || truncated {
 		r.queueFlush()
 	} else if r.flushed < r.tail.head {
 		if r.count == 0 {

@@ -21,8 +21,8 @@ import (
 // A venue is a hub with many rooms and one worker, in virtual time. It counts writes.
 type venue struct {
 	arena
-	held   string // the feed of this room does not start by itself
-	writes atomic.Int64
+	buffered string // the feed of this room does not start by itself
+	writes   atomic.Int64
 }
 
 func inVenue(t *testing.T, test func(*testing.T, *venue)) {
@@ -39,7 +39,7 @@ func inVenue(t *testing.T, test func(*testing.T, *venue)) {
 }
 
 func (v *venue) Subscribe(room string, feed upstream.Feed) {
-	if room != v.held {
+	if room != v.buffered {
 		feed.Subscribed(&rpc.Subscribed{Epoch: 1})
 	}
 }
@@ -103,7 +103,7 @@ func TestACrowdDoesNotDelayASmallRoom(t *testing.T) {
 	} {
 		inVenue(t, func(t *testing.T, v *venue) {
 			if name == "joins" {
-				v.held = "crowd"
+				v.buffered = "crowd"
 			}
 			var armed atomic.Bool
 			var before atomic.Int64

@@ -98,10 +98,10 @@ type Hub struct {
 	rooms map[string]*Room
 	peak  shrink.Peak // of rooms
 
-	lateMu sync.Mutex // guards the fields below
-	late   map[*Room]struct{}
-	again  []*Member     // members whose history read has to be retried
-	asking []waitingJoin // joins that wait for a read from core: the room's head, or a page of history
+	lateMu   sync.Mutex // guards the fields below
+	late     map[*Room]struct{}
+	again    []*Member     // members whose history read has to be retried
+	fetching []waitingJoin // joins that wait for a read from core: the room's head, or a page of history
 
 	failing atomic.Bool // the last read from core failed
 
@@ -206,9 +206,9 @@ func (t task) run() {
 		t.flush.work(t.group)
 	case t.joins != nil:
 		h, n := t.joins[0].room.hub, min(len(t.joins), joinsPerTask)
-		h.answerJoins(t.joins[n:])
+		h.respondToJoins(t.joins[n:])
 		for _, m := range t.joins[:n] {
-			h.answer(m)
+			h.respond(m)
 		}
 	case t.member != nil:
 		t.member.catchUp()
@@ -276,7 +276,7 @@ func (h *Hub) sweep(now time.Time) {
 		if m.Join.Resume {
 			overdue = append(overdue, m)
 		} else { // it waits only for recent messages, and can do without them
-			h.answerFromTail(m)
+			h.respondFromTail(m)
 		}
 	}
 	h.mu.Lock()

@@ -39,32 +39,32 @@ func (h *Hub) Join(m *Member, name string) {
 		h.core.Subscribe(name, r)
 	}
 	if !waits {
-		h.answer(m)
+		h.respond(m)
 	}
 }
 
-// answerJoins queues the answers to joins that have waited. There may be thousands, so
+// respondToJoins queues the answers to joins that have waited. There may be thousands, so
 // the feed does not wait for them.
-func (h *Hub) answerJoins(waiters []*Member) {
+func (h *Hub) respondToJoins(waiters []*Member) {
 	if len(waiters) > 0 {
 		h.work.put(task{joins: waiters})
 	}
 }
 
-// answer answers a join to a room whose feed has started, now or later.
-func (h *Hub) answer(m *Member) {
+// respond answers a join to a room whose feed has started, now or later.
+func (h *Hub) respond(m *Member) {
 	if m.Join.Rank == rpc.Rank_MEMBER && m.room.Settings().Appoints(m.user) { // the owner could not know that before the feed started
 		m.Join.Rank = rpc.Rank_MODERATOR
 		m.rank.Store(uint32(m.Join.Rank))
 	}
 	if !h.awaitEarlier(m) {
-		h.answerFromTail(m)
+		h.respondFromTail(m)
 	}
 }
 
-// answerFromTail answers a join from the room's tail or backlog. Joins that need more history,
+// respondFromTail answers a join from the room's tail or backlog. Joins that need more history,
 // or that are ahead of this edge, wait for a read from core.
-func (h *Hub) answerFromTail(m *Member) {
+func (h *Hub) respondFromTail(m *Member) {
 	r, req := m.room, &m.Join
 	r.mu.Lock()
 	reply := r.reply()
@@ -158,7 +158,7 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 		h.fail(m, err)
 		return
 	}
-	if m.answered.Swap(true) {
+	if m.responded.Swap(true) {
 		return
 	}
 	m.epoch, m.cursor, m.state = epoch, start, joining
@@ -195,7 +195,7 @@ func (r *Room) markMissedPushes(m *Member, reply *wire.Joined) {
 
 // fail refuses a join.
 func (h *Hub) fail(m *Member, err *protocol.Error) {
-	if m.answered.Swap(true) {
+	if m.responded.Swap(true) {
 		return
 	}
 	h.met.joins.WithLabelValues("failed").Inc()

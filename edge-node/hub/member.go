@@ -61,7 +61,7 @@ type Member struct {
 	user  string        // the user of the session
 	rank  atomic.Uint32 // that of rights, for readers without the lock
 
-	answered atomic.Bool // the join has been answered
+	responded atomic.Bool // the join has been answered
 
 	// Guarded by group.mu.
 	group   *memberGroup

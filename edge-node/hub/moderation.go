@@ -81,11 +81,11 @@ func barred(m *Member) *protocol.Error {
 
 // WireSanction converts a sanction to the frame that its user gets.
 func WireSanction(room string, s *rpc.Sanction) *wire.Sanction {
-	told := &wire.Sanction{Room: room, Action: actionOf(s), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
+	notice := &wire.Sanction{Room: room, Action: actionOf(s), UntilMs: s.GetUntilMs(), Reason: s.GetReason()}
 	if byRights(s) || s.GetAction() == rpc.ActionOut {
-		told.Code = uint32(protocol.Forbidden)
+		notice.Code = uint32(protocol.Forbidden)
 	}
-	return told
+	return notice
 }
 
 // matching returns the members that match.

@@ -32,7 +32,7 @@ func (h *Hub) readFor(j job) {
 // await notes that a join waits for a read. sweep ends the wait if core does not answer in time.
 func (h *Hub) await(m *Member) {
 	h.lateMu.Lock()
-	h.asking = append(h.asking, waitingJoin{m, h.now()})
+	h.fetching = append(h.fetching, waitingJoin{m, h.now()})
 	h.lateMu.Unlock()
 }
 
@@ -42,18 +42,18 @@ func (h *Hub) await(m *Member) {
 func (h *Hub) overdue(now time.Time) (list []*Member) {
 	h.lateMu.Lock()
 	defer h.lateMu.Unlock()
-	kept := h.asking[:0]
-	for _, a := range h.asking {
+	kept := h.fetching[:0]
+	for _, a := range h.fetching {
 		switch {
-		case a.member.answered.Load():
+		case a.member.responded.Load():
 		case h.failing.Load() && now.Sub(a.since) >= h.cfg.JoinTimeout:
 			list = append(list, a.member)
 		default:
 			kept = append(kept, a)
 		}
 	}
-	clear(h.asking[len(kept):])
-	h.asking = shrink.Slice(kept)
+	clear(h.fetching[len(kept):])
+	h.fetching = shrink.Slice(kept)
 	return list
 }
 
@@ -80,7 +80,7 @@ func (h *Hub) serve(ctx context.Context, j job) {
 		h.readEarlier(ctx, j.room)
 	case j.page != nil:
 		j.page.run(ctx)
-	case !m.isAnswered(): // otherwise it has waited for too long
+	case !m.hasResponse(): // otherwise it has waited for too long
 		h.joinAhead(ctx, m)
 	}
 }

@@ -129,7 +129,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.setReview(s.GetReview())
 	r.reportCrowded()
 	r.moderated(was, known, fits)
-	r.hub.answerJoins(waiters)
+	r.hub.respondToJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
 
@@ -190,9 +190,9 @@ func (r *Room) Block(b *rpc.Block) {
 	if r.sampling != nil {
 		r.sampling.remember(r.epoch, r.tail.head-uint64(added), b.GetRecords())
 	}
-	r.sampling.removeHeld(b.GetRecords())
+	r.sampling.removeBuffered(b.GetRecords())
 	if added > 0 {
-		r.tail.chunks[len(r.tail.chunks)-1].arrived = steady.Nano(now)
+		r.tail.chunks[len(r.tail.chunks)-1].arrivedAt = steady.Nano(now)
 	}
 	if r.backlog != nil {
 		r.backlog.apply(appendRemovals(nil, b.GetRecords()))
@@ -205,7 +205,7 @@ func (r *Room) Block(b *rpc.Block) {
 	}
 	r.countRepeats(b.GetRecords(), max(r.joinHead, r.tail.head-uint64(added)), now)
 	r.mu.Unlock()
-	r.hub.answerJoins(waiters)
+	r.hub.respondToJoins(waiters)
 }
 
 // reject subscribes again, because a block from the feed cannot be used.
@@ -228,7 +228,7 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 	r.queueFlush()
 	r.mu.Unlock()
 	r.hub.met.feedGaps.Inc()
-	r.hub.answerJoins(waiters)
+	r.hub.respondToJoins(waiters)
 }
 
 // Gone implements upstream.Feed. Core has dropped the room. The next presence command
@@ -281,7 +281,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	r.announcePolicy(before)
 	r.reportCrowded()
 	r.moderated(was, known, fits)
-	r.hub.answerJoins(waiters)
+	r.hub.respondToJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
 

@@ -61,7 +61,7 @@ type sampling struct {
 // the messages of one second.
 type sampler struct {
 	cursor   uint64 // at most Room.flushed
-	held     []byte // if cursor < tail.base: the records in between that a sample must include
+	buffered []byte // if cursor < tail.base: the records in between that a sample must include
 	tokens   float64
 	filled   time.Time
 	nextTurn time.Time // no batch that leaves messages out is made before this
@@ -99,10 +99,10 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 		sample := s.next(&r.tail, head, t.rate(), now)
 		b.records, b.to, b.omitted = sample.Records, s.cursor, omitted{sample.Merged, sample.Dropped}
 		b.shadows = r.tail.shadows(b.from, b.to)
-		b.head, b.arrived = b.to, r.tail.arrival(b.from+1, now)
+		b.head, b.arrivedAt = b.to, r.tail.arrival(b.from+1, now)
 		if b.omitted.count() > 0 { // only the last record can be a placeholder
 			b.shadows = r.tail.shadows(b.to-1, b.to)
-			b.arrived = r.tail.arrival(b.to+1-uint64(max(sample.Ordinary, 1)), now)
+			b.arrivedAt = r.tail.arrival(b.to+1-uint64(max(sample.Ordinary, 1)), now)
 		}
 		f.samples.batches[t] = b
 		if s.cursor < head {
@@ -112,7 +112,7 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 	switch {
 	case wait == math.MaxInt64:
 	case r.sampling.timer == nil:
-		r.sampling.timer = time.AfterFunc(wait, r.flushHeld)
+		r.sampling.timer = time.AfterFunc(wait, r.flushBuffered)
 	default:
 		r.sampling.timer.Reset(wait)
 	}
@@ -132,9 +132,9 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 		return sample
 	default:
 		sample = s.take(t, to, int(s.tokens), maxBatch)
-		_, s.held, _ = protocol.SplitAtSeq(s.held, sample.Last+1)
-		if len(s.held) == 0 {
-			s.held = nil
+		_, s.buffered, _ = protocol.SplitAtSeq(s.buffered, sample.Last+1)
+		if len(s.buffered) == 0 {
+			s.buffered = nil
 		}
 	}
 	s.cursor, s.tokens, s.nextTurn = sample.Last, max(0, s.tokens-float64(sample.Ordinary)), now
@@ -148,8 +148,8 @@ func (s *sampler) next(t *tail, to uint64, rate float64, now time.Time) (sample 
 // were checked when they arrived.
 func (s *sampler) take(t *tail, to uint64, keep, size int) protocol.Sample {
 	records, _ := t.read(max(s.cursor, t.base), to, math.MaxInt)
-	if len(s.held) > 0 {
-		records = slices.Concat(s.held, records)
+	if len(s.buffered) > 0 {
+		records = slices.Concat(s.buffered, records)
 	}
 	sample, _ := protocol.SampleRecords(records, keep, size)
 	_, _, kept, _ := protocol.SplitAtSize(sample.Records, math.MaxInt)
@@ -157,8 +157,8 @@ func (s *sampler) take(t *tail, to uint64, keep, size int) protocol.Sample {
 	return sample
 }
 
-// maxHeld bounds sampler.held, in bytes.
-const maxHeld = 2 * maxBatch
+// maxBuffered bounds sampler.held, in bytes.
+const maxBuffered = 2 * maxBatch
 
 // condense lets the samplers save what they need before the tail drops its messages up to base. If
 // that is too much, their members catch up from history. s may be nil.
@@ -170,28 +170,28 @@ func (s *sampling) condense(t *tail, base uint64) {
 		if x == nil || x.cursor >= base {
 			continue
 		}
-		sample := x.take(t, base, 0, maxHeld)
-		x.held = sample.Records
+		sample := x.take(t, base, 0, maxBuffered)
+		x.buffered = sample.Records
 		if sample.Last < base {
-			x.cursor, x.held = base, nil
+			x.cursor, x.buffered = base, nil
 		}
 	}
 }
 
-// removeHeld applies the removals among new records to what condense has saved. s may be nil.
-func (s *sampling) removeHeld(records []byte) {
+// removeBuffered applies the removals among new records to what condense has saved. s may be nil.
+func (s *sampling) removeBuffered(records []byte) {
 	if s == nil {
 		return
 	}
 	for _, x := range s.samplers {
-		if x != nil && len(x.held) > 0 {
-			x.held = withRemovals(x.held, appendRemovals(nil, records))
+		if x != nil && len(x.buffered) > 0 {
+			x.buffered = withRemovals(x.buffered, appendRemovals(nil, records))
 		}
 	}
 }
 
-// flushHeld flushes the room even if no further message has arrived.
-func (r *Room) flushHeld() {
+// flushBuffered flushes the room even if no further message has arrived.
+func (r *Room) flushBuffered() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.closed {

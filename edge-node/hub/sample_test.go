@@ -172,15 +172,15 @@ func (s *spectator) Send(image []byte) error {
 }
 
 // has checks that the member reaches the head, with least to most messages that include seqs.
-func (s *spectator) has(least, most int, seqs ...uint64) {
+func (s *spectator) has(minimum, maximum int, seqs ...uint64) {
 	t := s.arena.t
 	t.Helper()
 	time.Sleep(sampleEvery + maxWindow)
 	synctest.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if head := uint64(len(s.arena.log)); s.at != head || len(s.got) < least || len(s.got) > most {
-		t.Errorf("%s is at %d of %d with %d messages, want %d to %d", s.user, s.at, head, len(s.got), least, most)
+	if head := uint64(len(s.arena.log)); s.at != head || len(s.got) < minimum || len(s.got) > maximum {
+		t.Errorf("%s is at %d of %d with %d messages, want %d to %d", s.user, s.at, head, len(s.got), minimum, maximum)
 	}
 	for _, seq := range seqs {
 		if s.got[seq] == nil {

@@ -13,11 +13,11 @@ const chunkOverhead = 96
 // A chunk has consecutive records in the form that ordinary members get. They are as core
 // sent them, except for shadow messages and retracted messages.
 type chunk struct {
-	first   uint64
-	arrived int64    // steady.Nano; 0 if it was read from history
-	ends    []uint32 // where each record ends in records
-	records []byte
-	shadows []shadow // the shadow messages among these records, by ascending seq
+	first     uint64
+	arrivedAt int64    // steady.Nano; 0 if it was read from history
+	ends      []uint32 // where each record ends in records
+	records   []byte
+	shadows   []shadow // the shadow messages among these records, by ascending seq
 }
 
 func (c *chunk) last() uint64 { return c.first + uint64(len(c.ends)) - 1 }
@@ -101,10 +101,10 @@ func (t *tail) add(first uint64, count int, records []byte) (added int, ok bool,
 		return 0, true, nil
 	}
 	if skip := t.head + 1 - first; skip > 0 {
-		cut := ends[skip-1]
-		records, ends, first = records[cut:], ends[skip:], t.head+1
+		offset := ends[skip-1]
+		records, ends, first = records[offset:], ends[skip:], t.head+1
 		for i := range ends {
-			ends[i] -= cut
+			ends[i] -= offset
 		}
 	}
 	c := chunk{first: first, ends: ends, records: records}

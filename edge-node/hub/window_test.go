@@ -41,9 +41,9 @@ func TestWindowWidensWithTheRate(t *testing.T) {
 func TestCrowdsGetSeveralMessagesInOneWrite(t *testing.T) {
 	const seconds = 10
 	for _, test := range []struct {
-		members, rate int
-		mode          string
-		least, most   int64 // writes to one member
+		members, rate    int
+		mode             string
+		minimum, maximum int64 // writes to one member
 	}{
 		{1000, 20, "", 50, 56},
 		{1000, 20, "auto", 50, 56},
@@ -67,7 +67,7 @@ func TestCrowdsGetSeveralMessagesInOneWrite(t *testing.T) {
 			}
 			time.Sleep(maxWindow)
 			synctest.Wait()
-			if n := v.writes.Load() / int64(test.members); n < test.least || n > test.most || m.cursor != uint64(seconds*test.rate) {
+			if n := v.writes.Load() / int64(test.members); n < test.minimum || n > test.maximum || m.cursor != uint64(seconds*test.rate) {
 				t.Errorf("%+v: %d writes, up to message %d", test, n, m.cursor)
 			}
 		})

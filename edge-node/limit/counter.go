@@ -20,10 +20,10 @@ type Counter struct {
 }
 
 type counterStripe struct {
-	mu   sync.Mutex       // guards the fields below
-	held map[string]int32 // > 0
-	peak shrink.Peak      // of held
-	_    [64]byte
+	mu     sync.Mutex       // guards the fields below
+	counts map[string]int32 // > 0
+	peak   shrink.Peak      // of held
+	_      [64]byte
 }
 
 // NewCounter returns a counter that allows each key to hold up to limit. A limit of 0 or
@@ -31,7 +31,7 @@ type counterStripe struct {
 func NewCounter(limit, maxKeys int) *Counter {
 	c := &Counter{limit: int32(min(limit, 1<<31-1)), maxKeys: perStripe(maxKeys)}
 	for i := range c.stripe {
-		c.stripe[i].held = map[string]int32{}
+		c.stripe[i].counts = map[string]int32{}
 	}
 	return c
 }
@@ -45,11 +45,11 @@ func (c *Counter) Acquire(key string) bool {
 	s := &c.stripe[stripeOf(key)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n := s.held[key]
-	if n >= c.limit || n == 0 && len(s.held) >= c.maxKeys {
+	n := s.counts[key]
+	if n >= c.limit || n == 0 && len(s.counts) >= c.maxKeys {
 		return false
 	}
-	s.held[key] = n + 1
+	s.counts[key] = n + 1
 	return true
 }
 
@@ -61,20 +61,20 @@ func (c *Counter) Release(key string) {
 	s := &c.stripe[stripeOf(key)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch n := s.held[key]; n {
+	switch n := s.counts[key]; n {
 	case 0:
 		panic("limit: Release without Acquire for " + key)
 	case 1:
-		shrink.Delete(&s.held, &s.peak, key)
+		shrink.Delete(&s.counts, &s.peak, key)
 	default:
-		s.held[key] = n - 1
+		s.counts[key] = n - 1
 	}
 }
 
-// Held returns how many the key holds.
-func (c *Counter) Held(key string) int {
+// Count returns how many the key holds.
+func (c *Counter) Count(key string) int {
 	s := &c.stripe[stripeOf(key)]
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return int(s.held[key])
+	return int(s.counts[key])
 }

@@ -147,12 +147,12 @@ func TestCounter(t *testing.T) {
 		}
 	}
 	c.Release("a")
-	if !c.Acquire("a") || c.Held("a") != 2 {
+	if !c.Acquire("a") || c.Count("a") != 2 {
 		t.Error("Acquire fails after a Release")
 	}
 	c.Release("a")
 	c.Release("a")
-	if c.Held("a") != 0 {
+	if c.Count("a") != 0 {
 		t.Error("the key still holds something")
 	}
 	unlimited := limit.NewCounter(0, 1)
@@ -166,16 +166,16 @@ func TestCounter(t *testing.T) {
 func TestCounterIsBoundedByKeys(t *testing.T) {
 	const keys = 64
 	c := limit.NewCounter(10, keys)
-	var held []string
+	var counts []string
 	for i := range 10_000 {
 		if key := strconv.Itoa(i); c.Acquire(key) {
-			held = append(held, key)
+			counts = append(counts, key)
 		}
 	}
-	if len(held) != keys {
-		t.Errorf("%d keys hold something, want %d", len(held), keys)
+	if len(counts) != keys {
+		t.Errorf("%d keys hold something, want %d", len(counts), keys)
 	}
-	for _, key := range held {
+	for _, key := range counts {
 		c.Release(key)
 	}
 	if !c.Acquire("later") {

@@ -53,18 +53,18 @@ func TestQuietFlowOvertakesFloods(t *testing.T) {
 func TestCrowdDelaysOnlyItsOwnRoom(t *testing.T) {
 	const now = int64(time.Hour)
 	var q queues
-	ask := func(f *Flow, room string) *waiter {
+	request := func(f *Flow, room string) *waiter {
 		w := &waiter{turn: f.charge(Source{Chat, room}, minTurn, now)}
 		q.push(w)
 		return w
 	}
 	fans := make([]Flow, 1000)
 	for i := range fans {
-		ask(&fans[i], "final")
+		request(&fans[i], "final")
 	}
-	quiet := ask(new(Flow), "quiet")
+	quiet := request(new(Flow), "quiet")
 	q.pop()
-	if second := ask(&fans[0], "final"); q.pop() != second {
+	if second := request(&fans[0], "final"); q.pop() != second {
 		t.Error("a connection waits again for its second frame")
 	}
 	if q.pop() != quiet {

@@ -22,7 +22,7 @@ type Shares struct {
 	Limit int // in the caller's unit; never changed
 
 	mu    sync.Mutex // guards the fields below
-	held  map[Source]int
+	inUse map[Source]int
 	total int
 }
 
@@ -30,11 +30,11 @@ type Shares struct {
 func (s *Shares) TryAdd(from Source, size int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	held, ceiling := s.held[from], ceilings[from.Class]
-	if held > s.Limit/quietShare {
+	inUse, ceiling := s.inUse[from], ceilings[from.Class]
+	if inUse > s.Limit/quietShare {
 		ceiling--
 	}
-	if 16*(s.total+held) >= s.Limit*ceiling {
+	if 16*(s.total+inUse) >= s.Limit*ceiling {
 		return false
 	}
 	s.add(from, size)
@@ -59,13 +59,13 @@ func (s *Shares) Total() int {
 }
 
 func (s *Shares) add(from Source, size int) {
-	if s.held == nil {
-		s.held = map[Source]int{}
+	if s.inUse == nil {
+		s.inUse = map[Source]int{}
 	}
 	s.total += size
-	if held := s.held[from] + size; held == 0 {
-		delete(s.held, from)
+	if inUse := s.inUse[from] + size; inUse == 0 {
+		delete(s.inUse, from)
 	} else {
-		s.held[from] = held
+		s.inUse[from] = inUse
 	}
 }

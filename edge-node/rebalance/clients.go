@@ -22,27 +22,27 @@ const (
 
 // A Mark is what an edge knows of a client's last move. The zero value means that there was none.
 type Mark struct {
-	At    Time
-	Moves uint8 // in a row; maxMoves: it has settled
-	Asked bool  // this connection was asked at that time
+	At        Time
+	Moves     uint8 // in a row; maxMoves: it has settled
+	Requested bool  // this connection was asked at that time
 }
 
-// AskedAt returns the mark of a connection that is asked to move.
-func AskedAt(now Time) Mark { return Mark{At: now, Moves: maxMoves, Asked: true} }
+// RequestedAt returns the mark of a connection that is asked to move.
+func RequestedAt(now Time) Mark { return Mark{At: now, Moves: maxMoves, Requested: true} }
 
 // RedirectedAt returns the mark of a new connection that a busy edge asks to move. It is no part of a round.
-func RedirectedAt(now Time) Mark { return Mark{At: now, Moves: 1, Asked: true} }
+func RedirectedAt(now Time) Mark { return Mark{At: now, Moves: 1, Requested: true} }
 
-func (m Mark) holds(now Time) bool { return m.At != 0 && now <= m.At+Settled }
+func (m Mark) active(now Time) bool { return m.At != 0 && now <= m.At+Settled }
 
 // Following reports whether a connection that ends now does so because it was asked.
-func (m Mark) Following(now Time) bool { return m.Asked && now <= m.At+followWithin }
+func (m Mark) Following(now Time) bool { return m.Requested && now <= m.At+followWithin }
 
 // Arrived returns the mark of a client that continues an earlier connection, whose mark was
 // last. Clients do not say why they reconnect, so while an edge of the pool is in a round,
 // every such client counts as moved.
 func (p *Planner) Arrived(now Time, last Mark, fromElsewhere bool) Mark {
-	if !last.holds(now) {
+	if !last.active(now) {
 		last = Mark{}
 	}
 	if p.movingAt == 0 || now > p.movingAt+window {
@@ -76,7 +76,7 @@ func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
 	for id, client := range clients {
 		list := &idle
 		switch m := client.Mark; {
-		case m.holds(c.now):
+		case m.active(c.now):
 			if c.roundBegan == 0 || m.At < c.roundBegan || m.Moves >= maxMoves || c.now < m.At+handover {
 				continue
 			}

@@ -18,12 +18,12 @@ const StepEvery = time.Second
 
 // Durations, in seconds.
 const (
-	patience  = 8  // of an excess before a round begins: longer than the other edges' numbers are old
-	notice    = 2  // for all edges to learn that a round has begun, so that they recognise moved clients
-	window    = 10 // over which moves are counted, and in which an asked client has moved
-	verdict   = 15 // for the emptier edges to report the clients of a trial
-	firstRest = 15 // after a trial that has failed; it doubles each time
-	maxRest   = 600
+	startDelay = 8  // of an excess before a round begins: longer than the other edges' numbers are old
+	notice     = 2  // for all edges to learn that a round has begun, so that they recognise moved clients
+	window     = 10 // over which moves are counted, and in which an asked client has moved
+	verdict    = 15 // for the emptier edges to report the clients of a trial
+	firstRest  = 15 // after a trial that has failed; it doubles each time
+	maxRest    = 600
 )
 
 // The pace, in clients.
@@ -75,10 +75,10 @@ type request struct {
 }
 
 type round struct {
-	began     Time // 0: there is no round
-	announced Time // when core first said that the pool is moving
-	askedAt   Time
-	unproven  int // clients that have left since moving was last seen to help
+	began       Time // 0: there is no round
+	announced   Time // when core first said that the pool is moving
+	requestedAt Time
+	unproven    int // clients that have left since moving was last seen to help
 }
 
 // Input is what the edge knows at a step.
@@ -91,7 +91,7 @@ type Input struct {
 
 // WantsClients reports whether the next step needs Input.Movable, which takes time to find out.
 func (p *Planner) WantsClients(now Time) bool {
-	return p.round.began == 0 && p.overSince != 0 && now >= max(p.overSince+patience, p.restUntil)
+	return p.round.began == 0 && p.overSince != 0 && now >= max(p.overSince+startDelay, p.restUntil)
 }
 
 // Step returns how many clients to ask now. Call Asked for each one.
@@ -124,7 +124,7 @@ func (p *Planner) Step(in Input) int {
 		p.overSince = now
 	case !p.WantsClients(now):
 	case in.Movable:
-		p.state, p.round = rpc.EdgeLoad_MOVING, round{began: now, askedAt: now}
+		p.state, p.round = rpc.EdgeLoad_MOVING, round{began: now, requestedAt: now}
 	default:
 		p.state, p.restUntil = rpc.EdgeLoad_WAITING, now+window
 	}
@@ -145,7 +145,7 @@ func (p *Planner) pace(now Time, s *rpc.Share, sessions int) int {
 	if helps {
 		r.unproven = 0
 	}
-	if now-r.askedAt >= verdict {
+	if now-r.requestedAt >= verdict {
 		p.endRound(now, sessions <= stopAt(fair))
 		return 0
 	}
@@ -157,9 +157,9 @@ func (p *Planner) pace(now Time, s *rpc.Share, sessions int) int {
 		pace = min(max(int(float64(sessions)*pacePart), minPace), maxPace)
 	}
 	room := backlog * max(pace, minPace)
-	for _, asked := range p.underWay {
-		if now < asked.at+window {
-			room -= asked.clients
+	for _, requested := range p.underWay {
+		if now < requested.at+window {
+			room -= requested.clients
 		}
 	}
 	return max(0, min(pace, room, (sessions-fair)/slowDown+1))
@@ -178,20 +178,20 @@ func (p *Planner) endRound(now Time, even bool) {
 	p.round = round{}
 }
 
-// Asked notes that a client was asked to move.
-func (p *Planner) Asked(now Time) {
-	p.round.askedAt = now
-	asked := &p.underWay[now%window]
-	if asked.at != now {
-		*asked = request{at: now}
+// Requested notes that a client was asked to move.
+func (p *Planner) Requested(now Time) {
+	p.round.requestedAt = now
+	requested := &p.underWay[now%window]
+	if requested.at != now {
+		*requested = request{at: now}
 	}
-	asked.clients++
+	requested.clients++
 }
 
 // Left notes that a client that was asked at this time has closed its connection.
-func (p *Planner) Left(askedAt Time) {
-	if asked := &p.underWay[askedAt%window]; asked.at == askedAt {
-		asked.clients--
+func (p *Planner) Left(requestedAt Time) {
+	if requested := &p.underWay[requestedAt%window]; requested.at == requestedAt {
+		requested.clients--
 	}
 	p.left[0]++
 	p.round.unproven++

@@ -18,9 +18,9 @@ func TestTwoEdgesBecomeFive(t *testing.T) {
 		r.addEdges(3)
 		r.run(120)
 		r.expect(20, 2*5200) // 5,200 moves bring the two down to 20 % above the mean
-		asked := r.asked
+		requested := r.requested
 		r.run(700)
-		r.expect(20, asked)
+		r.expect(20, requested)
 		r.expectState(r.edges[0], rpc.EdgeLoad_IDLE)
 	})
 }
@@ -107,7 +107,7 @@ func TestMovesThatDoNotHelpBecomeRare(t *testing.T) {
 				r.run(1500)
 				r.expectState(r.edges[0], rpc.EdgeLoad_STUCK)
 				r.expect(anySpread, 2*7*40)
-				r.asked = 0
+				r.requested = 0
 				r.run(600)
 				r.expect(anySpread, 2*40)
 
@@ -123,11 +123,11 @@ func TestMovesThatDoNotHelpBecomeRare(t *testing.T) {
 
 func TestSlowMovesDoNotPileUp(t *testing.T) {
 	simulate(t, 1, 5000, func(r *region) {
-		r.mostMoves, r.route = 40, direct
+		r.peakMoves, r.route = 40, direct
 		added := r.addEdges(1)[0]
 		for range 120 {
-			if r.run(1); r.asked-len(added.clients) > 300 {
-				r.Fatalf("%d clients are asked, and only %d have moved", r.asked, len(added.clients))
+			if r.run(1); r.requested-len(added.clients) > 300 {
+				r.Fatalf("%d clients are asked, and only %d have moved", r.requested, len(added.clients))
 			}
 		}
 		r.expect(20, 2500)
@@ -164,9 +164,9 @@ func TestAPauseStopsARound(t *testing.T) {
 		r.run(30)
 		r.paused = true
 		r.run(1)
-		asked := r.asked
+		requested := r.requested
 		r.run(100)
-		r.expect(anySpread, asked)
+		r.expect(anySpread, requested)
 		r.paused = false
 		r.run(120)
 		r.expect(20, 2*5200)
@@ -188,8 +188,8 @@ func TestARollingUpdateIsEvenedOutAfterwards(t *testing.T) {
 		}
 		r.expect(anySpread, 0)
 		r.run(120)
-		if counts, _ := r.counts(); r.asked == 0 || slices.Max(counts) > 2400 {
-			r.Errorf("%v after %d were asked", counts, r.asked)
+		if counts, _ := r.counts(); r.requested == 0 || slices.Max(counts) > 2400 {
+			r.Errorf("%v after %d were asked", counts, r.requested)
 		}
 	})
 }
@@ -208,9 +208,9 @@ func TestIdleClientsAreAskedFirst(t *testing.T) {
 	const now = 1000
 	clients := []rebalance.Client{
 		{Published: now - 1},
-		{Mark: rebalance.AskedAt(now - 600)},
+		{Mark: rebalance.RequestedAt(now - 600)},
 		{Published: now - 60},
-		{Mark: rebalance.AskedAt(now - 601)},
+		{Mark: rebalance.RequestedAt(now - 601)},
 		{},
 	}
 	for n, want := range map[int][]int{2: {2, 3}, 5: {2, 3, 4, 0}} {

@@ -21,10 +21,10 @@ type region struct {
 	table  *share.Table
 	paused bool
 	// route is the way of a client that was sent to target. By default it is a random balancer.
-	route func(c *client, target *edge) *edge
-	asked int
-	// mostMoves is how many moves the machines can complete in a second; 0: any number.
-	mostMoves int
+	route     func(c *client, target *edge) *edge
+	requested int
+	// peakMoves is how many moves the machines can complete in a second; 0: any number.
+	peakMoves int
 }
 
 type edge struct {
@@ -40,9 +40,9 @@ type edge struct {
 
 type client struct {
 	rebalance.Client
-	on, target                 *edge
-	ignores                    bool
-	askedAt, movesAt, landedAt rebalance.Time
+	on, target                     *edge
+	ignores                        bool
+	requestedAt, movesAt, landedAt rebalance.Time
 }
 
 // simulate runs a story with several seeds, on edges that have so many clients together.
@@ -110,9 +110,9 @@ func (r *region) run(seconds int) {
 				return false
 			}
 			due++
-			return r.mostMoves == 0 || due <= r.mostMoves
+			return r.peakMoves == 0 || due <= r.peakMoves
 		}) {
-			c.on.Left(c.askedAt)
+			c.on.Left(c.requestedAt)
 			r.land(c, r.route(c, c.target), c.Mark)
 		}
 		state := &rpc.ControlState{Regions: []*rpc.Region{{State: rpc.RegionActive, RebalancingPaused: r.paused}}}
@@ -134,8 +134,8 @@ func (r *region) step(e *edge) {
 		return rebalance.Choose(e.Chooser(r.now), n, func(yield func(*client, rebalance.Client) bool) {
 			for _, c := range e.clients {
 				known := c.Client
-				if c.askedAt > c.landedAt || c.movesAt != 0 {
-					known.Mark = rebalance.AskedAt(c.askedAt)
+				if c.requestedAt > c.landedAt || c.movesAt != 0 {
+					known.Mark = rebalance.RequestedAt(c.requestedAt)
 				}
 				if !yield(c, known) {
 					return
@@ -149,7 +149,7 @@ func (r *region) step(e *edge) {
 			r.Fatalf("%d of %d clients are asked in one second", n, len(e.clients))
 		}
 		for i, c := range choose(n) {
-			r.ask(c, r.edges[s.Targets[i%len(s.Targets)]-1])
+			r.requestMove(c, r.edges[s.Targets[i%len(s.Targets)]-1])
 		}
 	}
 	load := e.Load()
@@ -161,13 +161,13 @@ func (r *region) step(e *edge) {
 	}
 }
 
-func (r *region) ask(c *client, target *edge) {
-	if settled := c.ignores || c.on.calmAt >= c.landedAt; settled && c.askedAt != 0 && r.now < c.askedAt+600 {
-		r.Fatalf("a client that has settled is asked again after %d s", r.now-c.askedAt)
+func (r *region) requestMove(c *client, target *edge) {
+	if settled := c.ignores || c.on.calmAt >= c.landedAt; settled && c.requestedAt != 0 && r.now < c.requestedAt+600 {
+		r.Fatalf("a client that has settled is asked again after %d s", r.now-c.requestedAt)
 	}
-	r.asked++
-	c.on.Asked(r.now)
-	if c.askedAt, c.target = r.now, target; !c.ignores {
+	r.requested++
+	c.on.Requested(r.now)
+	if c.requestedAt, c.target = r.now, target; !c.ignores {
 		c.movesAt = r.now + 1 + rebalance.Time(r.random.IntN(2))
 	}
 }
@@ -182,13 +182,13 @@ func (r *region) counts() (counts []int, sum int) {
 }
 
 // expect checks that all edges are within so many percent of the mean, and how many clients were asked.
-func (r *region) expect(percent, mostAsked int) {
+func (r *region) expect(percent, peakRequested int) {
 	r.Helper()
 	counts, sum := r.counts()
 	mean := sum / len(counts)
-	r.Logf("%d to %d clients, mean %d, %d asked", slices.Min(counts), slices.Max(counts), mean, r.asked)
-	if max(slices.Max(counts)-mean, mean-slices.Min(counts))*100 > mean*percent || r.asked > mostAsked {
-		r.Errorf("want all within %d %% of the mean, and at most %d asked", percent, mostAsked)
+	r.Logf("%d to %d clients, mean %d, %d asked", slices.Min(counts), slices.Max(counts), mean, r.requested)
+	if max(slices.Max(counts)-mean, mean-slices.Min(counts))*100 > mean*percent || r.requested > peakRequested {
+		r.Errorf("want all within %d %% of the mean, and at most %d asked", percent, peakRequested)
 	}
 }
 

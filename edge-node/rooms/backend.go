@@ -165,7 +165,7 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	if err := checkTarget(claims, user); err != nil {
 		return nil, err
 	}
-	defer b.svc.admission.Forget(user, room)
+	defer b.svc.admission.Invalidate(user, room)
 	m := &wire.Moderate{Room: room, Action: protocol.Ban, User: user, DurationMs: uint64(outFor.Milliseconds()), Reason: reason}
 	rank := b.svc.rankOfBackEnd()
 	command, err := b.svc.command(claims, rank, m)

@@ -23,8 +23,8 @@ const (
 
 func hasHook(p *rpc.Policy) bool { return p.GetHook() == hookOpen || p.GetHook() == hookClosed }
 
-// askAdmission asks the admission check whether the sender may use the room.
-func (j *queuedPublish) askAdmission() (waits bool) {
+// checkAdmission asks the admission check whether the sender may use the room.
+func (j *queuedPublish) checkAdmission() (waits bool) {
 	svc := j.from.svc
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
@@ -39,26 +39,26 @@ func (j *queuedPublish) askAdmission() (waits bool) {
 	return waits
 }
 
-// askHook sends the message to the moderation hook, unless that cannot be asked now.
-func (j *queuedPublish) askHook() (waits bool) {
+// callHook sends the message to the moderation hook, unless that cannot be asked now.
+func (j *queuedPublish) callHook() (waits bool) {
 	svc, m := j.from.svc, &j.message
 	if svc.hook == nil {
-		j.hookAnswered(rules.Answer{}, backend.Failed)
+		j.onHookResponse(rules.HookResponse{}, backend.Failed)
 		return false
 	}
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
-	if svc.hook.Ask(ctx, j.class, &rpc.CheckRequest{
+	if svc.hook.Check(ctx, j.class, &rpc.CheckRequest{
 		Room: j.out.Room, User: m.User, Name: m.Name, Key: string(m.Key), Kind: string(m.Kind), Text: string(m.Text), Data: m.Data,
 		Verdict: j.verdict.Action.String(), Region: svc.region, Role: j.role, Tags: j.tags(), BackEnd: j.backEnd,
-	}, func(a rules.Answer, outcome backend.Outcome) {
+	}, func(a rules.HookResponse, outcome backend.Outcome) {
 		defer cancel()
-		j.resume(func() { j.hookAnswered(a, outcome) })
+		j.resume(func() { j.onHookResponse(a, outcome) })
 	}) {
 		return true
 	}
 	cancel()
-	j.hookAnswered(rules.Answer{}, backend.Overloaded)
+	j.onHookResponse(rules.HookResponse{}, backend.Overloaded)
 	return false
 }
 
@@ -70,8 +70,8 @@ func (j *queuedPublish) tags() []string {
 	return nil
 }
 
-// hookAnswered applies the hook's answer. The policy decides only if the hook has failed, not if this edge is overloaded.
-func (j *queuedPublish) hookAnswered(a rules.Answer, outcome backend.Outcome) {
+// onHookResponse applies the hook's answer. The policy decides only if the hook has failed, not if this edge is overloaded.
+func (j *queuedPublish) onHookResponse(a rules.HookResponse, outcome backend.Outcome) {
 	if outcome == backend.Overloaded && !j.verdict.Report {
 		j.err = overloaded("too many messages are waiting for the moderation hook; send the message again", 500)
 		return

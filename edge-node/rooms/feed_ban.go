@@ -40,7 +40,7 @@ type FeedReader interface {
 // then keeps asking core. A reader stays while core does not answer. GuardFeed does not block.
 func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 	if !s.start(func() {
-		refusal := s.askBan(s.ctx, c.Claims(), room)
+		refusal := s.fetchBan(s.ctx, c.Claims(), room)
 		if reader.Enter(refusal); refusal != nil {
 			return
 		}
@@ -55,7 +55,7 @@ func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 			if !reader.Present() {
 				return
 			}
-			if refusal = s.askBan(s.ctx, c.Claims(), room); refusal != nil && refusal.Code == protocol.Banned {
+			if refusal = s.fetchBan(s.ctx, c.Claims(), room); refusal != nil && refusal.Code == protocol.Banned {
 				reader.Expel(refusal)
 			}
 			if _, followed := s.settings.current(room); !followed { // no feed would say that the settings no longer name the reader
@@ -67,9 +67,9 @@ func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 	}
 }
 
-// askBan returns the refusal for a user who is banned from a room and wants to read its moderation
+// fetchBan returns the refusal for a user who is banned from a room and wants to read its moderation
 // feed. It also refuses if core does not answer.
-func (s *Service) askBan(ctx context.Context, claims *auth.Claims, room string) *protocol.Error {
+func (s *Service) fetchBan(ctx context.Context, claims *auth.Claims, room string) *protocol.Error {
 	ctx, cancel := context.WithTimeout(ctx, banCheckFor)
 	defer cancel()
 	// The cursor is after all users, so core has no list to sort.
@@ -85,7 +85,7 @@ func (s *Service) askBan(ctx context.Context, claims *auth.Claims, room string) 
 	return nil
 }
 
-// knownBan is askBan without a request. It finds a ban only if the room has members on this edge.
+// knownBan is fetchBan without a request. It finds a ban only if the room has members on this edge.
 func (s *Service) knownBan(claims *auth.Claims, room string) *protocol.Error {
 	if r := s.hub.Room(room); r != nil {
 		if ban := r.Sanction(protocol.Ban, claims.User, s.rankIn(claims, room)); ban != nil {

@@ -120,7 +120,7 @@ func (s *Service) checkModerate(claims *auth.Claims, m *wire.Moderate) *protocol
 func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Error {
 	s, m := c.svc, c.m
 	deadline := time.Now().Add(s.limits.PublishTimeout)
-	answered := func(r *rpc.Result) {
+	onResult := func(r *rpc.Result) {
 		if protocol.Code(r.GetCode()) != protocol.OK {
 			done(nil, c.refusal(r))
 			return
@@ -134,10 +134,10 @@ func (c *Command) Send(done func(*wire.Moderated, *protocol.Error)) *protocol.Er
 		done(reply, nil)
 	}
 	if c.held != nil {
-		return s.core.Publish(upstream.Publish{Room: m.GetRoom(), Deadline: deadline, Owner: &approvedPublish{answered}, Class: overload.Moderation}, c.held)
+		return s.core.Publish(upstream.Publish{Room: m.GetRoom(), Deadline: deadline, Owner: &approvedPublish{onResult}, Class: overload.Moderation}, c.held)
 	}
 	m.DeadlineMs = deadline.UnixMilli()
-	return s.core.Moderate(m, answered)
+	return s.core.Moderate(m, onResult)
 }
 
 // await is Send for a caller that can wait.
@@ -146,12 +146,12 @@ func (c *Command) await(ctx context.Context) (*wire.Moderated, *protocol.Error) 
 		reply *wire.Moderated
 		err   *protocol.Error
 	}
-	answer := make(chan outcome, 1)
-	if err := c.Send(func(reply *wire.Moderated, err *protocol.Error) { answer <- outcome{reply, err} }); err != nil {
+	response := make(chan outcome, 1)
+	if err := c.Send(func(reply *wire.Moderated, err *protocol.Error) { response <- outcome{reply, err} }); err != nil {
 		return nil, err
 	}
 	select {
-	case o := <-answer:
+	case o := <-response:
 		return o.reply, o.err
 	case <-ctx.Done():
 	case <-c.svc.ctx.Done():
@@ -176,7 +176,7 @@ func (c *Command) refusal(r *rpc.Result) *protocol.Error {
 }
 
 // An approvedPublish is the upstream.Owner of an approved message.
-type approvedPublish struct{ answered func(*rpc.Result) }
+type approvedPublish struct{ onResult func(*rpc.Result) }
 
-func (a *approvedPublish) OnResult(_ *upstream.Publish, r *rpc.Result) { a.answered(r) }
+func (a *approvedPublish) OnResult(_ *upstream.Publish, r *rpc.Result) { a.onResult(r) }
 func (*approvedPublish) Flush()                                        {}

@@ -122,7 +122,7 @@ func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
 	if over > 0 {
 		n.Cut = true
 		over = encode()
-		text = rules.CutText(text, max(len(text)-over, min(minText, len(text))))
+		text = rules.TruncateText(text, max(len(text)-over, min(minText, len(text))))
 	}
 	return text, data
 }

@@ -113,7 +113,7 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 		}
 	}
 	r.sender.mu.Lock()
-	r.countAnswer()
+	r.countResponse()
 	r.sender.mu.Unlock()
 	select {
 	case <-r.done:
@@ -160,8 +160,8 @@ func (r *posts) store(p *post, o Outcome) {
 	}
 }
 
-// countAnswer counts an outcome, and wakes Post after the last one. Caller holds sender.mu.
-func (r *posts) countAnswer() {
+// countResponse counts an outcome, and wakes Post after the last one. Caller holds sender.mu.
+func (r *posts) countResponse() {
 	if r.open--; r.open == 0 {
 		close(r.done)
 	}
@@ -181,7 +181,7 @@ func (r *posts) Sent(string, uint64) { r.open++ }
 // Settled implements Publisher.
 func (r *posts) Settled(id uint64, _ string, _ uint64, o Outcome) {
 	r.store(&r.list[id], o)
-	r.countAnswer()
+	r.countResponse()
 }
 
 // Flush implements Publisher. Post returns all outcomes at once, so there is nothing to send.

@@ -76,7 +76,7 @@ type Sender struct {
 	queued  []*checkQueue // of those rooms in which messages wait
 	waiting int           // bytes in queued
 	// unanswered counts the publishes in lanes by Overtakes. No later one may have a higher value.
-	unanswered [rpc.PriorityReserved + 1]int
+	pending [rpc.PriorityReserved + 1]int
 }
 
 // NewSender returns the Sender for a connection.
@@ -136,7 +136,7 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	}
 	var v verdict
 	if d.refusal == nil {
-		v = svc.judge(d, tooSoon != nil, now)
+		v = svc.evaluate(d, tooSoon != nil, now)
 	}
 	out := upstream.Publish{Room: d.room, Deadline: now.Add(s.Timeout(p) - d.waited), Owner: s, ID: p.ID, Order: p.Order, Taken: now, Class: d.class}
 	if tooSoon != nil {
@@ -197,12 +197,12 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 // push queues a message for its shard. Caller holds mu.
 func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Error {
 	priority := rpc.PriorityOf(rpc.Rank(m.Rank), m.Reserved)
-	for out.Overtakes < priority && s.unanswered[out.Overtakes] == 0 && out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload) {
+	for out.Overtakes < priority && s.pending[out.Overtakes] == 0 && out.Class != overload.Bulk && s.svc.reached(rpc.LevelOverload) {
 		out.Overtakes++
 	}
 	err := s.svc.core.Publish(*out, m)
 	if err == nil {
-		s.unanswered[out.Overtakes]++
+		s.pending[out.Overtakes]++
 	}
 	return err
 }
@@ -214,7 +214,7 @@ func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 	s.svc.settings.learn(p.Room, r.GetSettings())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unanswered[p.Overtakes]--
+	s.pending[p.Overtakes]--
 	switch code := protocol.Code(r.GetCode()); {
 	case r.GetSanction() != nil:
 		s.refuseLocked(p, hub.Refusal(p.Room, r.GetSanction()))
@@ -270,7 +270,7 @@ func (s *Sender) Close() {
 	defer s.mu.Unlock()
 	for _, l := range s.queued {
 		for _, j := range l.publishes {
-			j.forget()
+			j.remove()
 		}
 	}
 	s.queued = nil

@@ -89,10 +89,10 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 	}
 	switch j.ready = j.proceed(); {
 	case j.ready && j.err != nil:
-		j.forget()
+		j.remove()
 		return j.err
 	case j.ready && l == nil:
-		defer j.forget()
+		defer j.remove()
 		return s.sendToCore(&j.out, &j.message, &j.verdict)
 	case l == nil:
 		l = &checkQueue{room: out.Room}
@@ -134,9 +134,9 @@ func (j *queuedPublish) proceed() (decided bool) {
 		j.next++
 		switch at {
 		case stepAdmission:
-			waits = j.askAdmission()
+			waits = j.checkAdmission()
 		case stepHook:
-			waits = j.passes() && hasHook(j.policy) && j.askHook()
+			waits = j.passes() && hasHook(j.policy) && j.callHook()
 		case stepLookUp:
 			waits = !j.passes() && (j.err == nil || j.err.Code != protocol.Overloaded) && j.lookUp()
 		case stepFeed:
@@ -149,14 +149,14 @@ func (j *queuedPublish) proceed() (decided bool) {
 }
 
 // resume continues after a step that had to wait. answered stores the step's result.
-func (j *queuedPublish) resume(answered func()) {
+func (j *queuedPublish) resume(onResult func()) {
 	defer j.from.guard()
 	j.from.mu.Lock()
 	defer j.from.mu.Unlock()
 	if j.gone {
 		return
 	}
-	if answered(); j.proceed() {
+	if onResult(); j.proceed() {
 		j.release()
 	}
 }
@@ -174,7 +174,7 @@ func (j *queuedPublish) release() {
 	l := j.queue
 	for len(l.publishes) > 0 && l.publishes[0].ready {
 		first := l.publishes[0]
-		first.forget()
+		first.remove()
 		l.publishes = l.publishes[1:]
 		if first.stored != nil {
 			j.from.acknowledgeLocked(&first.out, first.stored)
@@ -206,7 +206,7 @@ func (s *Sender) refuseQueue(room string) {
 	l.publishes = nil
 	s.removeQueue(l)
 	for _, j := range publishes {
-		j.forget()
+		j.remove()
 		s.refuseLocked(&j.out, publishError(protocol.OutOfOrder, nil))
 	}
 }
@@ -225,9 +225,9 @@ func (s *Sender) queueOf(room string) *checkQueue {
 	return nil
 }
 
-// forget removes a publish from the counters of waiting messages and cancels its check.
+// remove removes a publish from the counters of waiting messages and cancels its check.
 // Caller holds the sender's mu.
-func (j *queuedPublish) forget() {
+func (j *queuedPublish) remove() {
 	j.gone = true
 	if j.cancel != nil {
 		j.cancel()

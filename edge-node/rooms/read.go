@@ -77,7 +77,7 @@ func limited[T any](s *Service, c Caller, room string, read Read[T]) (Read[T], *
 		}
 		defer s.reading.Remove(from, 1)
 		if moderated := ModeratedRoom(c, room); moderated != "" {
-			if err := s.askBan(ctx, c.Claims(), moderated); err != nil {
+			if err := s.fetchBan(ctx, c.Claims(), moderated); err != nil {
 				return none, err
 			}
 		}

@@ -83,13 +83,13 @@ func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	return refusal.Err()
 }
 
-// askLeader has core carry out an action of rpc.NeedsLeader.
-func (s *Service) askLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, *protocol.Error) {
+// callLeader has core carry out an action of rpc.NeedsLeader.
+func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, *protocol.Error) {
 	if !s.reached(rpc.LevelSettings) && s.core.State() != nil {
 		return nil, tooEarly(m.GetAction())
 	}
-	answer, err := s.core.ModerateRoom(ctx, m)
-	res := answer.GetResult()
+	response, err := s.core.ModerateRoom(ctx, m)
+	res := response.GetResult()
 	switch code := protocol.Code(res.GetCode()); {
 	case err != nil:
 		return nil, moderateError(protocol.Timeout, nil)
@@ -100,7 +100,7 @@ func (s *Service) askLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result, 
 		return nil, hub.Refusal(m.GetRoom(), res.GetSanction())
 	default:
 		refusal := moderateError(code, res)
-		if refusal.Message = cmp.Or(answer.GetMessage(), refusal.Message); code == protocol.Decided {
+		if refusal.Message = cmp.Or(response.GetMessage(), refusal.Message); code == protocol.Decided {
 			refusal.Item = res.GetItem()
 		}
 		return nil, refusal
@@ -128,7 +128,7 @@ func (s *Service) Call(c Caller, command *Command) (Read[*wire.Moderated], *prot
 			}
 			return command.await(ctx)
 		}
-		res, err := s.askLeader(ctx, m)
+		res, err := s.callLeader(ctx, m)
 		if err != nil {
 			return nil, err
 		}

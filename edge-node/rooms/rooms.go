@@ -121,7 +121,7 @@ func (s *Service) start(f func()) bool {
 func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() >= level }
 
 // Idle reports whether no publish is being checked and core has answered everything.
-func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.Unanswered() == 0 }
+func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.Pending() == 0 }
 
 // CountRefusal counts a command that the caller has refused. A Sender counts the outcomes that
 // it reports to its Publisher itself.

@@ -126,7 +126,7 @@ func (s *Service) Configure(c Caller, in *wire.Configure) (Read[*wire.Configured
 	}
 	m := &rpc.Moderate{Room: room, Actor: c.Claims().User, Rank: uint32(s.rankOf(c, room, may)), Action: rpc.ActionConfigure, Configure: in}
 	return limited(s, c, "", func(ctx context.Context) (*wire.Configured, *protocol.Error) {
-		res, err := s.askLeader(ctx, m)
+		res, err := s.callLeader(ctx, m)
 		if err != nil {
 			return nil, err
 		}

@@ -25,11 +25,11 @@ var spamAdvice = map[string]string{
 	protocol.RuleInvisible: "it has invisible characters",
 }
 
-// judge applies the word lists, the room's own words and the spam rules to a message, and masks its sender's name.
+// evaluate applies the word lists, the room's own words and the spam rules to a message, and masks its sender's name.
 // Moderators pass all but the lists. A back end passes the spam rules, but the text that it sends may be a user's.
-func (s *Service) judge(d *draft, tooSoon bool, now time.Time) (v verdict) {
+func (s *Service) evaluate(d *draft, tooSoon bool, now time.Time) (v verdict) {
 	m, own := &d.message, s.policies.table().Spam(d.policy, d.settings)
-	v.Outcome = s.rules.Judge(d.room, d.policy, m.Text)
+	v.Outcome = s.rules.Evaluate(d.room, d.policy, m.Text)
 	if name := s.maskName(d.room, d.policy, own, m.Name); name != m.Name {
 		v.name = name
 	}

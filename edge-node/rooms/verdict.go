@@ -44,7 +44,7 @@ func (v *verdict) masked(text []byte) []byte {
 // apply applies the hook's answer if it is stricter than the rules' verdict. It returns
 // false if the answer cannot be applied: it asks to mask, but has no text or one longer
 // than limit bytes.
-func (v *verdict) apply(a rules.Answer, limit int) bool {
+func (v *verdict) apply(a rules.HookResponse, limit int) bool {
 	own := &v.Finding
 	if v.Report {
 		own = &v.Reported

@@ -96,11 +96,11 @@ func (r *Router) Balanced() bool { return r.routes().balanced }
 // Hint says where a disconnected client should reconnect, and how long it should wait first. The
 // more clients were disconnected recently, the longer the range, so that they do not all
 // reconnect at once.
-func (r *Router) Hint(udp bool, reason string, atLeastMS int64) *wire.Reconnect {
+func (r *Router) Hint(udp bool, reason string, minMS int64) *wire.Reconnect {
 	wait := MinWait + time.Duration(r.closes.add(time.Now()))*waitPerClose
-	least := uint64(max(atLeastMS, 0))
+	minimum := uint64(max(minMS, 0))
 	return &wire.Reconnect{
-		Reason: reason, WaitMinMs: least, WaitMaxMs: least + uint64(min(wait, maxWait).Milliseconds()), Endpoints: r.OtherEndpoints(udp),
+		Reason: reason, WaitMinMs: minimum, WaitMaxMs: minimum + uint64(min(wait, maxWait).Milliseconds()), Endpoints: r.OtherEndpoints(udp),
 	}
 }
 

@@ -11,10 +11,10 @@ import (
 
 // The race detector empties pools, so this test is built without it.
 func TestJudgingCleanTextAllocatesNothing(t *testing.T) {
-	s := judges(t, inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Block)), inForce(t, "b", "lob*", modeEnforce, 1, word("pear", filter.Block)))
+	s := enforcerWith(t, inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Block)), inForce(t, "b", "lob*", modeEnforce, 1, word("pear", filter.Block)))
 	text := []byte("a quite ordinary message, 你好, such as people send")
 	policy := &rpc.Policy{}
-	if n := testing.AllocsPerRun(1000, func() { s.Judge("lobby", policy, text) }); n != 0 {
+	if n := testing.AllocsPerRun(1000, func() { s.Evaluate("lobby", policy, text) }); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

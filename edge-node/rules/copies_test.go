@@ -37,7 +37,7 @@ func TestAnEdgeThatStartsWithoutCoreFiltersAtOnce(t *testing.T) {
 
 		away.put(aSet("words", "*", away.stage(me, "words", 7, modeReport, word("badword", filter.Block))))
 		settle() // core is back: the same bundle, another stage
-		if o := s.Judge("garden", nil, []byte("badword")); o.Reported.Action != filter.Block || away.fetched() != 0 {
+		if o := s.Evaluate("garden", nil, []byte("badword")); o.Reported.Action != filter.Block || away.fetched() != 0 {
 			t.Errorf("%+v after %d fetches", o, away.fetched())
 		}
 		if of, _, err := readCopy(s.copies.path("words")); err != nil || of.GetRooms() != "*" || of.GetStages()[0].GetMode() != modeReport {

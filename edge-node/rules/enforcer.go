@@ -33,9 +33,9 @@ const (
 	// minRetry and maxRetry bound the pause between two attempts to fetch a bundle.
 	minRetry = 200 * time.Millisecond
 	maxRetry = 30 * time.Second
-	// reportPause is the shortest time between two reports while rules are being loaded,
+	// reportInterval is the shortest time between two reports while rules are being loaded,
 	// because each report is an entry in the control log.
-	reportPause = time.Second
+	reportInterval = time.Second
 	// maxCovers bounds the rooms for which the matching sets are cached.
 	maxCovers = 16 << 10
 	// timedOf: one of this many scans is timed, because reading the clock costs as much
@@ -64,8 +64,8 @@ type Enforcer struct {
 	log    *slog.Logger
 	met    *metrics
 
-	inForce atomic.Pointer[activeSets]
-	judged  atomic.Uint64 // number of messages, to choose those that are timed
+	inForce   atomic.Pointer[activeSets]
+	evaluated atomic.Uint64 // number of messages, to choose those that are timed
 
 	// Owned by run; by Start before run has started.
 	sets        map[string]*setState

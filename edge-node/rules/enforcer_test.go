@@ -47,7 +47,7 @@ func TestRulesAreFetchedAndPutInForce(t *testing.T) {
 		s.expect("lobby", "so badword it is", filter.Block)
 		s.expect("lobby", "nothing of that kind", filter.Pass)
 		s.expect("garden", "so badword it is", filter.Pass)
-		o := s.Judge("lobby", nil, []byte("badword"))
+		o := s.Evaluate("lobby", nil, []byte("badword"))
 		if o.Set != "words" || o.Rules != 1 || o.Severity != 2 || len(o.Categories) != 1 {
 			t.Errorf("got the finding %+v", o.Finding)
 		}
@@ -68,7 +68,7 @@ func TestRulesAreFetchedAndPutInForce(t *testing.T) {
 		trial := &rpc.FilterStage{Version: 2, Digest: two.GetDigest(), Size: two.GetSize(), Mode: modeReport}
 		w.put(aSet("words", "*", trial)) // another mode and other rooms: nothing to fetch
 		settle()
-		if o := s.Judge("garden", nil, []byte("other")); o.Action != filter.Pass || o.Reported.Action != filter.Mask {
+		if o := s.Evaluate("garden", nil, []byte("other")); o.Action != filter.Pass || o.Reported.Action != filter.Mask {
 			t.Errorf("in report mode: %+v", o)
 		}
 		if w.fetched() != fetches {
@@ -77,7 +77,7 @@ func TestRulesAreFetchedAndPutInForce(t *testing.T) {
 
 		w.put()
 		settle()
-		if o := s.Judge("garden", nil, []byte("other")); o.Reported.Action != filter.Pass {
+		if o := s.Evaluate("garden", nil, []byte("other")); o.Reported.Action != filter.Pass {
 			t.Errorf("a removed set still matches: %+v", o)
 		}
 		if got := s.metric("barrage_filter_words", "words"); got != 0 {

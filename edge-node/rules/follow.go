@@ -36,7 +36,7 @@ type setState struct {
 
 // missing reports whether the wanted stage has to be loaded.
 func (w *setState) missing() bool {
-	if w.stage == nil || w.force.holds(w.stage) {
+	if w.stage == nil || w.force.hasBundle(w.stage) {
 		return false
 	}
 	// If an operator has accepted the hits of a refused stage, it is tried again.
@@ -89,7 +89,7 @@ func (s *Enforcer) followSet(w *setState, want *rpc.FilterSet) (changed bool) {
 		s.drop(w)
 		return changed
 	}
-	if !w.force.holds(stage) {
+	if !w.force.hasBundle(stage) {
 		return false
 	}
 	w.refused, w.problem = nil, ""
@@ -116,7 +116,7 @@ func (s *Enforcer) drop(w *setState) {
 		s.log.Info("filter rules removed", "set", w.name, "version", w.force.version())
 		w.force = nil
 	}
-	s.met.forget(w.name)
+	s.met.remove(w.name)
 	if s.copies != nil {
 		if err := s.copies.discard(s.copies.path(w.name)); err != nil {
 			s.log.Error("could not remove a copy of filter rules", "set", w.name, "error", err)
@@ -145,9 +145,9 @@ func (s *Enforcer) sorted() []*setState {
 }
 
 // report sends the state of the sets to core if it has changed. During a load it waits
-// for reportPause between two reports.
+// for reportInterval between two reports.
 func (s *Enforcer) report(now time.Time) {
-	if s.loading != nil && now.Sub(s.reportedAt) < reportPause {
+	if s.loading != nil && now.Sub(s.reportedAt) < reportInterval {
 		return
 	}
 	var reports []*rpc.FilterReport
@@ -175,7 +175,7 @@ func (s *Enforcer) report(now time.Time) {
 func brief(err error) string {
 	text := strings.ToValidUTF8(fmt.Sprint(err), "?")
 	if len(text) > maxProblem {
-		text = CutText(text, maxProblem-len("…")) + "…"
+		text = TruncateText(text, maxProblem-len("…")) + "…"
 	}
 	return text
 }

@@ -183,7 +183,7 @@ func settle() {
 
 func (s *started) expect(room, text string, want filter.Action) {
 	s.t.Helper()
-	if got := s.Judge(room, nil, []byte(text)).Action; got != want {
+	if got := s.Evaluate(room, nil, []byte(text)).Action; got != want {
 		s.t.Errorf("%q in %s: %v, want %v\n%s", text, room, got, want, s.log)
 	}
 }

@@ -20,15 +20,15 @@ import (
 
 const (
 	maxReason = 256 // bytes; a longer reason is cut
-	// complainEvery is the pause between log lines about messages without an answer.
-	complainEvery = time.Minute
+	// logInterval is the pause between log lines about messages without an answer.
+	logInterval = time.Minute
 )
 
 // HookSet is the set's name in findings that come from the hook.
 const HookSet = "hook"
 
 // An Answer is the hook's answer for a message.
-type Answer struct {
+type HookResponse struct {
 	Action     filter.Action
 	Text       []byte // if Action is Mask: the text to send instead; empty: use the text as masked by the edge's rules
 	Reason     string
@@ -55,10 +55,10 @@ type Hook struct {
 }
 
 type hookMetrics struct {
-	answers  [actions]prometheus.Counter
-	failures *prometheus.CounterVec
-	seconds  prometheus.Histogram
-	open     prometheus.Gauge
+	responses [actions]prometheus.Counter
+	failures  *prometheus.CounterVec
+	seconds   prometheus.Histogram
+	open      prometheus.Gauge
 }
 
 // NewHook creates the client; nil without an address. It connects for the first message.
@@ -70,7 +70,7 @@ func NewHook(cfg HookConfig, m *overload.Manager, log *slog.Logger, reg promethe
 	if err != nil {
 		return nil, err
 	}
-	h := &Hook{cfg: cfg, service: service, log: log.With("address", name), complaint: rate.Sometimes{Interval: complainEvery}}
+	h := &Hook{cfg: cfg, service: service, log: log.With("address", name), complaint: rate.Sometimes{Interval: logInterval}}
 	h.calls = backend.NewCalls(backend.Limits{Deadline: cfg.Deadline, InFlight: cfg.InFlight}, h, m)
 	if err := h.measure(reg); err != nil {
 		return nil, errors.Join(fmt.Errorf("register metrics of the hook: %w", err), service.Close())
@@ -96,7 +96,7 @@ func newService(cfg HookConfig, log *slog.Logger) (service checkService, name st
 }
 
 func (h *Hook) measure(reg prometheus.Registerer) error {
-	answers := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_answers_total", Help: "Answers of the moderation hook, by verdict."}, []string{"verdict"})
+	responses := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_answers_total", Help: "Answers of the moderation hook, by verdict."}, []string{"verdict"})
 	h.met = hookMetrics{
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "barrage_filter_hook_failures_total", Help: "Messages that the moderation hook did not answer, by reason."}, []string{"reason"}),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -105,7 +105,7 @@ func (h *Hook) measure(reg prometheus.Registerer) error {
 		open: prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open", Help: "1 while requests to the moderation hook are paused because it does not respond."}),
 	}
 	for i := range actions {
-		h.met.answers[i] = answers.WithLabelValues(filter.Action(i).String())
+		h.met.responses[i] = responses.WithLabelValues(filter.Action(i).String())
 	}
 	for _, reason := range backend.Reasons() {
 		h.met.failures.WithLabelValues(reason)
@@ -113,7 +113,7 @@ func (h *Hook) measure(reg prometheus.Registerer) error {
 	if reg == nil {
 		return nil
 	}
-	return errors.Join(reg.Register(answers), reg.Register(h.met.failures), reg.Register(h.met.seconds), reg.Register(h.met.open))
+	return errors.Join(reg.Register(responses), reg.Register(h.met.failures), reg.Register(h.met.seconds), reg.Register(h.met.open))
 }
 
 // Close cancels all calls and waits for them. Their callbacks are called.
@@ -123,19 +123,19 @@ func (h *Hook) Close() error {
 	return err
 }
 
-// Ask sends a message to the hook. It returns and calls then as [backend.Calls.Go] does.
-func (h *Hook) Ask(ctx context.Context, class overload.Class, req *rpc.CheckRequest, then func(Answer, backend.Outcome)) bool {
+// Check sends a message to the hook. It returns and calls then as [backend.Calls.Go] does.
+func (h *Hook) Check(ctx context.Context, class overload.Class, req *rpc.CheckRequest, then func(HookResponse, backend.Outcome)) bool {
 	req.DeadlineMs = uint32(h.cfg.Deadline.Milliseconds())
-	var a Answer
+	var a HookResponse
 	return h.calls.Go(ctx, overload.Source{Class: class, Room: req.GetRoom()}, func(ctx context.Context) error {
 		began := time.Now()
 		res, err := h.service.check(ctx, req)
 		if err == nil {
-			a, err = parseAnswer(res)
+			a, err = parseResponse(res)
 		}
 		if err == nil {
 			h.met.seconds.Observe(time.Since(began).Seconds())
-			h.met.answers[a.Action].Inc()
+			h.met.responses[a.Action].Inc()
 		}
 		return err
 	}, func(o backend.Outcome) { then(a, o) })
@@ -167,10 +167,10 @@ func (h *Hook) Resumed() {
 	h.log.Info("the moderation hook is responding again")
 }
 
-// parseAnswer checks and converts an answer.
-func parseAnswer(res *rpc.CheckResponse) (a Answer, err error) {
-	invalid := func(format string, args ...any) (Answer, error) {
-		return Answer{}, fmt.Errorf("%w: "+format, append([]any{backend.ErrInvalid}, args...)...)
+// parseResponse checks and converts an answer.
+func parseResponse(res *rpc.CheckResponse) (a HookResponse, err error) {
+	invalid := func(format string, args ...any) (HookResponse, error) {
+		return HookResponse{}, fmt.Errorf("%w: "+format, append([]any{backend.ErrInvalid}, args...)...)
 	}
 	if a.Action, err = filter.ParseAction(res.GetVerdict()); err != nil {
 		return invalid("its verdict is %.40q; use pass, flag, mask, shadow, hold or block", res.GetVerdict())
@@ -189,13 +189,13 @@ func parseAnswer(res *rpc.CheckResponse) (a Answer, err error) {
 	if a.Action == filter.Mask {
 		a.Text = []byte(res.GetText())
 	}
-	a.Reason, a.Categories = CutText(res.GetReason(), maxReason), res.GetCategories()
+	a.Reason, a.Categories = TruncateText(res.GetReason(), maxReason), res.GetCategories()
 	return a, nil
 }
 
-// CutText returns the first n bytes of a text, or fewer so that no character is cut in
+// TruncateText returns the first n bytes of a text, or fewer so that no character is cut in
 // half.
-func CutText(text string, n int) string {
+func TruncateText(text string, n int) string {
 	if len(text) <= n {
 		return text
 	}

@@ -42,7 +42,7 @@ func newGRPCService(cfg HookConfig, log *slog.Logger) (*grpcService, error) {
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{BaseDelay: minRetry, Multiplier: 1.6, MaxDelay: maxReconnect}, MinConnectTimeout: backend.MaxDeadline,
 		}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(backend.MaxAnswer)))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(backend.MaxResponse)))
 	if err != nil {
 		return nil, fmt.Errorf("filter.hook: %w", err)
 	}

@@ -86,14 +86,14 @@ func TestTheBodyOfACheck(t *testing.T) {
 		},
 		{&rpc.CheckRequest{}, `{"room":"","user":"","name":"","role":"","tags":[],"back_end":false,"key":"","kind":"","text":"","data":"","verdict":"","region":"","deadline_ms":5000}`},
 	} {
-		answered := make(chan bool, 1)
-		if !h.Ask(t.Context(), overload.Chat, c.req, func(_ Answer, o backend.Outcome) { answered <- o == backend.Responded }) {
+		responded := make(chan bool, 1)
+		if !h.Check(t.Context(), overload.Chat, c.req, func(_ HookResponse, o backend.Outcome) { responded <- o == backend.Responded }) {
 			t.Fatal("the check was not asked")
 		}
 		if got, want := <-bodies, "POST /check?shop=1 application/json "+c.want; got != want {
 			t.Errorf("the service got\n%s, want\n%s", got, want)
 		}
-		<-answered
+		<-responded
 	}
 }
 
@@ -119,9 +119,9 @@ func (b *logBuffer) String() string {
 func TestWrongAnswersOverHTTP(t *testing.T) {
 	var elsewhere atomic.Bool
 	for name, c := range map[string]struct {
-		status       int
-		kind, answer string
-		reason, want string
+		status         int
+		kind, response string
+		reason, want   string
 	}{
 		"redirect":       {http.StatusTemporaryRedirect, "", "", "error", "set filter.hook.address to the redirect's target"},
 		"bad signature":  {http.StatusUnauthorized, "text/plain", "bad signature", "error", "filter.hook.secret"},
@@ -133,7 +133,7 @@ func TestWrongAnswersOverHTTP(t *testing.T) {
 		"wrong fields":   {http.StatusOK, "application/json", `{"verdict":"flag","categories":"rude"}`, "garbage", "categories"},
 		"no verdict":     {http.StatusOK, "application/json", `{}`, "garbage", "use pass, flag"},
 		"wrong verdict":  {http.StatusOK, "application/json", `{"verdict":"ok"}`, "garbage", "use pass, flag"},
-		"endless":        {http.StatusOK, "application/json", strings.Repeat(" ", 2*backend.MaxAnswer) + `{"verdict":"pass"}`, "garbage", "more than 131072 bytes"},
+		"endless":        {http.StatusOK, "application/json", strings.Repeat(" ", 2*backend.MaxResponse) + `{"verdict":"pass"}`, "garbage", "more than 131072 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -143,21 +143,21 @@ func TestWrongAnswersOverHTTP(t *testing.T) {
 				w.Header().Set("Content-Type", c.kind)
 				w.Header().Set("Location", "/elsewhere")
 				w.WriteHeader(c.status)
-				_, _ = io.WriteString(w, c.answer)
+				_, _ = io.WriteString(w, c.response)
 			}))
 			defer server.Close()
 			h := newHook(t, server.URL+"/?password=secret")
 			var log logBuffer
 			h.log = slog.New(slog.NewTextHandler(&log, nil))
 			for range breakAfter - 1 {
-				if a := ask(t, h, "x"); a.ok || !a.asked {
+				if a := callHook(t, h, "x"); a.ok || !a.requested {
 					t.Fatalf("%+v", a)
 				}
 			}
-			if said := log.String(); !strings.Contains(said, c.want) || !strings.Contains(said, "reason="+c.reason) || strings.Count(said, "\n") != 1 {
-				t.Errorf("the log has\n%s, want once %q and reason %s", said, c.want, c.reason)
+			if output := log.String(); !strings.Contains(output, c.want) || !strings.Contains(output, "reason="+c.reason) || strings.Count(output, "\n") != 1 {
+				t.Errorf("the log has\n%s, want once %q and reason %s", output, c.want, c.reason)
 			}
-			if a := ask(t, h, "x"); a.ok || !strings.Contains(log.String(), "pausing requests") {
+			if a := callHook(t, h, "x"); a.ok || !strings.Contains(log.String(), "pausing requests") {
 				t.Errorf("the breaker is not open after wrong answers: %s", log.String())
 			}
 			if strings.Contains(log.String(), "password") {

@@ -109,34 +109,34 @@ func newHook(t *testing.T, address string, change ...func(*HookConfig)) *Hook {
 	return h
 }
 
-type told struct {
-	Answer
-	ok, asked bool
+type hookResult struct {
+	HookResponse
+	ok, requested bool
 }
 
-func ask(t *testing.T, h *Hook, text string) told {
+func callHook(t *testing.T, h *Hook, text string) hookResult {
 	t.Helper()
-	answers := make(chan told, 1)
+	responses := make(chan hookResult, 1)
 	paused := func() float64 { return testutil.ToFloat64(h.met.failures.WithLabelValues("open")) }
 	before := paused()
-	if !h.Ask(t.Context(), overload.Chat, &rpc.CheckRequest{Text: text}, func(a Answer, o backend.Outcome) {
-		answers <- told{a, o == backend.Responded, paused() == before}
+	if !h.Check(t.Context(), overload.Chat, &rpc.CheckRequest{Text: text}, func(a HookResponse, o backend.Outcome) {
+		responses <- hookResult{a, o == backend.Responded, paused() == before}
 	}) {
-		return told{}
+		return hookResult{}
 	}
 	select {
-	case a := <-answers:
+	case a := <-responses:
 		return a
 	case <-time.After(maxDeadline + 5*time.Second):
 		t.Fatal("the callback was not called")
-		return told{}
+		return hookResult{}
 	}
 }
 
-func TestHookAnswersAndGarbage(t *testing.T) { forEachKind(t, hookAnswersAndGarbage) }
+func TestHookAnswersAndGarbage(t *testing.T) { forEachKind(t, hookResponsesAndGarbage) }
 
-func hookAnswersAndGarbage(t *testing.T, k kind) {
-	answers := map[string]*rpc.CheckResponse{
+func hookResponsesAndGarbage(t *testing.T, k kind) {
+	responses := map[string]*rpc.CheckResponse{
 		"pass":               {Verdict: "pass", Text: "ignored"},
 		"mask":               {Verdict: "mask", Text: "***", Reason: "rude", Categories: []string{"insult"}},
 		"block":              {Verdict: "block"},
@@ -149,19 +149,19 @@ func hookAnswersAndGarbage(t *testing.T, k kind) {
 		"no category at all": {Verdict: "flag", Categories: []string{strings.Repeat("c", 33)}},
 	}
 	address := k.start(t, func(_ context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
-		return answers[req.GetText()], nil
+		return responses[req.GetText()], nil
 	})
 	for text, want := range map[string]filter.Action{"pass": filter.Pass, "mask": filter.Mask, "block": filter.Block, "long reason": filter.Flag} {
-		a := ask(t, newHook(t, address), text)
+		a := callHook(t, newHook(t, address), text)
 		if !a.ok || a.Action != want || len(a.Reason) > maxReason || string(a.Text) != map[bool]string{true: "***"}[text == "mask"] {
 			t.Errorf("%s: %+v", text, a)
 		}
 	}
-	for text := range answers {
+	for text := range responses {
 		if _, err := filter.ParseAction(text); err == nil || text == "long reason" {
 			continue
 		}
-		if a := ask(t, newHook(t, address), text); a.ok || !a.asked {
+		if a := callHook(t, newHook(t, address), text); a.ok || !a.requested {
 			t.Errorf("%s was accepted as an answer: %+v", text, a)
 		}
 	}
@@ -180,13 +180,13 @@ func aSlowHookIsNotWaitedForBeyondItsDeadline(t *testing.T, k kind) {
 	var began time.Time // before the breaker opened
 	for range breakAfter {
 		began = time.Now()
-		if a := ask(t, h, "x"); a.ok || !a.asked {
+		if a := callHook(t, h, "x"); a.ok || !a.requested {
 			t.Fatalf("%+v", a)
 		}
 	}
 	calls := 0
 	for range 100 { // these must not wait for the hook's deadline
-		if ask(t, h, "x").asked {
+		if callHook(t, h, "x").requested {
 			calls++
 		}
 	}
@@ -230,12 +230,12 @@ func aDeadHookComesBack(t *testing.T, k kind) {
 	})
 	h := newHook(t, k.scheme+ln.Addr().String())
 	for range breakAfter {
-		if a := ask(t, h, ""); a.ok {
+		if a := callHook(t, h, ""); a.ok {
 			t.Fatal("got an answer from a dead hook")
 		}
 	}
 	ln.alive.Store(true)
-	await.True(t, "the hook answers after it was started", func() bool { return ask(t, h, "").ok })
+	await.True(t, "the hook answers after it was started", func() bool { return callHook(t, h, "").ok })
 }
 
 func TestHookTLSNeedsTheRoleHook(t *testing.T) {
@@ -264,7 +264,7 @@ func TestHookTLSNeedsTheRoleHook(t *testing.T) {
 			return &rpc.CheckResponse{Verdict: "pass"}, nil
 		}, grpc.Creds(credentials.NewTLS(secure.ServerConfig("h2"))))
 		h := newHook(t, address, func(c *HookConfig) { c.TLS = dir })
-		if a := ask(t, h, ""); a.ok != want {
+		if a := callHook(t, h, ""); a.ok != want {
 			t.Errorf("a service of role %s: %+v", role, a)
 		}
 	}

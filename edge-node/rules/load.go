@@ -128,15 +128,15 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 // checkHitRate refuses rules that match far more baseline messages than the version
 // before. Such a list would block ordinary users, even if it is signed.
 func (s *Enforcer) checkHitRate(made, before *set) error {
-	most := maxBaselineHits
+	maximum := maxBaselineHits
 	if before != nil {
-		most = max(most, maxBaselineGrowth*before.hits)
+		maximum = max(maximum, maxBaselineGrowth*before.hits)
 	}
-	if made.hits <= most {
+	if made.hits <= maximum {
 		return nil
 	}
 	return refuse(reasonHits, "the rules match %.2f%% of ordinary messages, the limit is %.2f%%; check the list, or push it with --accept-hits",
-		100*made.hits, 100*most)
+		100*made.hits, 100*maximum)
 }
 
 // warnOfGuard logs what the hit rate does not show. It is no reason for a refusal: rules that are

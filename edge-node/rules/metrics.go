@@ -83,7 +83,7 @@ func (m *metrics) describe(s *set) {
 	m.version.WithLabelValues(s.name).Set(float64(s.version()))
 }
 
-func (m *metrics) forget(name string) {
+func (m *metrics) remove(name string) {
 	m.words.DeleteLabelValues(name)
 	m.version.DeleteLabelValues(name)
 }

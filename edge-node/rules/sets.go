@@ -21,8 +21,8 @@ type set struct {
 	guard  corpus.Findings
 }
 
-// holds reports whether r has the bundle of this stage. r may be nil.
-func (r *set) holds(stage *rpc.FilterStage) bool { return r != nil && sameBundle(r.stage, stage) }
+// hasBundle reports whether r has the bundle of this stage. r may be nil.
+func (r *set) hasBundle(stage *rpc.FilterStage) bool { return r != nil && sameBundle(r.stage, stage) }
 
 func (r *set) version() uint64 {
 	if r == nil {

@@ -25,8 +25,8 @@ const (
 	minBacklog = 100 * time.Millisecond
 	// The first turn of a backlog pays for shortBacklog rejections, and the second for longBacklog.
 	shortBacklog, longBacklog = 64, protocol.MaxOutstanding
-	// fullLanePause is how long a connection is not read after core's lane had no room for its publish.
-	fullLanePause = 5 * time.Millisecond
+	// fullLaneBackoff is how long a connection is not read after core's lane had no room for its publish.
+	fullLaneBackoff = 5 * time.Millisecond
 )
 
 var errBacklog = &protocol.Error{Code: protocol.Overloaded, Message: "this edge is overloaded; send more slowly", RetryAfter: 500}

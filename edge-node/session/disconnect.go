@@ -16,8 +16,8 @@ const disconnectEvery = 200 * time.Millisecond
 // watchDisconnects runs in its own goroutine. It ends the connections of users that core
 // has disconnected.
 func (s *Server) watchDisconnects() {
-	pause := time.NewTicker(disconnectEvery)
-	defer pause.Stop()
+	ticker := time.NewTicker(disconnectEvery)
+	defer ticker.Stop()
 	for {
 		for _, news := range s.Core.Disconnects(s.ctx) {
 			s.disconnect(news)
@@ -25,7 +25,7 @@ func (s *Server) watchDisconnects() {
 		select {
 		case <-s.ctx.Done():
 			return
-		case <-pause.C:
+		case <-ticker.C:
 		}
 	}
 }

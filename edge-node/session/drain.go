@@ -11,9 +11,9 @@ import (
 
 // Drain times.
 const (
-	drainStep   = 50 * time.Millisecond // between two groups of clients that are asked to move
-	answerGrace = 5 * time.Second       // for core to answer the remaining publishes
-	goneGrace   = 3 * time.Second       // for close frames to be sent
+	drainStep     = 50 * time.Millisecond // between two groups of clients that are asked to move
+	responseGrace = 5 * time.Second       // for core to answer the remaining publishes
+	goneGrace     = 3 * time.Second       // for close frames to be sent
 )
 
 // Drain asks the clients to move, spread over window. After that it waits for unanswered
@@ -23,8 +23,8 @@ func (s *Server) Drain(ctx context.Context, window time.Duration) {
 	s.draining.Store(true)
 	all := s.wheel.all()
 	s.Log.Info("draining", "sessions", s.Count(), "window", window)
-	s.askToMove(ctx, all, window)
-	until(ctx, answerGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
+	s.requestMoves(ctx, all, window)
+	until(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
 	s.endAll(ctx, errStopping())
 }
 
@@ -40,8 +40,8 @@ func (s *Server) endAll(ctx context.Context, err *protocol.Error) {
 	until(ctx, goneGrace, func() bool { return s.Count() == 0 })
 }
 
-// askToMove asks all the clients to move, spread evenly over the window.
-func (s *Server) askToMove(ctx context.Context, all []*Session, window time.Duration) {
+// requestMoves asks all the clients to move, spread evenly over the window.
+func (s *Server) requestMoves(ctx context.Context, all []*Session, window time.Duration) {
 	steps := max(1, int(window/drainStep))
 	each := (len(all) + steps - 1) / steps
 	tick := time.NewTicker(drainStep)
@@ -66,7 +66,7 @@ func (s *Server) askToMove(ctx context.Context, all []*Session, window time.Dura
 
 // move asks one client to reconnect elsewhere. The client waits a random time of up to a
 // second, so that clients asked together do not reconnect together.
-func (s *Session) move() { s.askToReconnect("draining", 0, routing.MinWait) }
+func (s *Session) move() { s.requestReconnect("draining", 0, routing.MinWait) }
 
 // until waits until done returns true, for at most limit.
 func until(ctx context.Context, limit time.Duration, done func() bool) {
@@ -124,9 +124,9 @@ func (s *Server) drainRegion() {
 		defer back()
 		until(ctx, forever, func() bool { return !s.Router.RedirectsClients() || s.draining.Load() })
 	})
-	s.askToMove(ctx, s.wheel.all(), s.RegionDrain)
+	s.requestMoves(ctx, s.wheel.all(), s.RegionDrain)
 	until(ctx, moveGrace, func() bool { return s.Count() == 0 })
-	until(ctx, answerGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
+	until(ctx, responseGrace, func() bool { return s.Rooms.Idle() || s.Count() == 0 })
 	if ctx.Err() == nil {
 		s.endAll(ctx, errLeft())
 	}

@@ -44,8 +44,8 @@ func (s *Server) Evict(bytes int64) (closed int) {
 	}
 	var holders []holder
 	for _, c := range s.wheel.all() {
-		if held, open := c.heldBytes(); open {
-			holders = append(holders, holder{c, held})
+		if buffered, open := c.bufferedBytes(); open {
+			holders = append(holders, holder{c, buffered})
 		}
 	}
 	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(b.bytes, a.bytes) })
@@ -64,12 +64,12 @@ func (s *Server) Evict(bytes int64) (closed int) {
 	return closed
 }
 
-// heldBytes returns the session's memory beyond that of an idle one.
-func (s *Session) heldBytes() (held int, open bool) {
+// bufferedBytes returns the session's memory beyond that of an idle one.
+func (s *Session) bufferedBytes() (buffered int, open bool) {
 	if holder, ok := (*beatOwner)(s).Transport().(transport.Holder); ok {
-		held = holder.Held()
+		buffered = holder.Held()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return held + cap(s.out), s.phase < closing
+	return buffered + cap(s.out), s.phase < closing
 }

@@ -37,7 +37,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(err)
 		return
 	}
-	silent, ok := s.srv.users.enter(claims.User, s, time.Now().Add(-s.srv.cfg.Heartbeat-answerTime))
+	silent, ok := s.srv.users.enter(claims.User, s, time.Now().Add(-s.srv.cfg.Heartbeat-responseTime))
 	if !ok {
 		s.end(protocol.Errorf(protocol.CloseUserConnections, "this user has too many connections on this edge; close one first"))
 		return
@@ -61,7 +61,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	if !claims.Expires.IsZero() {
 		s.srv.wheel.add(s, claims.Expires.Add(s.srv.cfg.ExpiryGrace))
 	}
-	mark, next := s.srv.arrived(last)
+	mark, next := s.srv.onConnect(last)
 	next.session = name
 	if _, guests := s.srv.Verifier.(Host); guests {
 		next.user = claims.User

@@ -63,7 +63,7 @@ func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		dead, frozen := enter(t, s, "dead")
 		alive, listens := enter(t, s, "alive")
-		asked := 0
+		requested := 0
 		var gone time.Duration
 		for second := range 600 {
 			time.Sleep(time.Second)
@@ -72,7 +72,7 @@ func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
 				h.(*Session).beat.Sent.Store(steady.Nano(time.Now())) // as the room's messages do
 			}
 			if alive.heartbeats(t) > 0 {
-				asked++
+				requested++
 				listens.OnFrame(payloadOf(heartbeatAck(0)))
 			}
 			if dead.closed() != 0 && gone == 0 {
@@ -82,8 +82,8 @@ func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
 		if limit := s.cfg.Heartbeat + s.cfg.HeartbeatTimeout + 3*time.Second; dead.closed() != protocol.CloseHeartbeat || gone > limit {
 			t.Errorf("the silent client was closed with %v after %v, want at most %v", dead.closed(), gone, limit)
 		}
-		if alive.closed() != 0 || asked < 20 || asked > 24 {
-			t.Errorf("the other client got %d heartbeats in 10 minutes, and was closed with %v", asked, alive.closed())
+		if alive.closed() != 0 || requested < 20 || requested > 24 {
+			t.Errorf("the other client got %d heartbeats in 10 minutes, and was closed with %v", requested, alive.closed())
 		}
 		frozen.OnClose(nil)
 		listens.OnClose(nil)
@@ -128,7 +128,7 @@ func TestSilentConnectionsGiveWayToTheirUser(t *testing.T) {
 		} else {
 			h.OnClose(nil)
 		}
-		time.Sleep(s.cfg.Heartbeat + answerTime + time.Second)
+		time.Sleep(s.cfg.Heartbeat + responseTime + time.Second)
 		h3.OnFrame(payloadOf(heartbeatAck(0)))
 		for i, c := range []*conn{first, second} {
 			fresh, h := enter(t, s, "ann")

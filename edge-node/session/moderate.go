@@ -51,7 +51,7 @@ func callInOrder[T any](s *Session, id uint64, call rooms.Read[T], err *protocol
 	s.srv.done.Go(func() {
 		defer s.guard()
 		defer close(done)
-		defer s.countAnswer()
+		defer s.countResponse()
 		if earlier != nil {
 			<-earlier
 		}
@@ -70,21 +70,21 @@ func (s *Session) sendCommand(id uint64, command *rooms.Command) {
 		s.refuse(id, err)
 		return
 	}
-	answered := func(reply *wire.Moderated, err *protocol.Error) {
+	onResult := func(reply *wire.Moderated, err *protocol.Error) {
 		defer s.guard()
-		s.countAnswer()
+		s.countResponse()
 		if err != nil {
 			s.refuse(id, err)
 			return
 		}
 		s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Moderated{Moderated: reply}})
 	}
-	if err := command.Send(answered); err != nil {
-		answered(nil, err)
+	if err := command.Send(onResult); err != nil {
+		onResult(nil, err)
 	}
 }
 
-// countCommand counts a command that core has to answer; countAnswer counts the answer.
+// countCommand counts a command that core has to answer; countResponse counts the answer.
 func (s *Session) countCommand() *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,7 +95,7 @@ func (s *Session) countCommand() *protocol.Error {
 	return nil
 }
 
-func (s *Session) countAnswer() {
+func (s *Session) countResponse() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open--

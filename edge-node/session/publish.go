@@ -47,8 +47,8 @@ func (s *Session) publish(m *protocol.Publish, now int64) {
 	}
 	p.reject(m.ID, err, now)
 	if err == upstream.ErrLaneFull {
-		s.conn.Hold(fullLanePause)
-		p.backlog.add(fullLanePause, now)
+		s.conn.Hold(fullLaneBackoff)
+		p.backlog.add(fullLaneBackoff, now)
 	}
 }
 

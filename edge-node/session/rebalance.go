@@ -98,10 +98,10 @@ func (s *Server) rebalance(share *rpc.Share) (load *rpc.EdgeLoad) {
 	}
 	targets := s.Router.Targets(share.GetTargets())
 	for i, c := range s.choose(n, in.Now, targets) {
-		s.plan(func(p *rebalance.Planner) { p.Asked(in.Now) })
+		s.plan(func(p *rebalance.Planner) { p.Requested(in.Now) })
 		s.met.rebalanced.Inc()
 		c.mu.Lock()
-		c.mark = rebalance.AskedAt(in.Now)
+		c.mark = rebalance.RequestedAt(in.Now)
 		c.mu.Unlock()
 		ways := targets[c.conn.Info().Transport]
 		c.sendReconnect("rebalancing", 0, rebalance.StepEvery, ways[i%len(ways)])
@@ -133,8 +133,8 @@ func (s *Server) choose(n int, now rebalance.Time, targets routing.Targets) []*S
 	})
 }
 
-// arrived returns the mark of a new connection, and the resume for the client's next one.
-func (s *Server) arrived(last resume) (mark rebalance.Mark, next resume) {
+// onConnect returns the mark of a new connection, and the resume for the client's next one.
+func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 	next.edge = uint32(s.Core.Incarnation())
 	if last.session == "" {
 		return mark, next
@@ -161,7 +161,7 @@ func (s *Server) followed(mark rebalance.Mark, claims *auth.Claims, seats []join
 	}
 	s.balance.mu.Lock()
 	defer s.balance.mu.Unlock()
-	if mark == rebalance.AskedAt(mark.At) {
+	if mark == rebalance.RequestedAt(mark.At) {
 		s.balance.planner.Left(mark.At)
 	}
 	s.balance.lingering[0] = append(s.balance.lingering[0], stays...)

@@ -56,16 +56,16 @@ func TestWhoIsAskedToMoveAndWhen(t *testing.T) {
 			want    string
 		}{{570, "[1 1 0 0]"}, {90, "[1 1 1 1]"}} {
 			run(step.seconds, &rpc.Share{Fair: 10, Sessions: 44, Moving: true, Targets: []uint64{2}})
-			var asked []int
+			var requested []int
 			for _, c := range []*conn{fresh, reconnected, moved, movedEarlier} {
 				frames := c.take(t)
-				asked = append(asked, len(frames))
+				requested = append(requested, len(frames))
 				if c.closed() != 0 || len(frames) > 0 && fmt.Sprint(frames[0].GetReconnect().GetEndpoints()) != "[tcp://b tcp://a]" {
 					t.Errorf("closed with %v after %v", c.closed(), frames)
 				}
 			}
-			if fmt.Sprint(asked) != step.want {
-				t.Errorf("in %d s the clients were asked %v times, want %s", step.seconds, asked, step.want)
+			if fmt.Sprint(requested) != step.want {
+				t.Errorf("in %d s the clients were asked %v times, want %s", step.seconds, requested, step.want)
 			}
 		}
 	})

@@ -97,12 +97,12 @@ func (s *Session) expel(m *hub.Member, ban *wire.Sanction) {
 	}
 	s.mu.Unlock()
 	if i >= 0 {
-		s.srv.Admission.Forget(s.Claims().User, ban.GetRoom())
+		s.srv.Admission.Invalidate(s.Claims().User, ban.GetRoom())
 		s.srv.Hub.Leave(m)
 		s.pushSanction(ban)
 	}
 }
 
-func (s *Session) pushSanction(told *wire.Sanction) {
-	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
+func (s *Session) pushSanction(notice *wire.Sanction) {
+	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: notice}})
 }

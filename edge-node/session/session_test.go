@@ -26,14 +26,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // conn is a connection that can be busy, and that stores what was sent.
 type conn struct {
-	mu     sync.Mutex
-	busy   bool
-	frames []byte
-	code   protocol.Code
-	held   time.Duration
+	mu       sync.Mutex
+	busy     bool
+	frames   []byte
+	code     protocol.Code
+	buffered time.Duration
 }
 
-func (c *conn) Hold(d time.Duration) { c.held += d }
+func (c *conn) Hold(d time.Duration) { c.buffered += d }
 
 func (c *conn) Info() transport.Info {
 	return transport.Info{Transport: "tcp", Remote: &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)}}
@@ -173,14 +173,14 @@ func TestFasterFramesAreHeldBack(t *testing.T) {
 		for id := uint64(2); id <= 50; id++ {
 			session.OnFrame(ping(id))
 		}
-		if c.held != 0 {
-			t.Errorf("held for %v within the burst", c.held)
+		if c.buffered != 0 {
+			t.Errorf("held for %v within the burst", c.buffered)
 		}
 		for id := uint64(51); id <= 60; id++ {
 			session.OnFrame(ping(id))
 		}
-		if c.held < 100*time.Millisecond || c.code != 0 {
-			t.Errorf("held for %v after 10 frames above 100 per second, closed with %v", c.held, c.code)
+		if c.buffered < 100*time.Millisecond || c.code != 0 {
+			t.Errorf("held for %v after 10 frames above 100 per second, closed with %v", c.buffered, c.code)
 		}
 	})
 }
@@ -201,8 +201,8 @@ func TestFrameBudgetComesBack(t *testing.T) {
 			for range s.cfg.FrameBurst {
 				session.spend(at)
 			}
-			if c.held != 0 {
-				t.Fatalf("day %d: held for %v after %v of silence", day, c.held, silence)
+			if c.buffered != 0 {
+				t.Fatalf("day %d: held for %v after %v of silence", day, c.buffered, silence)
 			}
 		}
 		session.OnClose(nil)

@@ -26,9 +26,9 @@ const (
 	// strandedWait bounds that delay for clients over TCP, and for all if there is no load
 	// balancer. They move soon, because they cannot publish.
 	strandedWait = time.Second
-	// askAgainAfter is when clients are asked a second time, including those who have come
+	// repeatRequestAfter is when clients are asked a second time, including those who have come
 	// since. It doubles each time: if all edges are lost, moving helps nobody.
-	askAgainAfter = 10 * time.Second
+	repeatRequestAfter = 10 * time.Second
 )
 
 // watchCore runs in its own goroutine. It asks clients to move when core does not serve
@@ -37,7 +37,7 @@ func (s *Server) watchCore() {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
 	var next time.Time
-	pause := askAgainAfter
+	interval := repeatRequestAfter
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -46,35 +46,35 @@ func (s *Server) watchCore() {
 		}
 		core, now := s.Core.Service(), time.Now()
 		if core.Problem == nil {
-			next, pause = time.Time{}, askAgainAfter
+			next, interval = time.Time{}, repeatRequestAfter
 		}
 		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(next) || len(s.Router.OtherEndpoints(true)) == 0 {
 			continue
 		}
-		next, pause = now.Add(pause), 2*pause
+		next, interval = now.Add(interval), 2*interval
 		s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", core.Problem)
 		overTCP, balanced := len(s.Router.OtherEndpoints(false)) > 0, s.Router.Balanced()
 		for _, c := range s.wheel.all() {
 			if c.udp && balanced {
-				c.askToReconnect("unavailable", lostWaitMin, lostWaitMax)
+				c.requestReconnect("unavailable", lostWaitMin, lostWaitMax)
 			} else if c.udp || overTCP {
-				c.askToReconnect("unavailable", 0, strandedWait)
+				c.requestReconnect("unavailable", 0, strandedWait)
 			}
 		}
 	}
 }
 
-// askToReconnect asks the client to reconnect elsewhere, after a random time between least and most.
-func (s *Session) askToReconnect(reason string, least, most time.Duration) {
-	s.sendReconnect(reason, least, most, s.srv.Router.OtherEndpoints(s.udp))
+// requestReconnect asks the client to reconnect elsewhere, after a random time between least and most.
+func (s *Session) requestReconnect(reason string, minDelay, maxDelay time.Duration) {
+	s.sendReconnect(reason, minDelay, maxDelay, s.srv.Router.OtherEndpoints(s.udp))
 }
 
-func (s *Session) sendReconnect(reason string, least, most time.Duration, endpoints []string) {
+func (s *Session) sendReconnect(reason string, minDelay, maxDelay time.Duration, endpoints []string) {
 	if !s.is(connected) {
 		return
 	}
 	s.srv.met.moved.Inc()
 	s.reply(&wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: &wire.Reconnect{
-		Reason: reason, WaitMinMs: uint64(least.Milliseconds()), WaitMaxMs: uint64(most.Milliseconds()), Endpoints: endpoints,
+		Reason: reason, WaitMinMs: uint64(minDelay.Milliseconds()), WaitMaxMs: uint64(maxDelay.Milliseconds()), Endpoints: endpoints,
 	}}})
 }

@@ -74,21 +74,21 @@ func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
 		tcp, _ := enter(t, s, "ann")
 		quic := &quicConn{}
 		s.Accept(quic).OnFrame(frame(1, "bob"))
-		asked := func(c *conn) bool {
+		requested := func(c *conn) bool {
 			synctest.Wait()
 			return slices.ContainsFunc(c.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() != nil })
 		}
 
 		stop()
 		time.Sleep(lostAfter - time.Second - time.Millisecond) // core has been silent for a second already
-		if asked(&quic.conn) {
+		if requested(&quic.conn) {
 			t.Errorf("the QUIC client was asked to move before core was lost for %v", lostAfter)
 		}
 		time.Sleep(LostGrace - lostAfter)
-		if !asked(&quic.conn) {
+		if !requested(&quic.conn) {
 			t.Errorf("the QUIC client was not asked to move within %v", LostGrace)
 		}
-		if asked(tcp) {
+		if requested(tcp) {
 			t.Error("the TCP client was asked to move, although no other edge offers TCP")
 		}
 	})
@@ -114,12 +114,12 @@ func TestClientsAreAskedToMoveIfOtherEdgesMayBeServed(t *testing.T) {
 				if core.Problems(1); c.lost {
 					stop()
 				}
-				for _, wait := range []time.Duration{5 * time.Second, askAgainAfter} {
+				for _, wait := range []time.Duration{5 * time.Second, repeatRequestAfter} {
 					time.Sleep(wait)
 					synctest.Wait()
-					asked := slices.DeleteFunc(tcp.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() == nil })
-					if len(asked) != c.want {
-						t.Fatalf("the client was asked %d times within %v, want %d", len(asked), wait, c.want)
+					requested := slices.DeleteFunc(tcp.take(t), func(f *wire.ServerFrame) bool { return f.GetReconnect() == nil })
+					if len(requested) != c.want {
+						t.Fatalf("the client was asked %d times within %v, want %d", len(requested), wait, c.want)
 					}
 				}
 			})

@@ -10,9 +10,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// answerTime is how much longer than the heartbeat interval a working connection may be
+// responseTime is how much longer than the heartbeat interval a working connection may be
 // silent. It covers a tick of the wheel and the round trip.
-const answerTime = 2 * time.Second
+const responseTime = 2 * time.Second
 
 // users lists the connections of each user.
 type users struct {

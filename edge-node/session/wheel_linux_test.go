@@ -18,7 +18,7 @@ import (
 type crowd struct {
 	s             *Server
 	now           time.Time
-	asked         []*idleClient // clients with an unanswered heartbeat
+	requested     []*idleClient // clients with an unanswered heartbeat
 	beats, visits int
 }
 
@@ -34,7 +34,7 @@ func (c *idleClient) Send([]byte) error {
 	if c.crowd != nil {
 		c.seq++
 		c.crowd.beats++
-		c.crowd.asked = append(c.crowd.asked, c)
+		c.crowd.requested = append(c.crowd.requested, c)
 	}
 	return nil
 }
@@ -60,12 +60,12 @@ func newCrowd(b *testing.B, size int, interval time.Duration) *crowd {
 func (n *crowd) second() {
 	for range time.Second / wheelTick {
 		n.now = n.now.Add(wheelTick)
-		for _, c := range n.asked {
+		for _, c := range n.requested {
 			s := c.session
 			s.beat.Heard(steady.Nano(n.now))
 			s.withBeat(func() { s.beat.Acked(&wire.HeartbeatAck{Seq: c.seq}, n.now) })
 		}
-		n.asked = n.asked[:0]
+		n.requested = n.requested[:0]
 		for _, s := range n.s.wheel.due(n.now) {
 			n.visits++
 			n.s.wheel.add(s, s.visit(n.now))

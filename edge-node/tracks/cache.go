@@ -33,11 +33,11 @@ type readFunc func(context.Context, *rpc.TrackRequest) (*rpc.TrackPage, *protoco
 
 // An entry never changes.
 type entry struct {
-	*answer
-	query   query
-	version uint64
-	asked   time.Time // when the last read began that returned or confirmed the answer
-	fresh   time.Duration
+	*response
+	query     query
+	version   uint64
+	fetchedAt time.Time // when the last read began that returned or confirmed the answer
+	fresh     time.Duration
 }
 
 // A flight is a read from core. The other fields are set when done is closed.
@@ -55,12 +55,12 @@ func newCache(read readFunc, maxBytes int, rates *limit.Table, met *metrics) *ca
 }
 
 // get returns the answer to a query. caller returns the key of the limits, or "" for none. It is called only for a read.
-func (c *cache) get(ctx context.Context, q query, caller func() string) (*answer, *protocol.Error) {
+func (c *cache) get(ctx context.Context, q query, caller func() string) (*response, *protocol.Error) {
 	c.mu.Lock()
 	old := c.find(q)
-	if old != nil && time.Since(old.asked) < old.fresh {
+	if old != nil && time.Since(old.fetchedAt) < old.fresh {
 		c.mu.Unlock()
-		return old.answer, nil
+		return old.response, nil
 	}
 	f, begun := c.flights[q]
 	var who string
@@ -75,13 +75,13 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*answer
 			c.fly(context.WithoutCancel(ctx), f, q, old, who) // others wait for it too; the read has its own timeout
 		}
 		if <-f.done; f.entry != nil {
-			return f.entry.answer, nil
+			return f.entry.response, nil
 		}
 		err = f.err
 	}
-	if old != nil && err.Code.Temporary() && time.Since(old.asked) < maxStale {
+	if old != nil && err.Code.Temporary() && time.Since(old.fetchedAt) < maxStale {
 		c.met.stale.Inc()
-		return old.answer, nil
+		return old.response, nil
 	}
 	return nil, err
 }
@@ -131,7 +131,7 @@ func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who str
 	if old != nil {
 		req.Known = old.version
 	}
-	asked := time.Now()
+	fetchedAt := time.Now()
 	page, err := c.read(ctx, req)
 	switch {
 	case err != nil:
@@ -139,11 +139,11 @@ func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who str
 		f.err = err
 	case old != nil && page.GetUnchanged():
 		c.met.reads.WithLabelValues(readUnchanged).Inc()
-		f.entry = &entry{old.answer, q, old.version, asked, old.fresh}
+		f.entry = &entry{old.response, q, old.version, fetchedAt, old.fresh}
 	default:
 		c.met.reads.WithLabelValues(readFull).Inc()
 		fresh := min(minFresh+time.Duration(page.GetTotal())*freshPerComment, maxFresh)
-		f.entry = &entry{newAnswer(q.format.encode(q, page)), q, page.GetVersion(), asked, fresh}
+		f.entry = &entry{newResponse(q.format.encode(q, page)), q, page.GetVersion(), fetchedAt, fresh}
 		for n := page.GetTotal() / commentsPerToken; n > 0 && who != ""; n-- {
 			c.rates.Allow(who, time.Now()) // takes what is left
 		}
@@ -185,7 +185,7 @@ func (c *cache) sweep(now time.Time) {
 	c.rates.Sweep(now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for at := c.recent.Back(); at != nil && now.Sub(entryOf(at).asked) > keepFor; at = c.recent.Back() {
+	for at := c.recent.Back(); at != nil && now.Sub(entryOf(at).fetchedAt) > keepFor; at = c.recent.Back() {
 		c.remove(at)
 	}
 }

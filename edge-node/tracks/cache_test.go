@@ -46,7 +46,7 @@ func (f *fakeCore) cache(bytes int) *cache {
 	return newCache(f.read, bytes, limit.NewTable(1, burst, maxCallers), newMetrics())
 }
 
-func ask(ctx context.Context, c *cache, segment int, who string) (*answer, protocol.Code) {
+func fetch(ctx context.Context, c *cache, segment int, who string) (*response, protocol.Code) {
 	a, err := c.get(ctx, query{format: commentsJSON, room: "film", from: uint32(segment), to: endMS, max: defaultMax}, func() string { return who })
 	if err != nil {
 		return nil, err.Code
@@ -60,12 +60,12 @@ func TestViewersShareAReadThatOutlivesTheFirst(t *testing.T) {
 		c := core.cache(DefaultCacheBytes)
 		first, leave := context.WithCancel(t.Context())
 		var viewers sync.WaitGroup
-		viewers.Go(func() { ask(first, c, 0, "school") })
+		viewers.Go(func() { fetch(first, c, 0, "school") })
 		synctest.Wait()
 		leave()
 		for range 10_000 {
 			viewers.Go(func() {
-				if _, code := ask(t.Context(), c, 0, "school"); code != protocol.OK {
+				if _, code := fetch(t.Context(), c, 0, "school"); code != protocol.OK {
 					t.Error(code.Name())
 				}
 			})
@@ -81,11 +81,11 @@ func TestAnUnchangedTrackIsNotReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core := &fakeCore{}
 		c := core.cache(DefaultCacheBytes)
-		before, _ := ask(t.Context(), c, 0, "")
+		before, _ := fetch(t.Context(), c, 0, "")
 		time.Sleep(time.Minute)
 		c.sweep(time.Now())
 		for range 2 {
-			if after, _ := ask(t.Context(), c, 0, ""); after != before || core.reads.Load() != 1 || core.confirmations.Load() != 1 {
+			if after, _ := fetch(t.Context(), c, 0, ""); after != before || core.reads.Load() != 1 || core.confirmations.Load() != 1 {
 				t.Errorf("%d reads and %d confirmations, want one of each and the same answer", core.reads.Load(), core.confirmations.Load())
 			}
 		}
@@ -99,26 +99,26 @@ func TestAnUnchangedTrackIsNotReadAgain(t *testing.T) {
 func TestARetractionArrivesWithinAMinute(t *testing.T) {
 	cdn, _ := time.ParseDuration(sharedAge + "s")
 	for name, test := range map[string]struct {
-		total          uint32
-		down           bool
-		least, longest time.Duration
+		total            uint32
+		down             bool
+		minimum, longest time.Duration
 	}{
 		"small track":  {total: 10, longest: 2 * time.Second},
-		"large track":  {total: rpc.MaxQuotaMessages, least: 10 * time.Second, longest: time.Minute - cdn},
-		"core is down": {down: true, least: 10 * time.Second, longest: time.Minute - cdn},
+		"large track":  {total: rpc.MaxQuotaMessages, minimum: 10 * time.Second, longest: time.Minute - cdn},
+		"core is down": {down: true, minimum: 10 * time.Second, longest: time.Minute - cdn},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				core := &fakeCore{total: test.total}
 				c, retracted := core.cache(DefaultCacheBytes), time.Now()
-				before, _ := ask(t.Context(), c, 0, "")
+				before, _ := fetch(t.Context(), c, 0, "")
 				core.head.Add(1)
 				core.down.Store(test.down)
-				for a := before; a == before && time.Since(retracted) < time.Hour; a, _ = ask(t.Context(), c, 0, "") {
+				for a := before; a == before && time.Since(retracted) < time.Hour; a, _ = fetch(t.Context(), c, 0, "") {
 					time.Sleep(100 * time.Millisecond)
 				}
-				if took := time.Since(retracted); took < test.least || took > test.longest {
-					t.Errorf("the old answer was served for %s, want %s to %s", took, test.least, test.longest)
+				if took := time.Since(retracted); took < test.minimum || took > test.longest {
+					t.Errorf("the old answer was served for %s, want %s to %s", took, test.minimum, test.longest)
 				}
 			})
 		})
@@ -130,16 +130,16 @@ func TestTheCacheDropsWhatWasUsedLongestAgo(t *testing.T) {
 		core := &fakeCore{total: 1_000_000}
 		c := core.cache(10 * entryBytes)
 		for segment := 1; segment <= 50; segment++ {
-			ask(t.Context(), c, 0, "")
-			if ask(t.Context(), c, segment, ""); c.bytes > c.maxBytes || len(c.entries) > 10 {
+			fetch(t.Context(), c, 0, "")
+			if fetch(t.Context(), c, segment, ""); c.bytes > c.maxBytes || len(c.entries) > 10 {
 				t.Fatalf("%d entries with %d bytes; the limit is %d", len(c.entries), c.bytes, c.maxBytes)
 			}
 		}
-		if ask(t.Context(), c, 1, ""); core.reads.Load() != 52 {
+		if fetch(t.Context(), c, 1, ""); core.reads.Load() != 52 {
 			t.Errorf("%d reads, want one for each segment and one for the dropped one", core.reads.Load())
 		}
 		tiny := core.cache(1)
-		if _, code := ask(t.Context(), tiny, 0, ""); code != protocol.OK || tiny.bytes != 0 {
+		if _, code := fetch(t.Context(), tiny, 0, ""); code != protocol.OK || tiny.bytes != 0 {
 			t.Errorf("an answer that is larger than the cache: %s, and %d bytes are kept", code.Name(), tiny.bytes)
 		}
 	})
@@ -153,7 +153,7 @@ func TestLargeReadsCountMore(t *testing.T) {
 			who     string
 			want    protocol.Code
 		}{{0, "odd", protocol.OK}, {1, "odd", protocol.RateLimited}, {0, "odd", protocol.OK}, {1, "other", protocol.OK}, {1, "odd", protocol.OK}} {
-			if _, code := ask(t.Context(), c, step.segment, step.who); code != step.want {
+			if _, code := fetch(t.Context(), c, step.segment, step.who); code != step.want {
 				t.Errorf("step %d: %s, want %s", i, code.Name(), step.want.Name())
 			}
 		}
@@ -167,13 +167,13 @@ func TestReadsAtTheSameTimeAreBounded(t *testing.T) {
 			c := core.cache(DefaultCacheBytes)
 			var callers sync.WaitGroup
 			for segment := range 2 * maxReads {
-				callers.Go(func() { ask(t.Context(), c, segment, who(segment)) })
+				callers.Go(func() { fetch(t.Context(), c, segment, who(segment)) })
 			}
 			if callers.Wait(); core.reads.Load() != want {
 				t.Errorf("%d reads, want %d", core.reads.Load(), want)
 			}
 			time.Sleep(time.Second)
-			if _, code := ask(t.Context(), c, 1000, who(0)); code != protocol.OK {
+			if _, code := fetch(t.Context(), c, 1000, who(0)); code != protocol.OK {
 				t.Errorf("afterwards: %s", code.Name())
 			}
 		})

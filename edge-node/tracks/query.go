@@ -64,10 +64,10 @@ func parseQuery(r *http.Request, f *format) (q query, token string, _ *protocol.
 	return q, token, nil
 }
 
-func number(name, text string, least, most uint32) (uint32, *protocol.Error) {
+func number(name, text string, minimum, maximum uint32) (uint32, *protocol.Error) {
 	n, err := strconv.ParseUint(text, 10, 32)
-	if err != nil || uint32(n) < least || uint32(n) > most {
-		return 0, protocol.Errorf(protocol.BadArgument, "%s is %.20q; use a whole number from %d to %d", name, text, least, most)
+	if err != nil || uint32(n) < minimum || uint32(n) > maximum {
+		return 0, protocol.Errorf(protocol.BadArgument, "%s is %.20q; use a whole number from %d to %d", name, text, minimum, maximum)
 	}
 	return uint32(n), nil
 }

@@ -21,7 +21,7 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 	defer timer.Stop()
 	var proposals []*rpc.Proposal
 	hello := l.hello // nil during the pause after a hello
-	var pause <-chan time.Time
+	var backoff <-chan time.Time
 	for {
 		var next time.Time
 		proposals, next = c.takeProposals(proposals[:0])
@@ -44,13 +44,13 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 			return ctx.Err()
 		case <-c.wake:
 		case <-timer.C:
-		case <-pause:
+		case <-backoff:
 			hello = l.hello
 		case <-hello:
 			if err := stream.Send(c.edge()); err != nil {
 				return fmt.Errorf("send to core: %w", err)
 			}
-			hello, pause = nil, time.After(renewPause)
+			hello, backoff = nil, time.After(helloInterval)
 		}
 	}
 }
@@ -141,8 +141,8 @@ func (c *Client) results(r *rpc.ProposalResults) {
 		c.mu.Unlock()
 		return
 	}
-	answers, fresh := l.results(r, time.Now())
-	more, held, presence := len(l.queue) > l.sent, len(l.held) > 0, l.morePresence
+	responses, fresh := l.results(r, time.Now())
+	more, blocked, presence := len(l.queue) > l.sent, len(l.blocked) > 0, l.morePresence
 	unsure := l.lease.mayHaveExpired(c.cfg.TTL)
 	c.mu.Unlock()
 	if more {
@@ -153,31 +153,31 @@ func (c *Client) results(r *rpc.ProposalResults) {
 	} else if unsure {
 		c.markShardRooms(r.GetShard(), (*roomRoster).restate)
 	}
-	for _, a := range answers {
+	for _, a := range responses {
 		if code := protocol.Code(a.result.GetCode()); code != protocol.OK {
 			c.met.refused.WithLabelValues(code.Name()).Inc()
 		}
 	}
-	pass(answers)
-	if held { // before clients get their replies, so that their next publishes find no hold
+	pass(responses)
+	if blocked { // before clients get their replies, so that their next publishes find no hold
 		c.mu.Lock()
 		l.release()
 		c.mu.Unlock()
 		c.signal()
 	}
-	flush(answers)
-	c.answersDelivered(l)
+	flush(responses)
+	c.responsesDelivered(l)
 	if presence {
 		c.queuePresence()
 	}
 }
 
-// answersDelivered lets a lane continue after the owners of its publishes have received
+// responsesDelivered lets a lane continue after the owners of its publishes have received
 // their answers.
-func (c *Client) answersDelivered(l *lane) {
+func (c *Client) responsesDelivered(l *lane) {
 	c.mu.Lock()
-	more := len(l.held) > 0
-	l.answersDelivered()
+	more := len(l.blocked) > 0
+	l.responsesDelivered()
 	c.mu.Unlock()
 	if more {
 		c.signal()
@@ -190,7 +190,7 @@ func (c *Client) reset(r *rpc.LaneReset) {
 	c.mu.Lock()
 	if l := c.lanes[r.GetShard()]; l != nil && l.open && l.generation == r.GetGeneration() {
 		wait := max(time.Duration(r.GetRetryAfterMs())*time.Millisecond, minResetWait)
-		l.stop(now.Add(min(wait, maxPause)), now)
+		l.stop(now.Add(min(wait, maxBackoff)), now)
 		if code := protocol.Code(r.GetCode()); code == protocol.DiskFull || code == protocol.Overloaded {
 			l.waiting = time.Time{} // the leader has answered, and would say the same through any node
 		}
@@ -249,24 +249,24 @@ func (c *Client) runExpiry(ctx context.Context) {
 // expire answers the commands that have waited for too long.
 func (c *Client) expire() {
 	now := time.Now()
-	var answers []answer
+	var responses []response
 	var lanes []*lane
 	c.delivering.Lock()
 	defer c.delivering.Unlock()
 	c.mu.Lock()
 	for _, l := range c.lanes {
 		if a := l.expire(now, c.cfg.Hold); len(a) > 0 {
-			answers = append(answers, a...)
+			responses = append(responses, a...)
 			lanes = append(lanes, l)
 		}
 	}
 	c.mu.Unlock()
-	for _, a := range answers {
+	for _, a := range responses {
 		c.met.refused.WithLabelValues(protocol.Code(a.result.GetCode()).Name()).Inc()
 	}
-	deliver(answers)
+	deliver(responses)
 	for _, l := range lanes {
-		c.answersDelivered(l)
+		c.responsesDelivered(l)
 	}
 }
 

@@ -50,7 +50,7 @@ func TestThePauseAfterAHelloDelaysOnlyTheNextHello(t *testing.T) {
 		c.signal()
 		c.sendHello()
 		sent(1, 1)
-		time.Sleep(renewPause)
+		time.Sleep(helloInterval)
 		sent(2, 1)
 	})
 }
@@ -64,7 +64,7 @@ func TestACommandIsUnansweredUntilItsOwnerHasTheAnswer(t *testing.T) {
 	}
 	l := opened(t)
 	c := &Client{cfg: Config{}.withDefaults(), met: met, lanes: map[uint32]*lane{1: l}}
-	for name, answer := range map[string]func(){
+	for name, response := range map[string]func(){
 		"by core": func() {
 			p, _ := l.take(t0)
 			c.results(&rpc.ProposalResults{Shard: 1, Generation: 1, First: p.GetFirst(), Results: make([]*rpc.Result, len(unpack(p)))})
@@ -72,9 +72,9 @@ func TestACommandIsUnansweredUntilItsOwnerHasTheAnswer(t *testing.T) {
 		"by its deadline": c.expire,
 	} {
 		during := 0
-		_ = l.push(&op{kind: opModerate, deadline: t0, done: func(*rpc.Result) { during = c.Unanswered() }})
-		if answer(); during != 1 || c.Unanswered() != 0 {
-			t.Errorf("answered %s: %d unanswered during the delivery and %d after it, want 1 and 0", name, during, c.Unanswered())
+		_ = l.push(&op{kind: opModerate, deadline: t0, done: func(*rpc.Result) { during = c.Pending() }})
+		if response(); during != 1 || c.Pending() != 0 {
+			t.Errorf("answered %s: %d unanswered during the delivery and %d after it, want 1 and 0", name, during, c.Pending())
 		}
 	}
 }

@@ -88,7 +88,7 @@ func (c *conns) close() {
 
 func (c *Client) dial(target string) (*grpc.ClientConn, error) {
 	opts := []grpc.DialOption{
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: minPause, Multiplier: 1.6, MaxDelay: maxPause}, MinConnectTimeout: connectTimeout}),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: minBackoff, Multiplier: 1.6, MaxDelay: maxBackoff}, MinConnectTimeout: connectTimeout}),
 		c.cluster.DialOption(),
 		grpc.WithInitialWindowSize(rpcWindow),
 		grpc.WithInitialConnWindowSize(4 * rpcWindow),

@@ -25,8 +25,8 @@ func decode(b []byte) *rpc.Command {
 	return c
 }
 
-func encodeLease(edge, region string, ttlMS uint32, cut uint64) []byte {
-	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS, Cut: cut}}})
+func encodeLease(edge, region string, ttlMS uint32, reshard uint64) []byte {
+	return encode(&rpc.Command{Op: &rpc.Command_Lease{Lease: &rpc.Lease{Edge: edge, Region: region, TtlMs: ttlMS, Cut: reshard}}})
 }
 
 func encodePublish(p *Publish, m *Message) []byte {

@@ -8,8 +8,8 @@ import (
 // With several placements, one shard may be out of reach while the others work. Requests that wait for it would use up
 // the edge's limits for reads and for calls of the server API. So they are refused once the shard has stopped answering.
 
-// readPatience is how long a shard may answer no read before only one at a time is sent to it.
-const readPatience = time.Second
+// shardReadTimeout is how long a shard may answer no read before only one at a time is sent to it.
+const shardReadTimeout = time.Second
 
 // spread reports whether the shards may stand on different nodes.
 func (c *Client) spread() bool {
@@ -29,7 +29,7 @@ type waitingReads struct {
 }
 
 // beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.
-func (c *Client) beginRead(room string) (end func(answered bool), _ error) {
+func (c *Client) beginRead(room string) (end func(responded bool), _ error) {
 	if room == "" || !c.spread() {
 		return func(bool) {}, nil
 	}
@@ -47,16 +47,16 @@ func (c *Client) beginRead(room string) (end func(answered bool), _ error) {
 	}
 	if w.since.IsZero() {
 		w.since = time.Now()
-	} else if w.running > 0 && time.Since(w.since) >= readPatience {
+	} else if w.running > 0 && time.Since(w.since) >= shardReadTimeout {
 		return nil, unavailable()
 	}
 	w.running++
-	return func(answered bool) {
+	return func(responded bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if w.running--; answered && w.running == 0 {
+		if w.running--; responded && w.running == 0 {
 			w.since = time.Time{}
-		} else if answered {
+		} else if responded {
 			w.since = time.Now()
 		}
 	}, nil

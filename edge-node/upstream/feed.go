@@ -29,12 +29,12 @@ type Feed interface {
 
 // feeds are the subscriptions. They continue on the next link.
 type feeds struct {
-	mu   sync.Mutex // guards the fields below
-	subs map[string]Feed
-	peak shrink.Peak // of subs
-	ask  []string    // rooms whose subscription core has to be sent, in order
-	open bool        // there is a link; without one, ask stays empty
-	wake chan struct{}
+	mu     sync.Mutex // guards the fields below
+	subs   map[string]Feed
+	peak   shrink.Peak // of subs
+	unsent []string    // rooms whose subscription core has to be sent, in order
+	open   bool        // there is a link; without one, unsent stays empty
+	wake   chan struct{}
 }
 
 func (f *feeds) init() {
@@ -79,7 +79,7 @@ func (c *Client) Unsubscribe(room string) {
 // queue notes that core has to be sent a room's subscription, or its end. Caller holds mu.
 func (f *feeds) queue(room string) {
 	if f.open {
-		f.ask = append(f.ask, room)
+		f.unsent = append(f.unsent, room)
 	}
 }
 
@@ -87,30 +87,30 @@ func (f *feeds) queue(room string) {
 func (f *feeds) stop() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ask, f.open = nil, false
+	f.unsent, f.open = nil, false
 }
 
 // restart subscribes to every room again, because a new link has no subscriptions.
 func (f *feeds) restart() {
 	f.mu.Lock()
-	f.ask, f.open = slices.AppendSeq(f.ask[:0], maps.Keys(f.subs)), true
+	f.unsent, f.open = slices.AppendSeq(f.unsent[:0], maps.Keys(f.subs)), true
 	f.mu.Unlock()
 	notify(f.wake)
 }
 
 // send sends the subscriptions on a feed stream.
 func (f *feeds) send(ctx context.Context, stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.FeedResponse], state *atomic.Pointer[rpc.ControlState]) error {
-	var ask []string
+	var unsent []string
 	for {
 		f.mu.Lock()
-		ask, f.ask = f.ask, shrink.Buffer(ask)
+		unsent, f.unsent = f.unsent, shrink.Buffer(unsent)
 		f.mu.Unlock()
-		for _, room := range ask {
+		for _, room := range unsent {
 			if err := stream.Send(f.request(room, state.Load())); err != nil {
 				return fmt.Errorf("send subscription to core: %w", err)
 			}
 		}
-		if len(ask) > 0 {
+		if len(unsent) > 0 {
 			continue
 		}
 		select {
@@ -128,9 +128,9 @@ func (f *feeds) request(room string, state *rpc.ControlState) *rpc.FeedRequest {
 	if feed == nil {
 		return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Unsubscribe{Unsubscribe: &rpc.Unsubscribe{Room: room}}}
 	}
-	ask := feed.Subscription()
-	_, ask.Cut, _ = rpc.RouteOf(state, room)
-	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: ask}}
+	sub := feed.Subscription()
+	_, sub.Cut, _ = rpc.RouteOf(state, room)
+	return &rpc.FeedRequest{Frame: &rpc.FeedRequest_Subscribe{Subscribe: sub}}
 }
 
 // receive passes the events of a feed stream to the feeds.

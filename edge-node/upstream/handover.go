@@ -25,7 +25,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 	defer home.Stop()
 	var logged time.Time
 	for {
-		mostProblems := 0
+		maxProblems := 0
 		target := l.node
 		if first := c.nodes()[0]; mesh.Target(first) {
 			target = first // l.node may be one of the plain addresses after it
@@ -39,14 +39,14 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 			}
 			continue
 		case <-age.C:
-			mostProblems = len(l.reported())
+			maxProblems = len(l.reported())
 		case <-home.C:
 			if l.welcome.GetRegion() == c.cfg.Region || !c.homeReachable(linkCtx) {
 				continue
 			}
 			target = c.nodes()[0]
 		}
-		next, err := c.find(clientCtx, linkCtx, &search{nodes: []string{target}, mostProblems: mostProblems, headStart: headStart})
+		next, err := c.find(clientCtx, linkCtx, &search{nodes: []string{target}, maxProblems: maxProblems, headStart: headStart})
 		if err == nil {
 			return next, errReplaced
 		}
@@ -64,12 +64,12 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 // returns nil after a pause. logged is when that was last written to the log.
 func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, logged *time.Time) *link {
 	now := time.Now()
-	v := c.judge(l, now)
+	v := c.evaluate(l, now)
 	if v.leave == nil {
 		return nil
 	}
 	others := slices.DeleteFunc(c.nodes(), func(node string) bool { return node == l.node && !mesh.Target(node) })
-	next, err := c.find(clientCtx, linkCtx, &search{nodes: c.trouble.order(others, now), mostProblems: v.problems - 1, headStart: headStart})
+	next, err := c.find(clientCtx, linkCtx, &search{nodes: c.trouble.order(others, now), maxProblems: v.problems - 1, headStart: headStart})
 	if next != nil {
 		c.trouble.leave(l.node, now)
 		c.met.left.Inc()

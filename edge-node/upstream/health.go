@@ -17,8 +17,8 @@ const (
 	// problemLimit is how long a node may report problems before the edge looks for a better
 	// one. An ordinary change of leader is over sooner.
 	problemLimit = 1500 * time.Millisecond
-	// answerLimit is the same for a lane without an answer, whatever the node reports.
-	answerLimit = 3 * time.Second
+	// responseTimeout is the same for a lane without an answer, whatever the node reports.
+	responseTimeout = 3 * time.Second
 	// searchEvery is the shortest pause between two searches for a better node.
 	searchEvery = time.Second
 	// uselessAfter is how long the search may take before the edge counts as lost.
@@ -45,9 +45,9 @@ type problem struct {
 
 // A verdict is the edge's opinion of its core node.
 type verdict struct {
-	problems int   // shards that the node reports, or that do not answer
-	leave    error // why another node should be tried; nil: no reason
-	useless  error // why clients are not served; nil: they are
+	problems  int   // shards that the node reports, or that do not answer
+	leave     error // why another node should be tried; nil: no reason
+	unhealthy error // why clients are not served; nil: they are
 }
 
 // hearsHealth stores what the node has reported.
@@ -71,30 +71,30 @@ func (l *link) reported() []problem {
 	return nil
 }
 
-// judge decides about a link's node, each shard by itself.
-func (c *Client) judge(l *link, now time.Time) verdict {
+// evaluate decides about a link's node, each shard by itself.
+func (c *Client) evaluate(l *link, now time.Time) verdict {
 	reported := l.reported()
 	v := verdict{problems: len(reported)}
 	for _, p := range reported {
 		if now.Sub(p.since) >= problemLimit {
 			v.leave = fmt.Errorf("core node %s cannot serve shard %d: %s", l.welcome.GetNode(), p.shard, p.text)
 			if p.shard != controlShard && !p.limited {
-				v.useless = v.leave
+				v.unhealthy = v.leave
 			}
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for shard, ln := range c.lanes {
-		if !ln.unanswered(l.inbox.handledUntil(now), answerLimit) {
+		if !ln.pending(l.inbox.handledUntil(now), responseTimeout) {
 			continue
 		}
-		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), answerLimit)
+		err := fmt.Errorf("shard %d has not answered through core node %s for %v", shard, l.welcome.GetNode(), responseTimeout)
 		i := slices.IndexFunc(reported, func(p problem) bool { return p.shard == shard })
-		if v.useless == nil && (i < 0 || !reported[i].limited) {
-			v.useless = err
+		if v.unhealthy == nil && (i < 0 || !reported[i].limited) {
+			v.unhealthy = err
 		}
-		if now.Sub(l.welcomed) < answerLimit { // the lane has waited on an earlier link
+		if now.Sub(l.welcomed) < responseTimeout { // the lane has waited on an earlier link
 			continue
 		}
 		if v.leave == nil {
@@ -109,24 +109,24 @@ func (c *Client) judge(l *link, now time.Time) verdict {
 
 // trouble is what the edge remembers about core nodes that did not serve it.
 type trouble struct {
-	mu       sync.Mutex           // guards the fields below
-	useless  error                // of the newest verdict
-	since    time.Time            // if useless: the first such verdict in a row, on any link
-	noBetter map[string]time.Time // by id: when a node was last found unable to serve
-	left     map[string]time.Time // by address: when the edge left or lost a node
-	unserved time.Duration        // for how long the last link had been of no use when it ended
-	foreign  error                // the newest refusal because of another cluster, since the last link
+	mu        sync.Mutex           // guards the fields below
+	unhealthy error                // of the newest verdict
+	since     time.Time            // if useless: the first such verdict in a row, on any link
+	noBetter  map[string]time.Time // by id: when a node was last found unable to serve
+	left      map[string]time.Time // by address: when the edge left or lost a node
+	unserved  time.Duration        // for how long the last link had been of no use when it ended
+	foreign   error                // the newest refusal because of another cluster, since the last link
 }
 
-// judged stores why the verdict on a node says that it is useless; nil: it is not.
-func (t *trouble) judged(node string, useless error, now time.Time) {
+// recordVerdict stores why the verdict on a node says that it is useless; nil: it is not.
+func (t *trouble) recordVerdict(node string, unhealthy error, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.useless == nil {
+	if t.unhealthy == nil {
 		t.since = now
 	}
-	t.useless = useless
-	if useless != nil {
+	t.unhealthy = unhealthy
+	if unhealthy != nil {
 		remember(&t.noBetter, node, now, noBetterLasts)
 	}
 }
@@ -142,7 +142,7 @@ func (t *trouble) served() {
 func (t *trouble) ended(silent time.Duration, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.useless != nil {
+	if t.unhealthy != nil {
 		silent = max(silent, now.Sub(t.since))
 	}
 	t.unserved = min(silent, noticedLate)
@@ -215,7 +215,7 @@ func (c *Client) Service() Service {
 		}
 		return s
 	}
-	if t.useless == nil || now.Sub(t.since) < uselessAfter {
+	if t.unhealthy == nil || now.Sub(t.since) < uselessAfter {
 		return Service{}
 	}
 	nodes, bad := 0, 0
@@ -228,7 +228,7 @@ func (c *Client) Service() Service {
 		}
 	}
 	return Service{
-		Problem: fmt.Errorf("%w; no better core node can be reached", t.useless),
+		Problem: fmt.Errorf("%w; no better core node can be reached", t.unhealthy),
 		Lost:    now.Sub(t.since), Useless: true, Everywhere: 2*bad > nodes,
 	}
 }

@@ -144,7 +144,7 @@ func TestAnEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
 		f.core["a"].Headless(true)
 		f.core["b"].Headless(true)
 		done := f.publish()
-		f.isAt(2*answerLimit+time.Second, "c")
+		f.isAt(2*responseTimeout+time.Second, "c")
 		if len(done) == 0 || (<-done).GetCode() != 0 || f.Service().Problem != nil {
 			t.Errorf("the message was not acknowledged, or the edge has the problem %v", f.Service().Problem)
 		}
@@ -169,12 +169,12 @@ func TestAnEdgeWithOnlyUselessNodesStaysAndSaysSo(t *testing.T) {
 					if s := f.Service(); !s.Useless || s.Everywhere != everywhere || !strings.Contains(s.Problem.Error(), "shard 1") {
 						t.Fatalf("got %+v", s)
 					}
-					if testutil.ToFloat64(f.met.useless) != 1 {
+					if testutil.ToFloat64(f.met.unhealthy) != 1 {
 						t.Error("the metric does not show it")
 					}
 				}
 				f.core["a"].Problems(controlShard)
-				if f.isAt(10*time.Second, "a"); f.Service().Problem != nil || testutil.ToFloat64(f.met.useless) != 0 {
+				if f.isAt(10*time.Second, "a"); f.Service().Problem != nil || testutil.ToFloat64(f.met.unhealthy) != 0 {
 					t.Errorf("all rooms are served, but: %v", f.Service().Problem)
 				}
 			})

@@ -41,7 +41,7 @@ func TestLinkDoesNotWaitForAClient(t *testing.T) {
 	await.True(t, "the link reads beats, and the timers run", func() bool {
 		return l.silence(end) < 0 && c.standstills.ran.Load() > steady.Nano(end)
 	})
-	if problem := c.Service().Problem; problem != nil || testutil.ToFloat64(c.met.useless) != 0 {
+	if problem := c.Service().Problem; problem != nil || testutil.ToFloat64(c.met.unhealthy) != 0 {
 		t.Errorf("the edge blames core: %v", problem)
 	}
 }

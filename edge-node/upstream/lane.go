@@ -51,7 +51,7 @@ type op struct {
 	kind          opKind
 	class         overload.Class
 	tried         bool // sent at least once, so its outcome may be unknown
-	ownerAnswered bool // the owner has been given an answer; the op keeps its ordinal until core answers
+	ownerNotified bool // the owner has been given an answer; the op keeps its ordinal until core answers
 	room          string
 	user          string    // of a publish
 	deadline      time.Time // deadline of a moderator's command; zero: none
@@ -82,7 +82,7 @@ func (o *op) waitsFor(key string) bool {
 }
 
 // owned reports whether an owner still waits for the outcome.
-func (o *op) owned() bool { return !o.ownerAnswered && (o.kind == opPublish || o.kind == opModerate) }
+func (o *op) owned() bool { return !o.ownerNotified && (o.kind == opPublish || o.kind == opModerate) }
 
 // due returns the op's deadline; zero: none.
 func (o *op) due() time.Time {
@@ -98,10 +98,10 @@ func (o *op) expired(now time.Time) bool {
 	return !due.IsZero() && now.After(due)
 }
 
-func (o *op) answer(r *rpc.Result) answer { return answer{o.room, &o.publish, o.done, r} }
+func (o *op) response(r *rpc.Result) response { return response{o.room, &o.publish, o.done, r} }
 
 // An answer is the result of a publish or, if done is set, of a moderator's command.
-type answer struct {
+type response struct {
 	room    string
 	publish *Publish
 	done    func(*rpc.Result)
@@ -136,13 +136,13 @@ type lane struct {
 	// such a room are refused here until all refusals have arrived, the owners have
 	// received them, and the Release command is queued. The key is rpc.HoldKey, or rpc.UserInRoom
 	// for slow mode, which holds up only one user.
-	held map[string]int
+	blocked map[string]int
 	// reconfigured has those of held whose settings have changed. They accept publishes again in a moment.
 	reconfigured map[string]bool
 	// dropping is true while publishes have been given up and their owners have not been
 	// notified yet. New publishes are refused until then.
 	dropping bool
-	late     []answer // answers for the commands that restart gave up; expire returns them
+	late     []response // answers for the commands that restart gave up; expire returns them
 	// undelivered counts the answers that results and expire have returned, until their
 	// owners have received them.
 	undelivered int
@@ -157,13 +157,13 @@ func newLane(shard uint32, now time.Time) *lane {
 
 // push appends a command. Commands of clients may be refused.
 func (l *lane) push(o *op) *protocol.Error {
-	switch held := l.heldBy(o); {
+	switch blocked := l.blockedBy(o); {
 	case !o.owned():
 	case o.kind == opPublish && l.dropping:
 		return unavailable()
-	case slices.ContainsFunc(held, func(key string) bool { return l.reconfigured[key] }):
+	case slices.ContainsFunc(blocked, func(key string) bool { return l.reconfigured[key] }):
 		return &protocol.Error{Code: protocol.SettingsChanged, Message: "the room's settings have just changed; send the message again", RetryAfter: 10}
-	case len(held) > 0:
+	case len(blocked) > 0:
 		return &protocol.Error{Code: protocol.RateLimited, Message: "the room refuses messages temporarily; send the message again", RetryAfter: 100}
 	case !l.shares.TryAdd(o.share()):
 		return ErrLaneFull
@@ -192,11 +192,11 @@ func (l *lane) enqueue(o *op) {
 // order. Commands that were sent before and have expired are not sent again, nor are held ones.
 func (l *lane) restart(lease []byte, now time.Time) {
 	l.late = append(l.late, l.giveUp(now, 0)...)
-	l.late = append(l.late, l.giveUpHeld()...)
+	l.late = append(l.late, l.giveUpBlocked()...)
 	kept := make([]*op, 1, len(l.queue)+1)
 	kept[0] = &op{kind: opLease, data: lease}
 	for _, o := range l.queue {
-		if o.kind == opLease || o.ownerAnswered { // the new lease replaces older ones
+		if o.kind == opLease || o.ownerNotified { // the new lease replaces older ones
 			l.drop(o)
 			continue
 		}
@@ -269,8 +269,8 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 // results handles core's results. fresh is true if the result of a Lease says that the
 // shard did not know this lane. Results of an older generation, or results that do not
 // continue at base, are ignored: core sends them again or resets the lane.
-func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer, fresh bool) {
-	l.time.answer(r, now)
+func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []response, fresh bool) {
+	l.time.response(r, now)
 	if !l.open || r.GetGeneration() != l.generation || r.GetFirst() != l.base || len(r.GetResults()) > l.sent {
 		return nil, false
 	}
@@ -300,32 +300,32 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (answers []answer,
 			l.reactions.queued--
 		case opRelease:
 		case opModerate:
-			if !o.ownerAnswered {
-				answers = append(answers, o.answer(res))
+			if !o.ownerNotified {
+				responses = append(responses, o.response(res))
 			}
 		case opPublish:
-			if !o.ownerAnswered {
-				answers = append(answers, o.answer(res))
+			if !o.ownerNotified {
+				responses = append(responses, o.response(res))
 			}
-			l.answered(o, res, done[i+1:])
+			l.onResponse(o, res, done[i+1:])
 		}
 	}
-	l.undelivered += len(answers)
-	return answers, fresh
+	l.undelivered += len(responses)
+	return responses, fresh
 }
 
-// answered updates held after the result of a publish. rest has the ops whose results are
+// onResponse updates held after the result of a publish. rest has the ops whose results are
 // in the same message, after this one.
-func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
+func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	code := protocol.Code(res.GetCode())
-	if behind := l.unhold(o); !holds(code) || behind && code == protocol.OutOfOrder {
+	if behind := l.unblock(o); !blocks(code) || behind && code == protocol.OutOfOrder {
 		return
 	}
 	key, left := rpc.HoldKey(o.room, o.publish.Overtakes), 0
 	if code == protocol.SlowMode {
 		key = rpc.UserInRoom(o.room, o.user)
 	}
-	if _, held := l.held[key]; held {
+	if _, blocked := l.blocked[key]; blocked {
 		return
 	}
 	for _, ops := range [][]*op{rest, l.queue} {
@@ -335,36 +335,36 @@ func (l *lane) answered(o *op, res *rpc.Result, rest []*op) {
 			}
 		}
 	}
-	if l.held == nil {
-		l.held = make(map[string]int)
+	if l.blocked == nil {
+		l.blocked = make(map[string]int)
 	}
 	if l.reconfigured == nil {
 		l.reconfigured = make(map[string]bool)
 	}
-	if l.held[key] = left; code == protocol.SettingsChanged {
+	if l.blocked[key] = left; code == protocol.SettingsChanged {
 		l.reconfigured[key] = true
 	}
 }
 
-// heldBy returns the keys of held that apply to a command.
-func (l *lane) heldBy(o *op) (keys []string) {
-	if len(l.held) == 0 || o.kind != opPublish {
+// blockedBy returns the keys of held that apply to a command.
+func (l *lane) blockedBy(o *op) (keys []string) {
+	if len(l.blocked) == 0 || o.kind != opPublish {
 		return nil
 	}
 	// While one room is held, every publish comes here. These look-ups do not allocate.
 	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
-		if _, held := l.held[rpc.HoldKey(o.room, p)]; held {
+		if _, blocked := l.blocked[rpc.HoldKey(o.room, p)]; blocked {
 			keys = append(keys, rpc.HoldKey(o.room, p))
 		}
 	}
-	if _, held := l.held[rpc.UserInRoom(o.room, o.user)]; held {
+	if _, blocked := l.blocked[rpc.UserInRoom(o.room, o.user)]; blocked {
 		keys = append(keys, rpc.UserInRoom(o.room, o.user))
 	}
 	return keys
 }
 
-// answersDelivered is called after the owners have received all answers so far.
-func (l *lane) answersDelivered() {
+// responsesDelivered is called after the owners have received all answers so far.
+func (l *lane) responsesDelivered() {
 	l.dropping, l.undelivered = len(l.late) > 0, 0
 	l.release()
 }
@@ -372,43 +372,43 @@ func (l *lane) answersDelivered() {
 // release lets the rooms whose refusals have all arrived accept publishes again: a Release
 // command is queued for each. The owners must have received these refusals.
 func (l *lane) release() {
-	for room, left := range l.held {
+	for room, left := range l.blocked {
 		if left > 0 {
 			continue
 		}
-		delete(l.held, room)
+		delete(l.blocked, room)
 		delete(l.reconfigured, room)
 		l.add(&op{kind: opRelease, room: room, data: encodeRelease(room)})
 	}
 }
 
-// holds reports whether core, after it has refused a publish with code c, also refuses
+// blocks reports whether core, after it has refused a publish with code c, also refuses
 // the lane's later publishes to that room until they are released.
-func holds(c protocol.Code) bool { return c.Temporary() }
+func blocks(c protocol.Code) bool { return c.Temporary() }
 
 // expire answers clients' commands whose deadline has passed. If the lane has been down
 // for longer than hold, it also answers those that were never sent.
-func (l *lane) expire(now time.Time, hold time.Duration) []answer {
-	down := !l.open && now.Sub(l.stalled) >= hold
-	grace := answerGrace
+func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
+	down := !l.open && now.Sub(l.stalled) >= bufferTimeout
+	grace := responseGrace
 	if !l.open {
 		grace = 0 // no answer can arrive
 	}
-	answers := append(l.late, l.giveUp(now, grace)...)
+	responses := append(l.late, l.giveUp(now, grace)...)
 	l.late = nil
 	kept := l.queue[l.sent:l.sent]
 	for _, o := range l.queue[l.sent:] {
 		switch {
-		case o.ownerAnswered:
+		case o.ownerNotified:
 			l.drop(o)
 			continue
 		case !o.owned() || o.tried:
 		case o.expired(now):
-			answers = append(answers, o.answer(&rpc.Result{Code: uint32(protocol.Expired)}))
+			responses = append(responses, o.response(&rpc.Result{Code: uint32(protocol.Expired)}))
 			l.drop(o)
 			continue
 		case down:
-			answers = append(answers, o.answer(&rpc.Result{Code: uint32(protocol.Unavailable), RetryAfterMs: 1000}))
+			responses = append(responses, o.response(&rpc.Result{Code: uint32(protocol.Unavailable), RetryAfterMs: 1000}))
 			l.dropping = l.dropping || o.kind == opPublish
 			l.drop(o)
 			continue
@@ -417,29 +417,29 @@ func (l *lane) expire(now time.Time, hold time.Duration) []answer {
 	}
 	clear(l.queue[l.sent+len(kept):])
 	l.queue = l.queue[:l.sent+len(kept)]
-	l.undelivered += len(answers)
-	return answers
+	l.undelivered += len(responses)
+	return responses
 }
 
 // drop updates the counters for a command that is removed from the queue unsent.
 func (l *lane) drop(o *op) {
 	l.shares.Remove(o.share())
-	l.unhold(o)
+	l.unblock(o)
 }
 
-// unhold updates held for a publish that core has answered, or will not answer any more. It
+// unblock updates held for a publish that core has answered, or will not answer any more. It
 // reports whether the publish was held up.
-func (l *lane) unhold(o *op) bool {
-	keys := l.heldBy(o)
+func (l *lane) unblock(o *op) bool {
+	keys := l.blockedBy(o)
 	for _, key := range keys {
-		l.held[key]--
+		l.blocked[key]--
 	}
 	return len(keys) > 0
 }
 
-// unanswered reports whether the lane has had no result for longer than limit, however
+// pending reports whether the lane has had no result for longer than limit, however
 // often it was reset in that time.
-func (l *lane) unanswered(now time.Time, limit time.Duration) bool {
+func (l *lane) pending(now time.Time, limit time.Duration) bool {
 	return !l.waiting.IsZero() && now.Sub(l.waiting) >= limit
 }
 

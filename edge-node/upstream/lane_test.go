@@ -33,7 +33,7 @@ type named string
 func (named) OnResult(*Publish, *rpc.Result) {}
 func (named) Flush()                         {}
 
-func key(a answer) string { return string(a.publish.Owner.(named)) }
+func key(a response) string { return string(a.publish.Owner.(named)) }
 
 func mustPush(t *testing.T, l *lane, room, key string) {
 	t.Helper()
@@ -71,7 +71,7 @@ func unpack(p *rpc.Proposal) (commands [][]byte) {
 	return commands
 }
 
-func answers(l *lane, first uint64, codes ...protocol.Code) string {
+func responses(l *lane, first uint64, codes ...protocol.Code) string {
 	r := &rpc.ProposalResults{Shard: 1, Generation: l.generation, First: first}
 	for _, c := range codes {
 		r.Results = append(r.Results, &rpc.Result{Code: uint32(c)})
@@ -92,7 +92,7 @@ func TestGenerationBeginsWithLeaseThenWhatIsUnanswered(t *testing.T) {
 	mustPush(t, l, "r", "a")
 	mustPush(t, l, "r", "b")
 	want(t, sends(l, t0), "1/1: lease a b")
-	want(t, answers(l, 1, protocol.OK, protocol.OK), "a=ok")
+	want(t, responses(l, 1, protocol.OK, protocol.OK), "a=ok")
 	mustPush(t, l, "r", "c")
 	l.stop(time.Time{}, t0)
 	want(t, sends(l, t0), "-")
@@ -109,9 +109,9 @@ func TestAnswersOfAnotherGenerationOrPlaceAreIgnored(t *testing.T) {
 	if got, _ := l.results(old, t0); len(got) > 0 {
 		t.Error("the results of an older generation were accepted")
 	}
-	want(t, answers(l, 2, protocol.OK), "")
-	want(t, answers(l, 1, protocol.OK, protocol.OK, protocol.OK), "") // more than was sent
-	want(t, answers(l, 1, protocol.OK, protocol.OK), "a=ok")
+	want(t, responses(l, 2, protocol.OK), "")
+	want(t, responses(l, 1, protocol.OK, protocol.OK, protocol.OK), "") // more than was sent
+	want(t, responses(l, 1, protocol.OK, protocol.OK), "a=ok")
 }
 
 func TestSlowModeHoldsUpOnlyItsUser(t *testing.T) {
@@ -125,13 +125,13 @@ func TestSlowModeHoldsUpOnlyItsUser(t *testing.T) {
 		}
 	}
 	sends(l, t0)
-	want(t, answers(l, 1, protocol.OK, protocol.SlowMode), "a1=slow_mode")
-	l.answersDelivered()
+	want(t, responses(l, 1, protocol.OK, protocol.SlowMode), "a1=slow_mode")
+	l.responsesDelivered()
 	if ann, bob := as("ann", "a3"), as("bob", "b2"); ann == nil || bob != nil {
 		t.Errorf("ann: %v, bob: %v", ann, bob)
 	}
-	want(t, answers(l, 3, protocol.OK, protocol.OutOfOrder), "b1=ok a2=out_of_order")
-	l.answersDelivered()
+	want(t, responses(l, 3, protocol.OK, protocol.OutOfOrder), "b1=ok a2=out_of_order")
+	l.responsesDelivered()
 	if err := as("ann", "a1"); err != nil {
 		t.Errorf("after the last refusal: %v", err)
 	}
@@ -144,8 +144,8 @@ func TestReleaseFollowsTheLastRefusal(t *testing.T) {
 	mustPush(t, l, "other", "x")
 	sends(l, t0)
 	mustPush(t, l, "r", "b")
-	want(t, answers(l, 1, protocol.OK, protocol.RateLimited), "a=rate_limited")
-	l.answersDelivered()
+	want(t, responses(l, 1, protocol.OK, protocol.RateLimited), "a=rate_limited")
+	l.responsesDelivered()
 	if err := push(l, "r", "c"); err == nil || !err.Code.Temporary() {
 		t.Errorf("a held room accepted a publish: %v", err)
 	}
@@ -153,11 +153,11 @@ func TestReleaseFollowsTheLastRefusal(t *testing.T) {
 		t.Errorf("another room: %v", err)
 	}
 	want(t, sends(l, t0), "1/4: b y")
-	want(t, answers(l, 3, protocol.OK, protocol.OutOfOrder), "x=ok b=out_of_order")
+	want(t, responses(l, 3, protocol.OK, protocol.OutOfOrder), "x=ok b=out_of_order")
 	if push(l, "r", "c") == nil {
 		t.Error("the room accepted a publish before the owners had their answers")
 	}
-	l.answersDelivered()
+	l.responsesDelivered()
 	if err := push(l, "r", "c"); err != nil {
 		t.Errorf("after the last refusal: %v", err)
 	}
@@ -171,8 +171,8 @@ func TestHeldPublishesDoNotOvertakeAfterRestart(t *testing.T) {
 	mustPush(t, l, "other", "x")
 	sends(l, t0)
 	mustPush(t, l, "r", "unsent")
-	want(t, answers(l, 1, protocol.OK, protocol.DiskFull), "a=disk_full")
-	l.answersDelivered()
+	want(t, responses(l, 1, protocol.OK, protocol.DiskFull), "a=disk_full")
+	l.responsesDelivered()
 	l.restart([]byte("lease"), t0)
 	want(t, sends(l, t0), "2/1: lease x")
 	var got []string
@@ -180,7 +180,7 @@ func TestHeldPublishesDoNotOvertakeAfterRestart(t *testing.T) {
 		got = append(got, key(a)+"="+protocol.Code(a.result.GetCode()).Name())
 	}
 	want(t, strings.Join(got, " "), "sent=timeout unsent=out_of_order")
-	l.answersDelivered()
+	l.responsesDelivered()
 	mustPush(t, l, "r", "a")
 	want(t, sends(l, t0), "2/3: release a")
 }
@@ -199,7 +199,7 @@ func TestUnsentPublishesExpireAndSentOnesDoNot(t *testing.T) {
 	if got := l.expire(t0.Add(2*time.Second), time.Second); len(got) != 1 || key(got[0]) != "kept" {
 		t.Errorf("answered after hold: %v", got)
 	}
-	l.answersDelivered()
+	l.responsesDelivered()
 	l.restart([]byte("lease"), t0)
 	want(t, sends(l, t0), "2/1: lease sent")
 }
@@ -236,7 +236,7 @@ func TestEveryPublishIsAnsweredOnceInOrder(t *testing.T) {
 		l := newLane(1, t0)
 		l.restart([]byte("lease"), t0)
 		now := t0
-		var pushed, answered []string
+		var pushed, onResponse []string
 		var flight []*rpc.Proposal
 		next := 0
 		t.Repeat(map[string]func(*rapid.T){
@@ -265,7 +265,7 @@ func TestEveryPublishIsAnsweredOnceInOrder(t *testing.T) {
 				}
 				got, _ := l.results(r, now)
 				for _, a := range got {
-					answered = append(answered, key(a))
+					onResponse = append(onResponse, key(a))
 				}
 			},
 			"break": func(*rapid.T) {
@@ -273,8 +273,8 @@ func TestEveryPublishIsAnsweredOnceInOrder(t *testing.T) {
 				l.restart([]byte("lease"), now) // flight stays: late answers must be ignored
 			},
 			"": func(t *rapid.T) {
-				if len(answered) > len(pushed) || strings.Join(answered, " ") != strings.Join(pushed[:len(answered)], " ") {
-					t.Fatalf("pushed %v, answered %v", pushed, answered)
+				if len(onResponse) > len(pushed) || strings.Join(onResponse, " ") != strings.Join(pushed[:len(onResponse)], " ") {
+					t.Fatalf("pushed %v, answered %v", pushed, onResponse)
 				}
 				if len(l.queue) == 0 && l.shares.Total() != 0 || l.sent > len(l.queue) {
 					t.Fatalf("%d bytes and %d sent of %d", l.shares.Total(), l.sent, len(l.queue))
@@ -305,12 +305,12 @@ func TestModerationGoesWithThePublishes(t *testing.T) {
 	l.restart([]byte("lease"), t0)
 	want(t, sends(l, t0), "2/1: lease a mute b")
 	refused := &rpc.Result{Code: uint32(protocol.RateLimited)} // holds back publishes, but not moderators' commands
-	answers, _ := l.results(&rpc.ProposalResults{Shard: 1, Generation: 2, First: 1, Results: []*rpc.Result{{}, refused, {Code: uint32(protocol.Forbidden)}}}, t0)
-	deliver(answers)
+	responses, _ := l.results(&rpc.ProposalResults{Shard: 1, Generation: 2, First: 1, Results: []*rpc.Result{{}, refused, {Code: uint32(protocol.Forbidden)}}}, t0)
+	deliver(responses)
 	moderate("ban", t0.Add(10*time.Millisecond))
 	moderate("slow", time.Time{})
-	if len(answers) != 2 || len(got) != 1 || got[0] != protocol.Forbidden {
-		t.Fatalf("answers %v, results %v", answers, got)
+	if len(responses) != 2 || len(got) != 1 || got[0] != protocol.Forbidden {
+		t.Fatalf("answers %v, results %v", responses, got)
 	}
 	l.stop(time.Time{}, t0)
 	deliver(l.expire(t0.Add(20*time.Millisecond), time.Second))
@@ -361,18 +361,18 @@ func TestPriorityOvertakesOnlyOrdinaryHolds(t *testing.T) {
 	mustPush(t, l, "r", "a")
 	mustPush(t, l, "r", "b")
 	sends(l, t0)
-	answers(l, 1, protocol.OK, protocol.RateLimited)
+	responses(l, 1, protocol.OK, protocol.RateLimited)
 	if push(l, "r", "c") == nil || paid("p") != nil || paid("q") != nil {
 		t.Fatal("a held room must reject chat, and accept paid messages")
 	}
 	sends(l, t0)
-	answers(l, 3, protocol.OutOfOrder, protocol.RateLimited)
-	l.answersDelivered()
+	responses(l, 3, protocol.OutOfOrder, protocol.RateLimited)
+	l.responsesDelivered()
 	if push(l, "r", "c") == nil || paid("s") == nil {
 		t.Fatal("a publish has overtaken a rejected paid message")
 	}
-	answers(l, 5, protocol.OutOfOrder)
-	l.answersDelivered()
+	responses(l, 5, protocol.OutOfOrder)
+	l.responsesDelivered()
 	mustPush(t, l, "r", "c")
 	want(t, sends(l, t0), "1/6: release release c")
 }

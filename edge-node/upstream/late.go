@@ -7,10 +7,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// answerGrace is how long a lane waits for core's answer after the deadline of a command
+// responseGrace is how long a lane waits for core's answer after the deadline of a command
 // that was sent. Core's answer says whether the deadline was kept. The time covers the
 // answer's journey from the farthest region.
-const answerGrace = 500 * time.Millisecond
+const responseGrace = 500 * time.Millisecond
 
 // timeoutWait is when a client may retry a command that has timed out, in milliseconds.
 const timeoutWait = 500
@@ -29,7 +29,7 @@ type sequence struct {
 //
 // Commands that have an ordinal stay in the queue, because core's answer may still
 // arrive. It is ignored then.
-func (l *lane) giveUp(now time.Time, grace time.Duration) (answers []answer) {
+func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response) {
 	var lost map[sequence]bool
 	for _, o := range l.queue {
 		if !o.owned() {
@@ -50,26 +50,26 @@ func (l *lane) giveUp(now time.Time, grace time.Duration) (answers []answer) {
 		case !o.tried:
 			code = protocol.OutOfOrder
 		}
-		o.ownerAnswered = true
+		o.ownerNotified = true
 		l.dropping = l.dropping || o.kind == opPublish
-		answers = append(answers, o.answer(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
+		responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
 	}
-	return answers
+	return responses
 }
 
-// giveUpHeld answers the publishes that wait behind a temporarily rejected one. Core forgets
+// giveUpBlocked answers the publishes that wait behind a temporarily rejected one. Core forgets
 // its holds in a new generation, so they would overtake the retry of that one.
-func (l *lane) giveUpHeld() (answers []answer) {
+func (l *lane) giveUpBlocked() (responses []response) {
 	for _, o := range l.queue {
-		if !o.owned() || len(l.heldBy(o)) == 0 {
+		if !o.owned() || len(l.blockedBy(o)) == 0 {
 			continue
 		}
 		code := protocol.OutOfOrder
 		if o.tried { // an earlier generation may have stored it
 			code = protocol.Timeout
 		}
-		o.ownerAnswered, l.dropping = true, true
-		answers = append(answers, o.answer(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
+		o.ownerNotified, l.dropping = true, true
+		responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: timeoutWait}))
 	}
-	return answers
+	return responses
 }

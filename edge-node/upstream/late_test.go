@@ -19,7 +19,7 @@ func pushFor(l *lane, line any, key string, deadline time.Time) *protocol.Error 
 	return l.push(&op{kind: opPublish, room: "r", data: []byte(key), publish: p})
 }
 
-func words(list []answer) string {
+func words(list []response) string {
 	var words []string
 	for _, a := range list {
 		words = append(words, key(a)+"="+protocol.Code(a.result.GetCode()).Name())
@@ -34,16 +34,16 @@ func TestWhatCoreDoesNotAnswerIsUnknownWhenItsTimeIsOver(t *testing.T) {
 	end := t0.Add(time.Second)
 	_ = pushFor(l, nil, "a", end)
 	want(t, sends(l, t0), "1/1: lease a")
-	want(t, words(l.expire(end.Add(answerGrace), time.Hour)), "")
-	want(t, words(l.expire(end.Add(answerGrace+time.Millisecond), time.Hour)), "a=timeout")
+	want(t, words(l.expire(end.Add(responseGrace), time.Hour)), "")
+	want(t, words(l.expire(end.Add(responseGrace+time.Millisecond), time.Hour)), "a=timeout")
 	if err := pushFor(l, nil, "b", end.Add(time.Hour)); err == nil {
 		t.Error("a publish was accepted before the previous owner had its answer")
 	}
-	l.answersDelivered()
+	l.responsesDelivered()
 	_ = pushFor(l, nil, "b", end.Add(time.Hour))
 	want(t, words(l.expire(end.Add(time.Minute), time.Hour)), "")
 	want(t, sends(l, t0), "1/3: b")
-	want(t, answers(l, 1, protocol.OK, protocol.OK, protocol.OK), "b=ok")
+	want(t, responses(l, 1, protocol.OK, protocol.OK, protocol.OK), "b=ok")
 	if l.shares.Total() != 0 {
 		t.Errorf("an empty lane has %d bytes", l.shares.Total())
 	}
@@ -56,7 +56,7 @@ func TestWhatIsTooLateIsNotSentAgain(t *testing.T) {
 	_ = pushFor(l, nil, "good", end.Add(time.Minute))
 	want(t, sends(l, t0), "1/1: lease late good")
 	l.restart([]byte("lease"), end.Add(time.Millisecond))
-	l.answersDelivered() // for other answers
+	l.responsesDelivered() // for other answers
 	if err := pushFor(l, nil, "next", end.Add(time.Minute)); err == nil {
 		t.Error("a publish was accepted before the previous owner had its answer")
 	}
@@ -76,7 +76,7 @@ func TestNothingOvertakesWhatIsUnknown(t *testing.T) {
 	_ = pushFor(l, "ann", "a3", later)
 	l.stop(time.Time{}, t0)
 	want(t, words(l.expire(end.Add(time.Millisecond), time.Hour)), "a1=timeout a2=timeout a3=out_of_order")
-	l.answersDelivered()
+	l.responsesDelivered()
 	l.restart([]byte("lease"), end.Add(time.Millisecond))
 	want(t, sends(l, end), "2/1: lease b1 c")
 }
@@ -98,7 +98,7 @@ func TestPublishersStayInOrderThroughTimeouts(t *testing.T) {
 		done := map[int]bool{}          // messages whose answer was final
 		due := map[string]time.Time{}   // when each answer is due at the latest
 
-		hear := func(list []answer) {
+		hear := func(list []response) {
 			for _, a := range list {
 				delete(due, key(a))
 				var n int
@@ -109,7 +109,7 @@ func TestPublishersStayInOrderThroughTimeouts(t *testing.T) {
 					done[n] = true
 				}
 			}
-			l.answersDelivered()
+			l.responsesDelivered()
 		}
 		apply := func(p *rpc.Proposal) {
 			if p.GetGeneration() < generation {
@@ -138,7 +138,7 @@ func TestPublishersStayInOrderThroughTimeouts(t *testing.T) {
 				}
 				k := fmt.Sprint(sent)
 				if _, waits := due[k]; !waits && pushFor(l, "ann", k, now.Add(timeout)) == nil {
-					due[k] = now.Add(timeout + answerGrace)
+					due[k] = now.Add(timeout + responseGrace)
 					sent++
 				}
 			},

@@ -26,9 +26,9 @@ const (
 	silenceLimit   = 5 * time.Second        // the edge disconnects from a node that answers no command for this long
 	missedBeats    = 3                      // and from one that sends nothing for this many beats
 	watchEvery     = 250 * time.Millisecond // how often both are checked
-	renewPause     = 50 * time.Millisecond  // between two hellos; requests in between are combined
-	minPause       = 50 * time.Millisecond  // between two attempts to connect
-	maxPause       = time.Second            // the same, after many
+	helloInterval  = 50 * time.Millisecond  // between two hellos; requests in between are combined
+	minBackoff     = 50 * time.Millisecond  // between two attempts to connect
+	maxBackoff     = time.Second            // the same, after many
 	homeEvery      = 30 * time.Second       // how often an edge that is connected to another region tries its own
 	handoverRetry  = 10 * time.Second       // until the next attempt, if the next link could not be opened
 	logEvery       = 10 * time.Second       // how often the log repeats that core cannot be reached
@@ -82,7 +82,7 @@ func (c *Client) sendHello() {
 // run keeps one link open, and moves from node to node if necessary. After a link has
 // broken, its node is tried last: if the machine has no power, the attempt takes long.
 func (c *Client) run(ctx context.Context) {
-	pause := minPause
+	backoff := minBackoff
 	var logged time.Time
 	for ctx.Err() == nil {
 		l, err := c.findAny(ctx)
@@ -94,7 +94,7 @@ func (c *Client) run(ctx context.Context) {
 		if up {
 			c.end()
 			c.trouble.leave(address, time.Now())
-			pause, logged = minPause, time.Time{}
+			backoff, logged = minBackoff, time.Time{}
 		}
 		if ctx.Err() != nil {
 			return
@@ -112,8 +112,8 @@ func (c *Client) run(ctx context.Context) {
 			}
 			c.log.Log(ctx, level, "no connection to core; retrying", "error", err)
 		}
-		sleep(ctx, pause/2+rand.N(pause))
-		pause = min(2*pause, maxPause)
+		sleep(ctx, backoff/2+rand.N(backoff))
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
@@ -136,15 +136,15 @@ func (c *Client) nodes() []string {
 	return nodes
 }
 
-// open opens a link to a core node that has at most mostProblems. It takes over conn. The
+// open opens a link to a core node that has at most maxProblems. It takes over conn. The
 // caller passes the link to serve.
-func (c *Client) open(clientCtx context.Context, node string, conn *conn, mostProblems int) (*link, error) {
+func (c *Client) open(clientCtx context.Context, node string, conn *conn, maxProblems int) (*link, error) {
 	// The streams must stay open for a moment after clientCtx has ended, to say good-bye.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(clientCtx))
 	abort := context.AfterFunc(clientCtx, cancel)
 	late := time.AfterFunc(connectTimeout, cancel)
 	l := &link{node: node, conn: conn, core: rpc.NewCoreClient(conn), cancel: cancel, hello: make(chan struct{}, 1), leave: make(chan struct{}, 1), since: time.Now()}
-	err := c.openStreams(ctx, l, mostProblems)
+	err := c.openStreams(ctx, l, maxProblems)
 	if !late.Stop() {
 		err = errors.Join(fmt.Errorf("no welcome within %v", connectTimeout), err)
 	}
@@ -162,7 +162,7 @@ func (c *Client) open(clientCtx context.Context, node string, conn *conn, mostPr
 // openStreams opens both streams. Attach is last, because a node that this edge is
 // already attached to then ends the old attach stream. If an earlier step fails, the old
 // link is not affected.
-func (c *Client) openStreams(ctx context.Context, l *link, mostProblems int) (err error) {
+func (c *Client) openStreams(ctx context.Context, l *link, maxProblems int) (err error) {
 	if l.feed, err = l.core.Feed(ctx); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
@@ -175,7 +175,7 @@ func (c *Client) openStreams(ctx context.Context, l *link, mostProblems int) (er
 			return fmt.Errorf("feed: %w", errors.Join(err, ended))
 		}
 	}
-	if err := c.attach(ctx, l, mostProblems); err != nil {
+	if err := c.attach(ctx, l, maxProblems); err != nil {
 		_ = l.feed.CloseSend()
 		_, _ = l.feed.Recv() // ends the stream cleanly: see endedCleanly
 		return err
@@ -184,14 +184,14 @@ func (c *Client) openStreams(ctx context.Context, l *link, mostProblems int) (er
 }
 
 // attach opens the attach stream: it sends hello and waits for welcome.
-func (c *Client) attach(ctx context.Context, l *link, mostProblems int) (err error) {
+func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err error) {
 	if l.attach, err = l.core.Attach(ctx); err != nil {
 		return err
 	}
 	hello := c.edge()
 	hello.StateChanges = true
-	if mostProblems != anyProblems {
-		hello.MostProblems = proto.Uint32(uint32(mostProblems))
+	if maxProblems != anyProblems {
+		hello.MostProblems = proto.Uint32(uint32(maxProblems))
 	}
 	if err := l.attach.Send(hello); err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv returns the reason
 		return err
@@ -285,7 +285,7 @@ func (c *Client) begin(l *link) {
 	now := time.Now()
 	c.trouble.setForeign(nil)
 	if c.unreachable() { // what was judged before says nothing about now
-		c.trouble.judged("", nil, now)
+		c.trouble.recordVerdict("", nil, now)
 	}
 	c.mu.Lock()
 	before := c.link.Swap(l)
@@ -336,7 +336,7 @@ func (c *Client) edge() *rpc.AttachRequest {
 func (c *Client) watch(ctx context.Context, l *link) error {
 	check := time.NewTicker(watchEvery)
 	defer check.Stop()
-	defer c.met.useless.Set(0)
+	defer c.met.unhealthy.Set(0)
 	limit := missedBeats * time.Duration(l.welcome.GetBeatMs()) * time.Millisecond
 	for {
 		select {
@@ -347,15 +347,15 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 			if limit > 0 && l.silence(now) > limit {
 				return fmt.Errorf("core node %s has sent nothing for %v", l.node, limit)
 			}
-			v := c.judge(l, now)
-			c.trouble.judged(l.welcome.GetNode(), v.useless, now)
-			if v.problems == 0 && v.useless == nil && now.Sub(l.welcomed) >= problemLimit {
+			v := c.evaluate(l, now)
+			c.trouble.recordVerdict(l.welcome.GetNode(), v.unhealthy, now)
+			if v.problems == 0 && v.unhealthy == nil && now.Sub(l.welcomed) >= problemLimit {
 				c.trouble.served()
 			}
-			if v.useless != nil {
-				c.met.useless.Set(1)
+			if v.unhealthy != nil {
+				c.met.unhealthy.Set(1)
 			} else {
-				c.met.useless.Set(0)
+				c.met.unhealthy.Set(0)
 			}
 			if v.leave != nil {
 				notify(l.leave)

@@ -8,7 +8,7 @@ import (
 
 type metrics struct {
 	connected  prometheus.Gauge
-	useless    prometheus.Gauge
+	unhealthy  prometheus.Gauge
 	reconnects prometheus.Counter
 	handovers  prometheus.Counter
 	left       prometheus.Counter
@@ -21,7 +21,7 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		connected:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_edge_core_connected", Help: "1 while this edge is connected to a core node."}),
-		useless:    prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_edge_core_useless", Help: "1 while this edge is connected to a core node that cannot serve some of its rooms."}),
+		unhealthy:  prometheus.NewGauge(prometheus.GaugeOpts{Name: "barrage_edge_core_useless", Help: "1 while this edge is connected to a core node that cannot serve some of its rooms."}),
 		reconnects: prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_core_reconnects_total", Help: "Connections to core that ended or could not be opened."}),
 		handovers:  prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_core_handovers_total", Help: "Connections to core that were replaced by a new one without an interruption."}),
 		left:       prometheus.NewCounter(prometheus.CounterOpts{Name: "barrage_edge_core_left_total", Help: "Times that this edge left a core node that could not serve it for a better one."}),
@@ -45,7 +45,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	if reg == nil {
 		return m, nil
 	}
-	for _, c := range []prometheus.Collector{m.connected, m.useless, m.reconnects, m.handovers, m.left, m.proposals, m.commands, m.refused, m.resets} {
+	for _, c := range []prometheus.Collector{m.connected, m.unhealthy, m.reconnects, m.handovers, m.left, m.proposals, m.commands, m.refused, m.resets} {
 		if err := reg.Register(c); err != nil {
 			return nil, err
 		}

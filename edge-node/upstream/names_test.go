@@ -35,7 +35,7 @@ func TestTheNextNodeIsFoundWithoutNames(t *testing.T) {
 		nodes, cores = append(nodes, name+":"+port), append(cores, core)
 	}
 	var gone atomic.Bool // the name service
-	var asked atomic.Int32
+	var requested atomic.Int32
 	c, err := upstream.Start(upstream.Config{
 		Nodes: nodes, Edge: "edge-1", Region: "eu",
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
@@ -49,7 +49,7 @@ func TestTheNextNodeIsFoundWithoutNames(t *testing.T) {
 			return dialer.TCP(ctx, address)
 		},
 		Lookup: func(context.Context, string, string) ([]netip.Addr, error) {
-			asked.Add(1)
+			requested.Add(1)
 			return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
 		},
 	}, slog.New(slog.DiscardHandler), prometheus.NewRegistry())
@@ -60,7 +60,7 @@ func TestTheNextNodeIsFoundWithoutNames(t *testing.T) {
 	serves := func(core *coretest.Core) {
 		t.Helper()
 		await.True(t, "the edge has looked up all names, and is connected to "+core.Address(), func() bool {
-			return c.Connected() && core.Edge(c.Incarnation()) != nil && int(asked.Load()) >= len(nodes)
+			return c.Connected() && core.Edge(c.Incarnation()) != nil && int(requested.Load()) >= len(nodes)
 		})
 	}
 	serves(cores[0])

@@ -124,7 +124,7 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 		go c.runTimers(t.Context())
 		// answer acts as if core had answered, and checks the number of commands so far.
-		answer := func(when string, want int) {
+		response := func(when string, want int) {
 			t.Helper()
 			synctest.Wait()
 			c.mu.Lock()
@@ -136,17 +136,17 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 			}
 		}
 		c.Enter("a", "ann", "", nil)
-		answer("one new room", 1)
+		response("one new room", 1)
 		c.Enter("b", "ann", "", nil)
 		c.Enter("c", "ann", "", nil)
-		answer("two more at once", 1)
+		response("two more at once", 1)
 		time.Sleep(2 * gatherRooms)
 		c.Enter("d", "ann", "", nil)
 		time.Sleep(3 * gatherRooms)
-		answer("another before core has answered", 3)
+		response("another before core has answered", 3)
 		c.Enter("d", "ben", "", nil)
 		time.Sleep(3 * gatherRooms)
-		answer("a second member", 3)
+		response("a second member", 3)
 	})
 }
 
@@ -188,7 +188,7 @@ func TestNothingPilesUpWhileCoreIsAway(t *testing.T) {
 		c.Unsubscribe(name)
 	}
 	r, lobby := &c.roster, c.roster.rooms["lobby"]
-	if got := []int{len(r.rooms), len(r.dirty[1]), r.unsent, len(lobby.users), len(lobby.changed), len(c.feeds.ask)}; !slices.Equal(got, []int{1, 1, 1, 1, 1, 0}) {
+	if got := []int{len(r.rooms), len(r.dirty[1]), r.unsent, len(lobby.users), len(lobby.changed), len(c.feeds.unsent)}; !slices.Equal(got, []int{1, 1, 1, 1, 1, 0}) {
 		t.Errorf("the sizes are %v", got)
 	}
 }

@@ -25,9 +25,9 @@ func (c *Client) reading() *link {
 	}
 }
 
-// ask calls a method of the current core node, with a timeout. what describes the request
+// request calls a method of the current core node, with a timeout. what describes the request
 // in errors.
-func ask[Q, A any](ctx context.Context, c *Client, what string, method func(rpc.CoreClient, context.Context, *Q, ...grpc.CallOption) (*A, error), question *Q) (*A, error) {
+func request[Q, A any](ctx context.Context, c *Client, what string, method func(rpc.CoreClient, context.Context, *Q, ...grpc.CallOption) (*A, error), question *Q) (*A, error) {
 	l := c.reading()
 	if l == nil {
 		return nil, unavailable()
@@ -43,11 +43,11 @@ func ask[Q, A any](ctx context.Context, c *Client, what string, method func(rpc.
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	answer, err := method(l.core, ctx, question)
+	response, err := method(l.core, ctx, question)
 	if end(err == nil); err != nil {
 		return nil, fmt.Errorf("request %s from core node %s: %w", what, l.node, err)
 	}
-	return answer, nil
+	return response, nil
 }
 
 // ReadHistory reads from the region's replica. If the page's checksum is wrong, it
@@ -76,56 +76,56 @@ func (c *Client) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc
 
 // ListMembers reads a page of members from the region's replica.
 func (c *Client) ListMembers(ctx context.Context, req *rpc.MembersRequest) (*rpc.MembersResponse, error) {
-	return ask(ctx, c, "members", rpc.CoreClient.ListMembers, req)
+	return request(ctx, c, "members", rpc.CoreClient.ListMembers, req)
 }
 
 // Head returns a room's newest seq from its leader (a linearizable read).
 func (c *Client) Head(ctx context.Context, room string) (*rpc.HeadResponse, error) {
-	return ask(ctx, c, "a room's newest seq", rpc.CoreClient.Head, &rpc.HeadRequest{Room: room})
+	return request(ctx, c, "a room's newest seq", rpc.CoreClient.Head, &rpc.HeadRequest{Room: room})
 }
 
 // FindKeys searches a room's history for messages by their keys. The room's leader answers.
 func (c *Client) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
-	return ask(ctx, c, "the keys of earlier messages", rpc.CoreClient.FindKeys, req)
+	return request(ctx, c, "the keys of earlier messages", rpc.CoreClient.FindKeys, req)
 }
 
 // LookAtRooms reads heads and numbers of members from the region's replica.
 func (c *Client) LookAtRooms(ctx context.Context, req *rpc.LookAtRoomsRequest) (*rpc.LookAtRoomsResponse, error) {
-	return ask(ctx, c, "rooms", rpc.CoreClient.LookAtRooms, req)
+	return request(ctx, c, "rooms", rpc.CoreClient.LookAtRooms, req)
 }
 
 // ShareHeartbeats sends measurements of clients' networks to core, and returns those that
 // core has from other edges.
-func (c *Client) ShareHeartbeats(ctx context.Context, told *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
-	return ask(ctx, c, "heartbeat measurements", rpc.CoreClient.ShareHeartbeats, told)
+func (c *Client) ShareHeartbeats(ctx context.Context, report *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
+	return request(ctx, c, "heartbeat measurements", rpc.CoreClient.ShareHeartbeats, report)
 }
 
 // ModerateRoom has the room's leader carry out an action of rpc.NeedsLeader. After an error the outcome is unknown.
 func (c *Client) ModerateRoom(ctx context.Context, m *rpc.Moderate) (*rpc.ModerateResponse, error) {
-	return ask(ctx, c, m.GetAction(), rpc.CoreClient.ModerateRoom, m)
+	return request(ctx, c, m.GetAction(), rpc.CoreClient.ModerateRoom, m)
 }
 
 // DeleteRoom deletes a room for a back end. After an error the outcome is unknown.
 func (c *Client) DeleteRoom(ctx context.Context, req *rpc.DeleteRoomRequest) (*rpc.DeleteRoomResponse, error) {
-	return ask(ctx, c, "the deletion of a room", rpc.CoreClient.DeleteRoom, req)
+	return request(ctx, c, "the deletion of a room", rpc.CoreClient.DeleteRoom, req)
 }
 
 // ReadSettings reads a room's settings from the region's replica.
 func (c *Client) ReadSettings(ctx context.Context, req *rpc.RoomRequest) (*rpc.SettingsResponse, error) {
-	return ask(ctx, c, "settings", rpc.CoreClient.ReadSettings, req)
+	return request(ctx, c, "settings", rpc.CoreClient.ReadSettings, req)
 }
 
 // ReadReview reads a page of a review queue from the region's replica.
 func (c *Client) ReadReview(ctx context.Context, req *rpc.RoomRequest) (*rpc.ReviewResponse, error) {
-	return ask(ctx, c, "the review queue", rpc.CoreClient.ReadReview, req)
+	return request(ctx, c, "the review queue", rpc.CoreClient.ReadReview, req)
 }
 
 // ReadTrack reads comments by their position from the region's replica.
 func (c *Client) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc.TrackPage, error) {
-	return ask(ctx, c, "comments", rpc.CoreClient.ReadTrack, req)
+	return request(ctx, c, "comments", rpc.CoreClient.ReadTrack, req)
 }
 
 // ReadSanctions reads a page of a room's sanctions from the region's replica.
 func (c *Client) ReadSanctions(ctx context.Context, req *rpc.RoomRequest) (*rpc.SanctionsResponse, error) {
-	return ask(ctx, c, "sanctions", rpc.CoreClient.ReadSanctions, req)
+	return request(ctx, c, "sanctions", rpc.CoreClient.ReadSanctions, req)
 }

@@ -26,11 +26,11 @@ type unhealthyError struct{ error }
 
 // A search is one attempt to open a link to one of several nodes.
 type search struct {
-	nodes        []string // the preferred one first
-	mostProblems int
-	headStart    time.Duration
+	nodes       []string // the preferred one first
+	maxProblems int
+	headStart   time.Duration
 
-	unhealthy []string // result: the nodes that refused because of mostProblems
+	unhealthy []string // result: the nodes that refused because of maxProblems
 }
 
 // find returns a link to the first node that accepts this edge. It dials several nodes at a
@@ -74,7 +74,7 @@ func (c *Client) find(clientCtx, dialCtx context.Context, s *search) (*link, err
 		case d := <-results:
 			if d.err == nil {
 				var l *link
-				if l, d.err = c.open(clientCtx, d.node, d.conn, s.mostProblems); d.err == nil {
+				if l, d.err = c.open(clientCtx, d.node, d.conn, s.maxProblems); d.err == nil {
 					return l, nil
 				}
 			}
@@ -117,7 +117,7 @@ func (c *Client) findAny(ctx context.Context) (*link, error) {
 	}
 	l, err := c.find(ctx, ctx, &s)
 	if err != nil && len(s.unhealthy) > 0 {
-		return c.find(ctx, ctx, &search{nodes: s.unhealthy, mostProblems: anyProblems, headStart: headStart})
+		return c.find(ctx, ctx, &search{nodes: s.unhealthy, maxProblems: anyProblems, headStart: headStart})
 	}
 	return l, err
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// maxAnswerTime bounds how old an answer can be when it arrives, because the edge leaves
+// maxResponseTime bounds how old an answer can be when it arrives, because the edge leaves
 // a core node that sends no answer for silenceLimit.
-const maxAnswerTime = 2 * silenceLimit
+const maxResponseTime = 2 * silenceLimit
 
 // maxDrift bounds how far two steady clocks can drift apart: 1 part in maxDrift. Each
 // clock may be sped up or slowed down by 1 in 2000 to follow a time service.
@@ -43,10 +43,10 @@ func (t *shardTime) hear(ms int64, now time.Time) {
 	}
 }
 
-// answer updates the estimate from the results of the shard's leader.
-func (t *shardTime) answer(r *rpc.ProposalResults, now time.Time) {
+// response updates the estimate from the results of the shard's leader.
+func (t *shardTime) response(r *rpc.ProposalResults, now time.Time) {
 	if ms := r.GetTimeMs(); ms != 0 {
-		if t.at(now, now)-ms > maxAnswerTime.Milliseconds() {
+		if t.at(now, now)-ms > maxResponseTime.Milliseconds() {
 			t.ms = 0 // the shard's time went back, because all core nodes were down for an unknown time
 		}
 		t.hear(ms, now)

@@ -19,7 +19,7 @@ func TestATracedPublishSaysWhenItIsSent(t *testing.T) {
 	if err := l.push(&op{kind: opPublish, room: "a", data: []byte("traced"), publish: Publish{Room: "a", Owner: named("traced"), Trace: span}}); err != nil {
 		t.Fatal(err)
 	}
-	told := func(now time.Time) {
+	report := func(now time.Time) {
 		t.Helper()
 		p, _ := l.take(now)
 		if len(p.GetTraces()) != 1 {
@@ -30,10 +30,10 @@ func TestATracedPublishSaysWhenItIsSent(t *testing.T) {
 			t.Errorf("the proposal has a trace for command %d, context %+v, %v", ordinal, c, ok)
 		}
 	}
-	told(t0)
+	report(t0)
 	l.stop(t0, t0)
 	l.restart([]byte("lease"), t0)
-	told(t0.Add(time.Second))
+	report(t0.Add(time.Second))
 	span.End(t0.Add(time.Minute))
 	var events []string
 	for _, e := range trace.Story(kept(t, span))[0].Events {

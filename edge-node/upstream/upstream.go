@@ -207,9 +207,9 @@ func (c *Client) Close() {
 	c.done.Wait()
 	c.conns.close()
 	c.mu.Lock()
-	var answers []answer
+	var responses []response
 	for _, l := range c.lanes {
-		answers = append(answers, l.late...)
+		responses = append(responses, l.late...)
 		for _, o := range l.queue {
 			if !o.owned() {
 				continue
@@ -218,12 +218,12 @@ func (c *Client) Close() {
 			if o.tried {
 				code = protocol.Timeout
 			}
-			answers = append(answers, o.answer(&rpc.Result{Code: uint32(code), RetryAfterMs: 1000}))
+			responses = append(responses, o.response(&rpc.Result{Code: uint32(code), RetryAfterMs: 1000}))
 		}
 		l.queue, l.sent, l.late = nil, 0, nil
 	}
 	c.mu.Unlock()
-	deliver(answers)
+	deliver(responses)
 }
 
 // Incarnation identifies this process to the shards.
@@ -238,9 +238,9 @@ func (c *Client) Survive() string { return c.welcome.Load().GetSurvive() }
 // Connected reports whether this edge is connected to a core node.
 func (c *Client) Connected() bool { return c.link.Load() != nil }
 
-// Unanswered returns the number of publishes, moderators' commands and sums of reactions
+// Pending returns the number of publishes, moderators' commands and sums of reactions
 // without an answer. An answer counts only after its owner has received it.
-func (c *Client) Unanswered() int {
+func (c *Client) Pending() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := 0
@@ -318,7 +318,7 @@ func (c *Client) push(o *op) *protocol.Error {
 		return unavailable()
 	}
 	l := c.lane(shard, now)
-	if !l.open && now.Sub(l.stalled) >= c.cfg.Hold || l.unanswered(now, silenceLimit) && c.spread() {
+	if !l.open && now.Sub(l.stalled) >= c.cfg.Hold || l.pending(now, silenceLimit) && c.spread() {
 		c.mu.Unlock()
 		return unavailable()
 	}
@@ -379,13 +379,13 @@ func notify(wake chan<- struct{}) {
 }
 
 // deliver passes the answers to their owners, then calls Flush for each.
-func deliver(answers []answer) {
-	pass(answers)
-	flush(answers)
+func deliver(responses []response) {
+	pass(responses)
+	flush(responses)
 }
 
-func pass(answers []answer) {
-	for _, a := range answers {
+func pass(responses []response) {
+	for _, a := range responses {
 		if a.done != nil {
 			a.done(a.result)
 			continue
@@ -394,8 +394,8 @@ func pass(answers []answer) {
 	}
 }
 
-func flush(answers []answer) {
-	for _, a := range answers {
+func flush(responses []response) {
+	for _, a := range responses {
 		if a.done == nil {
 			a.publish.Owner.Flush()
 		}

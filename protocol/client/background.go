@@ -44,7 +44,7 @@ func (c *Client) SetBackground(on bool) {
 // sendModeLocked tells the server whether the application is in the background. handle
 // applies the policy that the server answers with.
 func (c *Client) sendModeLocked(l *connection) {
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: c.background}}}, answer{})
+	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: c.background}}}, response{})
 }
 
 // ChangeNetwork reports that the device has joined another network. known is what

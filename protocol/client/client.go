@@ -121,7 +121,7 @@ type Client struct {
 
 	roomQueues map[string]*roomQueue
 	sendable   []*roomQueue  // room queues with unsent publishes
-	paused     []*roomQueue  // room queues that wait after a temporary refusal
+	backingOff []*roomQueue  // room queues that wait after a temporary refusal
 	pending    int           // publishes without a final result
 	limited    uint64        // publishes refused by a rate limit; each was retried
 	space      chan struct{} // closed when pending falls below the limit; nil if no publish waits for that

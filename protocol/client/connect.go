@@ -85,7 +85,7 @@ func (c *Client) connect(ctx context.Context, endpoint, resume string, probe tim
 	}
 	l := &connection{
 		conn: conn, codec: newCodec(endpoint, c.cfg.JSON), endpoint: endpoint,
-		wakeWrite: make(chan struct{}, 1), done: make(chan struct{}), answers: map[uint64]answer{}, lastID: 1,
+		wakeWrite: make(chan struct{}, 1), done: make(chan struct{}), responses: map[uint64]response{}, lastID: 1,
 	}
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	err = c.handshake(l, token, resume, probe)
@@ -118,7 +118,7 @@ func (c *Client) handshake(l *connection, token, resume string, probe time.Durat
 	c.mu.Lock()
 	network, idle := c.network, c.helloLocked(time.Now())
 	c.mu.Unlock()
-	if l.saidBackground = idle.GetBackground(); probe > 0 {
+	if l.sentBackground = idle.GetBackground(); probe > 0 {
 		idle = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
 	hello := l.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{

@@ -44,12 +44,12 @@ type connection struct {
 	// The heartbeat part of the connect command and its answer. Later changes are not
 	// recorded here.
 	policy         *wire.HeartbeatPolicy
-	saidBackground bool // the connect command said that the application is in the background
+	sentBackground bool // the connect command said that the application is in the background
 
 	err          error    // why it ended; nil while it is open
 	others       []string // other endpoints from the server's answer
 	lastID       uint64
-	answers      map[uint64]answer
+	responses    map[uint64]response
 	inFlight     int          // how many of the awaited answers are for publishes
 	out          []byte       // encoded frames to be written
 	queued       []queuedCall // the calls in out
@@ -64,9 +64,9 @@ type connection struct {
 	skew         time.Duration // our clock minus the server's
 }
 
-// answer says what to do with the reply to a command. One of publish, call and room is
+// response says what to do with the reply to a command. One of publish, call and room is
 // set.
-type answer struct {
+type response struct {
 	publish *publish
 	order   uint64 // of publish
 	call    *call
@@ -146,7 +146,7 @@ func (c *Client) write(l *connection) {
 }
 
 // sendLocked queues a command and records who waits for the reply.
-func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a answer) {
+func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a response) {
 	if f.GetHeartbeatAck() == nil {
 		l.lastID++
 		f.Id = l.lastID
@@ -163,22 +163,22 @@ func (c *Client) sendLocked(l *connection, f *wire.ClientFrame, a answer) {
 }
 
 // expectLocked records who waits for the reply to a command that is being sent.
-func (c *Client) expectLocked(l *connection, id uint64, a answer, now time.Time) {
-	if len(l.answers) == 0 {
+func (c *Client) expectLocked(l *connection, id uint64, a response, now time.Time) {
+	if len(l.responses) == 0 {
 		l.waitingSince = now
 		if l.checkAt.IsZero() {
 			l.checkAt = now.Add(pingAfter)
 			c.wake()
 		}
 	}
-	l.answers[id] = a
+	l.responses[id] = a
 }
 
-// checkAnswersLocked sends a ping if the server has been silent for a while with replies outstanding.
+// checkResponsesLocked sends a ping if the server has been silent for a while with replies outstanding.
 // Otherwise a dead server would be noticed only when its heartbeat is overdue, which takes most of a minute.
-func (c *Client) checkAnswersLocked(l *connection, now time.Time) {
+func (c *Client) checkResponsesLocked(l *connection, now time.Time) {
 	l.checkAt = time.Time{}
-	if len(l.answers) == 0 {
+	if len(l.responses) == 0 {
 		return
 	}
 	quiet := l.lastReceived
@@ -195,7 +195,7 @@ func (c *Client) checkAnswersLocked(l *connection, now time.Time) {
 		return
 	}
 	l.pingedAt, l.checkAt = now, now.Add(hedgeAfter)
-	c.sendLocked(l, pingFrame(), answer{})
+	c.sendLocked(l, pingFrame(), response{})
 }
 
 // unresponsive reports whether a ping has not been answered yet.
@@ -302,11 +302,11 @@ func (c *Client) accepted(l *connection, m *protocol.Published) error {
 		return l.err
 	}
 	l.lastReceived = time.Now()
-	a, ok := l.answers[m.ID]
+	a, ok := l.responses[m.ID]
 	if !ok || a.publish == nil {
 		return nil // nobody waits for this reply any more
 	}
-	delete(l.answers, m.ID)
+	delete(l.responses, m.ID)
 	l.inFlight--
 	if string(m.Epoch) != l.epoch {
 		l.epoch = string(m.Epoch)
@@ -323,11 +323,11 @@ func (c *Client) accepted(l *connection, m *protocol.Published) error {
 }
 
 func (c *Client) replyLocked(l *connection, f *wire.ServerFrame, size int) error {
-	a, ok := l.answers[f.GetId()]
+	a, ok := l.responses[f.GetId()]
 	if !ok {
 		return nil // nobody waits for this reply any more
 	}
-	delete(l.answers, f.GetId())
+	delete(l.responses, f.GetId())
 	switch {
 	case a.publish != nil:
 		l.inFlight--

@@ -205,7 +205,7 @@ func TestAnUnstableEdgeIsTrustedAgain(t *testing.T) {
 		settle(15 * time.Minute)
 		wantConnected(t, s, edgeA)
 		before := len(s.Dials())
-		s.Push(edgeA, askToMove(&wire.Reconnect{Reason: "draining", Endpoints: []string{edgeA, edgeB}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{Reason: "draining", Endpoints: []string{edgeA, edgeB}}))
 		settle(30 * time.Second)
 		if now := s.Dials()[before:]; !slices.Equal(now, []string{edgeA}) {
 			t.Errorf("the client moved to %v", now)
@@ -222,7 +222,7 @@ func TestMoveLosesNothingAndInterruptsNothing(t *testing.T) {
 			cfg.OnState = func(st client.State) { mu.Lock(); defer mu.Unlock(); phases = append(phases, st) }
 		})
 		_, got := join(t, c, "lobby", client.JoinOptions{})
-		s.Push(edgeA, askToMove(&wire.Reconnect{
+		s.Push(edgeA, requestMove(&wire.Reconnect{
 			Reason: "draining", WaitMinMs: 1000, WaitMaxMs: 2000, Endpoints: []string{edgeB},
 		}))
 		var v verdicts
@@ -253,7 +253,7 @@ func TestOldConnectionThatDiesDuringAMove(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		_, got := join(t, c, "lobby", client.JoinOptions{})
-		s.Push(edgeA, askToMove(&wire.Reconnect{WaitMinMs: 1000, WaitMaxMs: 1000, Endpoints: []string{edgeB}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{WaitMinMs: 1000, WaitMaxMs: 1000, Endpoints: []string{edgeB}}))
 		settle(500 * time.Millisecond)
 		s.Down(edgeA)
 		s.Append("lobby", &wire.Message{})
@@ -375,7 +375,7 @@ func TestAMoveIsFollowedAfterASilence(t *testing.T) {
 		s.Delay(edgeA, true)
 		publishAll(t, c, "lobby", 1, new(verdicts))
 		settle(4 * time.Second)
-		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeC}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{Endpoints: []string{edgeC}}))
 		s.Delay(edgeA, false)
 		settle(20 * time.Second)
 		wantConnected(t, s, edgeC)
@@ -441,7 +441,7 @@ func TestSlowMoveDoesNotHoldPublishesUp(t *testing.T) {
 		}
 		c := dial(t, s)
 		join(t, c, "lobby", client.JoinOptions{})
-		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Second)
 		start := time.Now()
 		if _, err := c.Publish(t.Context(), "lobby", client.Message{Text: "hello"}); err != nil || time.Since(start) != 0 {
@@ -467,7 +467,7 @@ func TestNewEdgeThatDiesDuringAMove(t *testing.T) {
 		c := dial(t, s)
 		_, one := join(t, c, "one", client.JoinOptions{})
 		_, two := join(t, c, "two", client.JoinOptions{})
-		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Second) // room one has moved, room two has not
 		for range 3 {
 			s.Append("one", &wire.Message{})
@@ -499,7 +499,7 @@ func TestMoveToAnEdgeThatRefuses(t *testing.T) {
 			return nil
 		}
 		c := dial(t, s)
-		s.Push(edgeA, askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(time.Minute)
 		if st := c.State(); st.Phase != client.Connected || st.Endpoint != edgeA {
 			t.Errorf("state %+v", st)
@@ -556,10 +556,10 @@ func TestAMoveDoesNotWaitLongForAnswers(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)
 		join(t, c, "lobby", client.JoinOptions{})
-		answered := false
+		responded := false
 		s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
-			if f.GetPublished() != nil && !answered {
-				answered = true
+			if f.GetPublished() != nil && !responded {
+				responded = true
 				return nil
 			}
 			return f
@@ -567,7 +567,7 @@ func TestAMoveDoesNotWaitLongForAnswers(t *testing.T) {
 		var v verdicts
 		publishAll(t, c, "lobby", 1, &v)
 		synctest.Wait()
-		s.Push(edgeA, askToMove(&wire.Reconnect{Reason: "unavailable", Endpoints: []string{edgeB}}))
+		s.Push(edgeA, requestMove(&wire.Reconnect{Reason: "unavailable", Endpoints: []string{edgeB}}))
 		settle(time.Second)
 		if acks, errs := v.get(); len(acks) != 1 {
 			t.Errorf("a second after the move: acknowledged %v, errors %v", acks, errs)

@@ -15,11 +15,11 @@ import (
 // The server sends a heartbeat before the network would drop the idle connection. If the heartbeat does not
 // arrive, the client sends a ping.
 type heartbeatState struct {
-	watchdog time.Duration // silence after which the client sends a ping; 0: fixed heartbeat interval
-	cutAfter time.Duration // shortest silence after which a broken connection is reported; 0: the server has not said
-	server   string        // opaque server id, included when a loss is reported
-	missed   time.Time     // when the client last sent a ping because of a missed heartbeat
-	lastSent time.Time     // when the client last sent something
+	watchdog             time.Duration // silence after which the client sends a ping; 0: fixed heartbeat interval
+	minDisconnectSilence time.Duration // shortest silence after which a broken connection is reported; 0: the server has not said
+	server               string        // opaque server id, included when a loss is reported
+	missed               time.Time     // when the client last sent a ping because of a missed heartbeat
+	lastSent             time.Time     // when the client last sent something
 }
 
 // How a silent connection ended: HeartbeatLoss.how.
@@ -45,7 +45,7 @@ func (c *Client) applyPolicyLocked(l *connection, p *wire.HeartbeatPolicy) {
 		return
 	}
 	l.heartbeat.server, l.info.HeartbeatTimeout = p.GetServer(), pingTimeout
-	l.heartbeat.cutAfter = milliseconds(p.GetCutMs())
+	l.heartbeat.minDisconnectSilence = milliseconds(p.GetCutMs())
 	if p.GetTimeoutMs() > 0 {
 		l.info.HeartbeatTimeout = milliseconds(p.GetTimeoutMs())
 	}
@@ -110,7 +110,7 @@ func (c *Client) missedBeatLocked(l *connection, now time.Time) {
 	}
 	c.log.Debug("no heartbeat; sending a ping", "endpoint", l.endpoint, "after", now.Sub(l.quietSince()))
 	l.pingedAt, l.heartbeat.missed = now, now
-	c.sendLocked(l, pingFrame(), answer{})
+	c.sendLocked(l, pingFrame(), response{})
 }
 
 // beatLocked answers a heartbeat that arrived after a silence of length quiet.
@@ -120,7 +120,7 @@ func (c *Client) beatLocked(l *connection, b *wire.Heartbeat, quiet time.Duratio
 		ack.LateMs = toMS(quiet - l.interval)
 	}
 	c.applyTermsLocked(l, b)
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: ack}}, answer{})
+	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatAck{HeartbeatAck: ack}}, response{})
 }
 
 // recordLossLocked records how l ended, if that says something about the network.
@@ -136,7 +136,7 @@ func (c *Client) recordLossLocked(l *connection, err error) {
 		end.how = lossSilent
 	case l.pingedAfterMiss():
 		end.how = lossReset
-	case quiet >= cmp.Or(l.heartbeat.cutAfter, l.interval/2):
+	case quiet >= cmp.Or(l.heartbeat.minDisconnectSilence, l.interval/2):
 		end.how, end.interval = lossClosed, min(quiet, l.interval)
 	default:
 		return
@@ -180,7 +180,7 @@ func (c *Client) startHeartbeatLocked(l *connection) {
 	if p, ok := l.conn.(transport.Path); ok {
 		p.LetIdle()
 	}
-	if l.saidBackground != c.background { // it has changed since the connect command
+	if l.sentBackground != c.background { // it has changed since the connect command
 		c.sendModeLocked(l)
 	}
 }

@@ -16,12 +16,12 @@ import (
 // adaptive is a service with the adaptive heartbeat, which records what clients send.
 type adaptive struct {
 	*clienttest.Server
-	mu   sync.Mutex // guards the field below
-	said said
+	mu       sync.Mutex // guards the field below
+	reported reported
 }
 
-// said is what clients have sent.
-type said struct {
+// reported is what clients have sent.
+type reported struct {
 	hellos []*wire.Connect
 	acks   []*wire.HeartbeatAck
 	pings  []time.Time
@@ -37,7 +37,7 @@ func newAdaptive() *adaptive {
 	a.Connect = func(_ string, c *wire.Connect) *wire.ServerFrame {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.said.hellos = append(a.said.hellos, c)
+		a.reported.hellos = append(a.reported.hellos, c)
 		return nil
 	}
 	a.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -45,13 +45,13 @@ func newAdaptive() *adaptive {
 		defer a.mu.Unlock()
 		switch c := f.GetCommand().(type) {
 		case *wire.ClientFrame_HeartbeatAck:
-			a.said.acks = append(a.said.acks, c.HeartbeatAck)
+			a.reported.acks = append(a.reported.acks, c.HeartbeatAck)
 		case *wire.ClientFrame_Ping:
-			a.said.pings = append(a.said.pings, time.Now())
+			a.reported.pings = append(a.reported.pings, time.Now())
 		case *wire.ClientFrame_HeartbeatTrial:
-			a.said.probes = append(a.said.probes, c.HeartbeatTrial)
+			a.reported.probes = append(a.reported.probes, c.HeartbeatTrial)
 		case *wire.ClientFrame_HeartbeatMode:
-			a.said.modes = append(a.said.modes, c.HeartbeatMode.GetBackground())
+			a.reported.modes = append(a.reported.modes, c.HeartbeatMode.GetBackground())
 			return &wire.ServerFrame{Body: &wire.ServerFrame_HeartbeatPolicy{HeartbeatPolicy: &wire.HeartbeatPolicy{IntervalMs: 50_000, TimeoutMs: 10_000, WatchdogMs: 55_000}}}
 		}
 		return nil
@@ -59,10 +59,10 @@ func newAdaptive() *adaptive {
 	return a
 }
 
-func (a *adaptive) heard() said {
+func (a *adaptive) heard() reported {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.said
+	return a.reported
 }
 
 func (a *adaptive) beat(b *wire.Heartbeat) {
@@ -161,8 +161,8 @@ func TestBackgroundModeIsReported(t *testing.T) {
 		if len(s.heard().modes) != 1 || s.heard().modes[0] {
 			t.Errorf("the client reports the background modes %v", s.heard().modes)
 		}
-		asked := time.Now()
-		if settle(time.Minute); len(s.heard().pings) != 1 || s.heard().pings[0].Sub(asked) > 55*time.Second {
+		requested := time.Now()
+		if settle(time.Minute); len(s.heard().pings) != 1 || s.heard().pings[0].Sub(requested) > 55*time.Second {
 			t.Errorf("the client ignores the new policy: it sent %d pings", len(s.heard().pings))
 		}
 	})

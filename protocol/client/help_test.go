@@ -123,8 +123,8 @@ func wantConnected(t *testing.T, s *clienttest.Server, endpoint string) {
 	}
 }
 
-// askToMove is the push with which an edge asks its clients to go elsewhere.
-func askToMove(m *wire.Reconnect) *wire.ServerFrame {
+// requestMove is the push with which an edge asks its clients to go elsewhere.
+func requestMove(m *wire.Reconnect) *wire.ServerFrame {
 	return &wire.ServerFrame{Body: &wire.ServerFrame_Reconnect{Reconnect: m}}
 }
 

@@ -23,11 +23,11 @@ func (r *Room) enterLocked() {
 		since := r.pos.Seq
 		join.Epoch, join.Since = r.pos.Epoch, &since // the server uses recent only if the epoch has changed
 	}
-	r.c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}, answer{room: r, since: join.Since != nil})
+	r.c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Join{Join: join}}, response{room: r, since: join.Since != nil})
 }
 
-// forgetLocked updates the room after l has ended.
-func (r *Room) forgetLocked(l *connection) {
+// detachLocked updates the room after l has ended.
+func (r *Room) detachLocked(l *connection) {
 	if r.joining == l {
 		r.joining = nil
 	}
@@ -40,7 +40,7 @@ func (r *Room) forgetLocked(l *connection) {
 }
 
 // joinedLocked processes the reply to a join or leave.
-func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size int) error {
+func (c *Client) joinedLocked(l *connection, a response, f *wire.ServerFrame, size int) error {
 	r := a.room
 	if r.joining == l && !a.leaving {
 		r.joining = nil
@@ -51,7 +51,7 @@ func (c *Client) joinedLocked(l *connection, a answer, f *wire.ServerFrame, size
 	}
 	if r.gone {
 		if r.leaveRefused && f.GetJoined() != nil {
-			c.sendLocked(l, leaveFrame(r.name), answer{})
+			c.sendLocked(l, leaveFrame(r.name), response{})
 		}
 		return nil
 	}

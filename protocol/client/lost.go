@@ -42,7 +42,7 @@ func (r *Room) lostStateLocked(err error) RoomState {
 // JoinOptions.Rejoin the room stays open if the cause can end.
 func (r *Room) shutOutLocked(l *connection, e *protocol.Error) {
 	if r.owner != nil && r.owner != l { // a move: the old connection is still in the room
-		r.c.sendLocked(r.owner, leaveFrame(r.name), answer{})
+		r.c.sendLocked(r.owner, leaveFrame(r.name), response{})
 	}
 	r.owner = nil
 	if !r.rejoin || e.Code != protocol.Banned && e.Code != protocol.Forbidden {

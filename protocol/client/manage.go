@@ -65,7 +65,7 @@ func (c *Client) tickLocked(now time.Time) {
 			c.missedBeatLocked(l, now)
 		}
 		if due(l.checkAt, now) {
-			c.checkAnswersLocked(l, now)
+			c.checkResponsesLocked(l, now)
 		}
 	}
 	c.promoteLocked(now)
@@ -120,8 +120,8 @@ func (c *Client) alarmLocked() time.Time {
 	consider(c.renewAt)
 	consider(c.homeAt)
 	consider(c.deadlines.first())
-	for _, rq := range c.paused {
-		consider(rq.pausedUntil)
+	for _, rq := range c.backingOff {
+		consider(rq.backoffUntil)
 	}
 	for _, r := range c.rooms {
 		consider(r.retryAt)
@@ -204,7 +204,7 @@ func (c *Client) takeOverLocked(l *connection, moved bool) {
 	c.log.Debug("connected", "endpoint", l.endpoint, "session", l.info.Session, "moved", moved)
 	c.setStateLocked(State{Phase: Connected, Endpoint: l.endpoint, Moved: moved})
 	for cl := range c.calls {
-		c.sendLocked(l, cl.frame, answer{call: cl})
+		c.sendLocked(l, cl.frame, response{call: cl})
 	}
 	c.restartQueuesLocked()
 	c.sendPublishesLocked()
@@ -282,7 +282,7 @@ func (c *Client) promoteLocked(now time.Time) {
 		c.wasStableLocked(old)
 		c.unsendLocked(old)
 		for _, r := range c.rooms {
-			r.forgetLocked(old)
+			r.detachLocked(old)
 		}
 		c.dropLocked(old, errMoved)
 	}
@@ -311,7 +311,7 @@ func (c *Client) lostLocked(l *connection) {
 			// The client ignored what the current connection sent for rooms that had
 			// moved to the next one. These rooms resume on the connection that is dialled
 			// now.
-			r.forgetLocked(l)
+			r.detachLocked(l)
 		}
 		c.redialLocked(l.endpoint, l.err, false)
 		if c.err == nil {
@@ -322,7 +322,7 @@ func (c *Client) lostLocked(l *connection) {
 		c.renewAt, c.homeAt = time.Time{}, time.Time{}
 		c.unsendLocked(l)
 		for _, r := range c.rooms {
-			r.forgetLocked(l)
+			r.detachLocked(l)
 		}
 		if !c.wasStableLocked(l) {
 			if c.brief++; c.brief > shortLived {

@@ -130,8 +130,8 @@ func (r *Room) Purge(ctx context.Context, user, reason string) (uint64, error) {
 
 // Slow sets the minimum time between a user's messages; 0 restores the value of
 // the room's policy.
-func (r *Room) Slow(ctx context.Context, pause time.Duration) error {
-	_, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Slow, Duration: pause})
+func (r *Room) Slow(ctx context.Context, interval time.Duration) error {
+	_, err := r.c.Moderate(ctx, r.name, Moderation{Action: protocol.Slow, Duration: interval})
 	return err
 }
 

@@ -200,7 +200,7 @@ type dialled struct {
 	at       time.Time
 	cond     sync.Cond // guarded by the player's lock
 
-	answer   chan bool // until the player has answered
+	response chan bool // until the player has answered
 	accepted bool
 	closed   time.Time // by the client
 	taken    bool      // a line has named that
@@ -212,8 +212,8 @@ type dialled struct {
 
 // Dial waits for the player's answer.
 func (p *player) Dial(ctx context.Context, endpoint string) (client.Conn, error) {
-	answer := make(chan bool, 1)
-	d := &dialled{p: p, endpoint: endpoint, at: time.Now(), answer: answer, open: map[float64]bool{}}
+	response := make(chan bool, 1)
+	d := &dialled{p: p, endpoint: endpoint, at: time.Now(), response: response, open: map[float64]bool{}}
 	d.cond.L = &p.mu
 	p.mu.Lock()
 	if p.down {
@@ -224,7 +224,7 @@ func (p *player) Dial(ctx context.Context, endpoint string) (client.Conn, error)
 	p.mu.Unlock()
 	p.happened()
 	select {
-	case ok := <-answer:
+	case ok := <-response:
 		if !ok {
 			return nil, errors.New("connection refused")
 		}

@@ -157,7 +157,7 @@ func (p *player) quiet() {
 func (p *player) leftLocked() string {
 	var left []string
 	for _, d := range p.dials {
-		if !d.taken && (d.answer != nil || !d.closed.IsZero()) {
+		if !d.taken && (d.response != nil || !d.closed.IsZero()) {
 			left = append(left, fmt.Sprintf("a connection to %s was opened, or closed by the client", d.endpoint))
 		}
 	}
@@ -181,19 +181,19 @@ func (p *player) dial(l line, low, high int) {
 	p.t.Helper()
 	p.await(low, high, fmt.Sprintf("the client dials %v", l.Dial), func() (time.Time, bool) {
 		for _, d := range p.dials {
-			if d.answer == nil {
+			if d.response == nil {
 				continue
 			}
 			if other := l.Dial != true && l.Dial != d.endpoint; other && l.Meanwhile == nil {
 				p.faults = []string{"it dials " + d.endpoint}
 				return d.at, false
 			} else if !other {
-				d.answer <- !l.Refused
-				d.answer, d.accepted = nil, !l.Refused
+				d.response <- !l.Refused
+				d.response, d.accepted = nil, !l.Refused
 				return d.at, true
 			}
-			d.answer <- true
-			d.answer, d.taken = nil, true
+			d.response <- true
+			d.response, d.taken = nil, true
 		}
 		// Clients that dial another address are accepted, and disconnected at once.
 		for _, f := range p.frames {

@@ -25,11 +25,11 @@ func (c *Client) startProbeLocked(l *connection, silence time.Duration) {
 		return
 	}
 	c.probing = true
-	cutAfter := l.heartbeat.cutAfter
+	minDisconnectSilence := l.heartbeat.minDisconnectSilence
 	c.wg.Go(func() {
 		lasted, outlived, known := c.probe(l.endpoint, silence)
-		if cutAfter > 0 && lasted < silence {
-			silence, known = lasted, known && lasted >= cutAfter
+		if minDisconnectSilence > 0 && lasted < silence {
+			silence, known = lasted, known && lasted >= minDisconnectSilence
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -37,7 +37,7 @@ func (c *Client) startProbeLocked(l *connection, silence time.Duration) {
 		if known && c.current == l && c.err == nil { // otherwise the server will ask again
 			c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatTrial{HeartbeatTrial: &wire.HeartbeatTrial{
 				SilenceMs: toMS(silence), Outlived: outlived,
-			}}}, answer{})
+			}}}, response{})
 		}
 	})
 }

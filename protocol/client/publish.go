@@ -20,7 +20,7 @@ type publish struct {
 	storeBy    time.Time        // the earlier of deadline and that of the caller's context
 	reconnects uint64           // Client.reconnects at the call
 	callback   func(Ack, error) // nil: Publish waits for answered
-	answered   chan struct{}
+	responded  chan struct{}
 
 	// Guarded by Client.mu until done, then never changed.
 	id      uint64 // frame id of the latest attempt
@@ -59,7 +59,7 @@ func (c *Client) Publish(ctx context.Context, room string, m Message) (Ack, erro
 		}
 	}
 	select {
-	case <-p.answered:
+	case <-p.responded:
 	case <-ctx.Done():
 		c.mu.Lock()
 		c.finishLocked(p, Ack{}, p.giveUp(ctx.Err()))
@@ -116,7 +116,7 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		p.storeBy = storeBy
 	}
 	if callback == nil {
-		p.answered = make(chan struct{})
+		p.responded = make(chan struct{})
 	}
 
 	c.mu.Lock()
@@ -163,7 +163,7 @@ func randomKey() string {
 }
 
 // publishedLocked processes the server's answer to one attempt.
-func (c *Client) publishedLocked(f *wire.ServerFrame, a answer) {
+func (c *Client) publishedLocked(f *wire.ServerFrame, a response) {
 	switch body := f.GetBody().(type) {
 	case *wire.ServerFrame_Published:
 		m := body.Published
@@ -179,7 +179,7 @@ func (c *Client) publishedLocked(f *wire.ServerFrame, a answer) {
 	}
 }
 
-func (c *Client) acceptedLocked(a answer, ack Ack) {
+func (c *Client) acceptedLocked(a response, ack Ack) {
 	p, rq := a.publish, a.publish.queue
 	a.closeLocked()
 	rq.refusals = 0
@@ -188,7 +188,7 @@ func (c *Client) acceptedLocked(a answer, ack Ack) {
 	c.settleLocked(rq)
 }
 
-func (c *Client) publishErrorLocked(id uint64, a answer, e *protocol.Error) {
+func (c *Client) publishErrorLocked(id uint64, a response, e *protocol.Error) {
 	p, rq := a.publish, a.publish.queue
 	a.closeLocked()
 	switch {
@@ -208,7 +208,7 @@ func (c *Client) publishErrorLocked(id uint64, a answer, e *protocol.Error) {
 }
 
 // closeLocked counts an attempt as answered.
-func (a answer) closeLocked() {
+func (a response) closeLocked() {
 	a.publish.open--
 	a.publish.queue.open--
 }
@@ -242,7 +242,7 @@ func (c *Client) finishLocked(p *publish, ack Ack, err error) {
 	if p.callback != nil {
 		c.queue.push(event{publish: p})
 	} else {
-		close(p.answered)
+		close(p.responded)
 	}
 }
 

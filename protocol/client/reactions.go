@@ -50,14 +50,14 @@ func (r *Room) sendReaction(ctx context.Context, kind string, count int) (*call,
 	}
 	cl := &call{single: true, ended: ctx.Done(), done: make(chan struct{})}
 	react := &wire.React{Room: r.name, Kind: kind, Count: uint32(count)}
-	r.c.sendLocked(r.owner, &wire.ClientFrame{Command: &wire.ClientFrame_React{React: react}}, answer{call: cl})
+	r.c.sendLocked(r.owner, &wire.ClientFrame{Command: &wire.ClientFrame_React{React: react}}, response{call: cl})
 	return cl, nil
 }
 
 // endSingleCalls fails the calls that must not be repeated, after l has ended. Caller holds
 // Client.mu.
 func (l *connection) endSingleCalls() {
-	for _, a := range l.answers {
+	for _, a := range l.responses {
 		if a.call != nil && a.call.single {
 			a.call.finish(nil, protocol.Errorf(protocol.Timeout, "the connection ended before the reply, so the outcome is unknown"))
 		}
@@ -69,7 +69,7 @@ func (l *connection) endSingleCalls() {
 func (r *Room) watchReactionsLocked(l *connection) {
 	if r.events.OnReactions != nil {
 		watch := &wire.WatchReactions{Room: r.name}
-		r.c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_WatchReactions{WatchReactions: watch}}, answer{})
+		r.c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_WatchReactions{WatchReactions: watch}}, response{})
 	}
 }
 

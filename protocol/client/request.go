@@ -52,7 +52,7 @@ func (c *Client) call(ctx context.Context, f *wire.ClientFrame) (*wire.ServerFra
 	}
 	c.calls[cl] = struct{}{}
 	if c.current != nil {
-		c.sendLocked(c.current, f, answer{call: cl})
+		c.sendLocked(c.current, f, response{call: cl})
 	}
 	c.mu.Unlock()
 	return c.awaitReply(ctx, cl)
@@ -89,7 +89,7 @@ func (l *connection) takeOutLocked(spare []byte) []byte {
 		select {
 		case <-q.ended:
 			frames = slices.Delete(frames, q.start, q.end)
-			delete(l.answers, q.id)
+			delete(l.responses, q.id)
 		default:
 		}
 	}

@@ -79,11 +79,11 @@ func (c *Client) query(ctx context.Context, what, room, cursor string, f *wire.C
 
 // Review reads a page of a room's review queue. It is for moderators.
 func (c *Client) Review(ctx context.Context, room string, o ReviewOptions) (ReviewPage, error) {
-	ask := &wire.Review{Room: room, Cursor: o.Cursor, Limit: uint32(max(0, min(o.Limit, protocol.MaxReviewPage)))}
+	req := &wire.Review{Room: room, Cursor: o.Cursor, Limit: uint32(max(0, min(o.Limit, protocol.MaxReviewPage)))}
 	if o.Decided {
-		ask.State = protocol.StateDecided
+		req.State = protocol.StateDecided
 	}
-	f, err := c.query(ctx, "review queue", room, o.Cursor, &wire.ClientFrame{Command: &wire.ClientFrame_Review{Review: ask}})
+	f, err := c.query(ctx, "review queue", room, o.Cursor, &wire.ClientFrame{Command: &wire.ClientFrame_Review{Review: req}})
 	page := ReviewPage{Cursor: f.GetReview().GetCursor(), Waiting: int(f.GetReview().GetWaiting())}
 	for _, item := range f.GetReview().GetItems() {
 		page.Items = append(page.Items, toReviewItem(item))
@@ -93,8 +93,8 @@ func (c *Client) Review(ctx context.Context, room string, o ReviewOptions) (Revi
 
 // Sanctions reads a page of a room's mutes and bans. It is for moderators. cursor is empty for the first page.
 func (c *Client) Sanctions(ctx context.Context, room, cursor string, limit int) (SanctionsPage, error) {
-	ask := &wire.Sanctions{Room: room, Cursor: cursor, Limit: uint32(max(0, min(limit, protocol.MaxSanctionsPage)))}
-	f, err := c.query(ctx, "sanctions", room, cursor, &wire.ClientFrame{Command: &wire.ClientFrame_Sanctions{Sanctions: ask}})
+	req := &wire.Sanctions{Room: room, Cursor: cursor, Limit: uint32(max(0, min(limit, protocol.MaxSanctionsPage)))}
+	f, err := c.query(ctx, "sanctions", room, cursor, &wire.ClientFrame{Command: &wire.ClientFrame_Sanctions{Sanctions: req}})
 	page := SanctionsPage{Cursor: f.GetSanctions().GetCursor()}
 	for _, s := range f.GetSanctions().GetSanctions() {
 		page.Sanctions = append(page.Sanctions, UserSanction{s.GetUser(), s.GetAction(), until(s.GetUntilMs()), s.GetReason(), s.GetBy(), s.GetRole()})

@@ -88,7 +88,7 @@ func TestALostRoomDoesNotDelayAMove(t *testing.T) {
 		if _, err := mia.Ban(t.Context(), "eve", 0, ""); err != nil {
 			t.Fatal(err)
 		}
-		s.Push("ws://old", askToMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
+		s.Push("ws://old", requestMove(&wire.Reconnect{Endpoints: []string{edgeB}}))
 		settle(100 * time.Millisecond)
 		if at := eve.Session().Endpoint; at != edgeB {
 			t.Errorf("connected to %s", at)
@@ -202,11 +202,11 @@ func TestNothingIsSentAfterItsContextHasEnded(t *testing.T) {
 
 func TestTheServerIsToldTheDeadlineOfAPublish(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
-		told := countCommands(s, func(f *wire.ClientFrame) bool { return f.GetPublish().GetTimeoutMs() == 2000 })
+		notice := countCommands(s, func(f *wire.ClientFrame) bool { return f.GetPublish().GetTimeoutMs() == 2000 })
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
-		if _, err := dial(t, s).Publish(ctx, "lobby", client.Message{Text: "hi"}); err != nil || told.Load() != 1 {
-			t.Errorf("%d publishes with the context's timeout, %v", told.Load(), err)
+		if _, err := dial(t, s).Publish(ctx, "lobby", client.Message{Text: "hi"}); err != nil || notice.Load() != 1 {
+			t.Errorf("%d publishes with the context's timeout, %v", notice.Load(), err)
 		}
 	})
 }

@@ -185,7 +185,7 @@ func (c *Client) leaveLocked(r *Room) {
 		return
 	}
 	for _, l := range c.connectionsLocked() {
-		c.sendLocked(l, leaveFrame(r.name), answer{room: r, leaving: true})
+		c.sendLocked(l, leaveFrame(r.name), response{room: r, leaving: true})
 	}
 }
 

@@ -15,21 +15,21 @@ const maxRetryWait = 2 * time.Second
 // A roomQueue holds the publishes to one room. queue[head:sent] was sent on the current
 // connection, in ascending order; the rest waits.
 type roomQueue struct {
-	room        string
-	queue       []*publish
-	head, sent  int
-	order       uint64    // order of the last publish on the current connection
-	pausedUntil time.Time // nothing is sent before this time
-	refusals    int       // temporary refusals in a row
-	open        int       // attempts on the current connection without an answer
-	window      int       // limit for the field open; 0: the server's limit
-	threshold   int       // window grows fast below this value and slowly above it
-	grown       int       // acknowledgements since window last grew
-	listed      bool      // in Client.sendable
+	room         string
+	queue        []*publish
+	head, sent   int
+	order        uint64    // order of the last publish on the current connection
+	backoffUntil time.Time // nothing is sent before this time
+	refusals     int       // temporary refusals in a row
+	open         int       // attempts on the current connection without an answer
+	window       int       // limit for the field open; 0: the server's limit
+	threshold    int       // window grows fast below this value and slowly above it
+	grown        int       // acknowledgements since window last grew
+	listed       bool      // in Client.sendable
 }
 
 func (c *Client) listLocked(rq *roomQueue) {
-	if !rq.listed && rq.sent < len(rq.queue) && rq.pausedUntil.IsZero() && !rq.full() {
+	if !rq.listed && rq.sent < len(rq.queue) && rq.backoffUntil.IsZero() && !rq.full() {
 		rq.listed = true
 		c.sendable = append(c.sendable, rq)
 	}
@@ -47,7 +47,7 @@ func (c *Client) sendPublishesLocked() {
 		rq := c.sendable[0]
 		c.sendable = c.sendable[1:]
 		rq.listed = false
-		if !rq.pausedUntil.IsZero() {
+		if !rq.backoffUntil.IsZero() {
 			continue
 		}
 		for range queueTurn {
@@ -84,7 +84,7 @@ func (c *Client) sendPublishLocked(l *connection, p *publish, now time.Time) {
 	p.open++
 	rq.open++
 	l.inFlight++
-	c.expectLocked(l, p.id, answer{publish: p, order: p.order}, now)
+	c.expectLocked(l, p.id, response{publish: p, order: p.order}, now)
 }
 
 // refusedLocked handles a temporary refusal of the publish with this order. The server
@@ -98,33 +98,33 @@ func (c *Client) refusedLocked(rq *roomQueue, order uint64, e *protocol.Error) {
 	rq.sent, rq.order = first, order-1
 	rq.narrow()
 
-	if rq.pausedUntil.IsZero() {
-		c.paused = append(c.paused, rq)
+	if rq.backoffUntil.IsZero() {
+		c.backingOff = append(c.backingOff, rq)
 	}
-	rq.pausedUntil = time.Now().Add(c.retryWait(e, rq.refusals))
+	rq.backoffUntil = time.Now().Add(c.retryWait(e, rq.refusals))
 	rq.refusals++
 	c.wake()
 }
 
 func (c *Client) resumeLocked(now time.Time) {
-	kept := c.paused[:0]
-	for _, rq := range c.paused {
-		if rq.pausedUntil.After(now) {
+	kept := c.backingOff[:0]
+	for _, rq := range c.backingOff {
+		if rq.backoffUntil.After(now) {
 			kept = append(kept, rq)
 			continue
 		}
-		rq.pausedUntil = time.Time{}
+		rq.backoffUntil = time.Time{}
 		c.listLocked(rq)
 	}
-	clear(c.paused[len(kept):])
-	c.paused = kept
+	clear(c.backingOff[len(kept):])
+	c.backingOff = kept
 	c.sendPublishesLocked()
 }
 
 // unsendLocked marks the publishes on l as unsent after l has ended, because their
 // answers are lost.
 func (c *Client) unsendLocked(l *connection) {
-	for _, a := range l.answers {
+	for _, a := range l.responses {
 		if p := a.publish; p != nil {
 			p.lost, p.open = true, 0
 		}
@@ -136,7 +136,7 @@ func (c *Client) unsendLocked(l *connection) {
 		}
 		rq.sent, rq.order, rq.open = rq.head, 0, 0
 		rq.trim()
-		if len(rq.queue) == 0 && rq.pausedUntil.IsZero() {
+		if len(rq.queue) == 0 && rq.backoffUntil.IsZero() {
 			delete(c.roomQueues, name)
 		}
 	}

@@ -169,9 +169,9 @@ func take[T any](given *[]string, name string, field *T) (value T) {
 }
 
 // wholeMS rounds a duration up to milliseconds. One that is negative or too long gives most, which no setting allows.
-func wholeMS(d time.Duration, most uint64) uint64 {
+func wholeMS(d time.Duration, maximum uint64) uint64 {
 	if d < 0 {
-		return most
+		return maximum
 	}
-	return min((uint64(d)+uint64(time.Millisecond)-1)/uint64(time.Millisecond), most)
+	return min((uint64(d)+uint64(time.Millisecond)-1)/uint64(time.Millisecond), maximum)
 }

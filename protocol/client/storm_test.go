@@ -105,7 +105,7 @@ func storm(t *testing.T, rng *dice) {
 			s.Down(down)
 		case 2:
 			for _, e := range []string{edgeA, edgeB} {
-				s.Push(e, askToMove(&wire.Reconnect{WaitMaxMs: 50}))
+				s.Push(e, requestMove(&wire.Reconnect{WaitMaxMs: 50}))
 			}
 		}
 		settle(time.Duration(rng.IntN(20)) * time.Millisecond)

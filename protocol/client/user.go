@@ -74,7 +74,7 @@ func (c *Client) sendRefresh(l *connection, token string) *call {
 		cl.finish(nil, l.err)
 		return cl
 	}
-	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}}, answer{call: cl})
+	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_Refresh{Refresh: &wire.Refresh{Token: token}}}, response{call: cl})
 	return cl
 }
 

@@ -15,9 +15,9 @@ type membership struct {
 
 // An observer is notified of who joins and leaves, or reports a list of members.
 type observer struct {
-	told   map[string]*Event // by user: the last Joined or Left
-	lost   bool              // events were lost, so nothing is known about users without an entry in the map told
-	listed map[string]*Event // by user: the list that the next Roster ends
+	lastEvent map[string]*Event // by user: the last Joined or Left
+	lost      bool              // events were lost, so nothing is known about users without an entry in the map told
+	listed    map[string]*Event // by user: the list that the next Roster ends
 }
 
 func newMembership(room string) *membership {
@@ -27,7 +27,7 @@ func newMembership(room string) *membership {
 func (m *membership) observer(client string) *observer {
 	o := m.observers[client]
 	if o == nil {
-		o = &observer{told: map[string]*Event{}, listed: map[string]*Event{}}
+		o = &observer{lastEvent: map[string]*Event{}, listed: map[string]*Event{}}
 		m.observers[client] = o
 	}
 	return o
@@ -47,10 +47,10 @@ func (m *membership) check(report *Report, e *Event) {
 	case Lost:
 		o := m.observer(e.Client)
 		o.lost = true
-		clear(o.told)
+		clear(o.lastEvent)
 	case Settled:
 		report.Views++
-		m.checkTold(report, e)
+		m.checkLastEvent(report, e)
 	case Listed:
 		m.observer(e.Client).listed[e.User] = e
 	case Roster:
@@ -75,7 +75,7 @@ func (m *membership) present() map[string]uint64 {
 // checkChange checks that Joined and Left of a user alternate, beginning with Joined.
 func (m *membership) checkChange(report *Report, e *Event) {
 	o := m.observer(e.Client)
-	switch before := o.told[e.User]; {
+	switch before := o.lastEvent[e.User]; {
 	case !m.entered[e.User]:
 		report.add(C3Ghost, m.room, []Event{*e}, "%s was told of %s, who was never there", e.Client, e.User)
 	case before != nil && before.Kind == e.Kind:
@@ -83,14 +83,14 @@ func (m *membership) checkChange(report *Report, e *Event) {
 	case before == nil && e.Kind == Left && !o.lost:
 		report.add(C3Order, m.room, []Event{*e}, "%s was told that %s left, but not that this user joined", e.Client, e.User)
 	}
-	o.told[e.User] = e
+	o.lastEvent[e.User] = e
 }
 
-// checkTold checks that an observer's Joined and Left add up to the users in the room.
-func (m *membership) checkTold(report *Report, e *Event) {
+// checkLastEvent checks that an observer's Joined and Left add up to the users in the room.
+func (m *membership) checkLastEvent(report *Report, e *Event) {
 	o, present := m.observer(e.Client), m.present()
 	for _, user := range slices.Sorted(maps.Keys(m.entered)) {
-		last, here := o.told[user], present[user] > 0
+		last, here := o.lastEvent[user], present[user] > 0
 		joined := last != nil && last.Kind == Joined
 		switch {
 		case last == nil && o.lost:

@@ -47,7 +47,7 @@ func NewLogger(w io.Writer, c LogConfig) *slog.Logger {
 	if c.Level != "" {
 		_ = level.UnmarshalText([]byte(c.Level)) // an invalid level stays info; Validate has refused it already
 	}
-	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: cutLong}
+	opts := &slog.HandlerOptions{Level: level, ReplaceAttr: truncateLong}
 	to := func(w io.Writer) slog.Handler {
 		if c.Format == "json" {
 			return slog.NewJSONHandler(printable{w}, opts)
@@ -61,8 +61,8 @@ func NewLogger(w io.Writer, c LogConfig) *slog.Logger {
 	return slog.New(to(w))
 }
 
-// cutLong shortens long strings and error texts.
-func cutLong(_ []string, a slog.Attr) slog.Attr {
+// truncateLong shortens long strings and error texts.
+func truncateLong(_ []string, a slog.Attr) slog.Attr {
 	text := ""
 	switch v := a.Value.Any().(type) {
 	case string:
@@ -73,8 +73,8 @@ func cutLong(_ []string, a slog.Attr) slog.Attr {
 		}
 	}
 	if len(text) > MaxLogValue {
-		cut := strings.ToValidUTF8(text[:MaxLogValue], "")
-		a.Value = slog.StringValue(fmt.Sprintf("%s… (%d bytes)", cut, len(text)))
+		truncated := strings.ToValidUTF8(text[:MaxLogValue], "")
+		a.Value = slog.StringValue(fmt.Sprintf("%s… (%d bytes)", truncated, len(text)))
 	}
 	return a
 }

@@ -199,29 +199,29 @@ func (o *Ops) mux(exemplars bool) *http.ServeMux {
 // fails when clients should use other endpoints.
 func (o *Ops) serveReady(w http.ResponseWriter, r *http.Request, clients bool) {
 	drains := !clients && r.URL.Query().Get("draining") == "ok"
-	answer := struct {
+	response := struct {
 		Ready     bool              `json:"ready"`
 		Reasons   map[string]string `json:"reasons,omitempty"`
 		Elsewhere string            `json:"elsewhere,omitempty"`
 	}{Ready: true}
 	o.mu.Lock()
 	if !o.reported {
-		answer.Ready, answer.Reasons = false, map[string]string{"process": "starting"}
+		response.Ready, response.Reasons = false, map[string]string{"process": "starting"}
 	}
 	for part, reason := range o.reasons {
-		if answer.Reasons == nil {
-			answer.Reasons = map[string]string{}
+		if response.Reasons == nil {
+			response.Reasons = map[string]string{}
 		}
-		answer.Reasons[part] = reason.Error()
-		answer.Ready = answer.Ready && drains && errors.Is(reason, ErrDraining)
+		response.Reasons[part] = reason.Error()
+		response.Ready = response.Ready && drains && errors.Is(reason, ErrDraining)
 	}
 	if o.elsewhere != nil {
-		answer.Elsewhere = o.elsewhere.Error()
+		response.Elsewhere = o.elsewhere.Error()
 	}
 	o.mu.Unlock()
 	w.Header().Set("Content-Type", "application/json")
-	if !answer.Ready || clients && answer.Elsewhere != "" {
+	if !response.Ready || clients && response.Elsewhere != "" {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	_ = json.NewEncoder(w).Encode(answer) // fails only if the client has disconnected
+	_ = json.NewEncoder(w).Encode(response) // fails only if the client has disconnected
 }

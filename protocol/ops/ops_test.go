@@ -69,14 +69,14 @@ func TestReadinessNamesItsReasonsAndLivenessDoesNotCare(t *testing.T) {
 	o.SetReady("disk", errors.New("nearly full"))
 	o.SetReady("disk", nil)
 	code, body := get(t, o, http.MethodGet, "/readyz")
-	var answer struct {
+	var response struct {
 		Ready   bool
 		Reasons map[string]string
 	}
-	if err := json.Unmarshal([]byte(body), &answer); err != nil {
+	if err := json.Unmarshal([]byte(body), &response); err != nil {
 		t.Fatal(err)
 	}
-	if code != http.StatusServiceUnavailable || answer.Ready || len(answer.Reasons) != 1 || answer.Reasons["core"] != "no core node answers" {
+	if code != http.StatusServiceUnavailable || response.Ready || len(response.Reasons) != 1 || response.Reasons["core"] != "no core node answers" {
 		t.Errorf("got %d %s", code, body)
 	}
 	if code, _ := get(t, o, http.MethodGet, "/healthz"); code != http.StatusOK {
@@ -230,8 +230,8 @@ func TestAReaderThatHasGoneEndsToolsAndNotServers(t *testing.T) {
 	for kind, want := range map[string]string{"tool": "", "server": "still running after: write /dev/stdout: broken pipe\n"} {
 		cmd := exec.CommandContext(t.Context(), os.Args[0])
 		cmd.Env = append(os.Environ(), asWriter+"="+kind)
-		var said strings.Builder
-		cmd.Stderr = &said
+		var output strings.Builder
+		cmd.Stderr = &output
 		out, err := cmd.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)
@@ -245,8 +245,8 @@ func TestAReaderThatHasGoneEndsToolsAndNotServers(t *testing.T) {
 		}
 		_ = out.Close()
 		_ = in.Close()
-		if err := cmd.Wait(); (err == nil) != (kind == "server") || said.String() != want {
-			t.Errorf("%s: ended with %v and said %q, want %q", kind, err, said.String(), want)
+		if err := cmd.Wait(); (err == nil) != (kind == "server") || output.String() != want {
+			t.Errorf("%s: ended with %v and said %q, want %q", kind, err, output.String(), want)
 		}
 	}
 }

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// sinkPatience is how long a caller waits for a line to be written. After that the
+	// sinkTimeout is how long a caller waits for a line to be written. After that the
 	// reader counts as stalled, and callers do not wait.
-	sinkPatience = time.Second
+	sinkTimeout = time.Second
 	// sinkBytes is how much is kept for a stalled reader, in bytes: a few thousand lines.
 	sinkBytes = 512 << 10
 )
@@ -61,7 +61,7 @@ func (s *sink) Write(line []byte) (int, error) {
 	if stalled {
 		return len(line), nil
 	}
-	timer := time.NewTimer(sinkPatience)
+	timer := time.NewTimer(sinkTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:

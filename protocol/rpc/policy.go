@@ -49,7 +49,7 @@ func EffectivePolicy(p *Policy) *Policy {
 	for _, r := range policyRules {
 		if r.zero > 0 {
 			f := r.field(m)
-			setNumber(m, f, min(cmp.Or(m.Get(f).Uint(), r.zero), r.most))
+			setNumber(m, f, min(cmp.Or(m.Get(f).Uint(), r.zero), r.maximum))
 		}
 	}
 	return e
@@ -60,28 +60,28 @@ type policyRule struct {
 	name protoreflect.Name // in the schema
 	// level is the level of the cluster from which bad values are refused; 0: always. A new
 	// field needs a new level, because older nodes accept every value and replicas must agree.
-	level uint32
-	zero  uint64              // the default of a number, which 0 stands for; requires most
-	most  uint64              // the limit of a number
-	oneOf []string            // the values of a text, besides ""
-	check func(*Policy) error // for all other fields
+	level   uint32
+	zero    uint64              // the default of a number, which 0 stands for; requires most
+	maximum uint64              // the limit of a number
+	oneOf   []string            // the values of a text, besides ""
+	check   func(*Policy) error // for all other fields
 }
 
 // policyRules has a row for each field with a default or with values that are refused.
 // docs/reference/policies.md explains the fields.
 var policyRules = []policyRule{
-	{name: "retain_messages", zero: 1000, most: MaxRetainMessages},
-	{name: "retain_bytes", zero: 1 << 20, most: MaxRetainBytes},
-	{name: "retain_age_ms", zero: millis(24 * time.Hour), most: millis(MaxRetainAge)},
-	{name: "roster_limit", zero: 500, most: MaxRosterLimit},
-	{name: "message_bytes", zero: 4 << 10, most: protocol.MaxMessage},
-	{name: "publish_rate", zero: 500, most: MaxPublishRate},
-	{name: "publish_burst", zero: 1000, most: MaxPublishRate},
-	{name: "user_rate", zero: 10, most: MaxPublishRate},
-	{name: "user_burst", zero: 20, most: MaxPublishRate},
-	{name: "slow_mode_ms", most: MaxSlowMode},
-	{name: "idle_ms", zero: millis(10 * time.Minute), most: millis(MaxIdle)},
-	{name: "filter_severity", most: maxSeverity},
+	{name: "retain_messages", zero: 1000, maximum: MaxRetainMessages},
+	{name: "retain_bytes", zero: 1 << 20, maximum: MaxRetainBytes},
+	{name: "retain_age_ms", zero: millis(24 * time.Hour), maximum: millis(MaxRetainAge)},
+	{name: "roster_limit", zero: 500, maximum: MaxRosterLimit},
+	{name: "message_bytes", zero: 4 << 10, maximum: protocol.MaxMessage},
+	{name: "publish_rate", zero: 500, maximum: MaxPublishRate},
+	{name: "publish_burst", zero: 1000, maximum: MaxPublishRate},
+	{name: "user_rate", zero: 10, maximum: MaxPublishRate},
+	{name: "user_burst", zero: 20, maximum: MaxPublishRate},
+	{name: "slow_mode_ms", maximum: MaxSlowMode},
+	{name: "idle_ms", zero: millis(10 * time.Minute), maximum: millis(MaxIdle)},
+	{name: "filter_severity", maximum: maxSeverity},
 	{name: "verbs", check: checkVerbs},
 	{name: "owners", check: func(p *Policy) error { return checkUsers("owners", p.Owners) }},
 	{name: "moderators", check: func(p *Policy) error { return checkUsers("moderators", p.Moderators) }},
@@ -98,8 +98,8 @@ var policyRules = []policyRule{
 	{name: "raid", level: LevelSettings, check: func(p *Policy) error { return checkSpam("raid", p.Raid) }},
 	{name: "track", level: LevelTracks, oneOf: []string{TrackOff, TrackOn, TrackPublic}},
 	{name: "keep", level: LevelTracks, oneOf: []string{KeepForever, KeepRetention}},
-	{name: "quota_messages", level: LevelTracks, most: MaxQuotaMessages},
-	{name: "quota_bytes", level: LevelTracks, most: MaxRetainBytes},
+	{name: "quota_messages", level: LevelTracks, maximum: MaxQuotaMessages},
+	{name: "quota_bytes", level: LevelTracks, maximum: MaxRetainBytes},
 }
 
 func (r policyRule) field(m protoreflect.Message) protoreflect.FieldDescriptor {
@@ -109,8 +109,8 @@ func (r policyRule) field(m protoreflect.Message) protoreflect.FieldDescriptor {
 func (r policyRule) validate(p *Policy) error {
 	m := p.ProtoReflect()
 	switch v := m.Get(r.field(m)); {
-	case r.most > 0 && v.Uint() > r.most:
-		return fmt.Errorf("%s is %d; the limit is %d", r.name, v.Uint(), r.most)
+	case r.maximum > 0 && v.Uint() > r.maximum:
+		return fmt.Errorf("%s is %d; the limit is %d", r.name, v.Uint(), r.maximum)
 	case r.oneOf != nil && v.String() != "" && !slices.Contains(r.oneOf, v.String()):
 		return fmt.Errorf("%s %.80q: use one of %v", r.name, v.String(), r.oneOf)
 	case r.check != nil:

@@ -55,9 +55,9 @@ func Recover(ctx context.Context, client RecoveryClient, req *RecoveryRequest, d
 
 // Successor returns the shard that has replaced a shard through recoveries, or else the shard itself.
 func Successor(state *ControlState, shard uint32) uint32 {
-	for _, cut := range state.GetRoutes().GetCuts() {
-		if cut.GetRecovery() && cut.GetFrom() == shard {
-			shard = cut.GetTo()
+	for _, reshard := range state.GetRoutes().GetCuts() {
+		if reshard.GetRecovery() && reshard.GetFrom() == shard {
+			shard = reshard.GetTo()
 		}
 	}
 	return shard

@@ -26,11 +26,11 @@ func FirstShards(state *ControlState) []uint32 {
 
 // NewestReshard returns the id of the newest cut of the routes, or 0. Cuts are published in the order of their ids.
 func NewestReshard(state *ControlState) uint64 {
-	cuts := state.GetRoutes().GetCuts()
-	if len(cuts) == 0 {
+	reshards := state.GetRoutes().GetCuts()
+	if len(reshards) == 0 {
 		return 0
 	}
-	return cuts[len(cuts)-1].GetId()
+	return reshards[len(reshards)-1].GetId()
 }
 
 // Moves reports whether a name of the shard From goes to the shard To. A moderation feed goes where its room goes.
@@ -93,7 +93,7 @@ func mix(x uint64) uint64 {
 }
 
 // RouteOf is ShardOf, and also returns the id of the last cut that has moved the room, or 0.
-func RouteOf(state *ControlState, room string) (shard uint32, cut uint64, ok bool) {
+func RouteOf(state *ControlState, room string) (shard uint32, reshard uint64, ok bool) {
 	first := FirstShards(state)
 	if len(first) == 0 {
 		return 0, 0, false
@@ -101,8 +101,8 @@ func RouteOf(state *ControlState, room string) (shard uint32, cut uint64, ok boo
 	shard = first[hashName(room)%uint64(len(first))]
 	for _, c := range state.GetRoutes().GetCuts() {
 		if c.GetFrom() == shard && c.Moves(room) {
-			shard, cut = c.GetTo(), c.GetId()
+			shard, reshard = c.GetTo(), c.GetId()
 		}
 	}
-	return shard, cut, true
+	return shard, reshard, true
 }

@@ -95,7 +95,7 @@ func readTags(text json.RawMessage) (tags []string, leftOut error) {
 }
 
 // readList returns the first strings of a JSON list that pass a check.
-func readList(name string, value any, most int, check func(string) error) (usable []string, leftOut error) {
+func readList(name string, value any, maximum int, check func(string) error) (usable []string, leftOut error) {
 	list, ok := value.([]any)
 	if !ok && value != nil {
 		return nil, fmt.Errorf("%s is %s; it must be a list of strings", name, kind(value))
@@ -105,8 +105,8 @@ func readList(name string, value any, most int, check func(string) error) (usabl
 			leftOut = fmt.Errorf("%s must be a list of strings", name)
 		} else if err := check(s); err != nil {
 			leftOut = err
-		} else if len(usable) == most {
-			return usable, fmt.Errorf("only the first %d %s are used", most, name)
+		} else if len(usable) == maximum {
+			return usable, fmt.Errorf("only the first %d %s are used", maximum, name)
 		} else {
 			usable = append(usable, s)
 		}

@@ -13,7 +13,7 @@ import (
 func TestPartlyWrittenChunkIsFinished(t *testing.T) {
 	for _, name := range []string{"tcp", "tls"} {
 		for _, size := range []int{10, 100_000} {
-			client, s := newRig(t, name, Options{CloseWait: patience}, nil).connect(t)
+			client, s := newRig(t, name, Options{CloseWait: waitTimeout}, nil).connect(t)
 			data := bytes.Repeat([]byte("0123456"), size)
 			var sent []byte
 			for err := SendChunk(s.conn, data); !errors.Is(err, ErrBusy); err = SendChunk(s.conn, data) {

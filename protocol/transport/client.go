@@ -170,7 +170,7 @@ func (c *ClientConn) next() ([]byte, error) {
 		return c.nextInStream()
 	}
 	for {
-		frame, rest, err := c.cut(c.rest)
+		frame, rest, err := c.splitFrame(c.rest)
 		if err != nil || frame != nil {
 			c.rest = rest
 			return frame, err
@@ -200,8 +200,8 @@ func (c *ClientConn) readMessage() ([]byte, error) {
 	return message, nil
 }
 
-// cut takes the first frame of a message; frame is nil at its end.
-func (c *ClientConn) cut(message []byte) (frame, rest []byte, err error) {
+// splitFrame takes the first frame of a message; frame is nil at its end.
+func (c *ClientConn) splitFrame(message []byte) (frame, rest []byte, err error) {
 	if len(message) == 0 {
 		return nil, nil, nil
 	}

@@ -52,7 +52,7 @@ func dialWebTransport(ctx context.Context, u *url.URL, o DialOptions) (*ClientCo
 // dialUDP opens a QUIC connection to the first address of a host that answers.
 // quic.DialAddr would try only one address, and could wait for the name lookup without a
 // limit.
-func dialUDP(ctx context.Context, ask dialer.Lookup, address string, config *tls.Config) (*quic.Conn, error) {
+func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config *tls.Config) (*quic.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func dialUDP(ctx context.Context, ask dialer.Lookup, address string, config *tls
 	}
 	addresses := []string{address}
 	if _, err := netip.ParseAddr(host); err != nil {
-		ips, err := ask(ctx, "ip", host)
+		ips, err := resolve(ctx, "ip", host)
 		if err != nil {
 			return nil, err
 		}

@@ -77,20 +77,20 @@ func TestOverUDPEveryAddressOfANameIsTried(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var asked []string
-	ask := func(_ context.Context, _, host string) ([]netip.Addr, error) {
-		asked = append(asked, host)
+	var requested []string
+	resolve := func(_ context.Context, _, host string) ([]netip.Addr, error) {
+		requested = append(requested, host)
 		return []netip.Addr{netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("127.0.0.3"), netip.MustParseAddr("::ffff:127.0.0.1")}, nil
 	}
 	config := clientTLS(r.opts, ALPN)
 	config.ServerName = "127.0.0.1" // the name in the certificate
-	conn, err := dialUDP(t.Context(), ask, "edge.example:"+port, config)
+	conn, err := dialUDP(t.Context(), resolve, "edge.example:"+port, config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.CloseWithError(0, "") }()
-	if at := conn.RemoteAddr().String(); at != "127.0.0.1:"+port || !slices.Equal(asked, []string{"edge.example"}) {
-		t.Errorf("connected to %s after resolving %q", at, asked)
+	if at := conn.RemoteAddr().String(); at != "127.0.0.1:"+port || !slices.Equal(requested, []string{"edge.example"}) {
+		t.Errorf("connected to %s after resolving %q", at, requested)
 	}
 }
 

@@ -94,7 +94,7 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 	if ready != nil {
 		if err := ready(c); err != nil {
 			_ = c.shut()
-			s.forget(c)
+			s.remove(c)
 			return
 		}
 	}
@@ -108,7 +108,7 @@ func (s *connSet) run(c *conn, accept Accept, ready func(*conn) error) {
 		c.linger()
 	}
 	_ = c.shut() // there is no handler to notify
-	s.forget(c)
+	s.remove(c)
 }
 
 // serve reads until the connection is parked or ends. It passes the cause of the end to
@@ -120,12 +120,12 @@ func (c *conn) serve() {
 		go c.serve()
 	default:
 		c.handler.OnClose(c.finish(err))
-		c.owner.forget(c)
+		c.owner.remove(c)
 	}
 }
 
-// forget removes a connection from the set.
-func (s *connSet) forget(c *conn) {
+// remove removes a connection from the set.
+func (s *connSet) remove(c *conn) {
 	s.mu.Lock()
 	shrink.Delete(&s.conns, &s.peak, c.id)
 	s.mu.Unlock()

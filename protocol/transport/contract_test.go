@@ -103,7 +103,7 @@ func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
 		}()
 		wait(t, "the first refusal", busy)
 		for i := 1; i <= n; i++ {
-			_ = c.SetReadDeadline(time.Now().Add(patience)) // for each frame, however slow the machine is
+			_ = c.SetReadDeadline(time.Now().Add(waitTimeout)) // for each frame, however slow the machine is
 			b, err := c.ReadFrame()
 			if err != nil {
 				t.Fatalf("frame %d: %v", i, err)
@@ -186,7 +186,7 @@ func TestCloseWithTellsBothSides(t *testing.T) {
 
 func TestCloseWithFollowsWhatIsOnItsWay(t *testing.T) {
 	need.Tier(t, need.Slow)
-	everyTransport(t, Options{CloseWait: patience}, func(t *testing.T, r *rig) {
+	everyTransport(t, Options{CloseWait: waitTimeout}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		format := s.conn.Info().Format
 		big := protocol.AppendServer(nil, r.enc, &wire.ServerFrame{Body: &wire.ServerFrame_Error{Error: &wire.Error{Message: string(bytes.Repeat([]byte{'x'}, 1_000_000))}}})
@@ -235,7 +235,7 @@ func TestAClientThatLeavesWithoutAWordIsNoError(t *testing.T) {
 func TestARefusedConnectionIsToldWhy(t *testing.T) {
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, name, Options{CloseWait: patience}, func(c Conn) Handler {
+			r := newRig(t, name, Options{CloseWait: waitTimeout}, func(c Conn) Handler {
 				closeWithFrame(c, protocol.CloseEdgeFull)
 				return nil
 			})
@@ -246,7 +246,7 @@ func TestARefusedConnectionIsToldWhy(t *testing.T) {
 
 func TestClosingTheListenerEndsItsConnections(t *testing.T) {
 	need.Tier(t, need.Slow)
-	everyTransport(t, Options{CloseWait: patience}, func(t *testing.T, r *rig) {
+	everyTransport(t, Options{CloseWait: waitTimeout}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		ended := make(chan struct{})
 		go func() { defer close(ended); r.shut() }()

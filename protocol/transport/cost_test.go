@@ -219,7 +219,7 @@ func newWebSocketCrowd(t *testing.T, n int) *crowd {
 		}
 		_ = ws.Close()
 	})
-	answer := make([]byte, 4096)
+	response := make([]byte, 4096)
 	for range n {
 		fd := dialBare(t, ln.Addr())
 		w.clients = append(w.clients, fd)
@@ -227,8 +227,8 @@ func newWebSocketCrowd(t *testing.T, n int) *crowd {
 			"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: barrage.v1.proto\r\n\r\n")); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := syscall.Read(fd, answer); err != nil || !strings.HasPrefix(string(answer[:got]), "HTTP/1.1 101") {
-			t.Fatalf("%s, %v", answer[:got], err)
+		if got, err := syscall.Read(fd, response); err != nil || !strings.HasPrefix(string(response[:got]), "HTTP/1.1 101") {
+			t.Fatalf("%s, %v", response[:got], err)
 		}
 	}
 	return w

@@ -41,7 +41,7 @@ func Deflate(encoded []byte) []byte {
 	if len(encoded) < minDeflate {
 		return encoded
 	}
-	payload, _ := cutMessage(encoded)
+	payload, _ := splitMessage(encoded)
 	out := bytes.NewBuffer(make([]byte, ImageOverhead, len(encoded)))
 	w := deflaters.Get().(*flate.Writer)
 	defer deflaters.Put(w)
@@ -101,7 +101,7 @@ func inflate(compressed []byte, limit int) ([]byte, error) {
 	return bytes.Clone(z.out.Bytes()), nil // a handler may block, and the inflater has 40 KB
 }
 
-// inflatePause returns how long reading pauses after a compressed message.
-func inflatePause(compressed, inflated int) time.Duration {
+// inflateDelay returns how long reading pauses after a compressed message.
+func inflateDelay(compressed, inflated int) time.Duration {
 	return time.Duration(max(0, inflated-usualRatio*compressed)) * time.Second / inflateRate
 }

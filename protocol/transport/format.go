@@ -63,7 +63,7 @@ func (f Format) EncodeBatch(room, epoch string, merged, dropped uint64, records 
 func TextFrames(messages []byte, f func(frame []byte) error) error {
 	for len(messages) > 0 {
 		var payload []byte
-		payload, messages = cutMessage(messages)
+		payload, messages = splitMessage(messages)
 		for frame := range bytes.SplitSeq(payload, []byte{'\n'}) {
 			if len(frame) == 0 {
 				continue
@@ -76,8 +76,8 @@ func TextFrames(messages []byte, f func(frame []byte) error) error {
 	return nil
 }
 
-// cutMessage returns the payload of the first of the server's own WebSocket messages.
-func cutMessage(messages []byte) (payload, rest []byte) {
+// splitMessage returns the payload of the first of the server's own WebSocket messages.
+func splitMessage(messages []byte) (payload, rest []byte) {
 	header, size := 2, int(messages[1])
 	switch size {
 	case 126:

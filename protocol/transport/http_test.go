@@ -34,7 +34,7 @@ func (c *counts) add(reason string) {
 
 func (c *counts) expect(t *testing.T, reason string, n int) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(time.Millisecond) {
 		c.mu.Lock()
 		got := c.m[reason]
 		c.mu.Unlock()
@@ -65,7 +65,7 @@ func sent(t *testing.T, address, what string) string {
 func TestInvalidRequestsAreCounted(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	for _, c := range []struct{ name, bytes, answer string }{
+	for _, c := range []struct{ name, bytes, response string }{
 		{"HTTP/2 with prior knowledge", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", "HTTP/1.1 400"},
 		{"noise", "\x00\xff\x93barrage\r\n\r\n", "HTTP/1.1 400"},
 		{"headers above the limit", "GET / HTTP/1.1\r\nHost: x\r\nX: " + strings.Repeat("x", 1<<20) + "\r\n\r\n", "HTTP/1.1 431"},
@@ -76,21 +76,21 @@ func TestInvalidRequestsAreCounted(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			var refused counts
-			asked := make(chan string, 10)
-			srv := NewHTTPServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked <- r.URL.Path }))
+			requested := make(chan string, 10)
+			srv := NewHTTPServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { requested <- r.URL.Path }))
 			CountRefused(srv, refused.add)
 			srv.ReadHeaderTimeout = safeLimit
 			address := serve(t, srv)
 			back := sent(t, address, c.bytes)
-			if !strings.HasPrefix(back, c.answer) || strings.Count(back, "HTTP/1.1") > 1 {
-				t.Errorf("answered %q, want %s and nothing else", back, c.answer)
+			if !strings.HasPrefix(back, c.response) || strings.Count(back, "HTTP/1.1") > 1 {
+				t.Errorf("answered %q, want %s and nothing else", back, c.response)
 			}
 			refused.expect(t, "request", 1)
 			// A good request is not counted.
 			if back := sent(t, address, "GET /good HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"); !strings.HasPrefix(back, "HTTP/1.1 200") {
 				t.Errorf("a valid request was answered by %q", back)
 			}
-			if path := wait(t, "the good request", asked); path != "/good" {
+			if path := wait(t, "the good request", requested); path != "/good" {
 				t.Errorf("%s reached the handler", path)
 			}
 			refused.expect(t, "request", 1)

@@ -154,13 +154,13 @@ func idleUse(t testing.TB, url string, came guest, limit int64) int64 {
 // settledUse returns inUse once it no longer falls: connections of an earlier test are
 // released some time after their end.
 func settledUse() int64 {
-	least := inUse()
+	minimum := inUse()
 	for since := time.Now(); time.Since(since) < 2*time.Second; time.Sleep(100 * time.Millisecond) {
-		if now := inUse(); now < least-64<<10 {
-			least, since = now, time.Now()
+		if now := inUse(); now < minimum-64<<10 {
+			minimum, since = now, time.Now()
 		}
 	}
-	return least
+	return minimum
 }
 
 // inUse returns the memory of heap objects and stacks.

@@ -21,7 +21,7 @@ const visitorOf = "BARRAGE_TEST_VISITOR_OF" // the URL that the client connects 
 
 // beVisitor connects and sends one frame.
 func beVisitor(url string) int {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	c, err := Dial(ctx, url, DialOptions{TLS: &tls.Config{InsecureSkipVerify: true}}) // the certificate is from the test that started this process
 	if err == nil {
@@ -45,8 +45,8 @@ func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
 		t.Run(scheme, func(t *testing.T) {
 			t.Parallel()
 			r := newRig(t, scheme+"/proto", Options{}, nil)
-			asked := make(chan string, 8)
-			proxy := httptest.NewServer(connectTo(r.address(), asked))
+			requested := make(chan string, 8)
+			proxy := httptest.NewServer(connectTo(r.address(), requested))
 			t.Cleanup(proxy.Close)
 
 			visitor := exec.CommandContext(t.Context(), os.Args[0])
@@ -54,7 +54,7 @@ func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
 			if out, err := visitor.CombinedOutput(); err != nil {
 				t.Fatalf("the client: %v: %s", err, out)
 			}
-			if got := wait(t, "a request to the proxy", asked); got != "CONNECT edge.example:8443" {
+			if got := wait(t, "a request to the proxy", requested); got != "CONNECT edge.example:8443" {
 				t.Errorf("the proxy was asked for %q", got)
 			}
 			expectFrame(t, wait(t, "a session", r.sessions), 7)
@@ -63,9 +63,9 @@ func TestWebSocketGoesThroughTheProxyOfTheEnvironment(t *testing.T) {
 }
 
 // connectTo is a proxy that connects every request to address.
-func connectTo(address string, asked chan<- string) http.Handler {
+func connectTo(address string, requested chan<- string) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
-		asked <- r.Method + " " + r.Host
+		requested <- r.Method + " " + r.Host
 		out, err := new(net.Dialer).DialContext(r.Context(), "tcp", address)
 		if err != nil {
 			http.Error(rw, err.Error(), http.StatusBadGateway)

@@ -30,7 +30,7 @@ func TestAClientWithConnectionIDsMovesAgainAndAgain(t *testing.T) {
 		_ = from.Close()
 		_ = socket.Close()
 	}()
-	conn, err := from.Dial(t.Context(), n.inside.LocalAddr(), clientTLS(r.opts, ALPN), quicConfig(patience))
+	conn, err := from.Dial(t.Context(), n.inside.LocalAddr(), clientTLS(r.opts, ALPN), quicConfig(waitTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,6 +42,6 @@ func TestAClientWithConnectionIDsMovesAgainAndAgain(t *testing.T) {
 	s := wait(t, "a session", r.sessions)
 	for moves := range uint64(10) {
 		roundTrip(t, c, s, moves+1)
-		n.forget(t)
+		n.remove(t)
 	}
 }

@@ -16,7 +16,7 @@ func TestWritesThatQUICCannotSendAreBounded(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r := newRig(t, "quic", Options{WriteStall: safeLimit / 20}, nil)
 	n := newNAT(t, r)
-	config := quicConfig(patience)
+	config := quicConfig(waitTimeout)
 	config.InitialStreamReceiveWindow, config.InitialConnectionReceiveWindow = 1<<30, 1<<30
 	client, err := quic.DialAddr(t.Context(), r.address(), clientTLS(r.opts, ALPN), config)
 	if err != nil {

@@ -48,7 +48,7 @@ func newNAT(t *testing.T, r *rig) *nat {
 	}
 	r.url = strings.Replace(r.url, r.address(), inside.LocalAddr().String(), 1)
 	n := &nat{inside: inside, server: to}
-	n.forget(t)
+	n.remove(t)
 	n.relays.Go(func() {
 		b := make([]byte, 1<<16)
 		for {
@@ -72,8 +72,8 @@ func newNAT(t *testing.T, r *rig) *nat {
 	return n
 }
 
-// forget replaces the mapping. Packets to the old one are lost.
-func (n *nat) forget(t *testing.T) {
+// remove replaces the mapping. Packets to the old one are lost.
+func (n *nat) remove(t *testing.T) {
 	t.Helper()
 	outside, err := net.DialUDP("udp", nil, n.server)
 	if err != nil {
@@ -122,7 +122,7 @@ func roundTrip(t *testing.T, c *ClientConn, s *recorder, id uint64) {
 	sendPing(t, c, id)
 	expectFrame(t, s, id)
 	send(t, s, pong(Stream, id))
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 	if _, err := c.ReadFrame(); err != nil {
 		t.Fatalf("answer %d: %v", id, err)
 	}
@@ -131,7 +131,7 @@ func roundTrip(t *testing.T, c *ClientConn, s *recorder, id uint64) {
 // dialHTTP3 opens a connection without a WebTransport session, which ends with the test.
 func (r *rig) dialHTTP3(t *testing.T) *quic.Conn {
 	t.Helper()
-	conn, err := quic.DialAddr(t.Context(), r.address(), clientTLS(r.opts, http3.NextProtoH3), quicConfig(patience))
+	conn, err := quic.DialAddr(t.Context(), r.address(), clientTLS(r.opts, http3.NextProtoH3), quicConfig(waitTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestAConnectionSurvivesANewAddress(t *testing.T) {
 			c, s := r.connect(t)
 			for i := range uint64(10) {
 				roundTrip(t, c, s, i+1)
-				n.forget(t)
+				n.remove(t)
 			}
 		})
 	}
@@ -196,7 +196,7 @@ func TestHTTP3IsForWebTransportOnly(t *testing.T) {
 	}
 	select {
 	case <-conn.Context().Done():
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Error("a connection without a session is not closed")
 	}
 }
@@ -228,7 +228,7 @@ func TestAWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
 	const theirs = 1 << 10
 	d := webtransport.Transport{
 		Config:          &webtransport.Config{MaxIncomingStreams: 1, MaxIncomingUniStreams: 1, MaxIncomingData: theirs},
-		TLSClientConfig: clientTLS(r.opts, http3.NextProtoH3), QUICConfig: quicConfig(patience),
+		TLSClientConfig: clientTLS(r.opts, http3.NextProtoH3), QUICConfig: quicConfig(waitTimeout),
 	}
 	_, session, err := d.Dial(t.Context(), r.url+WebTransportPath, nil) //nolint:bodyclose // the session uses the body
 	if err != nil {
@@ -243,7 +243,7 @@ func TestAWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 	s := wait(t, "a session", r.sessions)
 	frame := protocol.AppendClient(nil, Proto, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Publish{Publish: &wire.Publish{Room: "r", Text: strings.Repeat("x", protocol.MaxClientFrame/2)}}})
 	for sent := 0; sent < 2*quicMaxWindow; sent += len(frame) {
@@ -252,9 +252,9 @@ func TestAWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
 		}
 		wait(t, "a frame", s.frames)
 	}
-	answer := pong(Stream, 1)
-	for sent := 0; sent < 2*theirs; sent += len(answer) {
-		send(t, s, answer)
+	response := pong(Stream, 1)
+	for sent := 0; sent < 2*theirs; sent += len(response) {
+		send(t, s, response)
 		if _, err := c.ReadFrame(); err != nil {
 			t.Fatalf("after %d bytes to the client: %v", sent, err)
 		}
@@ -315,9 +315,9 @@ func TestClientsOfACrashedListenerAreReset(t *testing.T) {
 
 func TestAnotherProtocolOverQUICIsRefused(t *testing.T) {
 	r := newRig(t, "quic", Options{}, nil)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	_, err := quic.DialAddr(ctx, r.address(), clientTLS(r.opts, "smtp"), quicConfig(patience))
+	_, err := quic.DialAddr(ctx, r.address(), clientTLS(r.opts, "smtp"), quicConfig(waitTimeout))
 	var alert *quic.TransportError
 	if !errors.As(err, &alert) || !strings.Contains(alert.Error(), tls.AlertError(120).Error()) {
 		t.Errorf("%v; want no application protocol", err)

@@ -20,7 +20,7 @@ type inbound struct {
 	drains drainCounter
 	frames uint64        // number of frames passed to the handler
 	armed  uint64        // number of the frame that the read deadline is for, from 1; 0: no deadline
-	hold   time.Duration // how long to wait before the next frame, set by the handler
+	delay  time.Duration // how long to wait before the next frame, set by the handler
 }
 
 // A parser cuts frames out of the bytes of a connection. It stores at most the bytes
@@ -55,7 +55,7 @@ var (
 	errFirstFrameRead = errors.New("transport: the first frame was read")
 )
 
-func (c *conn) Hold(d time.Duration) { c.in.hold = d }
+func (c *conn) Hold(d time.Duration) { c.in.delay = d }
 
 // deliver passes one frame to the handler.
 func (c *conn) deliver(frame []byte) error {
@@ -64,9 +64,9 @@ func (c *conn) deliver(frame []byte) error {
 	}
 	c.in.frames++
 	c.handler.OnFrame(frame)
-	if c.in.hold > 0 {
-		time.Sleep(min(c.in.hold, MaxHold))
-		c.in.hold = 0
+	if c.in.delay > 0 {
+		time.Sleep(min(c.in.delay, MaxHold))
+		c.in.delay = 0
 	}
 	return nil
 }

@@ -37,8 +37,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
-// patience is how long a test waits for an expected event.
-const patience = 30 * time.Second
+// waitTimeout is how long a test waits for an expected event.
+const waitTimeout = 30 * time.Second
 
 // recorder is a Handler that passes all events to the test.
 type recorder struct {
@@ -211,7 +211,7 @@ func (r *rig) dial(t *testing.T) *ClientConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 	return c
 }
 
@@ -229,7 +229,7 @@ func dialTCP(t *testing.T, address string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nc.Close() })
-	_ = nc.SetDeadline(time.Now().Add(patience))
+	_ = nc.SetDeadline(time.Now().Add(waitTimeout))
 	return nc
 }
 
@@ -330,7 +330,7 @@ func wait[T any](t testing.TB, what string, from <-chan T) T {
 	select {
 	case v := <-from:
 		return v
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatalf("%s did not arrive in time", what)
 		panic("unreachable")
 	}

@@ -21,7 +21,7 @@ func TestOnlyValidHandshakesTakeTheShortcut(t *testing.T) {
 	}
 	ln := ws.Listener(tcp)
 	defer ln.Close()
-	_ = tcp.(*net.TCPListener).SetDeadline(time.Now().Add(patience))
+	_ = tcp.(*net.TCPListener).SetDeadline(time.Now().Add(waitTimeout))
 	send := func(request string) net.Conn {
 		nc := dialTCP(t, ln.Addr().String())
 		_, _ = io.WriteString(nc, request) // the other side checks what arrives

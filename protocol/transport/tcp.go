@@ -46,21 +46,21 @@ func (l *Listener) Addr() net.Addr { return l.ln.Addr() }
 func (l *Listener) Serve(ctx context.Context, accept Accept) error {
 	stop := context.AfterFunc(ctx, func() { _ = l.ln.Close() })
 	defer stop()
-	var pause time.Duration
+	var delay time.Duration
 	for {
 		nc, err := l.ln.Accept()
 		switch {
 		case err == nil:
-			pause = 0
+			delay = 0
 			l.start(nc, accept)
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept on %s: %w", l.Addr(), err)
 		default:
-			pause = backOff(pause)
+			delay = backOff(delay)
 			select {
-			case <-time.After(pause):
+			case <-time.After(delay):
 			case <-ctx.Done():
 				return nil
 			}

@@ -82,11 +82,11 @@ func (c *conn) encrypt(b []byte) (done int, err error) {
 // into sendQueue would leave every slow reader with a private record. Besides, the kernel applies
 // its limit only between segments of up to 64 KB.
 func (s *tlsSocket) reserve(want int) int {
-	least := min(want, sendQueue/2)
+	minimum := min(want, sendQueue/2)
 	if int(s.room) < want {
 		s.room = max(s.room, int32(sendQueue-notSent(s.raw)))
 	}
-	if int(s.room) < least {
+	if int(s.room) < minimum {
 		return 0
 	}
 	n := min(want, int(s.room))

@@ -86,7 +86,7 @@ func TestAWriteThatFitsStartsNoGoroutine(t *testing.T) {
 
 func TestAPartlyWrittenTLSRecordIsFinishedBeforeTheClose(t *testing.T) {
 	for _, size := range []int{1001, 3 << 20} {
-		everyTLSVersion(t, Options{CloseWait: patience, WriteStall: patience}, func(t *testing.T, client *tls.Conn, s *recorder) {
+		everyTLSVersion(t, Options{CloseWait: waitTimeout, WriteStall: waitTimeout}, func(t *testing.T, client *tls.Conn, s *recorder) {
 			sent := fill(t, s.conn, size)
 			if n := unsent(s.conn); n > writeChunk+1000 {
 				t.Errorf("the connection keeps %d encrypted bytes", n)
@@ -133,7 +133,7 @@ func TestKeysAreUpdatedWhileTheSocketIsFull(t *testing.T) {
 	if version, _ := exec.CommandContext(t.Context(), openssl, "version").Output(); !bytes.HasPrefix(version, []byte("OpenSSL")) {
 		t.Skipf("needs OpenSSL, and openssl is %s", version)
 	}
-	r := newRig(t, "tls", Options{WriteStall: patience}, nil)
+	r := newRig(t, "tls", Options{WriteStall: waitTimeout}, nil)
 	relay, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +142,7 @@ func TestKeysAreUpdatedWhileTheSocketIsFull(t *testing.T) {
 	client := exec.CommandContext(t.Context(), openssl, "s_client", "-connect", relay.Addr().String(), "-tls1_3", "-quiet", "-no_ign_eof")
 	keys, _ := client.StdinPipe()
 	out, _ := client.StdoutPipe()
-	said, _ := client.StderrPipe()
+	output, _ := client.StderrPipe()
 	if err := client.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestKeysAreUpdatedWhileTheSocketIsFull(t *testing.T) {
 			}
 		}
 	}()
-	s, lines := wait(t, "a session", r.sessions), bufio.NewScanner(said)
+	s, lines := wait(t, "a session", r.sessions), bufio.NewScanner(output)
 	for range 3 {
 		gate <- struct{}{}
 		sent := fill(t, s.conn, 1<<20)

@@ -16,15 +16,15 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// answer is the server's response to a handshake.
-type answer struct {
+// response is the server's response to a handshake.
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// ask sends a handshake request without changes.
-func ask(t *testing.T, r *rig, request string) (answer, net.Conn) {
+// sendHandshake sends a handshake request without changes.
+func sendHandshake(t *testing.T, r *rig, request string) (response, net.Conn) {
 	t.Helper()
 	nc := dialTCP(t, r.address())
 	if _, err := io.WriteString(nc, request); err != nil {
@@ -35,7 +35,7 @@ func ask(t *testing.T, r *rig, request string) (answer, net.Conn) {
 		t.Fatalf("no answer: %v", err)
 	}
 	defer res.Body.Close()
-	a := answer{status: res.StatusCode, header: res.Header}
+	a := response{status: res.StatusCode, header: res.Header}
 	if a.status != http.StatusSwitchingProtocols {
 		body, _ := io.ReadAll(io.LimitReader(res.Body, 200))
 		a.body = string(body)
@@ -113,7 +113,7 @@ func TestHandshakes(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, "ws/proto", c.opts, nil)
-			res, _ := ask(t, r, handshake(c.headers))
+			res, _ := sendHandshake(t, r, handshake(c.headers))
 			if res.status != c.status {
 				t.Errorf("answered %d %q, want %d", res.status, res.body, c.status)
 			}
@@ -125,7 +125,7 @@ func TestHandshakes(t *testing.T) {
 }
 
 func TestARefusedVersionIsToldTheRightOne(t *testing.T) {
-	res, _ := ask(t, newRig(t, "ws/proto", Options{}, nil), strings.Replace(handshake(wantProto), "Version: 13", "Version: 8", 1))
+	res, _ := sendHandshake(t, newRig(t, "ws/proto", Options{}, nil), strings.Replace(handshake(wantProto), "Version: 13", "Version: 8", 1))
 	if version := res.header.Get("Sec-WebSocket-Version"); res.status != http.StatusBadRequest || version != "13" {
 		t.Errorf("answered %d with version %q", res.status, version)
 	}
@@ -260,7 +260,7 @@ func TestWebSocketBreaches(t *testing.T) {
 			if c.json {
 				protocols = "Sec-WebSocket-Protocol: barrage.v1.json\r\n"
 			}
-			res, nc := ask(t, r, handshake(protocols))
+			res, nc := sendHandshake(t, r, handshake(protocols))
 			if res.status != 101 {
 				t.Fatal(res.status, res.body)
 			}
@@ -271,8 +271,8 @@ func TestWebSocketBreaches(t *testing.T) {
 			}
 			_ = nc.Close()
 			err := wait(t, "the end", s.closed)
-			var told *protocol.Error
-			if c.status == 1000 && err != nil || c.status != 1000 && !errors.As(err, &told) {
+			var closeErr *protocol.Error
+			if c.status == 1000 && err != nil || c.status != 1000 && !errors.As(err, &closeErr) {
 				t.Errorf("the session got the error %v", err)
 			}
 		})
@@ -281,7 +281,7 @@ func TestWebSocketBreaches(t *testing.T) {
 
 func TestPingsAreAnsweredBetweenFragments(t *testing.T) {
 	r := newRig(t, "ws/json", Options{}, nil)
-	res, nc := ask(t, r, handshake("Sec-WebSocket-Protocol: barrage.v1.json\r\n"))
+	res, nc := sendHandshake(t, r, handshake("Sec-WebSocket-Protocol: barrage.v1.json\r\n"))
 	if res.status != 101 {
 		t.Fatal(res.status, res.body)
 	}
@@ -337,9 +337,9 @@ func FuzzParsers(f *testing.F) {
 			return got.frames, "", p.partial()
 		}
 		whole, wholeErr, wholePartial := parse(len(b) + 1)
-		cut, cutErr, cutPartial := parse(int(step%16) + 1)
-		if fmt.Sprint(whole) != fmt.Sprint(cut) || wholeErr != cutErr || wholePartial != cutPartial {
-			t.Fatalf("whole: %q %q %v\n cut: %q %q %v", whole, wholeErr, wholePartial, cut, cutErr, cutPartial)
+		chunked, chunkedErr, chunkedPartial := parse(int(step%16) + 1)
+		if fmt.Sprint(whole) != fmt.Sprint(chunked) || wholeErr != chunkedErr || wholePartial != chunkedPartial {
+			t.Fatalf("whole: %q %q %v\n cut: %q %q %v", whole, wholeErr, wholePartial, chunked, chunkedErr, chunkedPartial)
 		}
 	})
 }

@@ -208,7 +208,7 @@ func (p *wsParser) payload(c *conn, piece []byte) error {
 	if err != nil {
 		return err
 	}
-	time.Sleep(inflatePause(len(piece), len(content)))
+	time.Sleep(inflateDelay(len(piece), len(content)))
 	return onMessage(c, opcode, content)
 }
 

@@ -55,7 +55,7 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 	if c.queued { // the heartbeat is not sent yet; the transport closes connections that accept no bytes
 		return now.Add(c.mon.timeout)
 	}
-	if c.asked != 0 {
+	if c.sentAt != 0 {
 		if next = c.await(now); !next.IsZero() {
 			return next
 		}
@@ -119,47 +119,47 @@ func (c *Conn) pushBeat(now time.Time) {
 // there is nothing to wait for.
 func (c *Conn) await(now time.Time) time.Time {
 	a := c.adaptive
-	if late := steady.Time(c.asked).Add(a.repeat); now.Before(late) {
+	if late := steady.Time(c.sentAt).Add(a.repeat); now.Before(late) {
 		return late
 	}
-	if c.seen.Load() >= c.asked { // the client has sent another frame since, so it is alive
-		c.asked = 0
+	if c.seen.Load() >= c.sentAt { // the client has sent another frame since, so it is alive
+		c.sentAt = 0
 		c.retract(now)
 		return time.Time{}
 	}
 	if a.first == 0 {
-		a.first = c.asked
+		a.first = c.sentAt
 	}
-	if a.tracker.Unanswered() {
+	if a.tracker.Unacked() {
 		c.pushBeat(now)
 		return now.Add(a.repeat)
 	}
 	// If the client pings on this connection before the time is over, the connection
 	// stays open.
-	patience := a.slack + c.mon.timeout
-	if end := steady.Time(a.first).Add(patience); now.Before(end) {
+	timeout := a.slack + c.mon.timeout
+	if end := steady.Time(a.first).Add(timeout); now.Before(end) {
 		return end
 	}
-	c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", patience))
+	c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", timeout))
 	return now.Add(c.mon.timeout)
 }
 
-// firstAsked returns when the unanswered heartbeat was first sent.
-func (c *Conn) firstAsked() time.Time {
+// firstSentAt returns when the unanswered heartbeat was first sent.
+func (c *Conn) firstSentAt() time.Time {
 	if c.adaptive.first != 0 {
 		return steady.Time(c.adaptive.first)
 	}
-	return steady.Time(c.asked)
+	return steady.Time(c.sentAt)
 }
 
 // Acked handles the client's answer to a heartbeat.
 func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 	a := c.adaptive
-	if a == nil || c.asked == 0 || ack.GetSeq() != a.seq {
+	if a == nil || c.sentAt == 0 || ack.GetSeq() != a.seq {
 		return
 	}
-	first := c.firstAsked()
-	c.asked = 0
+	first := c.firstSentAt()
+	c.sentAt = 0
 	if c.before >= steady.Nano(first) {
 		c.retract(now)
 	}
@@ -190,13 +190,13 @@ func (c *Conn) pushPolicy(now time.Time) {
 // had dropped the connection's state, and created it again for the ping.
 func (c *Conn) Pinged(now time.Time) {
 	a := c.adaptive
-	if a == nil || c.asked == 0 || !a.measures {
+	if a == nil || c.sentAt == 0 || !a.measures {
 		return
 	}
-	if now.Sub(c.firstAsked()) < a.slack/2 {
+	if now.Sub(c.firstSentAt()) < a.slack/2 {
 		return // too early to mean that: the answer is probably on its way
 	}
-	c.asked, a.wake = 0, 0
+	c.sentAt, a.wake = 0, 0
 	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Acked}, now)
 	c.pushPolicy(now)
 }

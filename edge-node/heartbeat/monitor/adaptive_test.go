@@ -15,11 +15,11 @@ import (
 // A sleeper is a client in a network that drops a connection after a silence of forgets.
 // The client's next frame creates the connection's state again.
 type sleeper struct {
-	edge    *edge
-	c       *conn
-	h       transport.Handler
-	forgets time.Duration
-	deaf    bool // it does not answer heartbeats
+	edge       *edge
+	c          *conn
+	h          transport.Handler
+	natTimeout time.Duration
+	deaf       bool // it does not answer heartbeats
 
 	resume   string
 	policy   *wire.HeartbeatPolicy
@@ -33,16 +33,16 @@ type sleeper struct {
 	watchdog time.Duration
 }
 
-func sleep(t *testing.T, s *edge, user string, hello *wire.HeartbeatHello, forgets time.Duration) *sleeper {
+func sleep(t *testing.T, s *edge, user string, hello *wire.HeartbeatHello, natTimeout time.Duration) *sleeper {
 	t.Helper()
 	c := &conn{}
-	return sleepOn(t, s, c, c, user, hello, forgets)
+	return sleepOn(t, s, c, c, user, hello, natTimeout)
 }
 
 // sleepOn is sleep for any connection; c is the part of it that stores the frames.
-func sleepOn(t *testing.T, s *edge, over transport.Conn, c *conn, user string, hello *wire.HeartbeatHello, forgets time.Duration) *sleeper {
+func sleepOn(t *testing.T, s *edge, over transport.Conn, c *conn, user string, hello *wire.HeartbeatHello, natTimeout time.Duration) *sleeper {
 	t.Helper()
-	z := &sleeper{edge: s, c: c, h: s.Accept(over), forgets: forgets, last: time.Now()}
+	z := &sleeper{edge: s, c: c, h: s.Accept(over), natTimeout: natTimeout, last: time.Now()}
 	z.h.OnFrame(payloadOf(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{Token: user, Network: "wifi", Heartbeat: hello}}}))
 	z.look(t)
 	if z.policy == nil {
@@ -67,7 +67,7 @@ func (z *sleeper) join() {
 func (z *sleeper) look(t *testing.T) {
 	t.Helper()
 	for _, f := range z.c.take(t) {
-		if z.silence() > z.forgets {
+		if z.silence() > z.natTimeout {
 			continue // the network has dropped the connection, so the frame is lost
 		}
 		z.longest = max(z.longest, z.silence())
@@ -144,11 +144,11 @@ func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
 func TestAConnectionThatWasForgottenGoesOn(t *testing.T) {
 	need.Tier(t, need.Slow)
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
-		const forgets = 5 * time.Minute
-		z := sleep(t, s, "ann", background, forgets)
+		const natTimeout = 5 * time.Minute
+		z := sleep(t, s, "ann", background, natTimeout)
 		z.live(t, 3*time.Hour)
 		pings := z.pings
-		if known := monitor.FromMS(z.policy.GetMemory().GetProvenMs()); pings == 0 || z.c.closed() != 0 || known > forgets || known < forgets*8/10 {
+		if known := monitor.FromMS(z.policy.GetMemory().GetProvenMs()); pings == 0 || z.c.closed() != 0 || known > natTimeout || known < natTimeout*8/10 {
 			t.Errorf("proven silence %v; the client sent %d pings, and was closed with %v", known, pings, z.c.closed())
 		}
 		if z.policies != pings {

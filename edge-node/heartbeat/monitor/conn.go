@@ -41,7 +41,7 @@ type Conn struct {
 	longer atomic.Int64 // nanoseconds beyond the fixed interval for which the client may be silent
 	before int64        // steady.Nano: when the frame before the last one arrived; owned by the reader
 
-	asked    int64         // when the unanswered heartbeat was sent; 0: there is none
+	sentAt   int64         // when the unanswered heartbeat was sent; 0: there is none
 	adaptive *adaptive     // nil: heartbeats have the fixed interval
 	probe    time.Duration // the silence that this connection tests; 0: an ordinary connection
 	queued   bool          // a heartbeat waits for the connection
@@ -75,7 +75,7 @@ func (c *Conn) HeardUntil() int64 { return c.seen.Load() + c.longer.Load() }
 func (c *Conn) Flushed(began, ended int64) {
 	c.Sent.Store(ended)
 	if c.queued {
-		c.queued, c.asked = false, began
+		c.queued, c.sentAt = false, began
 	}
 }
 
@@ -95,8 +95,8 @@ func (c *Conn) Visit(now time.Time) (next time.Time) {
 // heartbeat.
 func (c *Conn) visitFixed(now time.Time) (next time.Time) {
 	seen, sent := c.seen.Load(), c.Sent.Load()
-	if c.asked != 0 && seen >= c.asked {
-		c.asked = 0
+	if c.sentAt != 0 && seen >= c.sentAt {
+		c.sentAt = 0
 	}
 	// A heartbeat is due when either side has been silent. Only frames from the client
 	// show that it is alive, so a client that only listens needs heartbeats however much
@@ -104,15 +104,15 @@ func (c *Conn) visitFixed(now time.Time) (next time.Time) {
 	// alive.
 	quiet := now.Sub(steady.Time(min(seen, sent)))
 	switch {
-	case c.asked != 0 && now.Sub(steady.Time(c.asked)) >= c.mon.timeout:
+	case c.sentAt != 0 && now.Sub(steady.Time(c.sentAt)) >= c.mon.timeout:
 		c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "no answer to the heartbeat within %v", c.mon.timeout))
-	case c.asked == 0 && !c.queued && quiet >= c.mon.interval:
+	case c.sentAt == 0 && !c.queued && quiet >= c.mon.interval:
 		c.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(c.mon.interval)})
 		quiet = 0
 	}
 	switch {
-	case c.asked != 0:
-		return steady.Time(c.asked).Add(c.mon.timeout)
+	case c.sentAt != 0:
+		return steady.Time(c.sentAt).Add(c.mon.timeout)
 	case c.queued: // the heartbeat is not sent yet; the transport closes connections that accept no bytes
 		return now.Add(c.mon.timeout)
 	}
@@ -135,7 +135,7 @@ func (c *Conn) Policy(now time.Time) *wire.HeartbeatPolicy {
 	return &wire.HeartbeatPolicy{
 		IntervalMs: ms(t.Interval()), TimeoutMs: ms(c.mon.timeout), WatchdogMs: ms(t.Watchdog()),
 		Memory: c.memory(now), Server: serverName(c.mon.core.Incarnation()), TrialMs: c.nextProbeMS(now),
-		CutMs: ms(c.adaptive.rules.CutAfter()),
+		CutMs: ms(c.adaptive.rules.MinDisconnectSilence()),
 	}
 }
 

@@ -13,8 +13,8 @@ const (
 	earlyEvery = time.Hour       // between two warnings
 )
 
-// earlyCuts watches the connections that end after a silence below the floor.
-type earlyCuts struct {
+// earlyDisconnects watches the connections that end after a silence below the floor.
+type earlyDisconnects struct {
 	mu      sync.Mutex    // guards the fields below
 	silence time.Duration // of the first connection of the run
 	began   time.Time
@@ -24,7 +24,7 @@ type earlyCuts struct {
 
 // add reports whether it is time for a warning. A run must last longer than its silence, because a proxy
 // that restarts ends the connections of a quiet room after the same silence too, but all at once.
-func (e *earlyCuts) add(silence time.Duration, now time.Time) bool {
+func (e *earlyDisconnects) add(silence time.Duration, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if (silence - e.silence).Abs() > e.silence/20 {

@@ -82,14 +82,14 @@ func TestASilenceInWhichTheEdgeStalledProvesNothing(t *testing.T) {
 // A heartbeat that is a little late is lost at a NAT, and the client's ping follows so soon that it
 // counts as no failure. The ping revives the mapping, and the heartbeat is retransmitted.
 func TestAClientKeepsNoProofThatItsOwnFrameHasMadeVoid(t *testing.T) {
-	for name, answerAfter := range map[string]time.Duration{"answered at once": 0, "answered late": 3 * time.Second} {
+	for name, ackAfter := range map[string]time.Duration{"answered at once": 0, "answered late": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, defaults(), func(t *testing.T, s *edge) {
 				z := sleep(t, s, "ann", background, patient)
 				probe := z.interval
 				time.Sleep(probe + 200*time.Millisecond)
 				z.say(&wire.ClientFrame{Id: 2, Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
-				time.Sleep(answerAfter)
+				time.Sleep(ackAfter)
 				z.look(t) // the heartbeat, which it answers
 				z.look(t)
 				if proven := monitor.FromMS(z.policy.GetMemory().GetProvenMs()); z.beats != 1 || proven != s.cfg.adaptive.Floor || z.interval != probe {

@@ -60,8 +60,8 @@ type Monitor struct {
 	alarmed      atomic.Int64 // steady.Nano: when a class last discarded its estimate
 	alarmPending atomic.Bool  // TakeAlarm has not reported the last alarm yet
 
-	cuts  cuts
-	early earlyCuts
+	disconnects disconnects
+	early       earlyDisconnects
 
 	mu      sync.Mutex // guards the field below
 	stagger heartbeat.Stagger

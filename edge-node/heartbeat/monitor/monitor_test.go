@@ -25,14 +25,14 @@ func TestWhatAClientSaysOfItsLoss(t *testing.T) {
 		"no answer":            {&wire.HeartbeatLoss{How: "silent", IntervalMs: 300_000, AwayMs: 500, Server: here}, heartbeat.Expired},
 		"a reset":              {&wire.HeartbeatLoss{How: "reset", IntervalMs: 300_000, AwayMs: 500, Server: here}, heartbeat.Refused},
 		"an edge that stopped": {&wire.HeartbeatLoss{How: "reset", IntervalMs: 300_000, AwayMs: 500, Server: "gone"}, heartbeat.Closed},
-		"a proxy":              {&wire.HeartbeatLoss{How: "closed", IntervalMs: 60_000, AwayMs: 500, Server: here}, heartbeat.Cut},
+		"a proxy":              {&wire.HeartbeatLoss{How: "closed", IntervalMs: 60_000, AwayMs: 500, Server: here}, heartbeat.Disconnected},
 		"no network":           {&wire.HeartbeatLoss{How: "silent", IntervalMs: 300_000, AwayMs: 60_000, Server: here}, heartbeat.Outage},
 		"another network":      {&wire.HeartbeatLoss{How: "silent", IntervalMs: 300_000, AwayMs: 500, Moved: true, Server: here}, heartbeat.Moved},
 		"a later version":      {&wire.HeartbeatLoss{How: "melted", IntervalMs: 300_000, Server: here}, heartbeat.Alive},
 	} {
-		f, told := s.failureOf(c.lost)
-		if got := f.Judge(); told != (c.want != heartbeat.Alive) || told && got != c.want {
-			t.Errorf("%s: %v, %v; want %v", name, got, told, c.want)
+		f, reported := s.failureOf(c.lost)
+		if got := f.Classify(); reported != (c.want != heartbeat.Alive) || reported && got != c.want {
+			t.Errorf("%s: %v, %v; want %v", name, got, reported, c.want)
 		}
 	}
 }

@@ -43,10 +43,10 @@ func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now tim
 	e := c.enterNetwork(accessOf(connect.GetNetwork()), heartbeat.Saved{
 		Proven: fromMS(known.GetProvenMs()), Dead: fromMS(known.GetDeadMs()), State: known.GetState(),
 	}, now)
-	seen, wasCut := c.mon.seenCut(who.User, who.Resumes, now)
+	seen, disconnected := c.mon.seenDisconnect(who.User, who.Resumes, now)
 	if f, ok := c.mon.failureOf(hello.GetLost()); ok {
 		c.failed(f, now)
-	} else if wasCut && known != nil { // a page that was reloaded resumes too, but has no memory
+	} else if disconnected && known != nil { // a page that was reloaded resumes too, but has no memory
 		c.failed(seen, now)
 	}
 	c.plan(e, now)
@@ -164,9 +164,9 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 	// The client learns the new interval from the next heartbeat, because a push would
 	// wake up its radio. Until then, no silence may be longer than the interval that the
 	// client knows.
-	told := a.tracker.Interval()
-	if c.plan(e, now); a.early == 0 && a.tracker.Interval() > told {
-		a.early = told
+	reported := a.tracker.Interval()
+	if c.plan(e, now); a.early == 0 && a.tracker.Interval() > reported {
+		a.early = reported
 	}
 	return e
 }
@@ -195,7 +195,7 @@ func (c *Conn) SilenceEnded(now int64) {
 		return
 	}
 	silence := time.Duration(now - max(c.before, c.Sent.Load()))
-	if c.asked != 0 {
+	if c.sentAt != 0 {
 		silence = c.adaptive.silence // the heartbeat and frames after it may have been lost
 	}
 	c.adaptive.wake = max(c.adaptive.wake, silence)

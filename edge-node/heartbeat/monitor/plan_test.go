@@ -55,7 +55,7 @@ func TestNeighboursKnowOfEachOther(t *testing.T) {
 		}
 		together(t, time.Hour, all...)
 		for _, z := range all[4:] {
-			z.forgets = time.Minute
+			z.natTimeout = time.Minute
 		}
 		for end := time.Now().Add(time.Hour); !s.Heartbeats.Alarmed(); together(t, time.Second, all...) {
 			if time.Now().After(end) {
@@ -102,13 +102,13 @@ func TestAnAlarmWakesWhoHasJustAnswered(t *testing.T) {
 // When another edge raises the alarm of a client's class, the client's interval is no
 // longer valid. That must also work while the client is answering a heartbeat.
 func TestAnAlarmOfAnotherEdgeIsHeard(t *testing.T) {
-	for name, answers := range map[string]bool{"in a silence": false, "between a heartbeat and its answer": true} {
+	for name, acks := range map[string]bool{"in a silence": false, "between a heartbeat and its answer": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, defaults(), func(t *testing.T, s *edge) {
 				z := sleep(t, s, "ann", knows(20*time.Minute), patient)
 				z.live(t, 2*time.Minute)
 				var beat *wire.Heartbeat
-				for answers && beat == nil {
+				for acks && beat == nil {
 					time.Sleep(100 * time.Millisecond)
 					for _, f := range z.c.take(t) {
 						beat = f.GetHeartbeat()
@@ -119,7 +119,7 @@ func TestAnAlarmOfAnotherEdgeIsHeard(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(300 * time.Millisecond)
-				if answers {
+				if acks {
 					z.say(heartbeatAck(beat.GetSeq()))
 				}
 				if z.live(t, 3*time.Minute); z.beats < 5 || z.interval > s.cfg.adaptive.Floor {

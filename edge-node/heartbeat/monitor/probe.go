@@ -21,11 +21,11 @@ func (c *Conn) visitProbe(now time.Time) (next time.Time) {
 	silence := now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load())))
 	switch {
 	case c.queued:
-	case c.asked != 0 && now.Sub(steady.Time(c.asked)) >= timeout:
+	case c.sentAt != 0 && now.Sub(steady.Time(c.sentAt)) >= timeout:
 		c.owner.End(protocol.Errorf(protocol.CloseHeartbeat, "the probe has ended"))
-	case c.asked == 0 && silence < c.probe:
+	case c.sentAt == 0 && silence < c.probe:
 		return now.Add(c.probe - silence)
-	case c.asked == 0:
+	case c.sentAt == 0:
 		c.sendHeartbeat(&wire.Heartbeat{IntervalMs: ms(c.probe), Seq: 1})
 	}
 	return now.Add(timeout)
@@ -36,7 +36,7 @@ func (c *Conn) Probed(t *wire.HeartbeatTrial, user string, now time.Time) {
 	if a := c.adaptive; a != nil {
 		silence := fromMS(t.GetSilenceMs())
 		if !t.GetOutlived() {
-			silence = c.mon.probeCut(user, silence, now)
+			silence = c.mon.probeDisconnect(user, silence, now)
 		}
 		c.mon.observe(a, a.tracker.Probed(*a.rules, silence, t.GetOutlived(), now), now)
 		c.plan(c.estimate(now), now)

@@ -40,20 +40,20 @@ func testProbe(t *testing.T, silence time.Duration) {
 func TestProbesSpareTheConnection(t *testing.T) {
 	skipIfShort(t, "simulates hours")
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
-		const forgets = 5 * time.Minute
-		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Trials: true}, forgets)
+		const natTimeout = 5 * time.Minute
+		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Trials: true}, natTimeout)
 		probes := 0
 		for range 40 {
 			z.live(t, 6*time.Minute)
 			if silence := monitor.FromMS(z.policy.GetTrialMs()); silence > 0 {
 				probes++
 				z.say(&wire.ClientFrame{Id: 7, Command: &wire.ClientFrame_HeartbeatTrial{HeartbeatTrial: &wire.HeartbeatTrial{
-					SilenceMs: monitor.MS(silence), Outlived: silence < forgets,
+					SilenceMs: monitor.MS(silence), Outlived: silence < natTimeout,
 				}}})
 				z.look(t)
 			}
 		}
-		if z.pings > 0 || z.c.closed() != 0 || z.interval < forgets*8/10 || z.interval > forgets || probes > 12 {
+		if z.pings > 0 || z.c.closed() != 0 || z.interval < natTimeout*8/10 || z.interval > natTimeout || probes > 12 {
 			t.Errorf("after %d probes the interval is %v; the client sent %d pings, and was closed with %v", probes, z.interval, z.pings, z.c.closed())
 		}
 		z.h.OnClose(nil)

@@ -58,7 +58,7 @@ func (m *Monitor) share(ctx context.Context) {
 
 // exchange sends new measurements to core, and applies those of the other edges.
 func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
-	sh.forget(now)
+	sh.expire(now)
 	for more := true; more; {
 		fresh := sh.classes.Take(rpc.MaxHeartbeatShare, now)
 		known, err := sh.core(ctx, &rpc.HeartbeatShare{Classes: encodeClasses(fresh), Memory: sh.memory, Version: sh.version})
@@ -66,7 +66,7 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 			sh.classes.Return(fresh, now)
 			return err
 		}
-		forgot := known.GetMemory() != sh.memory && len(sh.totals) > 0
+		coreReset := known.GetMemory() != sh.memory && len(sh.totals) > 0
 		news, err := sh.learn(known, now)
 		if err != nil {
 			return err
@@ -75,7 +75,7 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 			sh.alarm()
 		}
 		more = known.GetMore() || len(fresh) == rpc.MaxHeartbeatShare
-		if forgot {
+		if coreReset {
 			if err := sh.remind(ctx); err != nil {
 				return err
 			}
@@ -84,8 +84,8 @@ func (sh *sharing) exchange(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// forget deletes classes whose measurements have expired, as core does.
-func (sh *sharing) forget(now time.Time) {
+// expire deletes classes whose measurements have expired, as core does.
+func (sh *sharing) expire(now time.Time) {
 	for class, total := range sh.totals {
 		if total.Spent(now) {
 			delete(sh.totals, class)

@@ -24,12 +24,12 @@ func (n *coreNode) restart() {
 	n.memory, n.counts, n.version = n.memory+1, map[string]*idle.Counts{}, 0
 }
 
-func (n *coreNode) share(_ context.Context, told *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
+func (n *coreNode) share(_ context.Context, reported *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error) {
 	if n.away {
 		return nil, errAway
 	}
 	now := time.Now()
-	for _, c := range told.GetClasses() {
+	for _, c := range reported.GetClasses() {
 		counts, err := idle.Parse(c.GetCounts())
 		if err != nil {
 			return nil, err
@@ -37,7 +37,7 @@ func (n *coreNode) share(_ context.Context, told *rpc.HeartbeatShare) (*rpc.Hear
 		if n.counts[c.GetClass()] == nil {
 			n.counts[c.GetClass()] = &idle.Counts{}
 		}
-		if told.GetKnown() {
+		if reported.GetKnown() {
 			n.counts[c.GetClass()].Raise(counts, now)
 		} else {
 			n.counts[c.GetClass()].Add(counts, now)
@@ -46,7 +46,7 @@ func (n *coreNode) share(_ context.Context, told *rpc.HeartbeatShare) (*rpc.Hear
 	}
 	out := &rpc.HeartbeatShare{Memory: n.memory, Version: n.version}
 	for class, counts := range n.counts {
-		if told.GetMemory() != n.memory || told.GetVersion() < n.version {
+		if reported.GetMemory() != n.memory || reported.GetVersion() < n.version {
 			out.Classes = append(out.Classes, &rpc.HeartbeatClass{Class: class, Counts: counts.Append(nil)})
 		}
 	}

@@ -196,7 +196,7 @@ func (e *session) sanctionLocked(m *wire.Moderate, untilMS int64) {
 	if r.sanctions == nil {
 		r.sanctions, r.given = map[string]*wire.Sanction{}, map[string]*wire.UserSanction{}
 	}
-	told := &wire.Sanction{Room: m.GetRoom(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason()}
+	notice := &wire.Sanction{Room: m.GetRoom(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason()}
 	if lifted, ok := strings.CutPrefix(m.GetAction(), "un"); ok {
 		delete(r.sanctions, lifted+"\x00"+m.GetUser())
 		delete(r.given, lifted+"\x00"+m.GetUser())
@@ -204,13 +204,13 @@ func (e *session) sanctionLocked(m *wire.Moderate, untilMS int64) {
 		r.given[m.GetAction()+"\x00"+m.GetUser()] = &wire.UserSanction{
 			User: m.GetUser(), Action: m.GetAction(), UntilMs: untilMS, Reason: m.GetReason(), By: e.user, Role: e.roleLocked(m.GetRoom()),
 		}
-		r.sanctions[m.GetAction()+"\x00"+m.GetUser()] = told
+		r.sanctions[m.GetAction()+"\x00"+m.GetUser()] = notice
 	}
-	s.pushLocked(m.GetRoom(), m.GetUser(), &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: told}})
+	s.pushLocked(m.GetRoom(), m.GetUser(), &wire.ServerFrame{Body: &wire.ServerFrame_Sanction{Sanction: notice}})
 	if m.GetAction() == protocol.Mute && untilMS != 0 {
 		time.AfterFunc(time.Until(time.UnixMilli(untilMS)), func() {
 			s.Do(func() {
-				if r.sanctions[protocol.Mute+"\x00"+m.GetUser()] == told { // it was neither lifted nor replaced
+				if r.sanctions[protocol.Mute+"\x00"+m.GetUser()] == notice { // it was neither lifted nor replaced
 					e.sanctionLocked(&wire.Moderate{Room: m.GetRoom(), Action: protocol.Unmute, User: m.GetUser()}, 0)
 				}
 			})

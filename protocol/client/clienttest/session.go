@@ -128,7 +128,7 @@ func (e *session) handleLocked(f *wire.ClientFrame) {
 		}
 	}
 	if reply == nil {
-		reply = e.answerLocked(f)
+		reply = e.respondLocked(f)
 	}
 	if reply != nil && !e.broken {
 		reply.Id = f.GetId()
@@ -139,7 +139,7 @@ func (e *session) handleLocked(f *wire.ClientFrame) {
 	}
 }
 
-func (e *session) answerLocked(f *wire.ClientFrame) *wire.ServerFrame {
+func (e *session) respondLocked(f *wire.ClientFrame) *wire.ServerFrame {
 	switch c := f.GetCommand().(type) {
 	case *wire.ClientFrame_Connect:
 		return e.connectLocked(c.Connect)

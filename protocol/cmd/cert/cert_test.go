@@ -26,14 +26,14 @@ func run(t *testing.T, args ...string) (string, error) {
 
 func TestInitThenIssue(t *testing.T) {
 	dir := t.TempDir()
-	authority, out := filepath.Join(dir, "pki"), filepath.Join(dir, "c1")
-	if _, err := run(t, "issue", "--dir", authority, "--role", "core", "--name", "c1", "--out", out); err == nil || !strings.Contains(err.Error(), "barrage cert init") {
+	caDir, out := filepath.Join(dir, "pki"), filepath.Join(dir, "c1")
+	if _, err := run(t, "issue", "--dir", caDir, "--role", "core", "--name", "c1", "--out", out); err == nil || !strings.Contains(err.Error(), "barrage cert init") {
 		t.Errorf("without an authority: %v", err)
 	}
-	if _, err := run(t, "init", "--dir", authority, "--cluster", "live"); err != nil {
+	if _, err := run(t, "init", "--dir", caDir, "--cluster", "live"); err != nil {
 		t.Fatal(err)
 	}
-	said, err := run(t, "issue", "--dir", authority, "--role", "core", "--name", "c1", "--host", "127.0.0.1", "--out", out)
+	output, err := run(t, "issue", "--dir", caDir, "--role", "core", "--name", "c1", "--host", "127.0.0.1", "--out", out)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,8 +41,8 @@ func TestInitThenIssue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := "spiffe://barrage/live/core/c1"; creds.Identity().String() != want || !strings.Contains(said, want) {
-		t.Errorf("identity %s, said %q", creds.Identity(), said)
+	if want := "spiffe://barrage/live/core/c1"; creds.Identity().String() != want || !strings.Contains(output, want) {
+		t.Errorf("identity %s, said %q", creds.Identity(), output)
 	}
 	if st, err := os.Stat(filepath.Join(out, pki.FileKey)); err != nil || st.Mode().Perm() != 0o600 {
 		t.Errorf("key file: %v %v", st, err)
@@ -95,16 +95,16 @@ func TestUsageErrors(t *testing.T) {
 // A public certificate is for the given hosts, and is not an identity.
 func TestAPublicCertificate(t *testing.T) {
 	dir := t.TempDir()
-	authority, out := filepath.Join(dir, "pki"), filepath.Join(dir, "public")
-	if _, err := run(t, "init", "--dir", authority, "--cluster", "live"); err != nil {
+	caDir, out := filepath.Join(dir, "pki"), filepath.Join(dir, "public")
+	if _, err := run(t, "init", "--dir", caDir, "--cluster", "live"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := run(t, "issue", "--dir", authority, "--role", "public", "--name", "eu"); err == nil || !strings.Contains(err.Error(), "hosts") {
+	if _, err := run(t, "issue", "--dir", caDir, "--role", "public", "--name", "eu"); err == nil || !strings.Contains(err.Error(), "hosts") {
 		t.Errorf("without hosts: %v", err)
 	}
-	said, err := run(t, "issue", "--dir", authority, "--role", "public", "--name", "eu", "--host", "eu.example.com", "--host", "10.0.0.1", "--out", out)
-	if err != nil || !strings.Contains(said, "certificate for eu.example.com, 10.0.0.1 written to") {
-		t.Fatal(said, err)
+	output, err := run(t, "issue", "--dir", caDir, "--role", "public", "--name", "eu", "--host", "eu.example.com", "--host", "10.0.0.1", "--out", out)
+	if err != nil || !strings.Contains(output, "certificate for eu.example.com, 10.0.0.1 written to") {
+		t.Fatal(output, err)
 	}
 	pair, err := tls.LoadX509KeyPair(filepath.Join(out, pki.FileCert), filepath.Join(out, pki.FileKey))
 	if err != nil {

@@ -75,11 +75,11 @@ func parse(action, rest string) (client.Moderation, error) {
 		if first == "off" {
 			return m, nil
 		}
-		pause, err := time.ParseDuration(first)
-		if err != nil || pause <= 0 {
+		interval, err := time.ParseDuration(first)
+		if err != nil || interval <= 0 {
 			return m, errors.New("add the interval between messages: /slow 5s, or /slow off")
 		}
-		m.Duration = pause
+		m.Duration = interval
 	default:
 		if first == "" {
 			return m, fmt.Errorf("add a user: /%s USER", action)

@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	// answerTimeout is longer than an edge takes for any answer.
-	answerTimeout = time.Minute
-	// maxAnswer is more than the longest answer in JSON, in bytes.
-	maxAnswer = 1 << 20
-	// The pause before a retry doubles from minPause to maxPause, unless the edge asks for a longer one.
-	minPause, maxPause = 50 * time.Millisecond, 2 * time.Second
+	// responseTimeout is longer than an edge takes for any answer.
+	responseTimeout = time.Minute
+	// maxResponse is more than the longest answer in JSON, in bytes.
+	maxResponse = 1 << 20
+	// The pause before a retry doubles from minBackoff to maxBackoff, unless the edge asks for a longer one.
+	minBackoff, maxBackoff = 50 * time.Millisecond, 2 * time.Second
 )
 
 // Connection has the flags that choose an edge.
@@ -55,7 +55,7 @@ type client struct {
 
 	reached bool          // the edge has answered once, so a failure to connect may pass
 	stalled time.Time     // since when there was no progress; zero: the last request has made some
-	pause   time.Duration // before the last retry
+	backoff time.Duration // before the last retry
 }
 
 // connect checks the flags, and returns a client for the room in the first argument. The caller closes it.
@@ -83,7 +83,7 @@ func (o Connection) connect(call *cli.Call) (*client, error) {
 	}
 	o.Server = u.Scheme + "://" + u.Host + strings.TrimSuffix(strings.TrimSuffix(u.EscapedPath(), "/"), "/v1")
 	return &client{Connection: o, call: call, path: "/v1/rooms/" + url.PathEscape(room), http: &http.Client{
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ResponseHeaderTimeout: answerTimeout},
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ResponseHeaderTimeout: responseTimeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
 	}}, nil
 }
@@ -164,7 +164,7 @@ func (c *client) try(ctx context.Context, path, token string, body []byte, read 
 		return read(res)
 	}
 	r := &refusal{}
-	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(r) != nil || r.Code == protocol.OK {
+	if json.NewDecoder(io.LimitReader(res.Body, maxResponse)).Decode(r) != nil || r.Code == protocol.OK {
 		return &refusal{
 			Temporary: res.StatusCode == http.StatusTooManyRequests || res.StatusCode >= http.StatusBadGateway, // from a proxy
 			Message:   fmt.Sprintf("%s responded with %s; --server must be the address of an edge's server API (listen.api)", c.Server, printable(res.Status)),
@@ -176,7 +176,7 @@ func (c *client) try(ctx context.Context, path, token string, body []byte, read 
 // post is request with an answer in JSON.
 func (c *client) post(ctx context.Context, path string, body []byte, out any) error {
 	return c.request(ctx, path, body, func(res *http.Response) error {
-		text, err := io.ReadAll(io.LimitReader(res.Body, maxAnswer))
+		text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))
 		if err != nil {
 			return &refusal{Temporary: true, Message: fmt.Sprintf("read the response from %s: %v", c.Server, err)}
 		}
@@ -192,7 +192,7 @@ var errInterrupted = errors.New("interrupted")
 // wait pauses before a retry. It returns an error if the refusal is final, or has lasted too long.
 func (c *client) wait(ctx context.Context, r *refusal) error {
 	if c.stalled.IsZero() {
-		c.stalled, c.pause = time.Now(), 0
+		c.stalled, c.backoff = time.Now(), 0
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -203,11 +203,11 @@ func (c *client) wait(ctx context.Context, r *refusal) error {
 		return fmt.Errorf("no progress for %s: %w", human.Duration(c.Timeout), r)
 	}
 	c.call.Progressf("retrying: %v", r)
-	c.pause = min(max(2*c.pause, minPause), maxPause)
+	c.backoff = min(max(2*c.backoff, minBackoff), maxBackoff)
 	select {
 	case <-ctx.Done():
 		return errInterrupted
-	case <-time.After(min(max(c.pause, time.Duration(r.RetryAfterMS)*time.Millisecond), c.Timeout)):
+	case <-time.After(min(max(c.backoff, time.Duration(r.RetryAfterMS)*time.Millisecond), c.Timeout)):
 		return nil
 	}
 }

@@ -68,7 +68,7 @@ func fromLive(ctx context.Context, call *cli.Call, o *liveOptions) error {
 // copy repeats the call until it returns no cursor.
 func (c *client) copy(ctx context.Context, request map[string]any, r *report) error {
 	for {
-		var answer struct {
+		var response struct {
 			comments.Totals
 			MissingBefore uint64   `json:"missing_before"`
 			Left          uint64   `json:"left"`
@@ -76,20 +76,20 @@ func (c *client) copy(ctx context.Context, request map[string]any, r *report) er
 			Stopped       *refusal `json:"stopped"`
 		}
 		body, _ := json.Marshal(request) // strings and numbers always encode
-		if err := c.post(ctx, "/comments/from-live", body, &answer); err != nil {
+		if err := c.post(ctx, "/comments/from-live", body, &response); err != nil {
 			return err
 		}
-		r.Add(answer.Totals)
-		if r.MissingBefore = max(r.MissingBefore, answer.MissingBefore); answer.Cursor == "" {
+		r.Add(response.Totals)
+		if r.MissingBefore = max(r.MissingBefore, response.MissingBefore); response.Cursor == "" {
 			return nil
 		}
-		if answer.Cursor != request["cursor"] {
-			request["cursor"] = answer.Cursor
+		if response.Cursor != request["cursor"] {
+			request["cursor"] = response.Cursor
 			c.progressed()
 		}
 		done := r.Imported + r.Duplicates + r.Skipped.Sum()
-		if r.progress(c.call, done, done+answer.Left); answer.Stopped != nil {
-			if err := c.wait(ctx, answer.Stopped); err != nil {
+		if r.progress(c.call, done, done+response.Left); response.Stopped != nil {
+			if err := c.wait(ctx, response.Stopped); err != nil {
 				return err
 			}
 		}

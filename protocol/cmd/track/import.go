@@ -33,7 +33,7 @@ type batch struct {
 
 	read             uint64 // bytes of the file
 	skipped, changed comments.Causes
-	last, cut        bool
+	last, truncated  bool
 	err              error // why the rest of the file cannot be read
 }
 
@@ -82,11 +82,11 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 			err = errInterrupted
 		}
 	}
-	r.Skipped, r.Changed, r.FileCut = append(b.skipped, r.Skipped...), b.changed, b.cut
+	r.Skipped, r.Changed, r.FileTruncated = append(b.skipped, r.Skipped...), b.changed, b.truncated
 	if err == nil && b.err != nil {
 		err = fmt.Errorf("%s: %w", name, b.err)
 	}
-	if err == nil && b.cut {
+	if err == nil && b.truncated {
 		call.Warnf("%s is not complete: its end is missing", name)
 	}
 	if err = r.finish(call, err); err == nil && r.Imported+r.Duplicates == 0 && len(r.Skipped) > 0 {
@@ -131,7 +131,7 @@ func readBatch(r *comments.Reader, userPrefix string) *batch {
 	encoder.SetEscapeHTML(false)
 	for len(b.starts) < comments.MaxBatch && encoded.Len() < fullBatch {
 		if !r.Scan() {
-			b.last, b.cut, b.err = true, r.Cut, r.Err()
+			b.last, b.truncated, b.err = true, r.Truncated, r.Err()
 			break
 		}
 		b.starts, b.lines = append(b.starts, encoded.Len()), append(b.lines, r.Line)
@@ -158,28 +158,28 @@ func (b *batch) objects(from, to int) []byte {
 // send imports a batch. After a temporary refusal it goes on with the comment that was refused.
 func (c *client) send(ctx context.Context, b *batch, r *report) error {
 	for next, count := 0, len(b.starts); ; {
-		var answer struct {
+		var response struct {
 			comments.Totals
 			Done    uint64   `json:"done"`
 			Stopped *refusal `json:"stopped"`
 		}
-		if err := c.post(ctx, "/comments", slices.Concat([]byte(`{"comments":[`), b.objects(next, count), []byte("]}")), &answer); err != nil {
+		if err := c.post(ctx, "/comments", slices.Concat([]byte(`{"comments":[`), b.objects(next, count), []byte("]}")), &response); err != nil {
 			return err
 		}
-		for i := range answer.Skipped {
-			if s := &answer.Skipped[i]; s.First < uint64(count-next) {
+		for i := range response.Skipped {
+			if s := &response.Skipped[i]; s.First < uint64(count-next) {
 				at := next + int(s.First)
 				s.First, s.Excerpt = b.lines[at], comments.Excerpt(b.objects(at, at+1))
 			}
 		}
-		if r.Add(answer.Totals); answer.Done > 0 {
+		if r.Add(response.Totals); response.Done > 0 {
 			c.progressed()
 		}
-		if answer.Stopped == nil || answer.Done >= uint64(count-next) {
+		if response.Stopped == nil || response.Done >= uint64(count-next) {
 			return nil
 		}
-		next += int(answer.Done)
-		if err := c.wait(ctx, answer.Stopped); err != nil {
+		next += int(response.Done)
+		if err := c.wait(ctx, response.Stopped); err != nil {
 			return fmt.Errorf("stopped at line %d: %w", b.lines[next], err)
 		}
 	}

@@ -19,7 +19,7 @@ const barWidth = 24
 type report struct {
 	comments.Totals
 	Changed       comments.Causes `json:"changed,omitempty"`
-	FileCut       bool            `json:"file_cut,omitempty"`
+	FileTruncated bool            `json:"file_cut,omitempty"`
 	MissingBefore uint64          `json:"missing_before,omitempty"`
 	Complete      bool            `json:"complete"` // the command has come to the end
 

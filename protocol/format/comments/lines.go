@@ -9,8 +9,8 @@ import (
 
 // linesFormat reads JSON Lines.
 type linesFormat struct {
-	midLine bool // the last piece did not end its line
-	wasCut  bool // an export has said so in its last line
+	midLine   bool // the last piece did not end its line
+	truncated bool // an export has said so in its last line
 }
 
 // A line is a Comment, or a message of a track as the export of a room has it.
@@ -53,9 +53,9 @@ func (s *scalar) UnmarshalJSON(value []byte) error {
 	return nil
 }
 
-func (f *linesFormat) complete() bool { return !f.wasCut }
+func (f *linesFormat) complete() bool { return !f.truncated }
 
-func (*linesFormat) cut(data []byte, final bool) int {
+func (*linesFormat) split(data []byte, final bool) int {
 	n := bytes.IndexByte(data, '\n') + 1
 	if n == 0 && final {
 		return len(data)
@@ -82,13 +82,13 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	strict.DisallowUnknownFields()
 	if strict.Decode(&l) != nil || strict.InputOffset() != int64(len(text)) {
 		if json.Unmarshal(text, &l) != nil {
-			f.wasCut = f.wasCut || f.midLine
+			f.truncated = f.truncated || f.midLine
 			return entry{skip: malformed}, true
 		}
 		e.change(unknownMember)
 	}
 	if l.Error != "" && l.Text == "" {
-		f.wasCut = true
+		f.truncated = true
 		return e, false
 	}
 	p := cmp.Or(l.Danmaku, &l.place)

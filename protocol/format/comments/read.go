@@ -34,7 +34,7 @@ type Reader struct {
 	Skipped Causes // entries that were left out
 	Changed Causes // comments that were taken with a change
 	// Cut is set at the end if the file is not complete.
-	Cut bool
+	Truncated bool
 
 	source   *limited
 	pieces   *bufio.Scanner
@@ -46,7 +46,7 @@ type Reader struct {
 // A format cuts a file into pieces, and reads them. Every byte is in a piece.
 type format interface {
 	// cut returns the length of the first piece, or 0 if it needs more data. If final is set, there will be no more for this piece.
-	cut(data []byte, final bool) int
+	split(data []byte, final bool) int
 	// read interprets the piece that was cut last. ok is false if it is no entry.
 	read(piece []byte) (e entry, ok bool)
 	// complete reports whether the file may end here.
@@ -78,7 +78,7 @@ func NewReader(file io.Reader) (*Reader, error) {
 	r.pieces.Buffer(make([]byte, MaxEntry), MaxEntry)
 	r.pieces.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		if len(data) > 0 {
-			if n := r.format.cut(data, atEOF || len(data) >= MaxEntry); n > 0 {
+			if n := r.format.split(data, atEOF || len(data) >= MaxEntry); n > 0 {
 				return n, data[:n], nil
 			}
 		}
@@ -106,9 +106,9 @@ func unpack(file *bufio.Reader) (io.Reader, error) {
 
 // limited enforces MaxFile where the size is not known in advance. A compressed file that is cut ends like any other.
 type limited struct {
-	from io.Reader
-	left int64
-	cut  bool
+	from      io.Reader
+	left      int64
+	truncated bool
 }
 
 func (l *limited) Read(p []byte) (int, error) {
@@ -117,7 +117,7 @@ func (l *limited) Read(p []byte) (int, error) {
 		return 0, ErrTooLarge
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		l.cut, err = true, io.EOF
+		l.truncated, err = true, io.EOF
 	}
 	return n, err
 }
@@ -145,7 +145,7 @@ func (r *Reader) Scan() bool {
 		}
 		return true
 	}
-	r.Cut = r.source.cut || !r.format.complete()
+	r.Truncated = r.source.truncated || !r.format.complete()
 	return false
 }
 
@@ -163,7 +163,7 @@ func Excerpt(entry []byte) string {
 
 // Err returns why Scan has stopped, or nil at the end of the file.
 func (r *Reader) Err() error {
-	if r.pieces.Err() == nil && r.Cut && !r.found {
+	if r.pieces.Err() == nil && r.Truncated && !r.found {
 		return errFormat
 	}
 	return r.pieces.Err()

@@ -31,7 +31,7 @@ func readAll(file io.Reader) (list []Comment, causes string, err error) {
 	for _, c := range slices.Concat(r.Skipped, r.Changed) {
 		causes += fmt.Sprintf("%s:%d@%d ", c.Name, c.Count, c.First)
 	}
-	if r.Cut {
+	if r.Truncated {
 		causes += "cut"
 	}
 	return list, strings.TrimSpace(causes), r.Err()

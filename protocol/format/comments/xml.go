@@ -30,7 +30,7 @@ type xmlFormat struct {
 
 func (x *xmlFormat) complete() bool { return x.closed }
 
-func (x *xmlFormat) cut(data []byte, final bool) int {
+func (x *xmlFormat) split(data []byte, final bool) int {
 	if x.inside = x.until != ""; x.inside {
 		if at := bytes.Index(data, []byte(x.until)); at >= 0 {
 			at, x.until = at+len(x.until), ""

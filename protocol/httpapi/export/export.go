@@ -20,8 +20,8 @@ import (
 const (
 	// patience is how long a page is asked for again while core does not answer. It outlasts an
 	// election, and the move to another core node.
-	patience   = 20 * time.Second
-	retryEvery = 250 * time.Millisecond
+	retryTimeout = 20 * time.Second
+	retryEvery   = 250 * time.Millisecond
 	// year2000 tells a time in milliseconds from one in seconds.
 	year2000 = 946_684_800_000
 	year9999 = 253_402_300_800_000
@@ -145,7 +145,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 		var err error
 		if page, err = e.next(ctx, last, epoch); err != nil {
 			err = fmt.Errorf("the export is incomplete: it ends after message %d, because %w", last, err)
-			_, _ = w.Write(e.format.cut(nil, err.Error())) // the first error says more
+			_, _ = w.Write(e.format.truncated(nil, err.Error())) // the first error says more
 			return err
 		}
 	}
@@ -153,7 +153,7 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 
 // next reads the page after a message. It waits for rate limits, and for a while for core.
 func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Messages, error) {
-	for giveUp := time.Now().Add(patience); ; {
+	for giveUp := time.Now().Add(retryTimeout); ; {
 		page, err := e.read(ctx, &wire.History{Room: e.query.Room, From: after + 1, Epoch: epoch})
 		if err == nil && len(page.GetMessages()) > 0 {
 			if page.GetMessages()[0].GetSeq() == after+1 {
@@ -165,7 +165,7 @@ func (e *Export) next(ctx context.Context, after uint64, epoch string) (*wire.Me
 		refusal, _ := errors.AsType[*protocol.Error](err)
 		switch code := codeOf(err); {
 		case code == protocol.RateLimited:
-			wait, giveUp = max(time.Duration(refusal.RetryAfter)*time.Millisecond, time.Millisecond), time.Now().Add(patience)
+			wait, giveUp = max(time.Duration(refusal.RetryAfter)*time.Millisecond, time.Millisecond), time.Now().Add(retryTimeout)
 		case code == protocol.Trimmed:
 			return nil, errors.New("the following messages have left the history meanwhile")
 		case code == protocol.NotFound, code == protocol.EpochChanged:

@@ -35,24 +35,24 @@ type format struct {
 	header    string
 	footer    string // not written if the export is cut
 	message   func([]byte, *wire.Message) []byte
-	cut       func(out []byte, why string) []byte
+	truncated func(out []byte, why string) []byte
 }
 
 var formats = map[string]*format{
 	JSONLines: {
 		mediaType: "application/x-ndjson", extension: "jsonl",
-		message: func(out []byte, m *wire.Message) []byte { return appendJSON(out, roomjson.MessageOf(m)) },
-		cut:     appendError,
+		message:   func(out []byte, m *wire.Message) []byte { return appendJSON(out, roomjson.MessageOf(m)) },
+		truncated: appendError,
 	},
 	Comments: {
 		mediaType: "application/x-ndjson", extension: "jsonl", comments: true,
-		message: func(out []byte, m *wire.Message) []byte { return appendJSON(out, comments.Of(m)) },
-		cut:     appendError,
+		message:   func(out []byte, m *wire.Message) []byte { return appendJSON(out, comments.Of(m)) },
+		truncated: appendError,
 	},
 	XML: {
 		mediaType: "application/xml", extension: "xml", comments: true, header: comments.XMLHeader, footer: comments.XMLFooter,
 		message: func(out []byte, m *wire.Message) []byte { return comments.AppendXML(out, comments.Of(m)) },
-		cut: func(out []byte, why string) []byte {
+		truncated: func(out []byte, why string) []byte {
 			return append(out, "<error>"+html.EscapeString(why)+"</error>\n"...)
 		},
 	},
@@ -61,7 +61,7 @@ var formats = map[string]*format{
 		// Without the byte order mark, Excel reads the file in the system's code page.
 		header:  "\ufeffseq,time,sender,name,kind,text,data,moderator,back_end,badges,at_ms,mode,color,size,written\r\n",
 		message: appendRow,
-		cut: func(out []byte, why string) []byte {
+		truncated: func(out []byte, why string) []byte {
 			return append(appendCell(append(out, "error,,,,"...), why), ",,,,,,,,,\r\n"...)
 		},
 	},

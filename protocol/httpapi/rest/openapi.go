@@ -73,7 +73,7 @@ func (s *schemas) operation(r *Route) object {
 	if c := r.Callback; c != nil {
 		operation["callbacks"] = object{c.Name: object{"{$request.body#/" + c.URL + "}": object{"post": object{
 			"summary": c.Description, "security": []any{}, "parameters": s.parameters(fieldsOf(reflect.TypeOf(c.Headers))),
-			"requestBody": object{"required": true, "content": content(s.of(reflect.TypeOf(c.Body), inAnswer))},
+			"requestBody": object{"required": true, "content": content(s.of(reflect.TypeOf(c.Body), inResponse))},
 			"responses":   object{"2XX": object{"description": "Received. After any other answer, it is sent again."}},
 		}}}}
 	}
@@ -90,17 +90,17 @@ func (s *schemas) parameters(takes *fields) (list []any) {
 }
 
 func (s *schemas) responses(r *Route) object {
-	failure := content(s.of(reflect.TypeOf(s.api.Failure), inAnswer))
-	answer := object{}
+	failure := content(s.of(reflect.TypeOf(s.api.Failure), inResponse))
+	response := object{}
 	if d, ok := reflect.Zero(r.out).Interface().(Download); ok {
 		for _, mediaType := range d.MediaTypes() {
-			answer[mediaType] = object{"schema": object{"type": "string", "format": "binary"}}
+			response[mediaType] = object{"schema": object{"type": "string", "format": "binary"}}
 		}
 	} else {
-		answer = content(s.of(r.out, inAnswer))
+		response = content(s.of(r.out, inResponse))
 	}
 	responses := object{
-		"200":     object{"description": "Done.", "content": answer},
+		"200":     object{"description": "Done.", "content": response},
 		"default": object{"description": "What went wrong, and what to do.", "content": failure},
 	}
 	for status, meaning := range r.Statuses {

@@ -29,8 +29,8 @@ type part struct {
 	Text string `json:"text"`
 }
 
-// ask sends a request to a route that returns what it was given.
-func ask(t *testing.T, target, body string) (*order, error) {
+// sendRequest sends a request to a route that returns what it was given.
+func sendRequest(t *testing.T, target, body string) (*order, error) {
 	t.Helper()
 	route := rest.Op("POST /rooms/{room}", "", func(_ context.Context, in *order) (*order, error) { return in, nil })
 	var out any
@@ -45,7 +45,7 @@ func ask(t *testing.T, target, body string) (*order, error) {
 }
 
 func TestARequestFillsItsFields(t *testing.T) {
-	got, err := ask(t, "/rooms/a%2Fb?limit=5&all=true&name=x&name=y", `{"text":"hi","data":"AP8=","list":[1]}`)
+	got, err := sendRequest(t, "/rooms/a%2Fb?limit=5&all=true&name=x&name=y", `{"text":"hi","data":"AP8=","list":[1]}`)
 	want := &order{Room: "a/b", Limit: 5, All: true, Names: []string{"x", "y"}, Key: "k", Text: "hi", Data: []byte{0, 255}, List: []uint64{1}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
@@ -59,7 +59,7 @@ func TestRequestsAreTakenAsProgramsWriteThem(t *testing.T) {
 		{"name%5B1%5D=y&name%5B0%5D=x", `{"text":"hi","list":[600000.0,9223372036854775809]}`},
 		{"name=x&name=y", `{"text":"hi","list":[6e5,9223372036854775809],"parts":null}`},
 	} {
-		if got, err := ask(t, "/rooms/a?"+c.query, c.body); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := sendRequest(t, "/rooms/a?"+c.query, c.body); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s %s: got %+v, %v", c.query, c.body, got, err)
 		}
 	}
@@ -94,7 +94,7 @@ func TestMistakesAreNamed(t *testing.T) {
 		{"/rooms/a?all=maybe", `{"text":"hi"}`, "true or false"},
 		{"/rooms/a?lmit=1", `{"text":"hi"}`, `unknown parameter "lmit"`},
 	} {
-		_, err := ask(t, c.target, c.body)
+		_, err := sendRequest(t, c.target, c.body)
 		var p *rest.Problem
 		if !errors.As(err, &p) || p.Status != http.StatusBadRequest || !strings.Contains(p.Message, c.want) {
 			t.Errorf("%s %s: %v; want %q", c.target, c.body, err, c.want)

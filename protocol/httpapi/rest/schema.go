@@ -30,8 +30,8 @@ type use bool
 const (
 	// Structs of requests are described in place, because a nested member that answers always
 	// have is optional in requests.
-	inRequest use = true
-	inAnswer  use = false
+	inRequest  use = true
+	inResponse use = false
 )
 
 func (s *schemas) of(t reflect.Type, as use) object {
@@ -66,7 +66,7 @@ func (s *schemas) of(t reflect.Type, as use) object {
 		if as == inRequest {
 			return s.request(reflect.VisibleFields(t), nil)
 		}
-		return s.answer(t)
+		return s.response(t)
 	}
 	panic("rest: no schema for " + t.String())
 }
@@ -86,8 +86,8 @@ func (s *schemas) request(fields []reflect.StructField, required []string) objec
 	return described
 }
 
-// answer adds a struct to the components, and returns a reference to it.
-func (s *schemas) answer(t reflect.Type) object {
+// response adds a struct to the components, and returns a reference to it.
+func (s *schemas) response(t reflect.Type) object {
 	name := cmp.Or(s.api.Names[t], strings.ToUpper(t.Name()[:1])+t.Name()[1:])
 	reference := object{"$ref": "#/components/schemas/" + name}
 	if known := s.types[name]; known == t {
@@ -103,7 +103,7 @@ func (s *schemas) answer(t reflect.Type) object {
 			continue
 		}
 		key, always := jsonName(f)
-		properties[key] = s.field(f, inAnswer)
+		properties[key] = s.field(f, inResponse)
 		if embedder := t.Field(f.Index[0]); always && (len(f.Index) == 1 || embedder.Type.Kind() != reflect.Pointer) {
 			required = append(required, key)
 		}
@@ -130,7 +130,7 @@ func (s *schemas) field(f reflect.StructField, as use) object {
 	if doc := f.Tag.Get("doc"); doc != "" && described["$ref"] == nil {
 		described["description"] = doc
 	}
-	if _, always := jsonName(f); always && as == inAnswer && f.Type.Kind() == reflect.Pointer && described["$ref"] == nil {
+	if _, always := jsonName(f); always && as == inResponse && f.Type.Kind() == reflect.Pointer && described["$ref"] == nil {
 		described["nullable"] = true
 	}
 	if f.Tag.Get("enum") != "" {

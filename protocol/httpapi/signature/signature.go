@@ -57,11 +57,11 @@ func (p SigningKey) PublicText() string {
 // Sign sets the headers of a request. id must not contain a full stop, because full stops
 // separate the parts of the signed text. Every pair adds three signatures, or one if it
 // has only a secret.
-func Sign(header http.Header, id string, at time.Time, body []byte, pairs ...SigningKey) {
+func Sign(header http.Header, id string, at time.Time, body []byte, keys ...SigningKey) {
 	seconds := strconv.FormatInt(at.Unix(), 10)
 	text := signed(id, seconds, body)
 	var list []string
-	for _, p := range pairs {
+	for _, p := range keys {
 		if p.Private != nil {
 			named := sha256.Sum256(append([]byte(p.Webhook+"."), text...))
 			list = append(list,

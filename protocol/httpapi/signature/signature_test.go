@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/httpapi/signature"
 )
 
-func pair(letter string) signature.SigningKey {
+func signingKey(letter string) signature.SigningKey {
 	return signature.SigningKey{Secret: []byte(strings.Repeat(letter, 32)), Private: ed25519.NewKeyFromSeed([]byte(strings.Repeat(letter, 32)))}
 }
 
@@ -29,9 +29,9 @@ func key(t *testing.T, text string) signature.Key {
 // previous one.
 func TestTheOfficialLibraryAccepts(t *testing.T) {
 	header, body := http.Header{}, []byte(`{"a":"ü"}`)
-	signature.Sign(header, "msg_1", time.Now(), body, pair("b"), pair("a"))
+	signature.Sign(header, "msg_1", time.Now(), body, signingKey("b"), signingKey("a"))
 	for _, letter := range []string{"a", "b", "c"} {
-		w, err := official.NewWebhook(pair(letter).SecretText())
+		w, err := official.NewWebhook(signingKey(letter).SecretText())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestTheOfficialLibraryAccepts(t *testing.T) {
 
 func TestVerify(t *testing.T) {
 	now, body := time.Unix(1_800_000_000, 0), []byte("{}")
-	for _, text := range []string{pair("a").SecretText(), pair("a").PublicText()} {
+	for _, text := range []string{signingKey("a").SecretText(), signingKey("a").PublicText()} {
 		k := key(t, text)
 		for want, change := range map[string]func(http.Header) ([]byte, time.Time){
 			"":                  func(http.Header) ([]byte, time.Time) { return body, now.Add(time.Minute) },
@@ -58,14 +58,14 @@ func TestVerify(t *testing.T) {
 			},
 		} {
 			header := http.Header{}
-			signature.Sign(header, "msg_1", now, body, pair("a"))
+			signature.Sign(header, "msg_1", now, body, signingKey("a"))
 			got, at := change(header)
 			if err := k.Verify(header, got, at); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 				t.Errorf("%.6s: %v, want %q", text, err, want)
 			}
 		}
 		header := http.Header{}
-		signature.Sign(header, "msg_1", now, body, pair("b"))
+		signature.Sign(header, "msg_1", now, body, signingKey("b"))
 		if k.Verify(header, body, now) == nil {
 			t.Errorf("%.6s: another key's signature was accepted", text)
 		}
@@ -88,19 +88,19 @@ func TestBadKeys(t *testing.T) {
 
 // Senders that have no key pair sign with the secret alone.
 func TestASecretAloneSigns(t *testing.T) {
-	secret, err := signature.ParseSecret(pair("a").SecretText() + "\n")
+	secret, err := signature.ParseSecret(signingKey("a").SecretText() + "\n")
 	if err != nil {
 		t.Fatal(err)
 	}
 	header, now, body := http.Header{}, time.Unix(1_800_000_000, 0), []byte("{}")
 	signature.Sign(header, "msg_1", now, body, signature.SigningKey{Secret: secret})
-	if err := key(t, pair("a").SecretText()).Verify(header, body, now); err != nil {
+	if err := key(t, signingKey("a").SecretText()).Verify(header, body, now); err != nil {
 		t.Error(err)
 	}
 	if list := header.Get(signature.HeaderSignature); strings.Contains(list, " ") {
 		t.Errorf("one secret gave several signatures: %s", list)
 	}
-	if _, err := signature.ParseSecret(pair("a").PublicText()); err == nil || !strings.Contains(err.Error(), "cannot sign") {
+	if _, err := signature.ParseSecret(signingKey("a").PublicText()); err == nil || !strings.Contains(err.Error(), "cannot sign") {
 		t.Errorf("a public key to sign with: %v", err)
 	}
 }

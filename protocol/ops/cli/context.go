@@ -135,14 +135,14 @@ var clusterVariables = []string{"BARRAGE_CORE_SERVER", "BARRAGE_OPERATOR_TLS", "
 // mixed, because they may name different clusters: a context that was asked for by name replaces the
 // variables, and any of them replaces the current context.
 func chooseContext(flags []config.Flag, given config.Given) (name string, saved savedContext, err error) {
-	asked := given[contextFlag.Name]
+	requested := given[contextFlag.Name]
 	switch missing := func(f config.Flag) bool { return f.Tag.Get("context") != "" && given[f.Name] == nil }; {
-	case len(asked) > 1:
+	case len(requested) > 1:
 		return "", saved, errors.New("--context is given more than once")
-	case len(asked) == 1 && asked[0] == "":
+	case len(requested) == 1 && requested[0] == "":
 		return "", saved, errors.New("--context is empty; name a context, or leave the flag out")
-	case len(asked) == 1:
-		name = asked[0]
+	case len(requested) == 1:
+		name = requested[0]
 	case !slices.ContainsFunc(flags, missing):
 		return "", saved, nil
 	default:

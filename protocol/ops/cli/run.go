@@ -21,8 +21,8 @@ var (
 	jsonFlag   = config.Flag{Name: "json"} // the older spelling of -o json
 )
 
-// asksForJSON finds -o json in a command line that is not parsed, because it asks for help.
-var asksForJSON = regexp.MustCompile(`(^| )--?(o|output)[ =]json( |$)`)
+// wantsJSON finds -o json in a command line that is not parsed, because it asks for help.
+var wantsJSON = regexp.MustCompile(`(^| )--?(o|output)[ =]json( |$)`)
 
 // Run runs the command that args name, below c. It returns the command's error unchanged.
 func (c *Command) Run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
@@ -45,7 +45,7 @@ func (c *Command) run(ctx context.Context, args []string, stdin io.Reader, stdou
 		err = p.start(ctx, call, rest)
 	}
 	if errors.Is(err, config.ErrHelp) {
-		if asksForJSON.MatchString(strings.Join(args, " ")) {
+		if wantsJSON.MatchString(strings.Join(args, " ")) {
 			call.Warnf("--output json has no effect on the help, which is always text")
 		}
 		_, err = io.WriteString(stdout, p.Help())

@@ -103,7 +103,7 @@ func (d *decoder) section(n *yaml.Node, v reflect.Value, key string) {
 		byName[f.name] = f
 		names = append(names, f.name)
 	}
-	d.eachPair(n, key, func(name string, k, value *yaml.Node) {
+	d.eachEntry(n, key, func(name string, k, value *yaml.Node) {
 		f, ok := byName[name]
 		full := join(key, name)
 		switch {
@@ -122,8 +122,8 @@ func (d *decoder) section(n *yaml.Node, v reflect.Value, key string) {
 	})
 }
 
-// eachPair calls do for every key of a mapping, and reports repeated keys.
-func (d *decoder) eachPair(n *yaml.Node, key string, do func(name string, k, value *yaml.Node)) {
+// eachEntry calls do for every key of a mapping, and reports repeated keys.
+func (d *decoder) eachEntry(n *yaml.Node, key string, do func(name string, k, value *yaml.Node)) {
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, value := n.Content[i], n.Content[i+1]
@@ -181,7 +181,7 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, key string, signed bool) 
 			return
 		}
 		m := reflect.MakeMap(v.Type())
-		d.eachPair(n, key, func(name string, _, value *yaml.Node) {
+		d.eachEntry(n, key, func(name string, _, value *yaml.Node) {
 			e := reflect.New(v.Type().Elem()).Elem()
 			d.value(value, e, join(key, name), signed)
 			m.SetMapIndex(reflect.ValueOf(name).Convert(v.Type().Key()), e)

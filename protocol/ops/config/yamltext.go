@@ -53,10 +53,10 @@ var place = regexp.MustCompile(`L(\d+)\.C(\d+)(?:-L(\d+)\.C(\d+))?`)
 // explainYAML turns an error of the YAML parser into a message for the author of the
 // file.
 func explainYAML(path string, text []byte, err error) error {
-	said := err.Error()
-	at := place.FindStringSubmatch(said)
+	message := err.Error()
+	at := place.FindStringSubmatch(message)
 	if at == nil {
-		return fmt.Errorf("%s: %s", path, lastPart(said))
+		return fmt.Errorf("%s: %s", path, lastPart(message))
 	}
 	begin, _ := strconv.Atoi(at[1]) // the expression matches digits only
 	line, column := at[1], at[2]
@@ -73,7 +73,7 @@ func explainYAML(path string, text []byte, err error) error {
 	tail := shown[min(max(c-1, 0), len(shown)):]
 	indentation := shown[:len(shown)-len(strings.TrimLeft(shown, " \t"))]
 	fault := func(line int, what string) error { return fmt.Errorf("%s:%d: %s", path, line, what) }
-	has := func(part string) bool { return strings.Contains(said, part) }
+	has := func(part string) bool { return strings.Contains(message, part) }
 	switch {
 	case strings.Contains(indentation, "\t"):
 		return fault(n, "the line is indented with a tab; YAML allows only spaces")
@@ -90,13 +90,13 @@ func explainYAML(path string, text []byte, err error) error {
 	case has("did not find expected key"), has("did not find expected '-'"):
 		return fault(n, "the indentation does not match the neighbouring lines")
 	}
-	return fault(n, lastPart(said))
+	return fault(n, lastPart(message))
 }
 
 // lastPart returns the end of a parser error, without the prefixes.
-func lastPart(said string) string {
-	if i := strings.LastIndex(said, ": "); i >= 0 {
-		return said[i+2:]
+func lastPart(message string) string {
+	if i := strings.LastIndex(message, ": "); i >= 0 {
+		return message[i+2:]
 	}
-	return said
+	return message
 }

@@ -26,11 +26,11 @@ func TestTheShareIsWhatIsChosen(t *testing.T) {
 
 func TestEachCauseHasItsOwnBudget(t *testing.T) {
 	tracer := &Tracer{sampler: newSampler(Config{Share: 1, Rate: 10})}
-	asked := begin(Context{})
+	requested := begin(Context{})
 	for _, now := range []time.Time{t0, t0.Add(time.Second)} {
 		for cause, begins := range map[string]func() bool{
 			"random":    func() bool { return tracer.Choose(now) },
-			"requested": func() bool { return tracer.Follow(asked, now) },
+			"requested": func() bool { return tracer.Follow(requested, now) },
 			"slow":      func() bool { return tracer.Slow(SlowAfter, now) },
 		} {
 			n := 0
@@ -47,19 +47,19 @@ func TestEachCauseHasItsOwnBudget(t *testing.T) {
 }
 
 func TestWithoutAShareNothingIsTraced(t *testing.T) {
-	asked := begin(Context{})
+	requested := begin(Context{})
 	for name, tracer := range map[string]*Tracer{"none": nil, "share 0": {sampler: newSampler(Default())}} {
-		if tracer.Choose(t0) || tracer.Follow(asked, t0) || tracer.Slow(time.Hour, t0) {
+		if tracer.Choose(t0) || tracer.Follow(requested, t0) || tracer.Slow(time.Hour, t0) {
 			t.Errorf("%s: a message was chosen", name)
 		}
 		tracer.Record(nil)
 	}
 	tiny := &Tracer{sampler: newSampler(Config{Share: 1e-12, Rate: 10})}
-	if !tiny.Follow(asked, t0) {
+	if !tiny.Follow(requested, t0) {
 		t.Error("with a tiny share, a client's trace should still be followed")
 	}
-	asked.Sampled = false
-	if tiny.Follow(asked, t0) {
+	requested.Sampled = false
+	if tiny.Follow(requested, t0) {
 		t.Error("a trace that the client does not sample was followed")
 	}
 }

@@ -50,11 +50,11 @@ func readEnvironment(getenv func(string) string) settings {
 	s.protocol = s.choice("OTEL_EXPORTER_OTLP_PROTOCOL", exporter("PROTOCOL"), protocolHTTP, protocolGRPC)
 	s.insecure = strings.EqualFold(exporter("INSECURE"), "true")
 	s.gzip = s.choice("OTEL_EXPORTER_OTLP_COMPRESSION", exporter("COMPRESSION"), "none", "gzip") == "gzip"
-	s.headers = s.pairs("OTEL_EXPORTER_OTLP_HEADERS", exporter("HEADERS"))
+	s.headers = s.keyValues("OTEL_EXPORTER_OTLP_HEADERS", exporter("HEADERS"))
 	s.certificate, s.clientCertificate, s.clientKey = exporter("CERTIFICATE"), exporter("CLIENT_CERTIFICATE"), exporter("CLIENT_KEY")
 	s.timeout = s.milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT", exporter("TIMEOUT"), 10*time.Second)
 
-	s.attributes = s.pairs("OTEL_RESOURCE_ATTRIBUTES", getenv("OTEL_RESOURCE_ATTRIBUTES"))
+	s.attributes = s.keyValues("OTEL_RESOURCE_ATTRIBUTES", getenv("OTEL_RESOURCE_ATTRIBUTES"))
 	number := func(name string, otherwise int) int {
 		name = "OTEL_BSP_" + name
 		return s.number(name, getenv(name), otherwise)
@@ -77,13 +77,13 @@ func readEnvironment(getenv func(string) string) settings {
 // address returns the URL of the collector. The variable for traces holds the whole URL;
 // the one for all signals holds it without the path. asked means that
 // OTEL_TRACES_EXPORTER is set: the address then defaults to this machine.
-func (s *settings) address(traces, all string, asked bool) string {
+func (s *settings) address(traces, all string, requested bool) string {
 	name, text := "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", traces
 	if text == "" {
 		name, text = "OTEL_EXPORTER_OTLP_ENDPOINT", all
 	}
 	switch {
-	case text == "" && !asked:
+	case text == "" && !requested:
 		return ""
 	case text == "" && s.protocol == protocolGRPC:
 		return "http://localhost:4317"
@@ -119,10 +119,10 @@ func (s *settings) choice(name, text string, words ...string) string {
 	return words[0]
 }
 
-// pairs reads k=v,k=v with values escaped as in URLs. The values may be secrets, so they
+// keyValues reads k=v,k=v with values escaped as in URLs. The values may be secrets, so they
 // must not be logged.
-func (s *settings) pairs(name, text string) map[string]string {
-	pairs := map[string]string{}
+func (s *settings) keyValues(name, text string) map[string]string {
+	keyValues := map[string]string{}
 	for part := range strings.SplitSeq(text, ",") {
 		if strings.TrimSpace(part) == "" {
 			continue
@@ -133,9 +133,9 @@ func (s *settings) pairs(name, text string) map[string]string {
 			s.problems = append(s.problems, name+" contains a part that is not name=value with special characters escaped by %; ignoring that part")
 			continue
 		}
-		pairs[k] = value
+		keyValues[k] = value
 	}
-	return pairs
+	return keyValues
 }
 
 func (s *settings) number(name, text string, otherwise int) int {

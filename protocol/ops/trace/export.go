@@ -28,8 +28,8 @@ const exportMethod = "/opentelemetry.proto.collector.trace.v1.TraceService/Expor
 
 const contentType = "application/x-protobuf"
 
-// maxAnswer bounds how much of a collector's answer is read, in bytes.
-const maxAnswer = 64 << 10
+// maxResponse bounds how much of a collector's answer is read, in bytes.
+const maxResponse = 64 << 10
 
 // An exporter sends spans to a collector over OTLP 1.
 type exporter struct {
@@ -119,8 +119,8 @@ func (e *exporter) overHTTP(s settings, secure *tls.Config) {
 			return err
 		}
 		defer func() { _ = res.Body.Close() }()
-		answer, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswer)) // the status counts even if the rest is lost
-		return readHTTP(res, answer)
+		response, _ := io.ReadAll(io.LimitReader(res.Body, maxResponse)) // the status counts even if the rest is lost
+		return readHTTP(res, response)
 	}
 }
 
@@ -139,11 +139,11 @@ func (e *exporter) overGRPC(s settings, u *url.URL, secure *tls.Config) error {
 	}
 	e.close = func() { _ = conn.Close() }
 	e.send = func(ctx context.Context, data *otlp.TracesData) error {
-		var answer emptypb.Empty
-		if err := conn.Invoke(metadata.NewOutgoingContext(ctx, metadata.New(s.headers)), exportMethod, data, &answer, opts...); err != nil {
+		var response emptypb.Empty
+		if err := conn.Invoke(metadata.NewOutgoingContext(ctx, metadata.New(s.headers)), exportMethod, data, &response, opts...); err != nil {
 			return readGRPC(err)
 		}
-		return readSuccess(answer.ProtoReflect().GetUnknown())
+		return readSuccess(response.ProtoReflect().GetUnknown())
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/trace/tracetest"
 )
 
-const patience = 20 * time.Second
+const waitTimeout = 20 * time.Second
 
 // Spans arrive over each transport of OTLP, with the process that sent them. They contain
 // the room's name only if Config.Names is set.
@@ -48,7 +48,7 @@ func TestSpansArriveAtACollector(t *testing.T) {
 			span.End(time.Now().Add(time.Second))
 			tracer.Record(span)
 
-			p := r.Wait(t, patience, "the span arrives", func(parts []trace.Part) bool { return len(parts) == 1 })[0]
+			p := r.Wait(t, waitTimeout, "the span arrives", func(parts []trace.Part) bool { return len(parts) == 1 })[0]
 			if p.Node != name || p.Name != "publish live:*" || p.Region != "eu" || p.Trace != parent.ID() || p.Parent == "" || p.Error != "expired" ||
 				p.End.Sub(p.Start) < time.Second || len(p.Events) != 1 || p.Attributes[trace.AttrSeq] != "42" {
 				t.Errorf("%+v", p)

@@ -156,16 +156,16 @@ func (o *outlet) try(ctx context.Context, batch []*Span) error {
 		one, end := context.WithTimeout(sending, o.attempt)
 		err := o.send(one, batch)
 		end()
-		pause := wait
+		backoff := wait
 		if t, ok := errors.AsType[throttledError](err); ok {
 			o.resume = time.Now().Add(min(t.wait, maxThrottle))
-			pause = max(wait, min(t.wait, maxThrottle))
+			backoff = max(wait, min(t.wait, maxThrottle))
 		}
 		if _, taken := errors.AsType[remarkError](err); taken || err == nil || errors.Is(err, ErrRefused) || o.down {
 			return err // while the receiver is down, make only one attempt for each batch
 		}
 		// Many processes have failed at once, so each waits for another time.
-		if next := time.Now().Add(pause + rand.N(wait)); next.After(deadline) || !sleepUntil(ctx, next) {
+		if next := time.Now().Add(backoff + rand.N(wait)); next.After(deadline) || !sleepUntil(ctx, next) {
 			return err
 		}
 	}

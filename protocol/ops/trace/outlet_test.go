@@ -86,10 +86,10 @@ func TestAProcessEndsSoonThoughTheCollectorHangs(t *testing.T) {
 			o.put(Begin(Context{}, "x", Internal, t0))
 		}
 		time.Sleep(10 * time.Second)
-		asked := time.Now()
+		requested := time.Now()
 		o.cancel()
 		<-o.done
-		if took := time.Since(asked); took > 3*closeWait {
+		if took := time.Since(requested); took > 3*closeWait {
 			t.Errorf("the outlet took %v to stop", took)
 		}
 	})

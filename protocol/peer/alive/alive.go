@@ -69,7 +69,7 @@ type conn struct {
 	closed atomic.Bool
 	silent atomic.Bool // closed because the peer was silent
 
-	asked time.Time // when the last PING was due; owned by checkPeer; zero: the peer has been heard since
+	pingedAt time.Time // when the last PING was due; owned by checkPeer; zero: the peer has been heard since
 
 	mu   sync.Mutex // held while something is written; guards the fields below
 	sent frames
@@ -133,22 +133,22 @@ func (c *conn) checkPeer() {
 	}
 	now := time.Now()
 	heard := steady.Time(c.heard.Load())
-	if !heard.Before(c.asked) { // an answer may arrive within the same clock tick
-		c.asked = time.Time{}
+	if !heard.Before(c.pingedAt) { // an answer may arrive within the same clock tick
+		c.pingedAt = time.Time{}
 		if left := c.limits.Quiet - now.Sub(heard); left > 0 {
 			c.timer.Reset(left)
 			return
 		}
 	}
 	switch {
-	case c.asked.IsZero():
-		c.asked = now
+	case c.pingedAt.IsZero():
+		c.pingedAt = now
 		c.timer.Reset(c.limits.Wait) // before ask, which blocks if the peer reads nothing
-		c.ask()
-	case now.Sub(c.asked) > 2*c.limits.Wait:
+		c.sendPing()
+	case now.Sub(c.pingedAt) > 2*c.limits.Wait:
 		// This process itself was suspended or stalled: bytes that arrived meanwhile have
 		// not been read yet.
-		c.asked = now
+		c.pingedAt = now
 		c.timer.Reset(c.limits.Wait)
 	default:
 		c.silent.Store(true)
@@ -156,7 +156,7 @@ func (c *conn) checkPeer() {
 	}
 }
 
-func (c *conn) ask() {
+func (c *conn) sendPing() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.sent.between() {

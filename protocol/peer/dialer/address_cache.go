@@ -19,13 +19,13 @@ type AddressCache struct {
 
 // Learn resolves the host of each address. If a name cannot be resolved, the cache keeps
 // the IP address that it has.
-func (b *AddressCache) Learn(ctx context.Context, ask Lookup, addresses []string) {
+func (b *AddressCache) Learn(ctx context.Context, resolve Lookup, addresses []string) {
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil || net.ParseIP(host) != nil {
 			continue
 		}
-		if ips, err := ask(ctx, "ip", host); err == nil && len(ips) > 0 {
+		if ips, err := resolve(ctx, "ip", host); err == nil && len(ips) > 0 {
 			b.Note(host, ips[0].Unmap().String())
 		}
 	}

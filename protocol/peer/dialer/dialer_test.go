@@ -100,9 +100,9 @@ func TestLastKnownAddressIsUsedWhenNamesDoNotResolve(t *testing.T) {
 		there := new(conn)
 		places := map[string]place{"core-1.example.com:7000": {after: -1}, "192.0.2.1:7000": {conn: there}}
 		names := map[string]string{"core-1.example.com": "::ffff:192.0.2.1"}
-		var asked []string
-		ask := func(_ context.Context, _, host string) ([]netip.Addr, error) {
-			asked = append(asked, host)
+		var requested []string
+		resolve := func(_ context.Context, _, host string) ([]netip.Addr, error) {
+			requested = append(requested, host)
 			ip, err := netip.ParseAddr(names[host])
 			return []netip.Addr{ip}, err
 		}
@@ -116,12 +116,12 @@ func TestLastKnownAddressIsUsedWhenNamesDoNotResolve(t *testing.T) {
 			t.Errorf("nothing is cached yet, so the dial should time out: %v", err)
 		}
 		addresses := []string{"core-1.example.com:7000", "192.0.2.9:7000"}
-		cache.Learn(t.Context(), ask, addresses)
-		if len(asked) != 1 {
-			t.Errorf("resolved %q, want the one host name", asked)
+		cache.Learn(t.Context(), resolve, addresses)
+		if len(requested) != 1 {
+			t.Errorf("resolved %q, want the one host name", requested)
 		}
 		clear(names) // from here on no name resolves
-		cache.Learn(t.Context(), ask, addresses)
+		cache.Learn(t.Context(), resolve, addresses)
 		if got, err := dial(); got != there || err != nil {
 			t.Errorf("got %v, %v", got, err)
 		}

@@ -40,21 +40,21 @@ func (s *Switch) faultOf(address string) *linkFault {
 	return nil
 }
 
-// mendLink ends the fault of a link. Connections that have lost data are closed.
-func (s *Switch) mendLink(f *linkFault) {
-	var cut []*conn
+// restoreLink ends the fault of a link. Connections that have lost data are closed.
+func (s *Switch) restoreLink(f *linkFault) {
+	var partitioned []*conn
 	s.mu.Lock()
 	for c := range s.conns {
 		if f.delay == 0 && f.addresses[c.to] {
 			c.severed.Store(true)
-			cut = append(cut, c)
+			partitioned = append(partitioned, c)
 			delete(s.conns, c)
 		}
 	}
 	s.link.Store(nil)
 	s.mu.Unlock()
 	close(f.over)
-	for _, c := range cut {
+	for _, c := range partitioned {
 		_ = c.Conn.Close() // the peer sees the end even if Close fails
 	}
 }

@@ -61,16 +61,16 @@ func (s *Switch) on() {
 	}
 	s.active.Store(false)
 	close(s.back)
-	var cut []*conn
+	var partitioned []*conn
 	for c := range s.conns {
-		if c.cut() {
-			cut = append(cut, c)
+		if c.partitioned() {
+			partitioned = append(partitioned, c)
 			delete(s.conns, c)
 		}
 	}
 	after := s.after
 	s.mu.Unlock()
-	for _, c := range cut {
+	for _, c := range partitioned {
 		_ = c.Conn.Close() // the peer sees the end even if Close fails
 	}
 	for _, f := range after {
@@ -106,7 +106,7 @@ func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Wa
 		rest := min(ms(rpc.DrillEnd(d)-max(now, done)), ms(int64(d.GetForMs()))) // a slow clock must not make the outage longer
 		begin, end := s.off, s.on
 		if link != nil {
-			begin, end = func() { s.link.Store(link) }, func() { s.mendLink(link) }
+			begin, end = func() { s.link.Store(link) }, func() { s.restoreLink(link) }
 			log.Warn("a drill disturbs the link between two regions", "drill", d.GetPart(), "regions", d.GetName()+" "+d.GetOther(), "in", max(lead, 0), "for", rest, "reason", d.GetReason())
 		} else {
 			log.Warn("a drill cuts this process off from the network", "in", max(lead, 0), "for", rest, "reason", d.GetReason())
@@ -212,7 +212,7 @@ type conn struct {
 	later   delay.Line
 }
 
-func (c *conn) cut() bool {
+func (c *conn) partitioned() bool {
 	f := c.s.faultOf(c.to)
 	return f != nil && f.delay == 0 || c.severed.Load() || c.s.outages.Load() != c.earlier
 }
@@ -220,14 +220,14 @@ func (c *conn) cut() bool {
 func (c *conn) Read(p []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(p)
-		if err != nil || !c.cut() {
+		if err != nil || !c.partitioned() {
 			return n, err
 		}
 	}
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	if c.cut() {
+	if c.partitioned() {
 		return len(p), nil
 	}
 	if f := c.s.faultOf(c.to); f != nil {
@@ -245,7 +245,7 @@ func (c *conn) Close() error { return c.later.Stop(c.end) }
 
 func (c *conn) end() error {
 	c.s.mu.Lock()
-	if c.cut() && (c.s.active.Load() || c.s.faultOf(c.to) != nil) {
+	if c.partitioned() && (c.s.active.Load() || c.s.faultOf(c.to) != nil) {
 		defer c.s.mu.Unlock()
 		return c.SetDeadline(time.Unix(1, 0)) // wakes a pending Read or Write
 	}

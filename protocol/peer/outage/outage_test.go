@@ -14,8 +14,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// patience is how long a test waits for an expected event.
-const patience = 30 * time.Second
+// waitTimeout is how long a test waits for an expected event.
+const waitTimeout = 30 * time.Second
 
 func listen(t *testing.T) net.Listener {
 	t.Helper()
@@ -33,7 +33,7 @@ func transfer(t *testing.T, from, to net.Conn, heard bool) {
 	if _, err := from.Write([]byte("word")); err != nil {
 		t.Fatal(err)
 	}
-	wait := patience
+	wait := waitTimeout
 	if !heard {
 		wait = 50 * time.Millisecond
 	}
@@ -99,7 +99,7 @@ func TestAnOutageIsSilent(t *testing.T) {
 	s.on()
 	s.on()
 	for name, c := range map[string]net.Conn{"accepted": peer, "dialled": there, "accepted during the outage": knocks} {
-		if err := c.SetReadDeadline(time.Now().Add(patience)); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(waitTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		if n, err := c.Read(make([]byte, 10)); n != 0 || err == nil || errors.Is(err, os.ErrDeadlineExceeded) {

@@ -28,10 +28,10 @@ const (
 )
 
 const (
-	// authorityLife is how long an authority is valid. It is long because a forgotten
+	// caLifetime is how long an authority is valid. It is long because a forgotten
 	// renewal would stop the cluster. An authority can be replaced earlier without
 	// downtime.
-	authorityLife = 10 * 365 * 24 * time.Hour
+	caLifetime = 10 * 365 * 24 * time.Hour
 	// clockSkew is how far apart the clocks of two processes may be.
 	clockSkew = 5 * time.Minute
 )
@@ -57,7 +57,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 		Subject:               pkix.Name{CommonName: "barrage " + cluster},
 		URIs:                  []*url.URL{{Scheme: "spiffe", Host: "barrage", Path: "/" + cluster}},
 		NotBefore:             now.Add(-clockSkew),
-		NotAfter:              now.Add(authorityLife),
+		NotAfter:              now.Add(caLifetime),
 		IsCA:                  true,
 		BasicConstraintsValid: true,
 		MaxPathLen:            1, // it may sign intermediates, so that its own key can stay offline
@@ -94,7 +94,7 @@ func LoadCA(dir string) (*CA, error) {
 
 // ParseCA is LoadCA for the contents of the two files.
 func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
-	all := authorities(certPEM)
+	all := parseCAs(certPEM)
 	if len(all) == 0 {
 		return nil, errors.New("no PEM certificate in " + FileCA)
 	}
@@ -123,9 +123,9 @@ func madeHere(c *x509.Certificate) bool {
 	return c.IsCA && len(c.URIs) == 1 && len(c.URIs[0].Path) >= 2
 }
 
-// authorities returns the certificates in the text of a ca.crt. It skips everything
+// parseCAs returns the certificates in the text of a ca.crt. It skips everything
 // else, as a process does when it loads the file.
-func authorities(text []byte) (all []*x509.Certificate) {
+func parseCAs(text []byte) (all []*x509.Certificate) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
 			all = append(all, cert)
@@ -233,8 +233,8 @@ func (c *Certificate) Write(dir string) error {
 		return fmt.Errorf("write credentials: %w", err)
 	}
 	trusted := c.CA
-	if kept := authorities(before); len(kept) > 1 {
-		trusted = bundle(append(kept, authorities(c.CA)...))
+	if kept := parseCAs(before); len(kept) > 1 {
+		trusted = bundle(append(kept, parseCAs(c.CA)...))
 	}
 	return writeFiles(dir, file{FileCA, trusted}, file{FileKey, c.Key}, file{FileCert, c.Cert})
 }

@@ -16,17 +16,17 @@ import (
 
 const day = 24 * time.Hour
 
-// authority returns an authority that is valid for ttl. Without a parent, it is a root.
-func authority(t *testing.T, name string, parent *CA, ttl time.Duration) *CA {
+// testCA returns an authority that is valid for ttl. Without a parent, it is a root.
+func testCA(t *testing.T, name string, parent *CA, ttl time.Duration) *CA {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return authorityWithKey(t, name, parent, ttl, key)
+	return testCAWithKey(t, name, parent, ttl, key)
 }
 
-func authorityWithKey(t *testing.T, name string, parent *CA, ttl time.Duration, key *ecdsa.PrivateKey) *CA {
+func testCAWithKey(t *testing.T, name string, parent *CA, ttl time.Duration, key *ecdsa.PrivateKey) *CA {
 	t.Helper()
 	template := &x509.Certificate{
 		NotBefore: time.Now().Add(-day), NotAfter: time.Now().Add(ttl),
@@ -56,23 +56,23 @@ func chained(t *testing.T, roots []byte, intermediate *CA, role Role, ttl time.D
 }
 
 func TestCertificatesOfIntermediatesWork(t *testing.T) {
-	for name, root := range map[string]*CA{"a company's root": authority(t, "root", nil, day), "our own root": newCA(t, "c1")} {
+	for name, root := range map[string]*CA{"a company's root": testCA(t, "root", nil, day), "our own root": newCA(t, "c1")} {
 		t.Run(name, func(t *testing.T) {
-			core, err := chained(t, root.CertPEM(), authority(t, "eu", root, day), Core, day)
+			core, err := chained(t, root.CertPEM(), testCA(t, "eu", root, day), Core, day)
 			if err != nil {
 				t.Fatal(err)
 			}
-			edge, err := chained(t, root.CertPEM(), authority(t, "us", root, day), Edge, day)
+			edge, err := chained(t, root.CertPEM(), testCA(t, "us", root, day), Edge, day)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if _, cerr, serr := handshake(t, edge.ClientConfig(Core), core.ServerConfig()); cerr != nil || serr != nil {
 				t.Error(cerr, serr)
 			}
-			if _, err := chained(t, root.CertPEM(), authority(t, "eu", root, -time.Hour), Core, day); err == nil {
+			if _, err := chained(t, root.CertPEM(), testCA(t, "eu", root, -time.Hour), Core, day); err == nil {
 				t.Error("an expired intermediate was accepted")
 			}
-			if _, err := chained(t, root.CertPEM(), authority(t, "eu", nil, day), Core, day); err == nil {
+			if _, err := chained(t, root.CertPEM(), testCA(t, "eu", nil, day), Core, day); err == nil {
 				t.Error("an authority in tls.crt was trusted as a root")
 			}
 		})
@@ -86,12 +86,12 @@ func TestTheEarliestExpiryOfTheChainIsShown(t *testing.T) {
 		"the root":         {root: 3 * day, intermediate: 20 * day, leaf: 10 * day, want: 3 * day},
 		"a renewed root":   {root: 3 * day, renewed: 8 * day, intermediate: 20 * day, leaf: 10 * day, want: 8 * day},
 	} {
-		root := authority(t, "root", nil, c.root)
-		roots := slices.Concat(authority(t, "unused", nil, day).CertPEM(), root.CertPEM())
+		root := testCA(t, "root", nil, c.root)
+		roots := slices.Concat(testCA(t, "unused", nil, day).CertPEM(), root.CertPEM())
 		if c.renewed > 0 {
-			roots = append(roots, authorityWithKey(t, "root", nil, c.renewed, root.key).CertPEM()...)
+			roots = append(roots, testCAWithKey(t, "root", nil, c.renewed, root.key).CertPEM()...)
 		}
-		creds, err := chained(t, roots, authority(t, "eu", root, c.intermediate), Edge, c.leaf)
+		creds, err := chained(t, roots, testCA(t, "eu", root, c.intermediate), Edge, c.leaf)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestSeveralAuthoritiesAreKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := authorities(text); !slices.EqualFunc(got, test.want, func(c *x509.Certificate, ca *CA) bool { return c.Equal(ca.cert) }) {
+		if got := parseCAs(text); !slices.EqualFunc(got, test.want, func(c *x509.Certificate, ca *CA) bool { return c.Equal(ca.cert) }) {
 			t.Errorf("%s: ca.crt has %d authorities, or the wrong ones; want %d", name, len(got), len(test.want))
 		}
 	}

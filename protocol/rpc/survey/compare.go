@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// comparePause is the wait between two requests for the checksums.
-const comparePause = 200 * time.Millisecond
+// compareInterval is the wait between two requests for the checksums.
+const compareInterval = 200 * time.Millisecond
 
 // A Checksum is that of one replica.
 type Checksum struct {
@@ -49,7 +49,7 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		progress(len(done), len(sums))
 		select {
 		case <-ctx.Done():
-		case <-time.After(comparePause):
+		case <-time.After(compareInterval):
 		}
 		if st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // Agreement reports what is still missing
 			waiting = collect(sums, st)

@@ -33,7 +33,7 @@ func Level(st *rpc.ClusterStatusResponse) string {
 			lowest = min(lowest, rpc.EdgeLevel(e))
 		}
 	}
-	held := slices.IndexFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool { return n.GetHoldsLevel() != "" })
+	pinned := slices.IndexFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool { return n.GetHoldsLevel() != "" })
 	text := fmt.Sprint(used)
 	d := rpc.NewestDecision(state.GetNodes())
 	switch {
@@ -47,8 +47,8 @@ func Level(st *rpc.ClusterStatusResponse) string {
 		text += fmt.Sprintf("; level %d needs a newer version on %s", highest, strings.Join(behind, " "))
 	case len(oldEdges) > 0:
 		text += fmt.Sprintf("; level %d needs a newer version on the edges %s", lowest, someOf(oldEdges))
-	case held >= 0:
-		n := st.GetNodes()[held]
+	case pinned >= 0:
+		n := st.GetNodes()[pinned]
 		text += fmt.Sprintf("; level %d is pinned by %s: %s", lowest, n.GetNode().GetId(), operator.Printable(n.GetHoldsLevel()))
 	case lowest <= d.GetLevel():
 		text += fmt.Sprintf("; level %d follows as soon as every core node responds", lowest)

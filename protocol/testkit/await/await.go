@@ -10,11 +10,11 @@ import (
 const (
 	// patience is the longest wait. Only a failing test reaches it, so it can be long
 	// enough for a machine that is busy with other tests.
-	patience = 90 * time.Second
+	waitTimeout = 90 * time.Second
 	// The pause between two tries grows, so that a long wait neither reaches a server's
 	// rate limit nor slows down a busy machine.
-	firstPause = 5 * time.Millisecond
-	lastPause  = 50 * time.Millisecond
+	minInterval = 5 * time.Millisecond
+	maxInterval = 50 * time.Millisecond
 )
 
 // True waits until ok returns true. The text what describes the condition.
@@ -31,15 +31,15 @@ func True(t testing.TB, what string, ok func() bool) {
 // Success waits until try returns no error.
 func Success(t testing.TB, what string, try func() error) {
 	t.Helper()
-	pause := firstPause
-	for deadline := time.Now().Add(patience); ; time.Sleep(pause) {
-		pause = min(pause*5/4, lastPause)
+	interval := minInterval
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(interval) {
+		interval = min(interval*5/4, maxInterval)
 		err := try()
 		if err == nil {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: after %s: %v", what, patience, err)
+			t.Fatalf("%s: after %s: %v", what, waitTimeout, err)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestTrue(t *testing.T) {
 		for _, c := range []struct {
 			after  time.Duration
 			failed bool
-		}{{0, false}, {patience / 2, false}, {2 * patience, true}} {
+		}{{0, false}, {waitTimeout / 2, false}, {2 * waitTimeout, true}} {
 			f, began, ended := &failing{TB: t}, time.Now(), make(chan struct{})
 			go func() {
 				defer close(ended)

@@ -132,15 +132,15 @@ func (r *Receiver) Header() string {
 }
 
 // Wait waits until the spans received satisfy a condition, and returns them.
-func (r *Receiver) Wait(t testing.TB, patience time.Duration, what string, ok func([]trace.Part) bool) []trace.Part {
+func (r *Receiver) Wait(t testing.TB, waitTimeout time.Duration, what string, ok func([]trace.Part) bool) []trace.Part {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); ; time.Sleep(10 * time.Millisecond) {
 		parts := r.Parts()
 		if ok(parts) {
 			return parts
 		}
 		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v; there are:\n%s", what, patience, Text(parts))
+			t.Fatalf("%s: not within %v; there are:\n%s", what, waitTimeout, Text(parts))
 		}
 	}
 }

@@ -6,38 +6,38 @@ import "time"
 // shows that limit, and no search is needed. But a proxy that restarts cuts connections too, after
 // any silence. A cut is therefore believed only when it is repeated after the same silence.
 const (
-	belowCut = 0.94 // the part of a limit that is used; it closes the bracket
-	sameCut  = 0.95 // two cuts agree if the shorter silence is at least this part of the longer one,
-	cutNoise = 200  // or if they differ by at most this many milliseconds
-	mostCuts = 3    // the last of this many cuts in a row is believed, whether they agree or not
+	limitMargin    = 0.94 // the part of a limit that is used; it closes the bracket
+	agreeRatio     = 0.95 // two cuts agree if the shorter silence is at least this part of the longer one,
+	agreeTolerance = 200  // or if they differ by at most this many milliseconds
+	maxUnconfirmed = 3    // the last of this many cuts in a row is believed, whether they agree or not
 )
 
-// CutAfter returns the shortest silence after which the end of a connection is a cut. It is
+// MinDisconnectSilence returns the shortest silence after which the end of a connection is a cut. It is
 // below the floor, because a limit just above the floor may be measured as just below it.
-func (r Rules) CutAfter() time.Duration { return r.Floor * 9 / 10 }
+func (r Rules) MinDisconnectSilence() time.Duration { return r.Floor * 9 / 10 }
 
 func agree(a, b millis) bool {
 	low, high := min(a, b), max(a, b)
-	return low > 0 && (low >= high.times(sameCut) || high-low <= cutNoise)
+	return low > 0 && (low >= high.times(agreeRatio) || high-low <= agreeTolerance)
 }
 
-// wasCut records that the connection was closed on its way after this silence.
-func (t *Tracker) wasCut(r Rules, silence time.Duration, now time.Time) (o Observation) {
-	if silence < r.CutAfter() {
+// onDisconnect records that the connection was closed on its way after this silence.
+func (t *Tracker) onDisconnect(r Rules, silence time.Duration, now time.Time) (o Observation) {
+	if silence < r.MinDisconnectSilence() {
 		return o
 	}
 	s := inMillis(min(silence, r.Cap))
 	expected := s > t.proven && agree(s, t.dead)
-	repeated := agree(s, t.cut)
-	if t.cut, t.cuts = s, t.cuts+1; !expected && !repeated && t.cuts < mostCuts {
+	repeated := agree(s, t.disconnect)
+	if t.disconnect, t.disconnects = s, t.disconnects+1; !expected && !repeated && t.disconnects < maxUnconfirmed {
 		return o
 	}
-	held := t.held
-	t.restart(max(s.times(belowCut), inMillis(r.Floor)), now)
+	confirmations := t.confirmations
+	t.restart(max(s.times(limitMargin), inMillis(r.Floor)), now)
 	t.dead = max(s, t.proven+1)
 	if expected {
-		t.held = held
-		t.holds(now)
+		t.confirmations = confirmations
+		t.confirm(now)
 	}
 	return Observation{Limit: s.duration()}
 }
@@ -67,4 +67,4 @@ func (c *ceiling) observe(source uint64, o Observation, now time.Time) bool {
 func (c *ceiling) exceeded(interval time.Duration) bool { return c.limit > 0 && interval >= c.limit }
 
 // interval returns the interval of a class whose estimate is too long.
-func (c *ceiling) interval() time.Duration { return time.Duration(float64(c.limit) * belowCut) }
+func (c *ceiling) interval() time.Duration { return time.Duration(float64(c.limit) * limitMargin) }

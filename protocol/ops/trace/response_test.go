@@ -32,15 +32,15 @@ type moodyCollector struct {
 	web  func(http.ResponseWriter)
 	grpc func(*emptypb.Empty) error
 
-	mu    sync.Mutex
-	asked []time.Time
+	mu        sync.Mutex
+	requested []time.Time
 }
 
 func (c *moodyCollector) first() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.asked = append(c.asked, time.Now())
-	return len(c.asked) == 1
+	c.requested = append(c.requested, time.Now())
+	return len(c.requested) == 1
 }
 
 // start returns the variables that lead to the collector.
@@ -60,15 +60,15 @@ func (c *moodyCollector) start(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, call grpc.ServerStream) error {
-		var answer emptypb.Empty
+		var response emptypb.Empty
 		err := call.RecvMsg(&emptypb.Empty{})
 		if err == nil && c.first() {
-			err = c.grpc(&answer)
+			err = c.grpc(&response)
 		}
 		if err != nil {
 			return err
 		}
-		return call.SendMsg(&answer)
+		return call.SendMsg(&response)
 	}))
 	go func() { _ = server.Serve(ln) }()
 	t.Cleanup(server.Stop)
@@ -76,17 +76,17 @@ func (c *moodyCollector) start(t *testing.T) map[string]string {
 }
 
 func TestTheAnswerOfACollectorCounts(t *testing.T) {
-	const pause = 2 * time.Second
+	const backoff = 2 * time.Second
 	for name, c := range map[string]struct {
 		web                    func(http.ResponseWriter)
 		grpc                   func(*emptypb.Empty) error
 		sent, rejected, failed float64
-		pauses                 bool
+		backoffs               bool
 		logged                 string
 	}{
 		"partial success": {web: func(w http.ResponseWriter) { _, _ = io.WriteString(w, twoRejected) }, sent: 1, rejected: 2, logged: "over quota"},
-		"partial success over gRPC": {grpc: func(answer *emptypb.Empty) error {
-			return proto.Unmarshal([]byte(twoRejected), answer)
+		"partial success over gRPC": {grpc: func(response *emptypb.Empty) error {
+			return proto.Unmarshal([]byte(twoRejected), response)
 		}, sent: 1, rejected: 2, logged: "over quota"},
 		"a refusal": {web: func(w http.ResponseWriter) {
 			body, _ := proto.Marshal(status.New(codes.PermissionDenied, "the key has expired").Proto())
@@ -97,11 +97,11 @@ func TestTheAnswerOfACollectorCounts(t *testing.T) {
 		"Retry-After": {web: func(w http.ResponseWriter) {
 			w.Header().Set("Retry-After", "2")
 			w.WriteHeader(http.StatusTooManyRequests)
-		}, sent: 3, pauses: true},
+		}, sent: 3, backoffs: true},
 		"RetryInfo": {grpc: func(*emptypb.Empty) error {
-			s, _ := status.New(codes.ResourceExhausted, "busy").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(pause)})
+			s, _ := status.New(codes.ResourceExhausted, "busy").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(backoff)})
 			return s.Err()
-		}, sent: 3, pauses: true},
+		}, sent: 3, backoffs: true},
 		"exhausted for good": {grpc: func(*emptypb.Empty) error { return status.Error(codes.ResourceExhausted, "too large") }, failed: 3, logged: "too large"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -129,8 +129,8 @@ func TestTheAnswerOfACollectorCounts(t *testing.T) {
 			}
 			collector.mu.Lock()
 			defer collector.mu.Unlock()
-			if asked := collector.asked; c.pauses != (len(asked) == 2) || c.pauses && asked[1].Sub(asked[0]) < pause {
-				t.Errorf("requests at %v", asked)
+			if requested := collector.requested; c.backoffs != (len(requested) == 2) || c.backoffs && requested[1].Sub(requested[0]) < backoff {
+				t.Errorf("requests at %v", requested)
 			}
 		})
 	}

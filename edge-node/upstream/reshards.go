@@ -22,9 +22,9 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 	defer c.mu.Unlock()
 	c.state.Store(state)
 	now := time.Now()
-	if cuts, ok := newCuts(old, state); ok {
-		for _, cut := range cuts {
-			c.follow(cut, now)
+	if reshards, ok := newReshards(old, state); ok {
+		for _, reshard := range reshards {
+			c.follow(reshard, now)
 		}
 	} else {
 		c.dealAgain(state, now)
@@ -40,9 +40,9 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 	c.signal()
 }
 
-// newCuts returns the cuts that state has in addition to old. ok is false if its routes do not continue those of old,
+// newReshards returns the cuts that state has in addition to old. ok is false if its routes do not continue those of old,
 // which happens when a cluster is restored from older data, or a shard is recovered.
-func newCuts(old, state *rpc.ControlState) (cuts []*rpc.Cut, ok bool) {
+func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 	had, has := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
 	if len(has) < len(had) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) || slices.ContainsFunc(has[len(had):], (*rpc.Cut).GetRecovery) {
 		return nil, false
@@ -52,23 +52,23 @@ func newCuts(old, state *rpc.ControlState) (cuts []*rpc.Cut, ok bool) {
 }
 
 // follow carries out one cut. Caller holds the locks of reroute.
-func (c *Client) follow(cut *rpc.Cut, now time.Time) {
-	from := c.lanes[cut.GetFrom()]
+func (c *Client) follow(reshard *rpc.Cut, now time.Time) {
+	from := c.lanes[reshard.GetFrom()]
 	if from == nil {
 		return // the shard knows nothing of this edge
 	}
 	from.restart(c.lease(), now) // the cut has ended its generation
-	if cut.GetSplit() {
+	if reshard.GetSplit() {
 		// The new shard has inherited this edge's members, so it needs a lane even if nothing is to be sent.
-		child := from.child(cut.GetTo(), now)
+		child := from.child(reshard.GetTo(), now)
 		c.lanes[child.shard] = child
 		child.restart(c.lease(), now)
-		from.deal(child, cut.Moves, true)
+		from.deal(child, reshard.Moves, true)
 		return
 	}
-	from.deal(c.lane(cut.GetTo(), now), cut.Moves, false)
+	from.deal(c.lane(reshard.GetTo(), now), reshard.Moves, false)
 	for name, rr := range c.roster.rooms {
-		if shard, _ := c.shard(name); shard != cut.GetFrom() && cut.Moves(name) {
+		if shard, _ := c.shard(name); shard != reshard.GetFrom() && reshard.Moves(name) {
 			rr.restate() // the shard had nothing of the room, perhaps because this edge's lease had expired
 		}
 	}
@@ -120,9 +120,9 @@ func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 		}
 	}
 	moveKeys(l.reactions.rooms, &to.reactions.rooms, moves)
-	moveKeys(l.held, &to.held, moves)
+	moveKeys(l.blocked, &to.blocked, moves)
 	moveKeys(l.reconfigured, &to.reconfigured, moves)
-	l.late = slices.DeleteFunc(l.late, func(a answer) bool {
+	l.late = slices.DeleteFunc(l.late, func(a response) bool {
 		if !moves(a.room) {
 			return false
 		}

@@ -37,10 +37,10 @@ type Outcome struct {
 	severity uint8
 }
 
-// Judge checks a text against the rules for a room. Any goroutine may call it at any
+// Evaluate checks a text against the rules for a room. Any goroutine may call it at any
 // time, and it allocates nothing for a text that passes. It does not check the data of a
 // message, because only clients know its format; the hook can check that.
-func (s *Enforcer) Judge(room string, policy *rpc.Policy, text []byte) (o Outcome) {
+func (s *Enforcer) Evaluate(room string, policy *rpc.Policy, text []byte) (o Outcome) {
 	o.Report = policy.GetFilter() == policyReport
 	if s == nil || len(text) == 0 || policy.GetFilter() == policyOff {
 		return o
@@ -54,7 +54,7 @@ func (s *Enforcer) Judge(room string, policy *rpc.Policy, text []byte) (o Outcom
 		return o
 	}
 	o.severity = uint8(min(policy.GetFilterSeverity(), filter.MaxSeverity+1))
-	timed := s.judged.Add(1)%timedOf == 0
+	timed := s.evaluated.Add(1)%timedOf == 0
 	var began time.Time
 	if timed {
 		began = time.Now()
@@ -93,10 +93,10 @@ const maxMatch = 128
 func (r *set) match(text []byte, entry uint32) string {
 	for _, span := range r.filter.Scan(nil, text) {
 		if span.Entry == entry {
-			return CutText(string(text[span.Start:span.End]), maxMatch)
+			return TruncateText(string(text[span.Start:span.End]), maxMatch)
 		}
 	}
-	return CutText(r.filter.Entry(entry).Word, maxMatch)
+	return TruncateText(r.filter.Entry(entry).Word, maxMatch)
 }
 
 // MaskName returns a display name with asterisks for the words that the room's rules would mask or stop in a message.

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// judges returns an enforcer with these sets in force. It has no source.
-func judges(t testing.TB, sets ...*set) *Enforcer {
+// enforcerWith returns an enforcer with these sets in force. It has no source.
+func enforcerWith(t testing.TB, sets ...*set) *Enforcer {
 	t.Helper()
 	met, err := newMetrics(nil)
 	if err != nil {
@@ -30,7 +30,7 @@ func inForce(t testing.TB, name, rooms, mode string, version uint64, entries ...
 }
 
 func TestTheStrongestOfAllSetsCounts(t *testing.T) {
-	s := judges(
+	s := enforcerWith(
 		t,
 		inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Flag), word("grape", filter.Shadow)),
 		inForce(t, "b", "lob*", modeEnforce, 2, word("apple", filter.Mask), word("berry", filter.Block)),
@@ -55,7 +55,7 @@ func TestTheStrongestOfAllSetsCounts(t *testing.T) {
 		"report":               {room: "lobby", text: "an apple", policy: &rpc.Policy{Filter: "report"}, reported: filter.Hold},
 		"enforce":              {room: "garden", text: "grape", policy: &rpc.Policy{Filter: "enforce"}, want: filter.Shadow, set: "a"},
 	} {
-		o := s.Judge(c.room, c.policy, []byte(c.text))
+		o := s.Evaluate(c.room, c.policy, []byte(c.text))
 		if o.Action != c.want || o.Set != c.set || o.Reported.Action != c.reported {
 			t.Errorf("%s: %+v, want %v of %q, reported %v", name, o, c.want, c.set, c.reported)
 		}
@@ -63,49 +63,49 @@ func TestTheStrongestOfAllSetsCounts(t *testing.T) {
 }
 
 func TestMasksOfSeveralSetsAreLaidOverEachOther(t *testing.T) {
-	s := judges(
+	s := enforcerWith(
 		t,
 		inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Mask)),
 		inForce(t, "b", "*", modeEnforce, 1, word("plepie", filter.Mask), word("ü", filter.Mask)),
 		inForce(t, "c", "*", modeReport, 1, word("fresh", filter.Mask)),
 	)
 	text := []byte("fresh applepie ü…")
-	o := s.Judge("lobby", nil, text)
+	o := s.Evaluate("lobby", nil, text)
 	if got := string(o.AppendMasked([]byte("> "), text)); got != "> fresh ******** *…" {
 		t.Errorf("masked: %q", got)
 	}
 }
 
 func TestRememberedRoomsAreBounded(t *testing.T) {
-	s := judges(t, inForce(t, "a", "lob*", modeEnforce, 1, word("apple", filter.Block)))
+	s := enforcerWith(t, inForce(t, "a", "lob*", modeEnforce, 1, word("apple", filter.Block)))
 	for i := range 3 * maxCovers {
-		s.Judge(fmt.Sprint("lob", i), nil, []byte("text"))
-		s.Judge(fmt.Sprint("garden", i), nil, []byte("text"))
+		s.Evaluate(fmt.Sprint("lob", i), nil, []byte("text"))
+		s.Evaluate(fmt.Sprint("garden", i), nil, []byte("text"))
 	}
 	if n := len(s.inForce.Load().covers); n > maxCovers {
 		t.Errorf("%d rooms are cached", n)
 	}
-	if s.Judge("lob1", nil, []byte("apple")).Action != filter.Block || s.Judge("garden1", nil, []byte("apple")).Action != filter.Pass {
+	if s.Evaluate("lob1", nil, []byte("apple")).Action != filter.Block || s.Evaluate("garden1", nil, []byte("apple")).Action != filter.Pass {
 		t.Error("a room is judged differently after the cache was cleared")
 	}
 }
 
 func TestWithoutAnEnforcerEverythingPasses(t *testing.T) {
 	var s *Enforcer
-	if o := s.Judge("lobby", nil, []byte("apple")); o.Action != filter.Pass {
+	if o := s.Evaluate("lobby", nil, []byte("apple")); o.Action != filter.Pass {
 		t.Errorf("%+v", o)
 	}
 }
 
-func BenchmarkJudge(b *testing.B) {
+func BenchmarkEvaluate(b *testing.B) {
 	for name, rooms := range map[string]string{"every room": "*", "pattern": "lob*"} {
 		b.Run(name, func(b *testing.B) {
-			s := judges(b, inForce(b, "a", rooms, modeEnforce, 1, word("apple", filter.Block)))
+			s := enforcerWith(b, inForce(b, "a", rooms, modeEnforce, 1, word("apple", filter.Block)))
 			text := []byte("a quite ordinary message, 你好, such as people send")
 			b.ReportAllocs()
 			b.SetBytes(int64(len(text)))
 			for b.Loop() {
-				s.Judge("lobby", nil, text)
+				s.Evaluate("lobby", nil, text)
 			}
 		})
 	}

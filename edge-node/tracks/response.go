@@ -15,7 +15,7 @@ import (
 )
 
 // An answer is a finished body. It never changes.
-type answer struct {
+type response struct {
 	zipped []byte // only this form is kept, because every browser accepts it
 	size   int    // before compression
 	tag    string // a hash of the body in quotes, so it is the same on all edges
@@ -24,7 +24,7 @@ type answer struct {
 // zippers are reused because each has about 1 MB.
 var zippers = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
-func newAnswer(body []byte) *answer {
+func newResponse(body []byte) *response {
 	var small bytes.Buffer
 	zip, _ := zippers.Get().(*gzip.Writer)
 	defer zippers.Put(zip)
@@ -32,11 +32,11 @@ func newAnswer(body []byte) *answer {
 	_, _ = zip.Write(body) // a buffer never fails
 	_ = zip.Close()
 	sum := sha256.Sum256(body)
-	return &answer{zipped: bytes.Clone(small.Bytes()), size: len(body), tag: `"` + hex.EncodeToString(sum[:12]) + `"`}
+	return &response{zipped: bytes.Clone(small.Bytes()), size: len(body), tag: `"` + hex.EncodeToString(sum[:12]) + `"`}
 }
 
 // send writes the answer, or 304 if the client has it. Write errors mean that the client has disconnected.
-func (a *answer) send(w http.ResponseWriter, r *http.Request, contentType string, public bool) {
+func (a *response) send(w http.ResponseWriter, r *http.Request, contentType string, public bool) {
 	h := w.Header()
 	h.Set("Vary", "Accept-Encoding")
 	h.Set("Etag", "W/"+a.tag) // weak, because both encodings have it

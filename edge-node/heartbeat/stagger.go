@@ -18,16 +18,16 @@ type Stagger struct {
 }
 
 const (
-	rushWindow = 10 * time.Second
-	rushLeast  = 100 // with fewer connections in two windows, nothing is spread
-	rushShare  = 100 // nothing is spread either if fewer than one in this many connections are new
+	burstWindow = 10 * time.Second
+	minBurst    = 100 // with fewer connections in two windows, nothing is spread
+	burstShare  = 100 // nothing is spread either if fewer than one in this many connections are new
 )
 
 // Phase returns after which part of the first interval a new connection has its first
 // heartbeat. It is 1 unless many clients connect at once. connections is the number of
 // all connections.
 func (r *Stagger) Phase(now time.Time, connections int) float64 {
-	window := steady.Nano(now) / int64(rushWindow)
+	window := steady.Nano(now) / int64(burstWindow)
 	if window != r.window {
 		if r.before = 0; window == r.window+1 {
 			r.before = r.recent
@@ -35,7 +35,7 @@ func (r *Stagger) Phase(now time.Time, connections int) float64 {
 		r.window, r.recent = window, 0
 	}
 	r.recent++
-	if n := r.recent + r.before; n < rushLeast || n*rushShare < connections {
+	if n := r.recent + r.before; n < minBurst || n*burstShare < connections {
 		return 1
 	}
 	// Steps of the golden ratio cover an interval evenly for any number of connections.

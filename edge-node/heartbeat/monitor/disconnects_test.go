@@ -26,10 +26,10 @@ func TestTheEdgeSeesCutsItself(t *testing.T) {
 		err             error
 		away            time.Duration
 		detour, reloads bool
-		cuts            int
+		disconnects     int
 	}{
-		"a proxy":                   {err: io.EOF, cuts: 2},
-		"a proxy before more edges": {err: io.EOF, away: 2 * limit, detour: true, cuts: 2},
+		"a proxy":                   {err: io.EOF, disconnects: 2},
+		"a proxy before more edges": {err: io.EOF, away: 2 * limit, detour: true, disconnects: 2},
 		"a proxy that flaps":        {err: io.EOF, away: time.Second, detour: true},
 		"a close frame":             {},
 		"a reload":                  {err: io.EOF, reloads: true},
@@ -52,8 +52,8 @@ func TestTheEdgeSeesCutsItself(t *testing.T) {
 					z.comesBack(t, resume, memory)
 				}
 				dead := z.policy.GetMemory().GetDeadMs()
-				if n := s.Heartbeats.Losses("cut"); n != test.cuts || n > 0 && z.interval >= limit || n == 0 && dead != 0 {
-					t.Errorf("%d cuts, want %d; the policy is %v", n, test.cuts, z.policy)
+				if n := s.Heartbeats.Losses("cut"); n != test.disconnects || n > 0 && z.interval >= limit || n == 0 && dead != 0 {
+					t.Errorf("%d cuts, want %d; the policy is %v", n, test.disconnects, z.policy)
 				}
 				z.h.OnClose(nil)
 			})

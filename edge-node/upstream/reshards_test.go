@@ -28,14 +28,14 @@ func TestCommandsFollowCuts(t *testing.T) {
 	t.Parallel()
 	all := []*rpc.CutRule{{Pattern: "room-1*", Moves: true}}
 	for name, test := range map[string]struct {
-		cuts    []*rpc.Cut
-		stored  bool // the commands before the cut are applied, but not answered
-		welcome bool // the edge learns the cuts from a new link
+		reshards []*rpc.Cut
+		stored   bool // the commands before the cut are applied, but not answered
+		welcome  bool // the edge learns the cuts from a new link
 	}{
-		"a split":             {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}}, stored: true},
-		"a handover":          {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}}},
-		"splits in a welcome": {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}, {Id: 3, From: 3, To: 4, Split: true, Share: 1 << 31}}, stored: true, welcome: true},
-		"both kinds at once":  {cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}, {Id: 2, From: 2, To: 3, Split: true, Rules: all}}},
+		"a split":             {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}}, stored: true},
+		"a handover":          {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}}},
+		"splits in a welcome": {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}, {Id: 3, From: 3, To: 4, Split: true, Share: 1 << 31}}, stored: true, welcome: true},
+		"both kinds at once":  {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}, {Id: 2, From: 2, To: 3, Split: true, Rules: all}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -88,8 +88,8 @@ func TestCommandsFollowCuts(t *testing.T) {
 			} else {
 				await.True(t, "the sums of reactions are in the lanes", func() bool { return upstream.ReactionsQueued(c) == len(rooms) })
 			}
-			for _, cut := range test.cuts {
-				core.Reshard(cut)
+			for _, reshard := range test.reshards {
+				core.Reshard(reshard)
 			}
 			act("fenced")
 			if test.welcome {
@@ -105,7 +105,7 @@ func TestCommandsFollowCuts(t *testing.T) {
 			}
 			act("after")
 
-			await.True(t, "everything is answered", func() bool { return c.Unanswered() == 0 })
+			await.True(t, "everything is answered", func() bool { return c.Pending() == 0 })
 			everywhere("one member", members(1))
 			for _, room := range rooms {
 				if texts, n := core.Texts(room), core.Reactions(room); !slices.Equal(texts, []string{"before", "fenced", "after"}) || n != 3 {

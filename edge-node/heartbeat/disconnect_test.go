@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 )
 
-// cut reconnects with the saved state after a cut.
-func (w *walk) cut(silence time.Duration) heartbeat.Observation {
+// disconnect reconnects with the saved state after a cut.
+func (w *walk) disconnect(silence time.Duration) heartbeat.Observation {
 	w.now = w.now.Add(silence)
 	w.tracker = heartbeat.Begin(w.r, w.e, w.tracker.Saved(w.r, w.now), false, w.now)
 	_, o := w.tracker.Failed(w.r, heartbeat.Failure{Silence: silence}, w.now)
@@ -19,7 +19,7 @@ func (w *walk) cut(silence time.Duration) heartbeat.Observation {
 
 func TestACutIsBelievedWhenItIsRepeated(t *testing.T) {
 	for name, test := range map[string]struct {
-		cuts            []time.Duration // in seconds; 0: a heartbeat arrives
+		disconnects     []time.Duration // in seconds; 0: a heartbeat arrives
 		interval, limit time.Duration
 	}{
 		"a restart":               {[]time.Duration{60}, 1188, 0},
@@ -32,10 +32,10 @@ func TestACutIsBelievedWhenItIsRepeated(t *testing.T) {
 	} {
 		w := newWalk(t, follows, false)
 		var o heartbeat.Observation
-		for _, s := range test.cuts {
+		for _, s := range test.disconnects {
 			if s == 0 {
 				w.lives()
-			} else if o = w.cut(s * time.Second); o.Fell {
+			} else if o = w.disconnect(s * time.Second); o.Lost {
 				t.Errorf("%s counts towards an alarm", name)
 			}
 		}
@@ -50,8 +50,8 @@ func TestACutIsBelievedWhenItIsRepeated(t *testing.T) {
 func TestARestartDoesNotReopenTheSearch(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
-	w.cut(time.Minute)
-	w.cut(time.Second)
+	w.disconnect(time.Minute)
+	w.disconnect(time.Second)
 	for range 20 {
 		w.is("after a restart", known280*85/100, known280-time.Second)
 		w.lives()
@@ -61,17 +61,17 @@ func TestARestartDoesNotReopenTheSearch(t *testing.T) {
 func TestAKnownLimitIsTestedWithOneConnection(t *testing.T) {
 	const limit = time.Minute
 	w := newWalk(t, heartbeat.Estimate{}, true)
-	var cuts []time.Duration
+	var disconnects []time.Duration
 	for w.now.Sub(start) < 50*time.Hour {
 		if w.tracker.Interval() < limit {
 			w.lives()
 			continue
 		}
-		w.cut(limit)
-		cuts = append(cuts, w.now.Sub(start).Round(time.Hour)/time.Hour)
+		w.disconnect(limit)
+		disconnects = append(disconnects, w.now.Sub(start).Round(time.Hour)/time.Hour)
 	}
-	if len(cuts) != 5 || !slices.Equal(cuts[:2], []time.Duration{0, 0}) {
-		t.Errorf("cut in the hours %d, want twice at first, and then once for each of three tests", cuts)
+	if len(disconnects) != 5 || !slices.Equal(disconnects[:2], []time.Duration{0, 0}) {
+		t.Errorf("cut in the hours %d, want twice at first, and then once for each of three tests", disconnects)
 	}
 }
 
