@@ -50,7 +50,7 @@ func gated(t *testing.T, mode string, service func(question string) string, chan
 	return reg, e
 }
 
-func TestABackEndDecidesWhoEnters(t *testing.T) {
+func TestAdmissionByBackEnd(t *testing.T) {
 	waits, release := make(chan struct{}), make(chan struct{})
 	_, e := gated(t, "closed", func(question string) string {
 		switch question {
@@ -84,7 +84,7 @@ func TestABackEndDecidesWhoEnters(t *testing.T) {
 	}
 }
 
-func TestARefusedUserNeitherReadsNorWrites(t *testing.T) {
+func TestRefusedUserNeitherReadsNorWrites(t *testing.T) {
 	var refuses atomic.Bool
 	var questions atomic.Int32
 	sign, trust := signer(t)
@@ -140,7 +140,7 @@ func TestARefusedUserNeitherReadsNorWrites(t *testing.T) {
 	recognises(t, ann, protocol.Forbidden)
 }
 
-func TestTheBackEndIsAskedAgainAboutAUserWhoWasTakenOut(t *testing.T) {
+func TestAdmissionIsRecheckedAfterRemoval(t *testing.T) {
 	var refunded atomic.Bool
 	sign, trust := signer(t)
 	_, e := gated(t, "closed", func(question string) string {
@@ -158,7 +158,7 @@ func TestTheBackEndIsAskedAgainAboutAUserWhoWasTakenOut(t *testing.T) {
 	bob.call(http.MethodGet, "/v1/rooms/lobby/messages", "").want(t, 403, "forbidden", "denied access")
 }
 
-func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {
+func TestAdmissionWithUnresponsiveBackEnd(t *testing.T) {
 	responses := func(text string) func(string) string { return func(string) string { return text } }
 	t.Run("open", func(t *testing.T) {
 		_, e := gated(t, "open", responses("{}"), func(c *Config) { c.Admission.Connect = "open" })
@@ -192,7 +192,7 @@ func TestABackEndThatDoesNotSayWhoEnters(t *testing.T) {
 }
 
 // A client that leaves while the back end is deciding is not admitted.
-func TestAClientThatLeavesIsNotAdmitted(t *testing.T) {
+func TestAdmissionEndsWhenClientLeaves(t *testing.T) {
 	waits, release := make(chan struct{}), make(chan struct{})
 	reg, e := gated(t, "closed", func(question string) string {
 		if question == "join ann lobby" {

@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-func TestEveryOperationRefusesBadInput(t *testing.T) {
+func TestAPIRefusesBadInput(t *testing.T) {
 	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))
 	foreign, _ := signer(t)
@@ -81,7 +81,7 @@ func TestEveryOperationRefusesBadInput(t *testing.T) {
 }
 
 // Python's urllib and PHP send the whole request before they read the answer.
-func TestARefusalArrivesAfterALargeBody(t *testing.T) {
+func TestRefusalArrivesAfterLargeBody(t *testing.T) {
 	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))
 	const lobby, size = "/v1/rooms/lobby/messages", 7 << 20 // more than the buffers of the sockets hold
@@ -161,7 +161,7 @@ func TestTextStaysTextInHistoryAndEvents(t *testing.T) {
 	}
 }
 
-func TestACoreThatIgnoresTheTimeOfHistoryIsNoticed(t *testing.T) {
+func TestHistoryDetectsCoreIgnoringTime(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	b.post("/v1/rooms/lobby/messages", `{"text":"hi"}`)
 	if a := b.call(http.MethodGet, "/v1/rooms/lobby/messages?time_ms=5", ""); a.body["name"] != "unsupported" {
@@ -169,7 +169,7 @@ func TestACoreThatIgnoresTheTimeOfHistoryIsNoticed(t *testing.T) {
 	}
 }
 
-func TestABatchTakesTheLongestKey(t *testing.T) {
+func TestBatchAcceptsLongestKey(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	for _, duplicate := range []any{nil, true} {
 		a := b.call(http.MethodPost, "/v1/messages", `{"messages":[{"room":"a","text":"1"},{"room":"a","text":"2"}]}`, "Idempotency-Key", strings.Repeat("f", protocol.MaxKey))
@@ -181,7 +181,7 @@ func TestABatchTakesTheLongestKey(t *testing.T) {
 	}
 }
 
-func TestThePortsOfAnEdgeSayWhatTheyAreFor(t *testing.T) {
+func TestPortsDescribeTheirPurpose(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	clients := "http" + strings.TrimSuffix(strings.TrimPrefix(b.edge.Endpoints()[0], "ws"), "/v1/ws")
 	ready := "http://" + b.edge.listeners.api.Addr().String() + "/readyz"

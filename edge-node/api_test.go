@@ -108,7 +108,7 @@ func startAPI(t testing.TB, core *coretest.Core, change ...func(*Config)) (*back
 	return &backend{t, e, sign("shop", time.Hour, all)}, sign
 }
 
-func TestABackEndPublishes(t *testing.T) {
+func TestBackEndPublishes(t *testing.T) {
 	core := startCore(t)
 	b, sign := startAPI(t, core)
 	reader := dial(t, b.edge, "ws-json")
@@ -149,7 +149,7 @@ func TestABackEndPublishes(t *testing.T) {
 	}
 }
 
-func TestABatchKeepsItsOrderAndItemsFailAlone(t *testing.T) {
+func TestBatchKeepsOrderAndIsolatesFailures(t *testing.T) {
 	core := startCore(t)
 	b, _ := startAPI(t, core)
 	core.Refuse(func(p *rpc.Publish) protocol.Code {
@@ -233,7 +233,7 @@ func TestRequestsOfBackEndsThatAreRefused(t *testing.T) {
 }
 
 // A job that is repeated hours later finds its message in the history.
-func TestALateRepetitionIsADuplicate(t *testing.T) {
+func TestLateRetryIsDuplicate(t *testing.T) {
 	core := startCore(t)
 	b, _ := startAPI(t, core)
 	job := func(room, key, text string, age time.Duration) apiResult {
@@ -255,7 +255,7 @@ func TestALateRepetitionIsADuplicate(t *testing.T) {
 	}
 }
 
-func TestABackEndModerates(t *testing.T) {
+func TestBackEndModerates(t *testing.T) {
 	core := startCore(t)
 	b, sign := startAPI(t, core)
 	member := token.Grant{Pattern: "*", Role: protocol.RoleMember}
@@ -374,7 +374,7 @@ func TestMessagesOfBackEndsAreChecked(t *testing.T) {
 }
 
 // Every route in the OpenAPI document is served and needs a token.
-func TestTheDocumentOfTheServerAPI(t *testing.T) {
+func TestServerAPIDocument(t *testing.T) {
 	b, _ := startAPI(t, startCore(t))
 	stranger := &backend{t, b.edge, ""}
 	seen := 0
@@ -393,7 +393,7 @@ func TestTheDocumentOfTheServerAPI(t *testing.T) {
 	}
 }
 
-func TestTheAPICanBePlainBesideTLS(t *testing.T) {
+func TestAPICanBePlainBesideTLS(t *testing.T) {
 	cert, key, _ := writeCertificate(t, t.TempDir(), 1)
 	b, _ := startAPI(t, startCore(t), func(c *Config) {
 		c.Listen.HTTPS, c.Listen.Cert, c.Listen.Key, c.Listen.APIPlain = "127.0.0.1:0", cert, key, true

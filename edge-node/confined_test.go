@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestAVeryLongNameCannotBeKeptInNamedRegions(t *testing.T) {
+func TestLongNameCannotBeConfined(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
 	ann := enter(t, startEdge(t, core), "tcp", "ann")

@@ -96,7 +96,7 @@ func TestTokensWithADateInMillisecondsAreRevokedToo(t *testing.T) {
 
 // An edge that had no connection to core learns later whose tokens were revoked. It does not
 // disconnect users who have reconnected with a new token.
-func TestAnEdgeThatWasAwayLearnsOfRevocations(t *testing.T) {
+func TestRevocationsReachReconnectedEdge(t *testing.T) {
 	core := startCore(t)
 	b, aged := startDated(t, core)
 	old, back, ann := dial(t, b.edge, "tcp"), dial(t, b.edge, "tcp"), dial(t, b.edge, "tcp")

@@ -348,7 +348,7 @@ func TestCoreGoesAndComesBack(t *testing.T) {
 
 // When an edge stops cleanly, core removes it immediately instead of waiting until its
 // lease expires.
-func TestAnEndingEdgeSaysGoodbye(t *testing.T) {
+func TestShutdownSendsGoodbye(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	incarnation := e.core.Incarnation()
@@ -410,7 +410,7 @@ func faults(t *testing.T, core *coretest.Core) {
 	}
 }
 
-func TestTheAPINeedsTLSOnPublicAddresses(t *testing.T) {
+func TestAPINeedsTLSOnPublicAddresses(t *testing.T) {
 	for address, good := range map[string]bool{
 		"127.0.0.1:0": true, "localhost:8070": true, "10.1.2.3:8070": true, "[fd00::1]:8070": true, "": true,
 		":8070": false, "0.0.0.0:8070": false, "203.0.113.7:8070": false, "api.example.com:8070": false, "8070": false,

@@ -198,7 +198,7 @@ func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
 	faults(t, core)
 }
 
-func TestARefusedMessageKeepsTheOrder(t *testing.T) {
+func TestRefusedMessageKeepsOrder(t *testing.T) {
 	core := startCore(t)
 	e := startWithRules(t, core)
 	ann := enter(t, e, "ws-json", "ann")
@@ -300,7 +300,7 @@ func TestReportModeAndPolicies(t *testing.T) {
 	}
 }
 
-func TestARefusedVersionIsReportedToCore(t *testing.T) {
+func TestRefusedVersionIsReportedToCore(t *testing.T) {
 	core := startCore(t)
 	e := startWithRules(t, core)
 	putRules(t, core, e, &rpc.FilterStage{Version: 8, Mode: "enforce"}, filter.Entry{Word: "e", Severity: 1, Action: filter.Block}, filter.Entry{Word: "的", Severity: 1, Action: filter.Block})

@@ -11,7 +11,7 @@ import (
 
 // A client without a token keeps its user after it reconnects, also on another edge. So a
 // retry with the same key does not create a second message.
-func TestAGuestWhoComesBackIsTheSameUser(t *testing.T) {
+func TestGuestKeepsIdentityOnReconnect(t *testing.T) {
 	core := startCore(t)
 	here, there := startEdge(t, core), startEdge(t, core, func(c *Config) { c.Name = "edge-2" })
 	for format, token := range map[string]string{"ws-json": "", "tcp": "anonymous:🎉"} {
@@ -51,7 +51,7 @@ func TestAGuestWhoComesBackIsTheSameUser(t *testing.T) {
 	}
 }
 
-func TestAResumeIsNoToken(t *testing.T) {
+func TestResumeIsNotAuthToken(t *testing.T) {
 	sign, trust := signer(t)
 	e := startEdge(t, startCore(t), trust)
 	c := dial(t, e, "tcp")

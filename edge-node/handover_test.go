@@ -107,7 +107,7 @@ func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 
 // The core node that an edge has just lost is tried last. If its machine has failed, each
 // attempt would take until the timeout, and the clients would wait.
-func TestALostCoreNodeIsTriedLast(t *testing.T) {
+func TestLostCoreNodeIsTriedLast(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)
@@ -147,7 +147,7 @@ func TestALostCoreNodeIsTriedLast(t *testing.T) {
 
 // An edge notices that its core node has lost power even if it has sent no commands, so
 // that clients that connect later find a working edge.
-func TestAnIdleEdgeNoticesThatItsCoreNodeIsGone(t *testing.T) {
+func TestIdleEdgeDetectsLostCoreNode(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	first, second := startCore(t), startCore(t)

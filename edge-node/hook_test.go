@@ -57,7 +57,7 @@ func checked(t *testing.T, mode string, check func(context.Context, *rpc.CheckRe
 	return core, e
 }
 
-func TestTheStrongerOfHookAndRulesCounts(t *testing.T) {
+func TestHookAndRulesUseStricterVerdict(t *testing.T) {
 	var mu sync.Mutex
 	requested := map[string]*rpc.CheckRequest{}
 	core, e := checked(t, "closed", func(_ context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
@@ -131,7 +131,7 @@ func TestTheStrongerOfHookAndRulesCounts(t *testing.T) {
 	faults(t, core)
 }
 
-func TestNothingOvertakesAMessageThatWaits(t *testing.T) {
+func TestHookQueueKeepsOrder(t *testing.T) {
 	release := make(chan struct{})
 	core, e := checked(t, "closed", func(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		if req.GetText() == "slow" {
@@ -169,7 +169,7 @@ func TestNothingOvertakesAMessageThatWaits(t *testing.T) {
 	faults(t, core)
 }
 
-func TestWhatWaitsCountsAsOutstanding(t *testing.T) {
+func TestHookQueueCountsAsOutstanding(t *testing.T) {
 	release := make(chan struct{})
 	_, e := checked(t, "open", func(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		select {
@@ -199,7 +199,7 @@ func TestWhatWaitsCountsAsOutstanding(t *testing.T) {
 
 // If core refuses a publish temporarily, later publishes that wait for the hook must not
 // overtake it.
-func TestARefusalByCoreReachesWhatWaits(t *testing.T) {
+func TestCoreRefusalReachesHookQueue(t *testing.T) {
 	waits, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
 	core, e := checked(t, "closed", func(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error) {
@@ -251,7 +251,7 @@ func TestARefusalByCoreReachesWhatWaits(t *testing.T) {
 	faults(t, core)
 }
 
-func TestADeadHookOpenAndClosed(t *testing.T) {
+func TestDeadHookFailsOpenOrClosed(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	dead := func(c *Config) { c.Filter.Hook.Deadline = 20 * time.Millisecond }
 	never := func(ctx context.Context, _ *rpc.CheckRequest) (*rpc.CheckResponse, error) {
@@ -311,7 +311,7 @@ func TestADeadHookOpenAndClosed(t *testing.T) {
 	})
 }
 
-func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
+func TestSessionEndCancelsHookCalls(t *testing.T) {
 	requested, ended := make(chan struct{}, 8), make(chan struct{}, 8)
 	core, e := checked(t, "closed", func(ctx context.Context, _ *rpc.CheckRequest) (*rpc.CheckResponse, error) {
 		requested <- struct{}{}
@@ -343,7 +343,7 @@ func TestTheEndOfASessionEndsItsCalls(t *testing.T) {
 
 // The moderation hook answers late, wrongly or not at all, at random. Publishers that use
 // the SDK must lose no message, and their messages must stay in order.
-func TestAnUnreliableHookKeepsPublishersInOrder(t *testing.T) {
+func TestUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	var mu sync.Mutex

@@ -205,7 +205,7 @@ func edgeBehind(t *testing.T, n *nat, change func(*Config)) (e *Edge, raw string
 
 // Four kinds of NAT drop a connection after a silence of 8 s. Silent clients behind them
 // must find out how long they may be silent.
-func TestTheHeartbeatLearnsWhatANATAllows(t *testing.T) {
+func TestHeartbeatLearnsNATTimeout(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	const forgets = 8 * time.Second

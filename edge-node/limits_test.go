@@ -351,7 +351,7 @@ func TestRunServesUntilItsContextEnds(t *testing.T) {
 }
 
 // A policy's defaults are the same whether or not the room has a member on this edge.
-func TestTheDefaultBurstDoesNotDependOnAJoin(t *testing.T) {
+func TestDefaultBurstDoesNotDependOnJoin(t *testing.T) {
 	const rate, burst, sent = 100, 20, 100
 	core := startCore(t)
 	core.Policy(func(p *rpc.Policy) { p.UserRate, p.UserBurst = rate, 0 })

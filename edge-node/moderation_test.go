@@ -130,7 +130,7 @@ func TestRolesOfTokensAndPolicies(t *testing.T) {
 	refused(t, f.call(joining("lobby")), protocol.Forbidden)
 }
 
-func TestTheFeedOfALongNameIsEnteredFromItsRoom(t *testing.T) {
+func TestFeedOfLongNameIsEnteredFromItsRoom(t *testing.T) {
 	core := moderated(t)
 	e := startEdge(t, core)
 	c := enter(t, e, "tcp", "mia")
@@ -229,7 +229,7 @@ func TestRetractionReachesWhoIsHereAndWhoComesLater(t *testing.T) {
 	}
 }
 
-func TestABanTakesBackWhatItsUserWrote(t *testing.T) {
+func TestBanRetractsUserMessages(t *testing.T) {
 	for format := range formats {
 		core := moderated(t)
 		e := startEdge(t, core)
@@ -269,7 +269,7 @@ func TestABanTakesBackWhatItsUserWrote(t *testing.T) {
 	}
 }
 
-func TestABanInAllRoomsOfAPattern(t *testing.T) {
+func TestBanInAllRoomsOfPattern(t *testing.T) {
 	core := moderated(t)
 	e := startEdge(t, core)
 	eve, ann, mia := enter(t, e, "ws-json", "eve"), enter(t, e, "tcp", "ann"), enter(t, e, "ws-proto", "mia")
@@ -297,7 +297,7 @@ func TestABanInAllRoomsOfAPattern(t *testing.T) {
 }
 
 // While old core nodes are left, they would apply only a part of the command.
-func TestAPurgeWaitsForTheClustersLevel(t *testing.T) {
+func TestPurgeWaitsForClusterLevel(t *testing.T) {
 	core := moderated(t)
 	core.Level(1)
 	mia := enter(t, startEdge(t, core), "ws-json", "mia")

@@ -13,7 +13,7 @@ import (
 // During a drill that isolates it from the network, an edge sends nothing to its clients,
 // not even that it is isolated. After the drill, all clients that were connected must
 // reconnect.
-func TestAnEdgeGoesOffTheNetworkAndComesBack(t *testing.T) {
+func TestEdgeRecoversFromPartition(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)

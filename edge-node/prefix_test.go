@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestAConfinedIssuerReachesNoOtherApplication(t *testing.T) {
+func TestConfinedIssuerReachesNoOtherApplication(t *testing.T) {
 	secret := []byte("0123456789abcdef0123456789abcdef")
 	core := startCore(t)
 	b, unconfined := startAPI(t, core, func(c *Config) {

@@ -35,7 +35,7 @@ func TestMembersHearOfACountThatChangedWhileCoreWasAway(t *testing.T) {
 }
 
 // A push does not say whether joined or left came first.
-func TestAPushNamesOnlyTheLastChangeOfAUser(t *testing.T) {
+func TestPresencePushHasLastChangePerUser(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	room, epoch, notice := watchPresence(t)
 	ann, bob := []*rpc.UserPresence{{User: "ann"}}, []*rpc.UserPresence{{User: "bob"}}

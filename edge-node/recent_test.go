@@ -49,7 +49,7 @@ func TestRecentWithoutCore(t *testing.T) {
 	}
 }
 
-func TestAJoinIsNotRefusedForItsRecentMessages(t *testing.T) {
+func TestJoinIsNotRefusedForItsRecentMessages(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core, func(c *Config) { c.Tails.JoinTimeout = time.Second })

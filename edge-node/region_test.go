@@ -17,7 +17,7 @@ func inState(name, state string) *rpc.Region { return &rpc.Region{Name: name, St
 
 func requested(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
 
-func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
+func TestDrainedRegionRedirectsClients(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)
@@ -72,7 +72,7 @@ func TestALeftRegionSendsItsClientsElsewhere(t *testing.T) {
 	}
 }
 
-func TestARegionThatComesBackKeepsWhoIsStillThere(t *testing.T) {
+func TestRestoredRegionKeepsRemainingClients(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)

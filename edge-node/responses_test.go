@@ -52,7 +52,7 @@ func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
 	faults(t, core)
 }
 
-func TestARetryFindsOutWhatHappened(t *testing.T) {
+func TestRetryReturnsOriginalOutcome(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)

@@ -25,7 +25,7 @@ func recognises(t *testing.T, ann *peer, refusal protocol.Code) {
 	refused(t, ann.call(publish("lobby", refusal.Name(), "hello")), refusal)
 }
 
-func TestARetryIsRecognisedWhateverTheHookSays(t *testing.T) {
+func TestRetryIsRecognisedDespiteHook(t *testing.T) {
 	var verdict atomic.Value
 	verdict.Store("pass")
 	core, e := checked(t, "closed", func(context.Context, *rpc.CheckRequest) (*rpc.CheckResponse, error) {
@@ -65,7 +65,7 @@ func TestLookUpsKeepTheOrderOfMessages(t *testing.T) {
 	}
 }
 
-func TestNoFinalRefusalWithoutCore(t *testing.T) {
+func TestFinalRefusalRequiresCore(t *testing.T) {
 	core := startCore(t)
 	e := startWithRules(t, core, func(c *Config) { c.Hold = time.Millisecond })
 	ann := enter(t, e, "tcp", "ann")
@@ -98,7 +98,7 @@ func TestLookUpsCountAgainstTheRate(t *testing.T) {
 	}
 }
 
-func TestAKeyThatTheEdgeMadeIsNotLookedUp(t *testing.T) {
+func TestGeneratedKeyIsNotLookedUp(t *testing.T) {
 	core := startCore(t)
 	b, sign := startAPI(t, core)
 	b.token = sign("eve", time.Hour)

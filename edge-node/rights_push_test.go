@@ -44,7 +44,7 @@ func rightsText(s *wire.RoomState) string {
 	return text
 }
 
-func TestAConnectionKnowsWhatANewJoinWouldSay(t *testing.T) {
+func TestPushedRightsMatchFreshJoin(t *testing.T) {
 	core := startCore(t)
 	sign, trust := signer(t)
 	e := startEdge(t, core, trust)

@@ -25,7 +25,7 @@ func expelled(t *testing.T, c *peer, room string) *wire.Sanction {
 	return notice
 }
 
-func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
+func TestTokenRefreshRevokesRoom(t *testing.T) {
 	for _, format := range []string{"ws-json", "tcp"} {
 		core := startCore(t)
 		sign, trust := signer(t)
@@ -65,7 +65,7 @@ func TestANewTokenWithoutARoomTakesItsUserOut(t *testing.T) {
 }
 
 // An edge applies the operators' new policies before the rooms' feeds report them.
-func TestANewPolicyIsInForceAtOnce(t *testing.T) {
+func TestPolicyAppliesImmediately(t *testing.T) {
 	core := startCore(t)
 	core.Policy(func(p *rpc.Policy) {
 		p.Verbs, p.Moderators = []string{token.Join, token.Publish}, []string{"mia", "max"}
@@ -111,7 +111,7 @@ func TestANewPolicyIsInForceAtOnce(t *testing.T) {
 }
 
 // A moderator's ban does not apply to users of the same rank, until they lose it.
-func TestABanReachesWhoLosesTheRole(t *testing.T) {
+func TestBanAppliesAfterRoleLoss(t *testing.T) {
 	core := moderated(t)
 	e := startEdge(t, core)
 	mia := enter(t, e, "tcp", "mia")
@@ -128,7 +128,7 @@ func TestABanReachesWhoLosesTheRole(t *testing.T) {
 	}
 }
 
-func TestAPageIsNotForWhoLosesTheRightMeanwhile(t *testing.T) {
+func TestPageIsWithheldAfterRightsLoss(t *testing.T) {
 	core := startCore(t)
 	core.Append("secret", "not for ann any more")
 	sign, trust := signer(t)
@@ -141,7 +141,7 @@ func TestAPageIsNotForWhoLosesTheRightMeanwhile(t *testing.T) {
 
 // A user asks to join as a moderator, and loses that role before the reply. With the
 // reply it would keep a moderator's view, so it has to join again with its new role.
-func TestARoleThatChangesDuringAJoin(t *testing.T) {
+func TestRoleChangeDuringJoin(t *testing.T) {
 	core := moderated(t)
 	core.Append("lobby", texts(3000)...)
 	e := startEdge(t, core)

@@ -25,7 +25,7 @@ func TestResumeAheadOfThisReplicaWaitsForIt(t *testing.T) {
 	c.expect("lobby", 6, 6)
 }
 
-func TestWhatHistoryLostWhileCoreWasAwayIsAGap(t *testing.T) {
+func TestHistoryLostDuringOutageIsGap(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	c := enter(t, e, "ws-proto", "ann")

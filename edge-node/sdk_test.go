@@ -64,7 +64,7 @@ func sdk(t *testing.T, name, scheme string, roots *x509.CertPool, edges ...*Edge
 
 // Lost answers, a restart of core and the drain of an edge must not lose, duplicate or
 // reorder messages.
-func TestNothingIsLostWhileEverythingMoves(t *testing.T) {
+func TestSDKLosesNothingDuringMoves(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, scheme := range []string{"ws", "quic", "https"} {
 		t.Run(scheme, func(t *testing.T) { t.Parallel(); nothingIsLost(t, scheme) })

@@ -90,7 +90,7 @@ func wanted(t *testing.T, next func() event, name, says string) event {
 	}
 }
 
-func TestARoomIsReadAsEvents(t *testing.T) {
+func TestSSEStreamsRoom(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	core.Append("lobby", "one", "two\nlines", "three")
@@ -125,7 +125,7 @@ func TestARoomIsReadAsEvents(t *testing.T) {
 	wanted(t, next, "retract", `"retracts":4`)
 }
 
-func TestAReaderOfEventsIsToldOfGaps(t *testing.T) {
+func TestSSEReportsGaps(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	core.Append("lobby", "1", "2")
@@ -142,7 +142,7 @@ func TestAReaderOfEventsIsToldOfGaps(t *testing.T) {
 	}
 }
 
-func TestTheFirstEventHasTheFieldsOfJoinedAndNamesUnknownParameters(t *testing.T) {
+func TestSSEFirstEventFields(t *testing.T) {
 	e := startEdge(t, startCore(t))
 	first := wanted(t, events(t, e, "/v1/rooms/lobby/events?resent=5&_=1").next, "joined", `"ignored":["_","resent"]`)
 	for _, field := range []string{"room", "epoch", "head", "first", "members", "survive", "state", "role", "rights"} {
@@ -152,7 +152,7 @@ func TestTheFirstEventHasTheFieldsOfJoinedAndNamesUnknownParameters(t *testing.T
 	}
 }
 
-func TestOnlyNamedOriginsMaySendCookiesForEvents(t *testing.T) {
+func TestSSECookiesRequireNamedOrigin(t *testing.T) {
 	const page = "https://www.example.com"
 	for allowed, want := range map[string]string{page: "204 " + page + " true", "*": "204 " + page + " ", "https://example.org": "403  "} {
 		e := startEdge(t, startCore(t), func(c *Config) { c.Listen.Origins = []string{allowed} })
@@ -200,7 +200,7 @@ func TestEventsThatAreRefused(t *testing.T) {
 }
 
 // A banned reader gets nothing more from the room, so the stream ends. A browser that comes back is refused.
-func TestABannedReaderOfEventsIsToldAndLeaves(t *testing.T) {
+func TestSSENotifiesAndClosesBannedReader(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	token := "?token=anonymous:eve"

@@ -81,7 +81,7 @@ func TestCloseFramesOfferUDPOnlyToClientsOverUDP(t *testing.T) {
 
 // While an edge drains, Kubernetes must still send it the packets of its QUIC clients.
 // Other load balancers must send it no new clients.
-func TestADrainingEdgeIsReadyForKubernetes(t *testing.T) {
+func TestDrainingEdgeIsReadyForKubernetes(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)

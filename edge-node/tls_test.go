@@ -88,7 +88,7 @@ func TestCertificateIsRenewedWithoutRestart(t *testing.T) {
 	}
 }
 
-func TestACertificateCoversAFleet(t *testing.T) {
+func TestCertificateCoversFleet(t *testing.T) {
 	for _, c := range []struct {
 		certificate, edge string
 		want              bool

@@ -43,7 +43,7 @@ func watchedChecks(t *testing.T, share float64) (e *Edge, sign func(string, time
 	return e, sign, parents
 }
 
-func TestACallersTraceReachesTheChecksWhileTracingIsOff(t *testing.T) {
+func TestTracePropagatesWhileTracingIsOff(t *testing.T) {
 	const theirs = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-"
 	e, sign, parents := watchedChecks(t, 0)
 	for _, c := range []struct{ user, verb, given, want string }{
@@ -65,7 +65,7 @@ func TestACallersTraceReachesTheChecksWhileTracingIsOff(t *testing.T) {
 }
 
 // Each message of a batch is a child of the caller's span, also one that the edge refuses. The checks get the message's.
-func TestACallersTraceGoesThroughABatchToTheChecks(t *testing.T) {
+func TestTracePropagatesThroughBatch(t *testing.T) {
 	const id, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 	collector := tracetest.New(t)
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.HTTP)

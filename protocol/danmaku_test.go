@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestACommentIsTheSameInEveryEncoding(t *testing.T) {
+func TestCommentIsSameInEveryEncoding(t *testing.T) {
 	for want, d := range map[string]*wire.Danmaku{
 		`{}`:          {Mode: protocol.ModeScroll, Color: "#FFFFFF", Size: protocol.DefaultSize}, // position 0 is a position
 		`{"at_ms":1}`: {AtMs: 1},

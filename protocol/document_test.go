@@ -12,7 +12,7 @@ import (
 
 const document = "../docs/reference/protocol.md"
 
-func TestTheDocumentHoldsEveryCode(t *testing.T) {
+func TestDocumentListsAllCodes(t *testing.T) {
 	text := read(t, document)
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \| .*\|$`).FindAllStringSubmatch(text, -1)
 	listed := map[string]bool{}
@@ -31,7 +31,7 @@ func TestTheDocumentHoldsEveryCode(t *testing.T) {
 	}
 }
 
-func TestTheDocumentsFramesAreReal(t *testing.T) {
+func TestDocumentedFramesAreValid(t *testing.T) {
 	n := 0
 	for line := range strings.Lines(read(t, document)) {
 		side, frame, ok := strings.Cut(strings.TrimSuffix(line, "\n"), " ")

@@ -67,7 +67,7 @@ func TestProfilesAreChecked(t *testing.T) {
 	}
 }
 
-func TestEverySampleHasAPaidMessage(t *testing.T) {
+func TestSamplesIncludePaidMessages(t *testing.T) {
 	var records []byte
 	for seq := range uint64(100) {
 		records = protocol.AppendMarkedRecord(records, seq+1, 1, protocol.RecordMark{Reserved: seq+1 == 7}, protocol.AppendBody(nil, "ann", "", "", "hi", nil))

@@ -49,7 +49,7 @@ func TestBadLengthsAreRefusedAtOnce(t *testing.T) {
 	}
 }
 
-func TestWhatClientsMustNotSend(t *testing.T) {
+func TestInvalidClientFrames(t *testing.T) {
 	deep := strings.Repeat("[", 10_000) + strings.Repeat("]", 10_000)
 	group := bytes.Repeat([]byte{0x63}, 20_000) // field 12, start of group
 	for why, c := range map[string]struct {
@@ -106,7 +106,7 @@ func TestWhatClientsMustNotSend(t *testing.T) {
 
 // Invalid content in a well-formed frame must fail only its command and not end the
 // connection. The frame that is returned with the error identifies the command.
-func TestAnUnusableCommandKeepsItsID(t *testing.T) {
+func TestUnusableCommandKeepsItsID(t *testing.T) {
 	publish := func(rest string) string { return `{"id":7,"publish":{"room":"lobby","order":3,` + rest + `}}` }
 	for why, c := range map[string]struct {
 		enc protocol.Encoding

@@ -215,7 +215,7 @@ func TestGoldensCoverTheSchema(t *testing.T) {
 	}
 }
 
-func TestEveryPrefixAndFlippedByteOfTheGoldens(t *testing.T) {
+func TestGoldensTruncatedAndCorrupted(t *testing.T) {
 	for _, g := range goldenFrames() {
 		for _, enc := range []protocol.Encoding{protocol.Proto, protocol.JSON} {
 			frame := g.encoded(enc)

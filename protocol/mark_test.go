@@ -90,7 +90,7 @@ func TestMarkedRecordsReadTheSameInBothEncodings(t *testing.T) {
 	})
 }
 
-func TestWhatIsLeftOfARecord(t *testing.T) {
+func TestRecordRemainder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawMessage(t)
 		record := markedRecord(m)
@@ -116,7 +116,7 @@ func TestWhatIsLeftOfARecord(t *testing.T) {
 	})
 }
 
-func TestADamagedMarkIsReported(t *testing.T) {
+func TestDamagedMarkIsReported(t *testing.T) {
 	record := markedRecord(&wire.Message{Seq: 300, TimeMs: 1_790_000_000_000, Sender: "ada", Text: "hi", Retracts: 299, Gone: "retracted", Shadow: true, Purge: "eve"})
 	_, message, _, _ := protocol.NextRecord(record)
 	for i := range message {

@@ -29,7 +29,7 @@ func TestRoomNames(t *testing.T) {
 	}
 }
 
-func TestARefusedNameNamesItsCanonicalForm(t *testing.T) {
+func TestRefusedNameNamesItsCanonicalForm(t *testing.T) {
 	_, err := protocol.CanonicalRoom("cafe\u0301")
 	if err == nil || !strings.Contains(err.Error(), "caf\u00e9") {
 		t.Errorf("%v", err)

@@ -81,7 +81,7 @@ func sameFields(enc protocol.Encoding, a, b []byte) bool {
 	return proto.Equal(frames[0], frames[1])
 }
 
-func TestAnEmptyReplyIsWhole(t *testing.T) {
+func TestEmptyReplyIsWhole(t *testing.T) {
 	for _, enc := range []protocol.Encoding{protocol.Proto, protocol.JSON} {
 		got, err := protocol.AppendMessages(nil, enc, 7, &wire.Messages{}, nil)
 		if err != nil {
@@ -134,7 +134,7 @@ func count(t *testing.T, run []byte) (n int) {
 	return n
 }
 
-func TestADamagedRunIsReported(t *testing.T) {
+func TestDamagedRunIsReported(t *testing.T) {
 	whole := run(3)
 	corrupt := &protocol.Error{Code: protocol.Corrupt}
 	for i := 1; i < len(whole); i++ {

@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestAReportHasWhatHappenedSinceTheLastOne(t *testing.T) {
+func TestReportCoversActivitySinceLastReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		counter := func() prometheus.Counter { return prometheus.NewCounter(prometheus.CounterOpts{Name: "c"}) }
 		s := activity.Sources{

@@ -25,7 +25,7 @@ func TestDecisionsEndAndAreBounded(t *testing.T) {
 	}
 }
 
-func TestADecisionHoldsOnlyForTheSameRoleAndTags(t *testing.T) {
+func TestDecisionIsScopedToRoleAndTags(t *testing.T) {
 	var d decisions
 	now := time.Now()
 	paid := Question{User: "eve", Room: "vip", Role: "member", Tags: []string{"ticket"}}

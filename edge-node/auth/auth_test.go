@@ -147,7 +147,7 @@ func counted(t *testing.T, v *Verifier, reason string) float64 {
 	return m.GetCounter().GetValue()
 }
 
-func TestEveryAlgorithmVerifies(t *testing.T) {
+func TestVerifySupportsAllAlgorithms(t *testing.T) {
 	for _, algorithm := range token.Algorithms() {
 		p := newKeyPair(t, algorithm)
 		got, err := verifier(t, testConfig(p)).Verify(t.Context(), p.sign(t, claims(), "any"))
@@ -316,7 +316,7 @@ func trailing(c byte) byte {
 	return alphabet[strings.IndexByte(alphabet, c)|1]
 }
 
-func TestNobodyIsRefusedForADisplayName(t *testing.T) {
+func TestDisplayNameNeverCausesRefusal(t *testing.T) {
 	p := newKeyPair(t, token.EdDSA)
 	v := verifier(t, testConfig(p))
 	for name, want := range map[string]string{
@@ -478,7 +478,7 @@ func TestReplyDoesNotEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestNobodyConfiguredNobodyTaken(t *testing.T) {
+func TestEmptyConfigAcceptsNobody(t *testing.T) {
 	p := newKeyPair(t, token.EdDSA)
 	if _, err := verifier(t, Default()).Verify(t.Context(), p.sign(t, claims(), "")); codeOf(err) != protocol.CloseUnauthenticated {
 		t.Errorf("got %v", err)

@@ -68,7 +68,7 @@ func TestUsablePartsOfProfileAndTagsAreKept(t *testing.T) {
 	}
 }
 
-func TestAConfinedIssuerSignsOnlyForItsOwnUsers(t *testing.T) {
+func TestConfinedIssuerSignsOnlyForItsOwnUsers(t *testing.T) {
 	p := newKeyPair(t, "HS256")
 	cfg := testConfig(p)
 	cfg.Issuers = []Issuer{{Issuer: "shop", Prefix: "shop:", Keys: cfg.Keys}}

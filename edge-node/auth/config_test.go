@@ -137,7 +137,7 @@ func TestKeysAreReadAgain(t *testing.T) {
 	}
 }
 
-func TestAReloadDuringAFetchFetchesAgain(t *testing.T) {
+func TestReloadDuringFetchFetchesAgain(t *testing.T) {
 	old, renewed := newKeyPair(t, token.EdDSA), newKeyPair(t, token.EdDSA)
 	oldSet, requested, reloaded := serve(keySet(t, map[string]keyPair{"k1": old})), make(chan struct{}), make(chan struct{})
 	provider := newProvider(t, func(w http.ResponseWriter, r *http.Request) {

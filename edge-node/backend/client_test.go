@@ -113,7 +113,7 @@ func TestHTTPSConnectionsAreKept(t *testing.T) {
 }
 
 // A service may close an idle connection just as the edge reuses it.
-func TestAServiceMayCloseIdleConnections(t *testing.T) {
+func TestServiceMayCloseIdleConnections(t *testing.T) {
 	type used struct{}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if before, _ := r.Context().Value(used{}).(*atomic.Bool); before.Swap(true) {

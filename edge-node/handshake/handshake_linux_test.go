@@ -87,7 +87,7 @@ func wantClosed(t *testing.T, nc net.Conn) {
 	}
 }
 
-func TestOnlyWholeHelloTakesTurn(t *testing.T) {
+func TestPartialHelloTakesNoTurn(t *testing.T) {
 	f := start(t, 10, time.Hour)
 	slow := f.dial(t, hello[:7])
 	_ = f.dial(t, hello[:7]).Close()

@@ -28,7 +28,7 @@ func TestDeathsAreCountedForMinutes(t *testing.T) {
 
 // Losses that caused an alarm do not count towards the next one. A member that joins afterwards
 // starts to probe at once.
-func TestAClassBeginsAnewAfterAnAlarm(t *testing.T) {
+func TestAlarmResetsClass(t *testing.T) {
 	classes := known(here)
 	at := start.Add(time.Hour)
 	if _, prober := classes.Join(here, true, at, 0); !prober {
@@ -106,7 +106,7 @@ func TestEstimatesFade(t *testing.T) {
 }
 
 // One observation is no more than a hint: the estimate is a little lower.
-func TestAnEstimateOfOneIsCareful(t *testing.T) {
+func TestSingleSampleEstimateIsConservative(t *testing.T) {
 	one, many := heartbeat.NewClasses(0), known(here)
 	one.Observe(here, 1, bracket, start)
 	a, b := one.Estimate(here, true, start).Interval, many.Estimate(here, true, start).Interval
@@ -116,7 +116,7 @@ func TestAnEstimateOfOneIsCareful(t *testing.T) {
 }
 
 // Members receive an alarm from another edge even if nothing was known about their class.
-func TestAnAlarmOfTheUnknownIsNews(t *testing.T) {
+func TestAlarmOfUnknownClassIsNew(t *testing.T) {
 	classes := heartbeat.NewClasses(0)
 	classes.Join(here, true, start, 0.5)
 	before := classes.Estimate(here, true, start)
@@ -134,7 +134,7 @@ func TestAnAlarmOfTheUnknownIsNews(t *testing.T) {
 
 // A silence that began before an alarm proves nothing: the network may have applied its old
 // timeout.
-func TestASilenceFromBeforeAnAlarmDoesNotCount(t *testing.T) {
+func TestAlarmDiscardsEarlierSilence(t *testing.T) {
 	rules := heartbeat.RulesFor(idle.TCP, false, 0, 0)
 	l := heartbeat.Begin(rules, heartbeat.Estimate{Interval: 20 * time.Minute}, heartbeat.Saved{}, false, start)
 	at := start.Add(10 * time.Minute)
@@ -161,7 +161,7 @@ func TestClassesOfManyMembersComeFirst(t *testing.T) {
 }
 
 // A class is kept for a week after its last member, however long ago the first one came.
-func TestAClassIsKeptForAWeekAfterItsLastMember(t *testing.T) {
+func TestEmptyClassExpiresAfterOneWeek(t *testing.T) {
 	classes := known(here)
 	classes.Join(here, true, start, 0.5)
 	left := start.Add(30 * 24 * time.Hour)

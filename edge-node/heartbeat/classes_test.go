@@ -33,7 +33,7 @@ func known(classes ...idle.Class) *heartbeat.Classes {
 func near(got, want time.Duration) bool { return got <= want && got >= want*95/100 }
 
 // One of three is more than a quarter, so a prober behind a second NAT sets the estimate at first.
-func TestAnExceptionAmongTheFirstProbersIsOutvoted(t *testing.T) {
+func TestEarlyOutlierIsOutvoted(t *testing.T) {
 	for first, want := range map[heartbeat.Observation]int{bracket: 3, {Survived: time.Minute, Dead: 64 * time.Second}: 4} {
 		classes, at, probers := heartbeat.NewClasses(0), start, 0
 		for user := range uint64(10) {

@@ -86,7 +86,7 @@ func (c *client) near(t *testing.T, want time.Duration) {
 	}
 }
 
-func TestALinkIsSmall(t *testing.T) {
+func TestLinkIsSmall(t *testing.T) {
 	if size := unsafe.Sizeof(heartbeat.Tracker{}); size > 40 {
 		t.Errorf("%d bytes", size)
 	}

@@ -17,7 +17,7 @@ func (w *walk) disconnect(silence time.Duration) heartbeat.Observation {
 	return o
 }
 
-func TestACutIsBelievedWhenItIsRepeated(t *testing.T) {
+func TestDisconnectIsConfirmedByRepetition(t *testing.T) {
 	for name, test := range map[string]struct {
 		disconnects     []time.Duration // in seconds; 0: a heartbeat arrives
 		interval, limit time.Duration
@@ -47,7 +47,7 @@ func TestACutIsBelievedWhenItIsRepeated(t *testing.T) {
 }
 
 // The saved state has no room for both a cut and the upper bound of the search.
-func TestARestartDoesNotReopenTheSearch(t *testing.T) {
+func TestRestartDoesNotReopenSearch(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
 	w.disconnect(time.Minute)
@@ -58,7 +58,7 @@ func TestARestartDoesNotReopenTheSearch(t *testing.T) {
 	}
 }
 
-func TestAKnownLimitIsTestedWithOneConnection(t *testing.T) {
+func TestKnownLimitIsTestedWithOneConnection(t *testing.T) {
 	const limit = time.Minute
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	var disconnects []time.Duration
@@ -77,7 +77,7 @@ func TestAKnownLimitIsTestedWithOneConnection(t *testing.T) {
 
 // One user behind a proxy of their own lowers the class's interval only until another member
 // survives a longer silence, and only once an hour.
-func TestACeilingHoldsUntilItIsDisproved(t *testing.T) {
+func TestCeilingAppliesUntilDisproved(t *testing.T) {
 	classes := known(here)
 	usual := classes.Estimate(here, false, start).Interval
 	for i, step := range []struct {

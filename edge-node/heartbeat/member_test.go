@@ -15,7 +15,7 @@ func counted(o heartbeat.Observation) heartbeat.Observation {
 	return o
 }
 
-func TestAMemberGoesWithItsClass(t *testing.T) {
+func TestMemberFollowsClass(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	for _, interval := range []time.Duration{900 * time.Second, 5 * time.Hour, time.Second, known280} {
 		w.e.Interval = interval
@@ -33,7 +33,7 @@ func TestAMemberGoesWithItsClass(t *testing.T) {
 }
 
 // A client behind a second NAT at home stops using the class's estimate.
-func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
+func TestOutlierLeavesClass(t *testing.T) {
 	const home = 100 * time.Second
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	deaths := 0
@@ -54,7 +54,7 @@ func TestAMemberThatIsNotLikeItsClassLeavesIt(t *testing.T) {
 }
 
 // A prober starts its search at the class's estimate.
-func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
+func TestProberStartsAtClassInterval(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, true)
 	w.is("first", known280*98/100, known280)
 	w.lives()
@@ -71,7 +71,7 @@ func TestAProberBeginsAtItsClassesInterval(t *testing.T) {
 }
 
 // What a class learns from lost connections and from answers.
-func TestWhatAMemberSays(t *testing.T) {
+func TestMemberObservations(t *testing.T) {
 	confirmations, lost, nothing := heartbeat.Observation{Kept: true}, heartbeat.Observation{Lost: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	w.tracker.Sent(time.Minute)
@@ -110,7 +110,7 @@ func TestWhatAMemberSays(t *testing.T) {
 }
 
 // A beat that was missed proves nothing, even if the connection survives.
-func TestAMissedBeatProvesNothing(t *testing.T) {
+func TestMissedBeatProvesNothing(t *testing.T) {
 	for name, fails := range map[string]func(w *walk){
 		"the client asks": func(w *walk) {
 			w.tracker.Failed(w.r, heartbeat.Failure{Silence: 100 * time.Second, Ping: heartbeat.Acked}, w.now)
@@ -135,7 +135,7 @@ func TestDoubtHoldsWhereNothingIsProbed(t *testing.T) {
 	}
 }
 
-func TestEachBeatMayBeRepeatedOnce(t *testing.T) {
+func TestBeatIsRetriedOnce(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, false)
 	for range 2 {
 		w.tracker.Sent(time.Minute)
@@ -147,7 +147,7 @@ func TestEachBeatMayBeRepeatedOnce(t *testing.T) {
 
 // After an alarm all members restart at the floor and learn again. Heartbeats that were in
 // flight no longer count.
-func TestAnAlarmIsTheEndOfWhatWasKnown(t *testing.T) {
+func TestAlarmInvalidatesMeasurements(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)
 	w.now = w.now.Add(time.Minute)

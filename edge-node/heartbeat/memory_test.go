@@ -62,7 +62,7 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeIsNotBroughtBack(t *testing.T) {
+func TestRestoreRejectsImpossibleState(t *testing.T) {
 	r := heartbeat.RulesFor(idle.TCP, false, 0, 0)
 	for name, test := range map[string]struct{ brought, want heartbeat.Saved }{
 		"more than the cap":     {heartbeat.Saved{Proven: 5 * time.Hour}, heartbeat.Saved{Proven: r.Cap}},

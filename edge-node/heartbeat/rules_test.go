@@ -31,7 +31,7 @@ func TestRulesKeepWithinWhatWorks(t *testing.T) {
 }
 
 // With a floor of two minutes, no heartbeat comes earlier, even in the foreground.
-func TestTheFloorHoldsWhileSomebodyLooks(t *testing.T) {
+func TestFloorAppliesInForeground(t *testing.T) {
 	const floor = 2 * time.Minute
 	r := heartbeat.RulesFor(idle.TCP, false, floor, 0)
 	l := heartbeat.Begin(r, heartbeat.Estimate{}, heartbeat.Saved{}, false, start)

@@ -82,7 +82,7 @@ func TestDoubtEndsStepByStep(t *testing.T) {
 
 // A second loss means that the network has changed. Silences that were survived between the two
 // losses are safe; the others are too long.
-func TestASecondDeathKeepsWhatWasSafe(t *testing.T) {
+func TestSecondLossKeepsSafeInterval(t *testing.T) {
 	w := newWalk(t, follows, false)
 	w.dies()
 	w.lives() // a quarter
@@ -96,7 +96,7 @@ func TestASecondDeathKeepsWhatWasSafe(t *testing.T) {
 
 // A member that lost its connection at its class's interval, and then survived it, has seen a
 // router restart. It does not begin to probe because of that.
-func TestAMemberThatWasInDoubtStaysAMember(t *testing.T) {
+func TestMemberStaysAfterDoubt(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: 280 * time.Second}, false)
 	w.dies()
 	for range 3 {
@@ -110,7 +110,7 @@ func TestAMemberThatWasInDoubtStaysAMember(t *testing.T) {
 
 // A bracket is reported to the class when it is closed, confirmed or moved. That a network
 // survives the cap is reported equally often.
-func TestAClassHearsOfEachBracket(t *testing.T) {
+func TestBracketsAreReportedToClass(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	first := w.until(280 * time.Second)
 	if first.Survived < 250*time.Second || first.Dead < 280*time.Second || first.Dead > 300*time.Second {

@@ -41,7 +41,7 @@ func TestEdgesLearnFromEachOther(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotDeliveredIsNotLost(t *testing.T) {
+func TestShareKeepsUndeliveredData(t *testing.T) {
 	classes := known(here)
 	if n := len(classes.Take(0, start)); n != 0 {
 		t.Errorf("%d classes, want none", n)
@@ -67,7 +67,7 @@ func TestWhatIsNotDeliveredIsNotLost(t *testing.T) {
 
 // Counts that core did not receive are sent again the next time. Until then they are missing
 // from core's totals, but the class keeps its estimate.
-func TestWhatComesBackCountsAndIsGivenAgain(t *testing.T) {
+func TestShareCountsAndResendsReturnedData(t *testing.T) {
 	classes := known(here)
 	entries := classes.Take(10, start)
 	classes.Return(entries, start)
@@ -91,7 +91,7 @@ func TestMostIsSharedFirst(t *testing.T) {
 	}
 }
 
-func TestAnAlarmReachesOtherEdges(t *testing.T) {
+func TestAlarmReachesOtherEdges(t *testing.T) {
 	one, two, all := known(here), heartbeat.NewClasses(0), core{}
 	all.add(one.Take(10, start), start)
 	two.Put(all.totals(), start)
@@ -116,7 +116,7 @@ func TestClassesWithoutMembersAreForgotten(t *testing.T) {
 	}
 }
 
-func TestARushIsSpread(t *testing.T) {
+func TestStaggerSpreadsBurst(t *testing.T) {
 	var r heartbeat.Stagger
 	for i := range 50 {
 		if p := r.Phase(start.Add(time.Duration(i)*time.Second), 10_000); p != 1 {

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
-func TestAConnectionFindsItsInterval(t *testing.T) {
+func TestConnectionFindsItsInterval(t *testing.T) {
 	for _, idleTimeout := range []time.Duration{28 * time.Second, 31 * time.Second, time.Minute, 280 * time.Second, 900 * time.Second, 2 * time.Hour} {
 		t.Run(idleTimeout.String(), func(t *testing.T) {
 			c := newClient(idleTimeout)
@@ -22,7 +22,7 @@ func TestAConnectionFindsItsInterval(t *testing.T) {
 	}
 }
 
-func TestAFewBeatsAreEnough(t *testing.T) {
+func TestSearchNeedsFewBeats(t *testing.T) {
 	for _, test := range []struct {
 		idleTimeout time.Duration
 		beats       int
@@ -53,7 +53,7 @@ func TestFloorAndCapAreKept(t *testing.T) {
 	}
 }
 
-func TestAConnectionThatIsWatchedBeatsEachMinute(t *testing.T) {
+func TestWatchedConnectionBeatsEachMinute(t *testing.T) {
 	for _, mode := range []heartbeat.Mode{heartbeat.Foreground, heartbeat.Presence, heartbeat.Presence | heartbeat.SideFlow} {
 		c := newClient(2 * time.Hour)
 		c.settle(t)
@@ -98,7 +98,7 @@ func TestOneDeathChangesNothingForLong(t *testing.T) {
 	c.near(t, c.idleTimeout)
 }
 
-func TestANetworkThatBecomesImpatient(t *testing.T) {
+func TestTrackerFollowsShorterTimeout(t *testing.T) {
 	c := newClient(1200 * time.Second)
 	c.settle(t)
 	c.idleTimeout /= 4
@@ -115,7 +115,7 @@ func TestANetworkThatBecomesImpatient(t *testing.T) {
 	c.near(t, c.idleTimeout)
 }
 
-func TestANetworkThatBecomesPatient(t *testing.T) {
+func TestTrackerFollowsLongerTimeout(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	settled := c.now
@@ -132,7 +132,7 @@ func TestANetworkThatBecomesPatient(t *testing.T) {
 	c.near(t, c.rules.Cap)
 }
 
-func TestABracketThatHoldsIsTestedLessOften(t *testing.T) {
+func TestConfirmedBracketIsTestedLessOften(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	var tests []time.Duration
@@ -162,7 +162,7 @@ func TestIntervalsDifferAndStayBelowWhatIsProven(t *testing.T) {
 	}
 }
 
-func TestTheClientWaitsForTheSecondBeat(t *testing.T) {
+func TestClientWaitsForSecondBeat(t *testing.T) {
 	r := heartbeat.RulesFor(idle.TCP, false, time.Second, 0)
 	for _, interval := range []time.Duration{time.Second, 8 * time.Second, time.Minute, 1500 * time.Second} {
 		l := heartbeat.Begin(r, heartbeat.Estimate{}, heartbeat.Saved{Proven: interval}, false, start)
@@ -182,7 +182,7 @@ func TestTheClientWaitsForTheSecondBeat(t *testing.T) {
 	}
 }
 
-func TestAPortThatChangesIsEvidence(t *testing.T) {
+func TestPortChangeIsEvidence(t *testing.T) {
 	r := heartbeat.RulesFor(idle.QUIC, false, 0, 0)
 	l := heartbeat.Begin(r, heartbeat.Estimate{}, heartbeat.Saved{}, true, start)
 	l.Rebound(r, 40*time.Second, start)
@@ -217,7 +217,7 @@ func TestProbesRunBesideTheConnection(t *testing.T) {
 	}
 }
 
-func TestAClientThatComesBackGoesOn(t *testing.T) {
+func TestTrackerResumesAfterReconnect(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	c.now = c.now.Add(time.Hour)

@@ -35,7 +35,7 @@ func TestFailuresAreToldApart(t *testing.T) {
 	}
 }
 
-func TestOnlyDeathsMoveTheBracket(t *testing.T) {
+func TestBracketMovesOnlyOnLoss(t *testing.T) {
 	c := newClient(280 * time.Second)
 	c.settle(t)
 	for range 5 {

@@ -29,7 +29,7 @@ func content(message []byte) (text string, compressed bool) {
 	return string(payload), compressed
 }
 
-func TestABatchIsCompressedOnceWhereItPays(t *testing.T) {
+func TestBatchIsCompressedOnceIfWorthwhile(t *testing.T) {
 	long := strings.Repeat("goal ", 100)
 	for _, test := range []struct {
 		members    int

@@ -94,7 +94,7 @@ func (g *guest) Send(encoded []byte) error {
 	return nil
 }
 
-func TestACrowdDoesNotDelayASmallRoom(t *testing.T) {
+func TestCrowdDoesNotDelaySmallRoom(t *testing.T) {
 	const crowd = 20 * groupSize
 	for name, bulk := range map[string]func(*venue){
 		"messages": func(v *venue) { v.post("crowd", "hi") },
@@ -126,7 +126,7 @@ func TestACrowdDoesNotDelayASmallRoom(t *testing.T) {
 	}
 }
 
-func TestNothingStaysOfRoomsThatWereLeft(t *testing.T) {
+func TestLeftRoomsAreFreed(t *testing.T) {
 	inVenue(t, func(t *testing.T, v *venue) {
 		var rooms []weak.Pointer[Room]
 		for i := range 100 {
@@ -153,7 +153,7 @@ func TestNothingStaysOfRoomsThatWereLeft(t *testing.T) {
 	})
 }
 
-func TestAChangeOfPresenceWaitsForTheFirstMember(t *testing.T) {
+func TestPresenceChangeWaitsForFirstMember(t *testing.T) {
 	inVenue(t, func(t *testing.T, v *venue) {
 		v.hub.Leave(v.seat("room", 1, guest{}).member)
 		if r := v.hub.Room("room"); len(r.groups) > 0 {

@@ -81,7 +81,7 @@ func TestBanPrecedesCatchUp(t *testing.T) {
 	})
 }
 
-func TestACrowdSharesReadsDuringAShortage(t *testing.T) {
+func TestCrowdSharesReadsDuringShortage(t *testing.T) {
 	inArena(t, 0, func(t *testing.T, a *arena) {
 		for range groupSize {
 			a.join("fan", 5, JoinRequest{})

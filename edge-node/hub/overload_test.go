@@ -60,7 +60,7 @@ func TestSamplesSkipToTheHead(t *testing.T) {
 	})
 }
 
-func TestOnlyTheLatestStateIsPushed(t *testing.T) {
+func TestPushSendsOnlyLatestState(t *testing.T) {
 	inVenue(t, func(t *testing.T, v *venue) {
 		var got []string
 		m := v.seat("room", 1, guest{info: browser, onWrite: func(b []byte) { got = append(got, string(b)) }}).member

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestAMemberEndsWithTheNewestState(t *testing.T) {
+func TestMemberEndsWithNewestState(t *testing.T) {
 	inArena(t, 0, func(t *testing.T, a *arena) {
 		ann := a.join("ann", -1, JoinRequest{})
 		room := ann.member.Room()

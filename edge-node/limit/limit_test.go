@@ -47,7 +47,7 @@ func TestBurstThenRate(t *testing.T) {
 	}
 }
 
-func TestTheRateHoldsInTheLongRun(t *testing.T) {
+func TestRateIsEnforcedOverTime(t *testing.T) {
 	table := limit.NewTable(7, 3, 100)
 	allowed := 0
 	for ms := range 100_000 {

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/limit"
 )
 
-func TestASweepForgetsOnlyFullBuckets(t *testing.T) {
+func TestSweepEvictsOnlyFullBuckets(t *testing.T) {
 	table, now := limit.NewTable(1, 1, 10_000), time.Now()
 	for i := range 1000 {
 		table.Allow(fmt.Sprint(i), now.Add(time.Duration(i%2)*time.Second))

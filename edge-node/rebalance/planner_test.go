@@ -25,7 +25,7 @@ func TestTwoEdgesBecomeFive(t *testing.T) {
 	})
 }
 
-func TestWithoutABalancerNoMoveIsWasted(t *testing.T) {
+func TestPlannerWastesNoMovesWithoutBalancer(t *testing.T) {
 	simulate(t, 2, 10_000, func(r *region) {
 		r.route = direct
 		r.addEdges(3)
@@ -71,7 +71,7 @@ func TestClientsComeAndGo(t *testing.T) {
 	})
 }
 
-func TestAnEvenRegionIsLeftAlone(t *testing.T) {
+func TestEvenRegionIsLeftAlone(t *testing.T) {
 	simulate(t, 5, 500, func(r *region) {
 		r.churn(300)
 		for range 60 { // a crowd arrives, so all numbers are out of date
@@ -82,7 +82,7 @@ func TestAnEvenRegionIsLeftAlone(t *testing.T) {
 	})
 }
 
-func TestABalancerThatIsLate(t *testing.T) {
+func TestPlannerHandlesSlowBalancer(t *testing.T) {
 	simulate(t, 2, 10_000, func(r *region) {
 		added := r.addEdges(3)
 		for _, seconds := range []int{20, 120} {
@@ -146,7 +146,7 @@ func TestClientsThatIgnoreTheRequest(t *testing.T) {
 	})
 }
 
-func TestASecondScaleOutWaitsForSettledClients(t *testing.T) {
+func TestSecondScaleOutWaitsForSettledClients(t *testing.T) {
 	simulate(t, 2, 6000, func(r *region) {
 		r.addEdges(1)
 		r.run(180)
@@ -158,7 +158,7 @@ func TestASecondScaleOutWaitsForSettledClients(t *testing.T) {
 	})
 }
 
-func TestAPauseStopsARound(t *testing.T) {
+func TestPauseStopsRound(t *testing.T) {
 	simulate(t, 2, 10_000, func(r *region) {
 		r.addEdges(3)
 		r.run(30)
@@ -173,7 +173,7 @@ func TestAPauseStopsARound(t *testing.T) {
 	})
 }
 
-func TestARollingUpdateIsEvenedOutAfterwards(t *testing.T) {
+func TestRollingUpdateIsEvenedOutAfterwards(t *testing.T) {
 	simulate(t, 3, 6000, func(r *region) {
 		for _, old := range r.edges[:3] {
 			r.addEdges(1)

@@ -11,7 +11,7 @@ import (
 
 // A moderator cannot retry an approved message with a key. So the error must say that the
 // command can be repeated.
-func TestAnApprovalWithoutAnAnswerNamesItsRemedy(t *testing.T) {
+func TestApprovalTimeoutNamesRemedy(t *testing.T) {
 	approval := &Command{held: &upstream.Message{}}
 	if err := approval.refusal(&rpc.Result{Code: uint32(protocol.Timeout)}); !strings.Contains(err.Message, "it is safe to repeat the command") {
 		t.Errorf("got %v", err)

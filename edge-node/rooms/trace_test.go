@@ -43,7 +43,7 @@ func (s *tracedUser) untraced(p *protocol.Publish, out *upstream.Publish, r *rpc
 	return s.end(out, r, protocol.OK, time.Millisecond) != ""
 }
 
-func TestAMessageThatIsNotTracedCostsNoMemory(t *testing.T) {
+func TestUntracedMessageDoesNotAllocate(t *testing.T) {
 	for _, share := range []float64{0, 1e-12} {
 		s, now := newTracedUser(t, share), time.Now()
 		p, out, r := &protocol.Publish{}, &upstream.Publish{Room: "lobby"}, &rpc.Result{Seq: 1}
@@ -63,7 +63,7 @@ func TestAMessageThatIsNotTracedCostsNoMemory(t *testing.T) {
 
 // Clients may have messages traced only if their token allows it. Otherwise anyone could
 // fill the collector.
-func TestAClientsTraceCountsWhereItsTokenAllowsIt(t *testing.T) {
+func TestClientTraceNeedsTokenPermission(t *testing.T) {
 	const theirs = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 	s, now := newTracedUser(t, 1e-12), time.Now()
 	p := &protocol.Publish{Traceparent: []byte(theirs)}

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-func TestWhereClientsCanGo(t *testing.T) {
+func TestRoutingDestinations(t *testing.T) {
 	const self = 1
 	edge := func(incarnation uint64, region string, urls ...string) *rpc.Edge {
 		return &rpc.Edge{Incarnation: incarnation, Region: region, Endpoints: urls}

@@ -20,7 +20,7 @@ func kept(t *testing.T, dir string, me signer, w *world) {
 	s.expect("lobby", "badword", filter.Block)
 }
 
-func TestAnEdgeThatStartsWithoutCoreFiltersAtOnce(t *testing.T) {
+func TestCopyIsUsedAtStartWithoutCore(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "filters")
@@ -52,7 +52,7 @@ func TestAnEdgeThatStartsWithoutCoreFiltersAtOnce(t *testing.T) {
 	})
 }
 
-func TestADamagedCopyIsRemovedAndFetchedAgain(t *testing.T) {
+func TestDamagedCopyIsRemovedAndFetchedAgain(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -96,7 +96,7 @@ func TestADamagedCopyIsRemovedAndFetchedAgain(t *testing.T) {
 	})
 }
 
-func TestACopyOfAStrangerIsNotUsed(t *testing.T) {
+func TestUntrustedCopyIsIgnored(t *testing.T) {
 	me, other := newSigner(t, 'a'), newSigner(t, 'b')
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -110,7 +110,7 @@ func TestACopyOfAStrangerIsNotUsed(t *testing.T) {
 	})
 }
 
-func TestAnUnfinishedCopyIsForgotten(t *testing.T) {
+func TestUnfinishedCopyIsRemoved(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
@@ -128,7 +128,7 @@ func TestAnUnfinishedCopyIsForgotten(t *testing.T) {
 	})
 }
 
-func TestACopyThatCannotBeWrittenIsAnAlarmOnly(t *testing.T) {
+func TestCopyWriteFailureOnlyAlerts(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "filters")

@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestARegionHasTheLastStageThatNamesItOrNone(t *testing.T) {
+func TestRegionUsesLastMatchingStage(t *testing.T) {
 	stage := func(version uint64, regions ...string) *rpc.FilterStage {
 		return &rpc.FilterStage{Version: version, Regions: regions}
 	}
@@ -86,7 +86,7 @@ func TestRulesAreFetchedAndPutInForce(t *testing.T) {
 	})
 }
 
-func TestWhatIsRefusedLeavesWhatWasInForce(t *testing.T) {
+func TestRefusedSetKeepsActiveVersion(t *testing.T) {
 	me, stranger := newSigner(t, 'a'), newSigner(t, 'b')
 	for name, c := range map[string]struct {
 		reason string
@@ -161,7 +161,7 @@ func TestWhatIsRefusedLeavesWhatWasInForce(t *testing.T) {
 	}
 }
 
-func TestWithoutKeysEverySetIsRefused(t *testing.T) {
+func TestSetsAreRefusedWithoutKeys(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -175,7 +175,7 @@ func TestWithoutKeysEverySetIsRefused(t *testing.T) {
 	})
 }
 
-func TestAnOperatorMayAcceptManyHits(t *testing.T) {
+func TestOperatorMayAcceptManyHits(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -195,7 +195,7 @@ func TestAnOperatorMayAcceptManyHits(t *testing.T) {
 	})
 }
 
-func TestAFetchThatFailsIsTriedAgain(t *testing.T) {
+func TestFailedFetchIsRetried(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -222,7 +222,7 @@ func TestAFetchThatFailsIsTriedAgain(t *testing.T) {
 	})
 }
 
-func TestAPanicWhileLoadingRefusesTheVersionOnly(t *testing.T) {
+func TestPanicWhileLoadingRefusesVersionOnly(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -240,7 +240,7 @@ func TestAPanicWhileLoadingRefusesTheVersionOnly(t *testing.T) {
 	})
 }
 
-func TestASetThatGoesWhileItIsLoadedDoesNotComeBack(t *testing.T) {
+func TestSetRemovedDuringLoadStaysRemoved(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()
@@ -257,7 +257,7 @@ func TestASetThatGoesWhileItIsLoadedDoesNotComeBack(t *testing.T) {
 	})
 }
 
-func TestTheLogSaysWhatTheHitRateDoesNotShow(t *testing.T) {
+func TestLogExplainsHitRateLimits(t *testing.T) {
 	me := newSigner(t, 'a')
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()

@@ -29,7 +29,7 @@ func inForce(t testing.TB, name, rooms, mode string, version uint64, entries ...
 	return &set{name: name, rooms: rooms, filter: f, stage: &rpc.FilterStage{Version: version, Mode: mode}}
 }
 
-func TestTheStrongestOfAllSetsCounts(t *testing.T) {
+func TestEvaluateUsesStrictestSet(t *testing.T) {
 	s := enforcerWith(
 		t,
 		inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Flag), word("grape", filter.Shadow)),
@@ -90,7 +90,7 @@ func TestRememberedRoomsAreBounded(t *testing.T) {
 	}
 }
 
-func TestWithoutAnEnforcerEverythingPasses(t *testing.T) {
+func TestNilEnforcerAllowsEverything(t *testing.T) {
 	var s *Enforcer
 	if o := s.Evaluate("lobby", nil, []byte("apple")); o.Action != filter.Pass {
 		t.Errorf("%+v", o)

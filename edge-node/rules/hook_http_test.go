@@ -65,8 +65,8 @@ func jsonCheck(t *testing.T, check checkFunc) http.HandlerFunc {
 	}
 }
 
-// TestTheBodyOfACheck pins the names that services read.
-func TestTheBodyOfACheck(t *testing.T) {
+// TestHookRequestBody pins the names that services read.
+func TestHookRequestBody(t *testing.T) {
 	bodies := make(chan string, 2)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

@@ -167,7 +167,7 @@ func hookResponsesAndGarbage(t *testing.T, k kind) {
 	}
 }
 
-func TestASlowHookIsNotWaitedForBeyondItsDeadline(t *testing.T) {
+func TestSlowHookTimesOut(t *testing.T) {
 	forEachKind(t, aSlowHookIsNotWaitedForBeyondItsDeadline)
 }
 
@@ -199,7 +199,7 @@ func aSlowHookIsNotWaitedForBeyondItsDeadline(t *testing.T, k kind) {
 	}
 }
 
-func TestADeadHookComesBack(t *testing.T) {
+func TestDeadHookRecovers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for the pause of the breaker")
 	}

@@ -59,7 +59,7 @@ func enter(t *testing.T, s *Server, user string) (*conn, transport.Handler) {
 
 // In a room with a message every second, a client that only listens gets heartbeats as
 // often as in a quiet room. If it does not answer, it is closed as soon.
-func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
+func TestUnresponsiveClientClosesDespiteTraffic(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		dead, frozen := enter(t, s, "dead")
 		alive, listens := enter(t, s, "alive")
@@ -92,7 +92,7 @@ func TestWhoAnswersNothingIsGoneWhateverItIsSent(t *testing.T) {
 
 // A heartbeat may wait behind frames that the connection has not accepted yet. The time
 // for the answer starts when the heartbeat is sent.
-func TestAHeartbeatCountsFromWhenItLeaves(t *testing.T) {
+func TestHeartbeatTimeoutStartsAtSend(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		c, h := enter(t, s, "slow")
 		c.stall(true)

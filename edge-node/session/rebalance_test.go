@@ -21,7 +21,7 @@ func (twoEdges) State() *rpc.ControlState {
 	return &rpc.ControlState{Edges: []*rpc.Edge{{Incarnation: 1, Endpoints: []string{"tcp://a"}}, {Incarnation: 2, Endpoints: []string{"tcp://b"}}}}
 }
 
-func TestWhoIsAskedToMoveAndWhen(t *testing.T) {
+func TestRebalanceSelectsClients(t *testing.T) {
 	cfg := Default()
 	cfg.Heartbeat = time.Hour
 	synctest.Test(t, func(t *testing.T) {

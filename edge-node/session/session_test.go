@@ -246,7 +246,7 @@ func (c *conn) take(t *testing.T) (frames []*wire.ServerFrame) {
 }
 
 // Most clients only read, and an edge has up to a million of them.
-func TestAnIdleSessionIsSmall(t *testing.T) {
+func TestIdleSessionIsSmall(t *testing.T) {
 	const sizeClass = 320 // of Go's allocator
 	if size := unsafe.Sizeof(Session{}); size > sizeClass {
 		t.Errorf("a session has %d bytes, want at most %d", size, sizeClass)

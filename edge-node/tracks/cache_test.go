@@ -77,7 +77,7 @@ func TestViewersShareAReadThatOutlivesTheFirst(t *testing.T) {
 	})
 }
 
-func TestAnUnchangedTrackIsNotReadAgain(t *testing.T) {
+func TestUnchangedTrackIsNotReadAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core := &fakeCore{}
 		c := core.cache(DefaultCacheBytes)
@@ -96,7 +96,7 @@ func TestAnUnchangedTrackIsNotReadAgain(t *testing.T) {
 	})
 }
 
-func TestARetractionArrivesWithinAMinute(t *testing.T) {
+func TestRetractionArrivesWithinOneMinute(t *testing.T) {
 	cdn, _ := time.ParseDuration(sharedAge + "s")
 	for name, test := range map[string]struct {
 		total            uint32
@@ -125,7 +125,7 @@ func TestARetractionArrivesWithinAMinute(t *testing.T) {
 	}
 }
 
-func TestTheCacheDropsWhatWasUsedLongestAgo(t *testing.T) {
+func TestCacheEvictsLRU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core := &fakeCore{total: 1_000_000}
 		c := core.cache(10 * entryBytes)

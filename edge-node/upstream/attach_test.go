@@ -26,7 +26,7 @@ func (a *countingAttach) Send(m *rpc.AttachRequest) error {
 	return nil
 }
 
-func TestThePauseAfterAHelloDelaysOnlyTheNextHello(t *testing.T) {
+func TestHelloIntervalDelaysOnlyNextHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		met, err := newMetrics(prometheus.NewRegistry())
 		if err != nil {
@@ -57,7 +57,7 @@ func TestThePauseAfterAHelloDelaysOnlyTheNextHello(t *testing.T) {
 
 // A draining edge closes its connections when nothing is unanswered. So a command must count
 // until its owner has the answer, or the client would lose the reply.
-func TestACommandIsUnansweredUntilItsOwnerHasTheAnswer(t *testing.T) {
+func TestCommandIsPendingUntilOwnerIsNotified(t *testing.T) {
 	met, err := newMetrics(nil)
 	if err != nil {
 		t.Fatal(err)

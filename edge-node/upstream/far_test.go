@@ -18,7 +18,7 @@ func ReactionsQueued(c *Client) (n int) {
 	return n
 }
 
-func TestASilentShardHoldsUpOnlyItsOwnRooms(t *testing.T) {
+func TestSilentShardBlocksOnlyItsRooms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Client{cfg: Config{}.withDefaults(), lanes: map[uint32]*lane{}}
 		c.link.Store(&link{})

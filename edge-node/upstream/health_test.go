@@ -90,7 +90,7 @@ type outcome chan *rpc.Result
 func (o outcome) OnResult(_ *Publish, r *rpc.Result) { o <- r }
 func (outcome) Flush()                               {}
 
-func TestAnEdgeLeavesANodeThatReportsProblems(t *testing.T) {
+func TestEdgeLeavesUnhealthyNode(t *testing.T) {
 	inCluster(t, "abcde", nil, func(f *fakeCluster) {
 		f.core["a"].Problems(1, 2)
 		time.Sleep(time.Second) // an election
@@ -107,7 +107,7 @@ func TestAnEdgeLeavesANodeThatReportsProblems(t *testing.T) {
 	})
 }
 
-func TestAnEdgeIsServedWhileAnotherRegionIsCutOff(t *testing.T) {
+func TestEdgeIsServedDuringRemotePartition(t *testing.T) {
 	inCluster(t, "ab", nil, func(f *fakeCluster) {
 		shard, _ := rpc.ShardOf(f.state.Load(), "lobby")
 		for _, core := range f.core {
@@ -126,7 +126,7 @@ func TestAnEdgeIsServedWhileAnotherRegionIsCutOff(t *testing.T) {
 	})
 }
 
-func TestTheFirstAttachPrefersAHealthyNode(t *testing.T) {
+func TestFirstAttachPrefersHealthyNode(t *testing.T) {
 	inCluster(t, "ab", func(f *fakeCluster) { f.core["a"].Problems(1) }, func(f *fakeCluster) { f.isAt(0, "b") })
 	inCluster(t, "ab", func(f *fakeCluster) {
 		f.core["a"].Problems(1, 2)
@@ -139,7 +139,7 @@ func TestTheFirstAttachPrefersAHealthyNode(t *testing.T) {
 }
 
 // Nodes of release 0.2.0 report nothing, and reset the lane again and again.
-func TestAnEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
+func TestEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
 	inCluster(t, "abc", nil, func(f *fakeCluster) {
 		f.core["a"].Headless(true)
 		f.core["b"].Headless(true)
@@ -152,7 +152,7 @@ func TestAnEdgeLeavesNodesThatOnlyResetItsLanes(t *testing.T) {
 	})
 }
 
-func TestAnEdgeWithOnlyUselessNodesStaysAndSaysSo(t *testing.T) {
+func TestEdgeStaysAndReportsIfAllNodesAreUnhealthy(t *testing.T) {
 	for name, everywhere := range map[string]bool{"the others are cut off": false, "no node has a leader": true} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, "abc", nil, func(f *fakeCluster) {
@@ -183,7 +183,7 @@ func TestAnEdgeWithOnlyUselessNodesStaysAndSaysSo(t *testing.T) {
 }
 
 // The edge would keep its clients, although other edges can serve them.
-func TestAProblemThatIsOverDoesNotCountForTheNextOne(t *testing.T) {
+func TestResolvedProblemIsNotCountedAgain(t *testing.T) {
 	inCluster(t, "abc", func(f *fakeCluster) { f.core["a"].Problems(1) }, func(f *fakeCluster) {
 		f.dropped.Store("c", true)
 		f.isAt(0, "b")
@@ -198,7 +198,7 @@ func TestAProblemThatIsOverDoesNotCountForTheNextOne(t *testing.T) {
 	})
 }
 
-func TestAnEdgeRefusesAnotherCluster(t *testing.T) {
+func TestEdgeRefusesAnotherCluster(t *testing.T) {
 	inCluster(t, "ab", func(f *fakeCluster) { f.core["b"].Member("theirs", "b", "b") }, func(f *fakeCluster) {
 		if got := f.core["a"].Edge(f.Incarnation()).GetLevel(); got != rpc.Level {
 			t.Errorf("the edge has reported level %d", got)

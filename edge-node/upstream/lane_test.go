@@ -231,7 +231,7 @@ func TestLaneIsBounded(t *testing.T) {
 
 // However the stream breaks, every publish is answered once, in the order of its room,
 // and an empty queue has no bytes.
-func TestEveryPublishIsAnsweredOnceInOrder(t *testing.T) {
+func TestPublishGetsOneResponseInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := newLane(1, t0)
 		l.restart([]byte("lease"), t0)

@@ -29,7 +29,7 @@ func words(list []response) string {
 
 // A command that was sent but not answered gets a timeout after its deadline. It is not
 // sent again, and core's late answer is ignored.
-func TestWhatCoreDoesNotAnswerIsUnknownWhenItsTimeIsOver(t *testing.T) {
+func TestTimedOutCommandHasUnknownOutcome(t *testing.T) {
 	l := opened(t)
 	end := t0.Add(time.Second)
 	_ = pushFor(l, nil, "a", end)
@@ -49,7 +49,7 @@ func TestWhatCoreDoesNotAnswerIsUnknownWhenItsTimeIsOver(t *testing.T) {
 	}
 }
 
-func TestWhatIsTooLateIsNotSentAgain(t *testing.T) {
+func TestExpiredCommandIsNotResent(t *testing.T) {
 	l := opened(t)
 	end := t0.Add(time.Second)
 	_ = pushFor(l, nil, "late", end)
@@ -65,7 +65,7 @@ func TestWhatIsTooLateIsNotSentAgain(t *testing.T) {
 }
 
 // If the outcome of a publish is unknown, later publishes must not overtake its retry.
-func TestNothingOvertakesWhatIsUnknown(t *testing.T) {
+func TestUnknownOutcomeKeepsOrder(t *testing.T) {
 	l := opened(t)
 	end, later := t0.Add(time.Second), t0.Add(time.Hour)
 	_ = pushFor(l, "ann", "a1", end)

@@ -19,7 +19,7 @@ import (
 
 // The machine of a failed core node may also have run a server of the cluster's name
 // service. The edge must then find the next node without it.
-func TestTheNextNodeIsFoundWithoutNames(t *testing.T) {
+func TestFailoverWorksWithoutDNS(t *testing.T) {
 	t.Parallel()
 	names := map[string]string{} // address by name
 	var nodes []string

@@ -63,7 +63,7 @@ func TestTimeoutsCountFromTheStartOfAPause(t *testing.T) {
 	}
 }
 
-func TestASecondPauseDoesNotHideTheFirst(t *testing.T) {
+func TestSecondPauseDoesNotHideFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, run := pausable()
 		time.Sleep(time.Minute)

@@ -172,7 +172,7 @@ func TestPresenceIsBoundedAndContinuesWithTheAnswers(t *testing.T) {
 	}
 }
 
-func TestNothingPilesUpWhileCoreIsAway(t *testing.T) {
+func TestPresenceIsBoundedWithoutCore(t *testing.T) {
 	c := &Client{}
 	c.roster.init()
 	c.feeds.init()

@@ -64,7 +64,7 @@ func TestDeadlinesAreByTheShardsTime(t *testing.T) {
 }
 
 // Older core nodes send the time only in the results of publishes.
-func TestAnOldCoreTellsTimeByPublishes(t *testing.T) {
+func TestClockSyncsFromOldCorePublishes(t *testing.T) {
 	var s shardTime
 	s.response(&rpc.ProposalResults{Results: []*rpc.Result{{}, {TimeMs: 7000}, {TimeMs: 2000, Duplicate: true}}}, t0)
 	if got := s.at(t0.Add(time.Second), t0); got != 8000 {
@@ -72,7 +72,7 @@ func TestAnOldCoreTellsTimeByPublishes(t *testing.T) {
 	}
 }
 
-func TestAWelcomeTellsTheTime(t *testing.T) {
+func TestClockSyncsFromWelcome(t *testing.T) {
 	var s shardTime
 	s.welcome(2, nil)
 	s.welcome(2, &link{welcomed: t0, welcome: &rpc.Welcome{Times: []*rpc.ShardTime{{Shard: 1, TimeMs: 1000}, {Shard: 2, TimeMs: 2000}}}})
@@ -84,7 +84,7 @@ func TestAWelcomeTellsTheTime(t *testing.T) {
 // The clocks of two machines differ by some seconds after a week. If the edge's clock is
 // faster, its estimate must not be ahead of the shard's time. Otherwise publishes could
 // be stored after their deadline.
-func TestAFasterClockDoesNotRunAhead(t *testing.T) {
+func TestFasterClockDoesNotRunAhead(t *testing.T) {
 	var s shardTime
 	const shard = 1_000_000_000_000
 	for second := range int64(7 * 24 * 3600) {

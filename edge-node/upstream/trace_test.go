@@ -12,7 +12,7 @@ import (
 
 // A proposal says which of its commands are traced, also when they are sent again. The
 // span has an event for each time.
-func TestATracedPublishSaysWhenItIsSent(t *testing.T) {
+func TestTracedPublishRecordsSend(t *testing.T) {
 	l := opened(t)
 	mustPush(t, l, "a", "plain")
 	span := trace.Begin(trace.Context{}, "publish", trace.Producer, t0)

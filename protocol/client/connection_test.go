@@ -165,7 +165,7 @@ func TestBackOffEndsOnlyWithAStableConnection(t *testing.T) {
 // Without this rule, the clients of an edge that accepts them but soon loses them would
 // return to it for ever, above all if it names itself as the next endpoint. That happens
 // behind a balancer with one address for all edges of a region.
-func TestAnUnstableEdgeIsLeft(t *testing.T) {
+func TestUnstableEdgeIsLeft(t *testing.T) {
 	for name, end := range map[string]func(*clienttest.Server){
 		"without a close frame": func(s *clienttest.Server) { s.Down(edgeA); s.Up(edgeA) },
 		"naming itself": func(s *clienttest.Server) {
@@ -192,7 +192,7 @@ func TestAnUnstableEdgeIsLeft(t *testing.T) {
 // Behind a balancer, an edge that drains names its own address as the next endpoint. A
 // client that has returned to its region must not leave it again because that address was
 // unstable earlier.
-func TestAnUnstableEdgeIsTrustedAgain(t *testing.T) {
+func TestUnstableEdgeIsTrustedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints, s.Regions = []string{edgeA, edgeB}, map[string]string{edgeA: "eu", edgeB: "us"}
@@ -312,7 +312,7 @@ func TestSilentServerIsGivenUp(t *testing.T) {
 
 // If an edge dies without closing its connections, the client must not wait until the
 // heartbeat is overdue.
-func TestAMissingAnswerIsFollowedByAPing(t *testing.T) {
+func TestMissingResponseTriggersPing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
@@ -335,7 +335,7 @@ func TestAMissingAnswerIsFollowedByAPing(t *testing.T) {
 
 // A phone in a tunnel cannot reach any edge. It should continue on the old connection
 // afterwards.
-func TestASilentEdgeIsKeptIfNoOtherAnswers(t *testing.T) {
+func TestSilentEdgeIsKeptWithoutAlternative(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
@@ -364,7 +364,7 @@ func TestASilentEdgeIsKeptIfNoOtherAnswers(t *testing.T) {
 
 // A server's request to move must be followed even if the client is already dialling
 // another edge because the server was silent before.
-func TestAMoveIsFollowedAfterASilence(t *testing.T) {
+func TestMoveIsFollowedAfterSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const edgeC = "tcp://c:1"
 		s := clienttest.New()
@@ -384,7 +384,7 @@ func TestAMoveIsFollowedAfterASilence(t *testing.T) {
 
 // An edge that responds but cannot answer publishes, because a shard has no leader, must
 // not be left: otherwise all its clients would leave at once.
-func TestAnEdgeThatCannotAnswerYetIsNotLeft(t *testing.T) {
+func TestEdgeIsKeptWhileItCannotRespondYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		pings := 0
@@ -551,7 +551,7 @@ func TestClientsReturnToTheirRegion(t *testing.T) {
 }
 
 // An edge that has lost core answers pings, but no publish.
-func TestAMoveDoesNotWaitLongForAnswers(t *testing.T) {
+func TestMoveBoundsWaitForResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)

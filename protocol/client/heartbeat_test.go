@@ -69,7 +69,7 @@ func (a *adaptive) beat(b *wire.Heartbeat) {
 	a.Push(edgeA, &wire.ServerFrame{Body: &wire.ServerFrame_Heartbeat{Heartbeat: b}})
 }
 
-func TestAClientPingsOnlyAfterAMissedHeartbeat(t *testing.T) {
+func TestClientPingsOnlyAfterMissedHeartbeat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		began := time.Now()
@@ -89,7 +89,7 @@ func TestAClientPingsOnlyAfterAMissedHeartbeat(t *testing.T) {
 	})
 }
 
-func TestAnAnswerSaysHowLateTheHeartbeatWas(t *testing.T) {
+func TestAckReportsHeartbeatDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		dial(t, s.Server)
@@ -104,7 +104,7 @@ func TestAnAnswerSaysHowLateTheHeartbeatWas(t *testing.T) {
 	})
 }
 
-func TestALossIsReportedOnce(t *testing.T) {
+func TestLossIsReportedOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		silent time.Duration
 		end    func(*adaptive)
@@ -168,7 +168,7 @@ func TestBackgroundModeIsReported(t *testing.T) {
 	})
 }
 
-func TestAnEdgeOfTheFirstReleaseIsToldNothing(t *testing.T) {
+func TestFirstReleaseEdgeGetsNoReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		s.Heartbeat = &wire.HeartbeatPolicy{IntervalMs: 25_000, TimeoutMs: 10_000}
@@ -204,7 +204,7 @@ func TestAnotherNetworkBeginsAnew(t *testing.T) {
 	})
 }
 
-func TestALongerSilenceIsProbedOnASecondConnection(t *testing.T) {
+func TestLongerSilenceIsProbedOnSecondConnection(t *testing.T) {
 	for name, outlived := range map[string]bool{"the network keeps it": true, "the network forgets it": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -231,7 +231,7 @@ func TestALongerSilenceIsProbedOnASecondConnection(t *testing.T) {
 	}
 }
 
-func TestAHeartbeatOfTheFixedRuleEndsAProbe(t *testing.T) {
+func TestFixedHeartbeatEndsProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newAdaptive()
 		dial(t, s.Server)

@@ -25,7 +25,7 @@ func TestHistoryByTime(t *testing.T) {
 	})
 }
 
-func TestAServerThatIgnoresTheTimeOfHistoryIsNoticed(t *testing.T) {
+func TestHistoryDetectsServerIgnoringTime(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		s.Append("lobby", &wire.Message{Text: "hello"})
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {

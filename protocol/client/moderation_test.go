@@ -60,7 +60,7 @@ func TestRetractionsAndTombstones(t *testing.T) {
 	})
 }
 
-func TestAPurgeNamesItsUser(t *testing.T) {
+func TestPurgeNamesItsUser(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		mia, ann := dial(t, s, as("mia")), dial(t, s, as("ann"))
 		room, _ := join(t, mia, "lobby", client.JoinOptions{})
@@ -120,7 +120,7 @@ func TestMuteIsToldAndRefusesPublishes(t *testing.T) {
 	})
 }
 
-func TestABanEndsTheRoom(t *testing.T) {
+func TestBanEndsRoom(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		mia, eve := dial(t, s, as("mia")), dial(t, s, as("eve"))
 		room, _ := join(t, mia, "lobby", client.JoinOptions{})
@@ -150,7 +150,7 @@ func TestABanEndsTheRoom(t *testing.T) {
 }
 
 // A user who was banned while disconnected learns of it from the refused join.
-func TestABanWhileAway(t *testing.T) {
+func TestBanWhileAway(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		mia := dial(t, s, as("mia"), func(c *client.Config) { c.Endpoints = []string{edgeB} })
 		room, _ := join(t, mia, "lobby", client.JoinOptions{})
@@ -190,7 +190,7 @@ func TestApproveAndRefusals(t *testing.T) {
 	})
 }
 
-func TestAMaskedPublishSaysSo(t *testing.T) {
+func TestMaskedPublishIsReported(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
 			if f.GetPublish() == nil {
@@ -209,7 +209,7 @@ func TestAMaskedPublishSaysSo(t *testing.T) {
 
 // If a new token or policy removes the right to join, the client is notified as it would
 // be of a ban. The reason is the one that a new join would get.
-func TestALostRightEndsTheRoom(t *testing.T) {
+func TestLostRightEndsRoom(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		ann := dial(t, s, as("ann"))
 		_, got := join(t, ann, "lobby", client.JoinOptions{})

@@ -42,7 +42,7 @@ func countCommands(s *clienttest.Server, match func(*wire.ClientFrame) bool) *at
 	return &n
 }
 
-func TestAMuteThatRunsOutLeavesTheState(t *testing.T) {
+func TestExpiredMuteLeavesState(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		end, err := withModerator(t, s).Mute(t.Context(), "eve", time.Minute, "spam")
 		if err != nil {
@@ -80,7 +80,7 @@ func TestJoinWithRejoinWaitsForTheEndOfABan(t *testing.T) {
 	})
 }
 
-func TestALostRoomDoesNotDelayAMove(t *testing.T) {
+func TestLostRoomDoesNotDelayMove(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		mia := withModerator(t, s)
 		eve := dial(t, s, as("eve"), func(c *client.Config) { c.Endpoints = []string{"ws://old"} })
@@ -96,7 +96,7 @@ func TestALostRoomDoesNotDelayAMove(t *testing.T) {
 	})
 }
 
-func TestACallIsNotRepeatedAsAnotherUser(t *testing.T) {
+func TestCallIsNotRepeatedAsAnotherUser(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		var user atomic.Value
 		user.Store("mia")
@@ -162,7 +162,7 @@ func (c stallingConn) WriteFrames(frames []byte) error {
 	return c.Conn.WriteFrames(frames)
 }
 
-func TestNothingIsSentAfterItsContextHasEnded(t *testing.T) {
+func TestCancelledCallIsNotSent(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		d := &stalling{Server: s}
 		c := dial(t, s, func(c *client.Config) { c.Dialer = d })
@@ -200,7 +200,7 @@ func TestNothingIsSentAfterItsContextHasEnded(t *testing.T) {
 	})
 }
 
-func TestTheServerIsToldTheDeadlineOfAPublish(t *testing.T) {
+func TestPublishSendsDeadline(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		notice := countCommands(s, func(f *wire.ClientFrame) bool { return f.GetPublish().GetTimeoutMs() == 2000 })
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -237,7 +237,7 @@ func TestReadingBackwardEndsAtTheEndOfATrimmedHistory(t *testing.T) {
 	})
 }
 
-func TestOnlyNewMessagesAreLive(t *testing.T) {
+func TestLiveMarksOnlyNewMessages(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		appendMessages(s, 1)
 		_, got := join(t, dial(t, s), "lobby", client.JoinOptions{Recent: 5})

@@ -41,7 +41,7 @@ func TestJoinContinuesAfterAPosition(t *testing.T) {
 	})
 }
 
-func TestEveryMessageArrivesOnceAcrossBrokenConnections(t *testing.T) {
+func TestMessagesArriveOnceAcrossReconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		c := dial(t, s)

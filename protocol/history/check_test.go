@@ -72,7 +72,7 @@ func TestFaultlessHistoryPasses(t *testing.T) {
 	}
 }
 
-func TestWhatIsAllowedPasses(t *testing.T) {
+func TestCheckAcceptsValidHistories(t *testing.T) {
 	e := func(kind history.Kind, client, id string, seq uint64) history.Event {
 		return history.Event{Kind: kind, Client: client, ID: id, Seq: seq, Epoch: "a"}
 	}

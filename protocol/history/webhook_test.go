@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/history"
 )
 
-func TestAReceiverOfWebhooksIsAReader(t *testing.T) {
+func TestWebhookReceiverIsReader(t *testing.T) {
 	type events = []history.Event
 	got := func(id string, seq uint64) history.Event {
 		return history.Event{Kind: history.Deliver, Client: "hook", Room: "lobby", Queue: "q", EventID: id, Epoch: "a", Seq: seq, ID: fmt.Sprint("m", seq)}

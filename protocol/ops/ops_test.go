@@ -54,7 +54,7 @@ func get(t *testing.T, o *ops.Ops, method, path string) (int, string) {
 	return resp.StatusCode, string(body)
 }
 
-func TestAProcessIsNotReadyBeforeItSaysSo(t *testing.T) {
+func TestReadinessIsExplicit(t *testing.T) {
 	o := start(t)
 	for _, path := range []string{"/readyz", "/readyz?draining=ok", "/readyz/clients"} {
 		if code, body := get(t, o, http.MethodGet, path); code != http.StatusServiceUnavailable || !strings.Contains(body, "starting") {
@@ -226,7 +226,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-func TestAReaderThatHasGoneEndsToolsAndNotServers(t *testing.T) {
+func TestBrokenPipeEndsToolsButNotServers(t *testing.T) {
 	for kind, want := range map[string]string{"tool": "", "server": "still running after: write /dev/stdout: broken pipe\n"} {
 		cmd := exec.CommandContext(t.Context(), os.Args[0])
 		cmd.Env = append(os.Environ(), asWriter+"="+kind)

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
-func TestAShellReadsAWordBack(t *testing.T) {
+func TestShellQuotingRoundTrips(t *testing.T) {
 	for _, text := range []string{"bin/barrage", "my chat/data", "Ann's", `$HOME "a" \b; *`, "~", "弾幕", ""} {
 		word := ops.ShellWord(text)
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '[%s]' "+word).Output()

@@ -29,7 +29,7 @@ func lost(t *testing.T, o *ops.Ops) int {
 }
 
 // A reader that stops reading and keeps the pipe open must not stop the server.
-func TestAStalledReaderDoesNotStopTheServer(t *testing.T) {
+func TestStalledReaderDoesNotStopServer(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()

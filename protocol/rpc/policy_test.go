@@ -41,7 +41,7 @@ func TestPoliciesOfModerationAreChecked(t *testing.T) {
 	}
 }
 
-func TestAllPoliciesTogetherHaveBoundedModerators(t *testing.T) {
+func TestModeratorsAreBoundedAcrossPolicies(t *testing.T) {
 	var table []*rpc.Policy
 	for i := range rpc.MaxAllModerators / rpc.MaxModerators {
 		p := &rpc.Policy{Pattern: fmt.Sprint("p", i)}
@@ -59,7 +59,7 @@ func TestAllPoliciesTogetherHaveBoundedModerators(t *testing.T) {
 	}
 }
 
-func TestWhatModerationSaysIsInForceAsItWasSet(t *testing.T) {
+func TestModerationSettingsApplyAsSet(t *testing.T) {
 	set := &rpc.Policy{
 		Pattern: "x", Owners: []string{"ann"}, Moderators: []string{"bob"}, Role: "muted", Filter: "report", FilterSeverity: 3, Hook: "open",
 	}

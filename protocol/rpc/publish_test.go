@@ -11,7 +11,7 @@ import (
 )
 
 // The hand-written codec must agree with the generated code in both directions, for every size of a length prefix.
-func TestThePublishCodecAgreesWithTheSchema(t *testing.T) {
+func TestPublishCodecAgreesWithSchema(t *testing.T) {
 	if n := (&rpc.Publish{}).ProtoReflect().Descriptor().Fields().Len(); n != 14 {
 		t.Fatalf("Publish has %d fields: add the new one to the codec and to this test", n)
 	}

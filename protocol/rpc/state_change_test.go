@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestAChangeLeadsFromEveryStateToEveryOther(t *testing.T) {
+func TestChangeConnectsAnyTwoStates(t *testing.T) {
 	ban := func(user, rooms string) *rpc.Sanction { return &rpc.Sanction{User: user, Action: "ban", Rooms: rooms} }
 	states := []*rpc.ControlState{
 		{},

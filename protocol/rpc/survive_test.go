@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestARegionIsSurvivedOnlyIfAMajorityRemains(t *testing.T) {
+func TestRegionSurvivalNeedsQuorum(t *testing.T) {
 	for voters, want := range map[string]string{
 		"eu": "zone", "eu,eu,eu": "zone", "eu,us": "zone", "eu,eu,us": "zone", "eu,us,ap": "region", "eu,us,": "zone",
 		"eu,eu,us,ap": "zone", "eu,us,ap,sa": "region", "eu,eu,eu,us,ap": "zone", "eu,eu,us,us,ap": "region",

@@ -2,7 +2,7 @@ package transport
 
 import "testing"
 
-func TestWhoSendsKeepAlives(t *testing.T) {
+func TestKeepAliveByUserAgent(t *testing.T) {
 	const webKit = " AppleWebKit/537.36 (KHTML, like Gecko) "
 	for agent, want := range map[string]bool{
 		"Mozilla/5.0 (Windows NT 10.0; Win64; x64)" + webKit + "Chrome/140.0.0.0 Safari/537.36":                   true,

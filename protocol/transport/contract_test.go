@@ -46,7 +46,7 @@ func TestFramesArriveInOrderHoweverTheyAreCut(t *testing.T) {
 	})
 }
 
-func TestAFrameInSingleBytesArrivesWhole(t *testing.T) {
+func TestFrameInSingleBytesArrivesWhole(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		for _, b := range r.image(ping(r.enc, 7)) {
@@ -56,7 +56,7 @@ func TestAFrameInSingleBytesArrivesWhole(t *testing.T) {
 	})
 }
 
-func TestTheLargestFrameArrives(t *testing.T) {
+func TestLargestFrameArrives(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		room := protocol.MaxClientFrame - 40
@@ -73,7 +73,7 @@ func TestTheLargestFrameArrives(t *testing.T) {
 	})
 }
 
-func TestASlowReaderGetsEverythingInOrder(t *testing.T) {
+func TestSlowReaderGetsEverythingInOrder(t *testing.T) {
 	need.Tier(t, need.Slow)
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
@@ -142,7 +142,7 @@ func TestSendNeverBlocksAndAStalledConnectionIsClosed(t *testing.T) {
 	})
 }
 
-func TestASendThatFitsWorksLongAfterASlowOne(t *testing.T) {
+func TestSendWorksLongAfterSlowSend(t *testing.T) {
 	everyTransportAtOnce(t, Options{WriteStall: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		size := 900_000 // over QUIC such an image is written in the background
@@ -206,7 +206,7 @@ func TestCloseWithFollowsWhatIsOnItsWay(t *testing.T) {
 	})
 }
 
-func TestTheClientsOwnCloseIsNoError(t *testing.T) {
+func TestClientCloseIsNoError(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		sendPing(t, c, 1)
@@ -220,7 +220,7 @@ func TestTheClientsOwnCloseIsNoError(t *testing.T) {
 	})
 }
 
-func TestAClientThatLeavesWithoutAWordIsNoError(t *testing.T) {
+func TestAbruptDisconnectIsNoError(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		if err := c.Close(); err != nil {
@@ -232,7 +232,7 @@ func TestAClientThatLeavesWithoutAWordIsNoError(t *testing.T) {
 	})
 }
 
-func TestARefusedConnectionIsToldWhy(t *testing.T) {
+func TestRefusedConnectionGetsReason(t *testing.T) {
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, name, Options{CloseWait: waitTimeout}, func(c Conn) Handler {
@@ -260,7 +260,7 @@ func TestClosingTheListenerEndsItsConnections(t *testing.T) {
 }
 
 // A client that connects and sends nothing.
-func TestASilentClientIsClosed(t *testing.T) {
+func TestSilentClientIsClosed(t *testing.T) {
 	everyTransportAtOnce(t, Options{HandshakeTimeout: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		expectClose(t, c, s, protocol.CloseHandshakeTimeout)
@@ -268,7 +268,7 @@ func TestASilentClientIsClosed(t *testing.T) {
 }
 
 // A frame that arrives slowly, byte by byte. The deadline applies to the whole frame.
-func TestATrickledFrameIsClosed(t *testing.T) {
+func TestTrickledFrameIsClosed(t *testing.T) {
 	need.Tier(t, need.Slow)
 	everyTransport(t, Options{FrameTimeout: 300 * time.Millisecond}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
@@ -295,7 +295,7 @@ func TestATrickledFrameIsClosed(t *testing.T) {
 	})
 }
 
-func TestAnIdleClientIsNotClosed(t *testing.T) {
+func TestIdleClientIsNotClosed(t *testing.T) {
 	need.Tier(t, need.Slow)
 	everyTransportAtOnce(t, Options{HandshakeTimeout: safeLimit, FrameTimeout: safeLimit}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
@@ -316,7 +316,7 @@ func TestAnIdleClientIsNotClosed(t *testing.T) {
 
 // Frames that the handler delays arrive later and in order, and the connection can be
 // closed meanwhile.
-func TestAHeldConnectionGoesOnLater(t *testing.T) {
+func TestHoldDelaysReading(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, name := range []string{"tcp", "tls", "ws/proto", "ws/json", "quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
@@ -385,7 +385,7 @@ func TestBrokenFramingIsClosed(t *testing.T) {
 }
 
 // The buffer grows with the bytes received, not with the announced length.
-func TestAnAnnouncedLengthTakesNoMemory(t *testing.T) {
+func TestAnnouncedLengthTakesNoMemory(t *testing.T) {
 	p := new(streamParser)
 	c := &conn{opts: Options{}.withDefaults()}
 	if err := p.parse(c, []byte{0x80, 0x80, 0x04, 'x'}); err != nil {

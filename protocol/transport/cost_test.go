@@ -154,11 +154,11 @@ func benchmarkSends(b *testing.B, w *crowd, send func(int) error) {
 	b.ReportMetric(float64(cpu.Nanoseconds())/float64(b.N), "cpu-ns/op")
 }
 
-// TestAnIdleConnectionIsSmall measures the memory of connections that have received one
+// TestIdleConnectionIsSmall measures the memory of connections that have received one
 // frame, whose handler needed a deep stack. Kernel memory is not included. The clients,
 // which run in this process too, are bare sockets. The race detector needs extra memory, so
 // this file is built without it.
-func TestAnIdleConnectionIsSmall(t *testing.T) {
+func TestIdleConnectionIsSmall(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const n = 2000
 	t.Run("tcp", func(t *testing.T) {

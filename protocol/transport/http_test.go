@@ -175,7 +175,7 @@ func TestTLSRules(t *testing.T) {
 }
 
 // The server does not wait for ever for a client that does not close its side.
-func TestACloseThatIsNotAnsweredEnds(t *testing.T) {
+func TestUnacknowledgedCloseTimesOut(t *testing.T) {
 	need.Tier(t, need.Slow)
 	everyTransport(t, Options{CloseWait: 100 * time.Millisecond}, func(t *testing.T, r *rig) {
 		_, s := r.connect(t)

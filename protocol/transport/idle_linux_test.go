@@ -23,7 +23,7 @@ func keepsAlive(t *testing.T, nc net.Conn) bool {
 
 // The kernel's keep-alive would hide from the edge how long a network keeps a silent
 // connection.
-func TestAConnectionCanBeLeftAlone(t *testing.T) {
+func TestConnectionCanBeLeftAlone(t *testing.T) {
 	everyParked(t, Options{}, func(t *testing.T, r *rig) {
 		c, session := r.connect(t)
 		s := session.conn.(*conn)

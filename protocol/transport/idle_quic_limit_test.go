@@ -9,10 +9,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// TestAnIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
+// TestIdleQUICConnectionIsBounded checks the memory of an idle QUIC connection against
 // a limit: about thirty times that of a TCP connection. Operators need to know this number.
 // The race detector needs extra memory, so this test is built without it.
-func TestAnIdleQUICConnectionIsBounded(t *testing.T) {
+func TestIdleQUICConnectionIsBounded(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for name, limit := range idleLimits {
 		t.Run(name, func(t *testing.T) {

@@ -36,7 +36,7 @@ func (r *rig) parked(t *testing.T) (*ClientConn, *recorder) {
 	return c, s
 }
 
-func TestAParkedConnectionEndsInEveryWay(t *testing.T) {
+func TestParkedConnectionEndsInEveryWay(t *testing.T) {
 	need.Tier(t, need.Slow)
 	o := Options{CloseWait: 50 * time.Millisecond, WriteStall: 50 * time.Millisecond, FrameTimeout: 50 * time.Millisecond}
 	everyParked(t, o, func(t *testing.T, r *rig) {
@@ -71,7 +71,7 @@ func TestParkingLosesNoFrame(t *testing.T) {
 	})
 }
 
-func TestAnEventAfterTheLastReadPreventsParking(t *testing.T) {
+func TestEventAfterLastReadPreventsParking(t *testing.T) {
 	c := &conn{parking: parking{poller: new(poller), watched: true}}
 	c.beginRead()
 	c.wake()
@@ -131,7 +131,7 @@ func (c *corked) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func TestAConnectionIsParkedInsideATLSRecord(t *testing.T) {
+func TestConnectionIsParkedInsideTLSRecord(t *testing.T) {
 	r := newRig(t, "tls", Options{}, nil)
 	nc := dialTCP(t, r.address())
 	cork := &corked{Conn: nc}

@@ -13,7 +13,7 @@ import (
 // Clients of other libraries use connection ids. The server then needs a new id for each
 // address that the client moves to (RFC 9000, section 9.5). It has only a few at a time
 // and must retire those that it has used.
-func TestAClientWithConnectionIDsMovesAgainAndAgain(t *testing.T) {
+func TestQUICClientMigratesRepeatedly(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r := newRig(t, "quic", Options{}, nil)
 	u, err := url.Parse(r.url)

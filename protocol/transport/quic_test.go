@@ -141,7 +141,7 @@ func (r *rig) dialHTTP3(t *testing.T) *quic.Conn {
 
 // A NAT may forget a phone's mapping while the phone is silent. That would end a TCP
 // connection; a QUIC connection must continue without interruption.
-func TestAConnectionSurvivesANewAddress(t *testing.T) {
+func TestConnectionSurvivesNewAddress(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, name := range []string{"quic", "wt"} {
 		t.Run(name, func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestBrowsersGetEverySettingOfWebTransport(t *testing.T) {
 
 // Some browsers send their own flow control limits. The limits of both sides must be
 // raised as data is read.
-func TestAWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
+func TestWebTransportSessionOutlivesItsFirstLimits(t *testing.T) {
 	r := newRig(t, "wt", Options{}, nil)
 	const theirs = 1 << 10
 	d := webtransport.Transport{

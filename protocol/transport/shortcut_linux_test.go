@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestOnlyValidHandshakesTakeTheShortcut(t *testing.T) {
+func TestShortcutRequiresValidHandshake(t *testing.T) {
 	const valid = "GET /v1/ws HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n" +
 		"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: barrage.v1.proto\r\n\r\n"
 	changed := func(from, to string) string { return strings.Replace(valid, from, to, 1) }

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestABatchBecomesEvents(t *testing.T) {
+func TestBatchBecomesEvents(t *testing.T) {
 	records := protocol.AppendRecord(nil, 7, 1000, protocol.AppendBody(nil, "ann", "", "", "<b>\n\x00\u2028", nil))
 	records = protocol.AppendMarkedRecord(records, 8, 2000, protocol.RecordMark{Retracts: 7}, nil)
 	const want = `event: sample

@@ -67,7 +67,7 @@ func goroutinesCreated() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-func TestAWriteThatFitsStartsNoGoroutine(t *testing.T) {
+func TestWriteThatFitsStartsNoGoroutine(t *testing.T) {
 	for _, name := range []string{"tcp", "tls", "wss/json", "quic"} {
 		c, s := newRig(t, name, Options{}, nil).connect(t)
 		const writes = 1000
@@ -84,7 +84,7 @@ func TestAWriteThatFitsStartsNoGoroutine(t *testing.T) {
 	}
 }
 
-func TestAPartlyWrittenTLSRecordIsFinishedBeforeTheClose(t *testing.T) {
+func TestPartlyWrittenTLSRecordIsFinishedBeforeClose(t *testing.T) {
 	for _, size := range []int{1001, 3 << 20} {
 		everyTLSVersion(t, Options{CloseWait: waitTimeout, WriteStall: waitTimeout}, func(t *testing.T, client *tls.Conn, s *recorder) {
 			sent := fill(t, s.conn, size)

@@ -124,14 +124,14 @@ func TestHandshakes(t *testing.T) {
 	}
 }
 
-func TestARefusedVersionIsToldTheRightOne(t *testing.T) {
+func TestVersionRefusalNamesSupportedVersion(t *testing.T) {
 	res, _ := sendHandshake(t, newRig(t, "ws/proto", Options{}, nil), strings.Replace(handshake(wantProto), "Version: 13", "Version: 8", 1))
 	if version := res.header.Get("Sec-WebSocket-Version"); res.status != http.StatusBadRequest || version != "13" {
 		t.Errorf("answered %d with version %q", res.status, version)
 	}
 }
 
-func TestAnUnfinishedRequestIsCutOff(t *testing.T) {
+func TestUnfinishedRequestIsDisconnected(t *testing.T) {
 	srv := NewHTTPServer(http.NotFoundHandler())
 	if srv.ReadHeaderTimeout != 5*time.Second || srv.Protocols.HTTP2() || srv.Protocols.UnencryptedHTTP2() {
 		t.Errorf("header timeout %s, protocols %v", srv.ReadHeaderTimeout, srv.Protocols)
@@ -155,7 +155,7 @@ func TestOriginListsAreChecked(t *testing.T) {
 	}
 }
 
-func TestTheSameHostWhateverAProxyWrites(t *testing.T) {
+func TestSameHostIgnoresProxySpelling(t *testing.T) {
 	for _, c := range []struct {
 		origin, host string
 		ports, want  bool

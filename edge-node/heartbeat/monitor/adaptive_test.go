@@ -141,7 +141,7 @@ func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
 	})
 }
 
-func TestAConnectionThatWasForgottenGoesOn(t *testing.T) {
+func TestConnectionSurvivesNATExpiry(t *testing.T) {
 	need.Tier(t, need.Slow)
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		const natTimeout = 5 * time.Minute
@@ -171,7 +171,7 @@ func TestAConnectionThatWasForgottenGoesOn(t *testing.T) {
 
 // A frame that the client happens to send opens a path for a heartbeat that would have
 // been lost. So the answer does not prove that the network had kept the connection.
-func TestAFrameOfTheClientProvesNothing(t *testing.T) {
+func TestClientFrameProvesNothing(t *testing.T) {
 	skipIfShort(t, "simulates hours")
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		z := sleep(t, s, "ann", background, patient)
@@ -198,7 +198,7 @@ func TestAFrameOfTheClientProvesNothing(t *testing.T) {
 	})
 }
 
-func TestWhoNeverAnswersIsClosedAfterASecondHeartbeat(t *testing.T) {
+func TestUnresponsiveClientClosesAfterTwoHeartbeats(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		z := sleep(t, s, "ann", background, patient)
 		z.deaf = true
@@ -277,7 +277,7 @@ func TestHeartbeatsComeWithMessages(t *testing.T) {
 // A client that only listens in a slow room must also get heartbeats in the end, although
 // no silence is as long as its interval and no message arrives when a heartbeat could be
 // sent along with it.
-func TestWhoOnlyListensIsAskedInTheEnd(t *testing.T) {
+func TestPassiveClientGetsHeartbeat(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		known := knows(2 * time.Minute)
 		z := sleep(t, s, "ann", known, patient)
@@ -290,7 +290,7 @@ func TestWhoOnlyListensIsAskedInTheEnd(t *testing.T) {
 	})
 }
 
-func TestALostConnectionEndsWithTheNextOne(t *testing.T) {
+func TestReconnectClosesLostConnection(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		old := sleep(t, s, "ann", background, patient)
 		other := sleep(t, s, "ben", background, patient)
@@ -315,7 +315,7 @@ func TestALostConnectionEndsWithTheNextOne(t *testing.T) {
 
 // A phone that is silent for minutes is still connected, and a new connection must not
 // replace it.
-func TestASilentPhoneKeepsItsPlace(t *testing.T) {
+func TestSilentPhoneKeepsItsPlace(t *testing.T) {
 	cfg := defaults()
 	cfg.PerUser = 1
 	bubble(t, cfg, func(t *testing.T, s *edge) {
@@ -332,7 +332,7 @@ func TestASilentPhoneKeepsItsPlace(t *testing.T) {
 	})
 }
 
-func TestNothingIsLearntWhereItIsOff(t *testing.T) {
+func TestLearningCanBeDisabled(t *testing.T) {
 	cfg := defaults()
 	cfg.adaptive.Fixed = true
 	bubble(t, cfg, func(t *testing.T, s *edge) {

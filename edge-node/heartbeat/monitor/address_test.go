@@ -115,7 +115,7 @@ func TestAnotherAddressIsAnotherNetwork(t *testing.T) {
 }
 
 // Browsers keep WebTransport connections alive themselves; other programs do not.
-func TestOnlyBrowsersKeepWebTransportAlive(t *testing.T) {
+func TestWebTransportKeepAliveIsBrowserOnly(t *testing.T) {
 	for name, test := range map[string]struct {
 		kind, origin string
 		searches     bool
@@ -139,7 +139,7 @@ func TestOnlyBrowsersKeepWebTransportAlive(t *testing.T) {
 
 // A client reports how it lost its last connection. That must affect the interval of the
 // next one.
-func TestALossThatIsToldCounts(t *testing.T) {
+func TestReportedLossCounts(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		for how, shorter := range map[string]bool{"silent": true, "": false} {
 			hello := knows(280 * time.Second)

@@ -20,7 +20,7 @@ func (z *sleeper) comesBack(t *testing.T, resume string, memory *wire.HeartbeatM
 	z.look(t)
 }
 
-func TestTheEdgeSeesCutsItself(t *testing.T) {
+func TestEdgeDetectsDisconnects(t *testing.T) {
 	const limit = 30 * time.Second
 	for name, test := range map[string]struct {
 		err             error
@@ -62,7 +62,7 @@ func TestTheEdgeSeesCutsItself(t *testing.T) {
 }
 
 // The Go SDK of 0.2.0 reports the silence that it was asked to test, whenever the connection broke.
-func TestTheEdgeSeesWhenAProbeConnectionIsCut(t *testing.T) {
+func TestEdgeDetectsProbeDisconnect(t *testing.T) {
 	const limit = 30 * time.Second
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Trials: true}, patient)
@@ -81,7 +81,7 @@ func TestTheEdgeSeesWhenAProbeConnectionIsCut(t *testing.T) {
 	})
 }
 
-func TestATimeoutBelowTheFloorIsReported(t *testing.T) {
+func TestTimeoutBelowFloorIsReported(t *testing.T) {
 	for name, test := range map[string]struct {
 		silences []time.Duration // in seconds
 		together int             // clients

@@ -20,7 +20,7 @@ func (d desktop) Info() transport.Info {
 	return info
 }
 
-func TestOnlyWhoCanProbeIsElected(t *testing.T) {
+func TestElectionRequiresProbeSupport(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		c := &conn{}
 		all := []*sleeper{sleep(t, s, "visible", &wire.HeartbeatHello{}, patient), sleepOn(t, s, desktop{c}, c, "desktop", background, patient)}
@@ -57,7 +57,7 @@ func begin(s *edge, user string) *owner {
 
 func (o *owner) interval() time.Duration { return monitor.FromMS(o.Policy(time.Now()).GetIntervalMs()) }
 
-func TestAProberInARoomWithPresenceIsReplaced(t *testing.T) {
+func TestProberInRoomWithPresenceIsReplaced(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		first := begin(s, "ann")
 		first.presence = true
@@ -69,7 +69,7 @@ func TestAProberInARoomWithPresenceIsReplaced(t *testing.T) {
 }
 
 // While the edge stalls, the client's watchdog sends a ping, which ends the silence.
-func TestASilenceInWhichTheEdgeStalledProvesNothing(t *testing.T) {
+func TestEdgeStallInvalidatesSilence(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		o := begin(s, "ann")
 		o.Visit(time.Now().Add(2 * o.interval()))
@@ -81,7 +81,7 @@ func TestASilenceInWhichTheEdgeStalledProvesNothing(t *testing.T) {
 
 // A heartbeat that is a little late is lost at a NAT, and the client's ping follows so soon that it
 // counts as no failure. The ping revives the mapping, and the heartbeat is retransmitted.
-func TestAClientKeepsNoProofThatItsOwnFrameHasMadeVoid(t *testing.T) {
+func TestClientFrameInvalidatesProof(t *testing.T) {
 	for name, ackAfter := range map[string]time.Duration{"answered at once": 0, "answered late": 3 * time.Second} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, defaults(), func(t *testing.T, s *edge) {
@@ -102,7 +102,7 @@ func TestAClientKeepsNoProofThatItsOwnFrameHasMadeVoid(t *testing.T) {
 }
 
 // A silence begins with a frame, not with the last tick of the edge's timer before that frame.
-func TestNoMoreIsProvenThanTheSilenceLasted(t *testing.T) {
+func TestProofIsBoundedBySilence(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		time.Sleep(90 * time.Millisecond)
 		z := sleep(t, s, "ann", background, patient)

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestWhatAClientSaysOfItsLoss(t *testing.T) {
+func TestClientLossReports(t *testing.T) {
 	s := &Monitor{core: &upstream.Client{}}
 	here := serverName(s.core.Incarnation())
 	for name, c := range map[string]struct {
@@ -38,7 +38,7 @@ func TestWhatAClientSaysOfItsLoss(t *testing.T) {
 }
 
 // Core nodes refuse measurements of a class that they do not know.
-func TestEveryTransportHasAKnownClass(t *testing.T) {
+func TestTransportsHaveKnownClasses(t *testing.T) {
 	for _, k := range transport.Kinds() {
 		if got := idle.TransportNamed(k.Class).String(); got != k.Class {
 			t.Errorf("%s has the class %q, which is measured as %s", k.Name, k.Class, got)

@@ -80,7 +80,7 @@ func TestNeighboursKnowOfEachOther(t *testing.T) {
 
 // A client that has just answered a heartbeat is left alone for a whole interval, unless an
 // alarm comes before its session is visited again.
-func TestAnAlarmWakesWhoHasJustAnswered(t *testing.T) {
+func TestAlarmWakesJustAckedConnection(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
 		z := sleep(t, s, "ann", knows(20*time.Minute), patient)
 		for z.beats == 0 {
@@ -101,7 +101,7 @@ func TestAnAlarmWakesWhoHasJustAnswered(t *testing.T) {
 
 // When another edge raises the alarm of a client's class, the client's interval is no
 // longer valid. That must also work while the client is answering a heartbeat.
-func TestAnAlarmOfAnotherEdgeIsHeard(t *testing.T) {
+func TestRemoteAlarmIsApplied(t *testing.T) {
 	for name, acks := range map[string]bool{"in a silence": false, "between a heartbeat and its answer": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, defaults(), func(t *testing.T, s *edge) {
@@ -132,7 +132,7 @@ func TestAnAlarmOfAnotherEdgeIsHeard(t *testing.T) {
 }
 
 // If the floor is shorter than the fixed interval, it applies from the first heartbeat.
-func TestAShortFloorHoldsAtOnce(t *testing.T) {
+func TestShortFloorAppliesImmediately(t *testing.T) {
 	cfg := defaults()
 	cfg.adaptive.Floor = 2 * time.Second
 	bubble(t, cfg, func(t *testing.T, s *edge) {

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestAProbeGetsOneHeartbeatAfterItsSilence(t *testing.T) {
+func TestProbeGetsOneHeartbeatAfterItsSilence(t *testing.T) {
 	for _, silence := range []time.Duration{8 * time.Second, 7 * time.Minute} {
 		t.Run(silence.String(), func(t *testing.T) { testProbe(t, silence) })
 	}

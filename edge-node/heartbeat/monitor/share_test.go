@@ -57,7 +57,7 @@ func newSharing(n *coreNode) *sharing {
 	return &sharing{classes: heartbeat.NewClasses(0), core: n.share, alarm: func() {}, totals: map[idle.Class]*idle.Counts{}}
 }
 
-func TestWhatAnEdgeKnowsOutlivesItAndItsCoreNode(t *testing.T) {
+func TestMeasurementsSurviveEdgeAndCoreRestart(t *testing.T) {
 	class := idle.Class{Transport: idle.TCP, Access: idle.Cellular, Network: "AS1"}
 	node := &coreNode{}
 	node.restart()

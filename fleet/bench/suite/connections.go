@@ -83,7 +83,7 @@ func (s *suite) quic(ctx context.Context) {
 			return result{KB: size / 1e3}, err
 		}}
 	}
-	const own, bare = "-run=^TestAnIdleQUICConnectionIsBounded$/", "-bench=^BenchmarkIdleBareQUIC$/"
+	const own, bare = "-run=^TestIdleQUICConnectionIsBounded$/", "-bench=^BenchmarkIdleBareQUIC$/"
 	quic, web := test("Barrage, QUIC", own+"^quic$"), test("Barrage, WebTransport", own+"^wt$")
 	trials := []*trial{quic, web}
 	if s.peers != "none" {

@@ -93,7 +93,7 @@ func TestUsageErrors(t *testing.T) {
 }
 
 // A public certificate is for the given hosts, and is not an identity.
-func TestAPublicCertificate(t *testing.T) {
+func TestPublicCertificate(t *testing.T) {
 	dir := t.TempDir()
 	caDir, out := filepath.Join(dir, "pki"), filepath.Join(dir, "public")
 	if _, err := run(t, "init", "--dir", caDir, "--cluster", "live"); err != nil {

@@ -77,7 +77,7 @@ func connect(ctx context.Context, cfg *tls.Config, address string) error {
 
 // The commands of the runbook run while every process keeps opening connections to every
 // core node. None of them may fail.
-func TestTheRunbookReplacesTheAuthorityWithoutAPause(t *testing.T) {
+func TestRunbookRotatesCAWithoutDowntime(t *testing.T) {
 	need.Tier(t, need.Slow)
 	need.Program(t, "sh")
 	page, err := os.ReadFile("../../../docs/runbooks/replace-authority.md")

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestATokenFileThatIsNotThereEndsTheCommand(t *testing.T) {
+func TestMissingTokenFileEndsCommand(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "none")
 	err := Command().Run(t.Context(), []string{"--server", "tcp://127.0.0.1:1", "--plain", "--token-file", path}, io.Discard, io.Discard)
 	if !errors.Is(err, os.ErrNotExist) || !strings.Contains(err.Error(), path) {

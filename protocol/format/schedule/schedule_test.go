@@ -86,7 +86,7 @@ func TestOccurrences(t *testing.T) {
 	}
 }
 
-func TestAListsTimeZoneIsForEventsThatHaveNone(t *testing.T) {
+func TestListTimeZoneIsDefaultForEvents(t *testing.T) {
 	for event, want := range map[string]string{ // on 8 March, only New York has summer time
 		"start: 20:00, end: 21:00, days: [sat]":                             "2026-03-14 19:00",
 		"start: 20:00Z, end: 21:00, days: [sat]":                            "2026-03-14 20:00",

@@ -23,7 +23,7 @@ func TestLikelyMistakesAreWarnedOf(t *testing.T) {
 	}
 }
 
-func TestTheOutputOfEventListIsAFileOfEvents(t *testing.T) {
+func TestEventListOutputIsValidInput(t *testing.T) {
 	rules, err := read(t, `[
   {"name": "fri", "start": "20:00", "end": "22:00", "timezone": "Asia/Tokyo", "size": 72000, "days": ["fri"],
     "next": {"start": "2027-01-01T20:00:00+09:00", "end": "2027-01-01T22:00:00+09:00"}}
@@ -34,7 +34,7 @@ func TestTheOutputOfEventListIsAFileOfEvents(t *testing.T) {
 	}
 }
 
-func TestAnUnknownZoneGetsASuggestion(t *testing.T) {
+func TestUnknownZoneGetsSuggestion(t *testing.T) {
 	for _, name := range []string{"JST", "asia/tokyo", "+09:00", "UTC+9", "Tokyo"} {
 		if _, err := schedule.LoadZone(name); err == nil || !strings.Contains(err.Error(), "such as Asia/Tokyo") {
 			t.Errorf("%s: %v", name, err)

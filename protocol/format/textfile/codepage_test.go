@@ -42,7 +42,7 @@ func TestCodePagesAreKnownByTheirFrequentLetters(t *testing.T) {
 	}
 }
 
-func TestAFewLettersShowNoCodePage(t *testing.T) {
+func TestCodePageNeedsEnoughLetters(t *testing.T) {
 	for _, raw := range []string{"", "caf\xe9\n", "\xc4\xe3\xba\xc3\n", strings.Repeat("\x81\x01\xff", 40)} {
 		if _, name := textfile.CodePage([]byte(raw)); name != "" {
 			t.Errorf("%.20q was recognised as %s, want none", raw, name)

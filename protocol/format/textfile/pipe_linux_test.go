@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
 
-func TestTheLimitHoldsForAPipe(t *testing.T) {
+func TestLimitAppliesToPipe(t *testing.T) {
 	for text, fits := range map[string]bool{"1234": true, "12345": false} {
 		r, w, err := os.Pipe()
 		if err != nil {

@@ -34,7 +34,7 @@ func TestEditorsSaveOneTextInManyWays(t *testing.T) {
 	}
 }
 
-func TestACodePageIsLeftToTheCaller(t *testing.T) {
+func TestCodePageIsLeftToCaller(t *testing.T) {
 	for _, raw := range []string{"caf\xe9;1\n", "\xc4\xe3\xba\xc3\n", "\xEF\xBB\xBFcaf\xe9"} {
 		got, encoding, err := textfile.Decode([]byte(raw))
 		if err != nil || encoding != textfile.Unknown || string(got) != raw {

@@ -83,7 +83,7 @@ func column(rows [][]string, i int) (cells string) {
 	return cells
 }
 
-func TestASpanHasWhatMembersSee(t *testing.T) {
+func TestSpanMatchesMemberView(t *testing.T) {
 	r := roomOf("a", "b", "c", "d")
 	for _, m := range []*wire.Message{{Gone: "retracted"}, {Text: "x", Shadow: true}, {Text: "x", Retracts: 5}, {Text: "x", Purge: "eve"}, {Text: "e"}} {
 		r.add(m)
@@ -106,7 +106,7 @@ func TestASpanHasWhatMembersSee(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatLagsDoesNotEndAnExport(t *testing.T) {
+func TestExportSurvivesReplicaLag(t *testing.T) {
 	r, calls := roomOf("a", "b", "c", "d", "e"), 0
 	read := func(ctx context.Context, h *wire.History) (*wire.Messages, error) {
 		if calls++; calls == 2 {
@@ -190,7 +190,7 @@ func serve(t *testing.T, r *room) func() *http.Response {
 	}
 }
 
-func TestAnExportThatIsCutNeverLooksComplete(t *testing.T) {
+func TestTruncatedExportNeverLooksComplete(t *testing.T) {
 	for want, fault := range map[string]error{
 		"left the history": protocol.Errorf(protocol.Trimmed, "x"), "was dropped": protocol.Errorf(protocol.EpochChanged, "x"),
 		"does not answer": errors.New("x"), "banned": protocol.Errorf(protocol.Banned, "x"),
@@ -210,7 +210,7 @@ func TestAnExportThatIsCutNeverLooksComplete(t *testing.T) {
 	}
 }
 
-func TestAnExportOutlastsRateLimitsAndTheServersTimeouts(t *testing.T) {
+func TestExportOutlastsRateLimitsAndTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, calls := roomOf("a", "b", "c", "d", "<e>"), 0
 		r.trimmed = 1

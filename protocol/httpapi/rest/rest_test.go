@@ -44,7 +44,7 @@ func sendRequest(t *testing.T, target, body string) (*order, error) {
 	return got, err
 }
 
-func TestARequestFillsItsFields(t *testing.T) {
+func TestRequestFillsItsFields(t *testing.T) {
 	got, err := sendRequest(t, "/rooms/a%2Fb?limit=5&all=true&name=x&name=y", `{"text":"hi","data":"AP8=","list":[1]}`)
 	want := &order{Room: "a/b", Limit: 5, All: true, Names: []string{"x", "y"}, Key: "k", Text: "hi", Data: []byte{0, 255}, List: []uint64{1}}
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -102,7 +102,7 @@ func TestMistakesAreNamed(t *testing.T) {
 	}
 }
 
-func TestTheDocumentDescribesEachField(t *testing.T) {
+func TestDocumentDescribesEachField(t *testing.T) {
 	route := rest.Op("POST /v1/rooms/{room}", "Makes an order.", func(_ context.Context, in *order) (*order, error) { return in, nil })
 	text, err := json.Marshal(rest.Describe(rest.API{Failure: rest.Problem{}}, []rest.Route{route}))
 	if err != nil {

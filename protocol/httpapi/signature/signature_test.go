@@ -27,7 +27,7 @@ func key(t *testing.T, text string) signature.Key {
 
 // The official library must accept requests that are signed with the current key and the
 // previous one.
-func TestTheOfficialLibraryAccepts(t *testing.T) {
+func TestSignaturePassesOfficialLibrary(t *testing.T) {
 	header, body := http.Header{}, []byte(`{"a":"ü"}`)
 	signature.Sign(header, "msg_1", time.Now(), body, signingKey("b"), signingKey("a"))
 	for _, letter := range []string{"a", "b", "c"} {
@@ -87,7 +87,7 @@ func TestBadKeys(t *testing.T) {
 }
 
 // Senders that have no key pair sign with the secret alone.
-func TestASecretAloneSigns(t *testing.T) {
+func TestSecretAloneSigns(t *testing.T) {
 	secret, err := signature.ParseSecret(signingKey("a").SecretText() + "\n")
 	if err != nil {
 		t.Fatal(err)

@@ -90,7 +90,7 @@ func isolate(t *testing.T) (dir string) {
 	return dir
 }
 
-func TestEveryWayToAskForHelp(t *testing.T) {
+func TestHelpInvocations(t *testing.T) {
 	const want = `0|Cook a meal.
 
 Usage:
@@ -230,7 +230,7 @@ func TestCandidatesForCompletion(t *testing.T) {
 		"__complete", "0||")
 }
 
-func TestAProcessEndsThoughNobodyReadsWhy(t *testing.T) {
+func TestProcessExitsWithBlockedOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reader, writer := io.Pipe()
 		if got := tree().Main(t.Context(), []string{"kitchen", "burn"}, io.Discard, writer); got != 1 {

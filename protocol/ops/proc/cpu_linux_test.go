@@ -17,7 +17,7 @@ func TestProcessorTimeIsFinerThanTicks(t *testing.T) {
 	}
 }
 
-func TestAMissingProcessIsAnError(t *testing.T) {
+func TestMissingProcessIsError(t *testing.T) {
 	for _, pid := range []int{-1, 0, 1 << 27, 1 << 29} {
 		if _, err := cpuOf(pid); err == nil {
 			t.Errorf("process %d has a time", pid)

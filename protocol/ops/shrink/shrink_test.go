@@ -14,7 +14,7 @@ func heap() int {
 	return int(m.HeapAlloc)
 }
 
-func TestAMapKeepsItsEntriesAndReturnsItsMemory(t *testing.T) {
+func TestMapKeepsItsEntriesAndReturnsItsMemory(t *testing.T) {
 	const n = 100_000
 	before, m := heap(), map[int]int{}
 	for i := range n {

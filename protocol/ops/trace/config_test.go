@@ -7,7 +7,7 @@ import (
 
 var t0 = time.Unix(1_700_000_000, 0)
 
-func TestTheShareIsWhatIsChosen(t *testing.T) {
+func TestSamplingMatchesShare(t *testing.T) {
 	const messages = 200_000
 	for _, share := range []float64{0, 0.01, 0.5, 1} {
 		s := newSampler(Config{Share: share, Rate: 1e9})
@@ -24,7 +24,7 @@ func TestTheShareIsWhatIsChosen(t *testing.T) {
 	}
 }
 
-func TestEachCauseHasItsOwnBudget(t *testing.T) {
+func TestBudgetIsPerCause(t *testing.T) {
 	tracer := &Tracer{sampler: newSampler(Config{Share: 1, Rate: 10})}
 	requested := begin(Context{})
 	for _, now := range []time.Time{t0, t0.Add(time.Second)} {
@@ -46,7 +46,7 @@ func TestEachCauseHasItsOwnBudget(t *testing.T) {
 	}
 }
 
-func TestWithoutAShareNothingIsTraced(t *testing.T) {
+func TestZeroShareDisablesTracing(t *testing.T) {
 	requested := begin(Context{})
 	for name, tracer := range map[string]*Tracer{"none": nil, "share 0": {sampler: newSampler(Default())}} {
 		if tracer.Choose(t0) || tracer.Follow(requested, t0) || tracer.Slow(time.Hour, t0) {
@@ -64,7 +64,7 @@ func TestWithoutAShareNothingIsTraced(t *testing.T) {
 	}
 }
 
-func TestAConfigurationThatCannotWorkIsRefused(t *testing.T) {
+func TestInvalidConfigIsRefused(t *testing.T) {
 	for _, c := range []Config{{Share: 1.5, Rate: 10}, {Share: -1, Rate: 10}, {Share: 0.1}} {
 		if c.Validate() == nil {
 			t.Errorf("%+v was accepted", c)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestATraceparentIsReadAsTheW3CSays(t *testing.T) {
+func TestTraceparentFollowsW3C(t *testing.T) {
 	const id, span = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 	for _, c := range []struct {
 		text    string
@@ -35,7 +35,7 @@ func TestATraceparentIsReadAsTheW3CSays(t *testing.T) {
 	}
 }
 
-func TestAContextArrivesAsItWas(t *testing.T) {
+func TestContextRoundTrips(t *testing.T) {
 	for range 100 {
 		c := begin(Context{})
 		child := begin(c)

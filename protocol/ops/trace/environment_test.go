@@ -15,7 +15,7 @@ func read(text string) settings {
 	return readEnvironment(func(name string) string { return env[name] })
 }
 
-func TestWhereTheVariablesSendSpans(t *testing.T) {
+func TestEnvironmentSetsEndpoint(t *testing.T) {
 	for env, want := range map[string]string{
 		"":                     "",
 		"TRACES_EXPORTER=otlp": "http://localhost:4318/v1/traces",
@@ -33,7 +33,7 @@ func TestWhereTheVariablesSendSpans(t *testing.T) {
 	}
 }
 
-func TestWhatTheVariablesSet(t *testing.T) {
+func TestEnvironmentSetsOptions(t *testing.T) {
 	s := read("SDK_DISABLED=TRUE SERVICE_NAME=chat RESOURCE_ATTRIBUTES=team=live%20rooms,tier=1 EXPORTER_OTLP_HEADERS=api-key=a%2Cb " +
 		"EXPORTER_OTLP_COMPRESSION=gzip EXPORTER_OTLP_TIMEOUT=10 EXPORTER_OTLP_TRACES_TIMEOUT=250 BSP_SCHEDULE_DELAY=100 BSP_MAX_QUEUE_SIZE=64")
 	if !s.disabled || s.service != "chat" || s.attributes["team"] != "live rooms" || s.attributes["tier"] != "1" || s.headers["api-key"] != "a,b" ||

@@ -17,7 +17,7 @@ import (
 
 // A collector that is down must cost only the queue's memory and one log line, and never
 // delay messages.
-func TestACollectorThatIsAwayCostsOneLine(t *testing.T) {
+func TestCollectorOutageLogsOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		var back atomic.Bool
@@ -71,7 +71,7 @@ func TestACollectorThatIsAwayCostsOneLine(t *testing.T) {
 	})
 }
 
-func TestAProcessEndsSoonThoughTheCollectorHangs(t *testing.T) {
+func TestShutdownIsPromptWhenCollectorHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		met, err := newMetrics(nil)
 		if err != nil {

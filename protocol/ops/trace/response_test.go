@@ -75,7 +75,7 @@ func (c *moodyCollector) start(t *testing.T) map[string]string {
 	return map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://" + ln.Addr().String(), "OTEL_EXPORTER_OTLP_PROTOCOL": "GRPC"}
 }
 
-func TestTheAnswerOfACollectorCounts(t *testing.T) {
+func TestCollectorResponseIsHandled(t *testing.T) {
 	const backoff = 2 * time.Second
 	for name, c := range map[string]struct {
 		web                    func(http.ResponseWriter)

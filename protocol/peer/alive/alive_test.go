@@ -96,7 +96,7 @@ func start(t *testing.T, client, server alive.Limits) *rig {
 	return r
 }
 
-func TestAQuietConnectionStays(t *testing.T) {
+func TestQuietConnectionStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := start(t, limits, limits)
 		defer r.end()
@@ -116,7 +116,7 @@ func TestAQuietConnectionStays(t *testing.T) {
 	})
 }
 
-func TestAHangingPeerIsDisconnected(t *testing.T) {
+func TestHangingPeerIsDisconnected(t *testing.T) {
 	never := alive.Limits{Quiet: alive.Never, Wait: alive.Never}
 	for _, c := range []struct {
 		what           string
@@ -150,7 +150,7 @@ func TestAHangingPeerIsDisconnected(t *testing.T) {
 
 // If the peer stops reading, pending writes and PINGs block. They must be released when
 // the connection is closed.
-func TestABlockedWriterIsFreed(t *testing.T) {
+func TestBlockedWriterIsFreed(t *testing.T) {
 	near, far := net.Pipe() // the far end is never read
 	defer far.Close()
 	creds := alive.Credentials(insecure.NewCredentials(), alive.Limits{Quiet: 20 * time.Millisecond, Wait: 20 * time.Millisecond})

@@ -12,7 +12,7 @@ func frame(length int, kind, flags byte) []byte {
 	return b
 }
 
-func TestWhereAnotherFrameMayStand(t *testing.T) {
+func TestFrameBoundaries(t *testing.T) {
 	const settings, data = 0x4, 0x0
 	preface := make([]byte, clientPreface)
 	for _, c := range []struct {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAPinFollowsOnlyARenewalOfItsCluster(t *testing.T) {
+func TestPinFollowsOnlyRenewalOfItsCluster(t *testing.T) {
 	var pin Pin
 	if pin.ID() != None {
 		t.Errorf("a new pin names %q", pin.ID())

@@ -47,7 +47,7 @@ func dialPlaces(places map[string]place) dialer.Dial {
 	}
 }
 
-func TestTheFirstConnectionWins(t *testing.T) {
+func TestFirstConnectionWins(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		what   string

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
-func TestWhatIsWrittenIsRead(t *testing.T) {
+func TestEncodingRoundTrips(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 100 {
 		c := random(r, r.Uint32N(3))
@@ -21,7 +21,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	}
 }
 
-func TestWhatNobodyWritesIsRefused(t *testing.T) {
+func TestDecodeRefusesInvalidInput(t *testing.T) {
 	number := func(v uint64) []byte { return binary.AppendUvarint(nil, v) }
 	with := func(parts ...[]byte) (b []byte) {
 		b = []byte{7, 9} // epoch and hour

@@ -54,7 +54,7 @@ func TestBinsCoverASecondToTwoHours(t *testing.T) {
 }
 
 // A new epoch must be kept even before anything is counted in it.
-func TestAnEpochIsKeptForADay(t *testing.T) {
+func TestEpochIsKeptForOneDay(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		counts idle.Counts
@@ -94,7 +94,7 @@ func TestEvidenceFades(t *testing.T) {
 	}
 }
 
-func TestAWrongClockIsCorrected(t *testing.T) {
+func TestWrongClockIsCorrected(t *testing.T) {
 	var ahead, c idle.Counts
 	ahead.Observe(time.Minute, false, idle.Unit, now.AddDate(9, 0, 0))
 	ahead.Epoch = uint32(now.AddDate(9, 0, 0).Unix())

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
-func TestWhatWasForgottenComesBackOnce(t *testing.T) {
+func TestLostStateIsRestoredOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for range 200 {
 		whole := random(r, 5)
@@ -29,7 +29,7 @@ func TestWhatWasForgottenComesBackOnce(t *testing.T) {
 	}
 }
 
-func TestALaterEpochReplaces(t *testing.T) {
+func TestLaterEpochReplaces(t *testing.T) {
 	var old, renewed idle.Counts
 	old.Epoch, renewed.Epoch = 4, 5
 	old.Observe(time.Hour, false, 9*idle.Unit, now)

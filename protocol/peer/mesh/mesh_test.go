@@ -11,7 +11,7 @@ import (
 
 // Without package xds a target must fail with a clear error, instead of a lookup of a
 // host called xds.
-func TestAProgramWithoutXDSReturnsAnError(t *testing.T) {
+func TestProgramWithoutXDSReturnsError(t *testing.T) {
 	t.Setenv("GRPC_XDS_BOOTSTRAP_CONFIG", "{}")
 	if err := mesh.Check("xds:///core"); !errors.Is(err, mesh.ErrNotBuilt) {
 		t.Errorf("Check: %v", err)

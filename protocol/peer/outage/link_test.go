@@ -17,7 +17,7 @@ import (
 
 // A process in eu has a connection to each other region when a drill between eu and us
 // begins. It has reached us by a remembered IP address.
-func TestADrillOfALinkAffectsOnlyThatLink(t *testing.T) {
+func TestLinkDrillAffectsOnlyThatLink(t *testing.T) {
 	const length, delay = 10 * time.Second, 300 * time.Millisecond
 	for part, delayMS := range map[string]uint32{rpc.PartPartition: 0, rpc.PartSlow: uint32(delay.Milliseconds())} {
 		synctest.Test(t, func(t *testing.T) {

@@ -46,7 +46,7 @@ func transfer(t *testing.T, from, to net.Conn, heard bool) {
 	}
 }
 
-func TestAnOutageIsSilent(t *testing.T) {
+func TestOutageIsSilent(t *testing.T) {
 	var s Switch
 	after := 0
 	s.After(func() { after++ })

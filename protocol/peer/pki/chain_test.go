@@ -79,7 +79,7 @@ func TestCertificatesOfIntermediatesWork(t *testing.T) {
 	}
 }
 
-func TestTheEarliestExpiryOfTheChainIsShown(t *testing.T) {
+func TestEarliestExpiryOfChainIsShown(t *testing.T) {
 	for name, c := range map[string]struct{ root, renewed, intermediate, leaf, want time.Duration }{
 		"the certificate":  {root: 30 * day, intermediate: 20 * day, leaf: 10 * day, want: 10 * day},
 		"the intermediate": {root: 30 * day, intermediate: 5 * day, leaf: 10 * day, want: 5 * day},

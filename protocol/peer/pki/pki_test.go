@@ -123,7 +123,7 @@ func TestStrangersAreRefused(t *testing.T) {
 	}
 }
 
-func TestTheEndOfACertificateIsShown(t *testing.T) {
+func TestCertificateExpiryIsShown(t *testing.T) {
 	c := credentials(t, newCA(t, "c1"), Edge, "e1")
 	metrics := make(chan prometheus.Metric, 1)
 	c.Collector().Collect(metrics)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestAServingCertificateIsRenewedWithoutARestart(t *testing.T) {
+func TestServingCertificateIsRenewedWithoutRestart(t *testing.T) {
 	dir := t.TempDir()
 	ca := newCA(t, "test")
 	written := time.Now()

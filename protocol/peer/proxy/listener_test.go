@@ -78,7 +78,7 @@ func expect(t *testing.T, ln net.Listener, c *net.TCPConn, client, text string) 
 	}
 }
 
-func TestAHeaderIsRemovedAndNamesTheClient(t *testing.T) {
+func TestHeaderIsRemovedAndNamesClient(t *testing.T) {
 	ln, log := listen(t, true, "127.0.0.1")
 	_ = send(t, ln, "").Close() // a TCP health check
 	for name, h := range headers {
@@ -107,7 +107,7 @@ func TestHeadersThatContradictTheConfiguration(t *testing.T) {
 	}
 }
 
-func TestAnInvalidHeaderEndsTheConnection(t *testing.T) {
+func TestInvalidHeaderEndsConnection(t *testing.T) {
 	for _, text := range []string{
 		"PROXY \r\n", "PROXY TCP4 a b 1 2\r\n", "PROXY TCP4 192.0.2.1 10.0.0.1 65536 1\r\n", textMark + strings.Repeat("x", 200),
 		version2(0x31, 0x11, pair4), version2(0x21, 0x21, pair4), headers["2, long"].text[:200],
@@ -121,7 +121,7 @@ func TestAnInvalidHeaderEndsTheConnection(t *testing.T) {
 	}
 }
 
-func TestASlowHeaderDelaysNobodyElse(t *testing.T) {
+func TestSlowHeaderDelaysNobodyElse(t *testing.T) {
 	ln, _ := listen(t, true, "127.0.0.1")
 	silent, slow := send(t, ln, ""), send(t, ln, line[:3])
 	expect(t, ln, send(t, ln, line+"fast"), "192.0.2.1:258", "fast")
@@ -137,7 +137,7 @@ func TestASlowHeaderDelaysNobodyElse(t *testing.T) {
 	}
 }
 
-func TestTheProtocolExcludesForwardedFor(t *testing.T) {
+func TestProtocolExcludesForwardedFor(t *testing.T) {
 	p, _ := newProxies(t, true, "10.0.0.0/8")
 	if got := p.Client(request("10.0.0.1:9", "192.0.2.66")).String(); got != "10.0.0.1:9" {
 		t.Errorf("a client in the balancer's network chose the address %s", got)

@@ -45,7 +45,7 @@ func request(peer, forwarded string) *http.Request {
 	return &http.Request{RemoteAddr: peer, Header: http.Header{forwardedFor: strings.Split(forwarded, "\n")}}
 }
 
-func TestTheClientIsTheLastHopThatIsNotTrusted(t *testing.T) {
+func TestClientIsLastUntrustedHop(t *testing.T) {
 	const proxy = "10.0.0.1:9"
 	for name, c := range map[string]struct{ peer, forwarded, want, warning string }{
 		"one proxy":        {proxy, "192.0.2.1", "192.0.2.1:0", ""},

@@ -49,7 +49,7 @@ func TestWhichEdgesShareTheClients(t *testing.T) {
 	}
 }
 
-func TestAShareIsSmallInALargeRegion(t *testing.T) {
+func TestShareIsSmallInLargeRegion(t *testing.T) {
 	state := &rpc.ControlState{}
 	for i := range uint32(4096) {
 		state.Edges = append(state.Edges, edge(uint64(i+1), 900-i%900))
@@ -59,7 +59,7 @@ func TestAShareIsSmallInALargeRegion(t *testing.T) {
 	}
 }
 
-func TestNoClientIsSentToABusyEdge(t *testing.T) {
+func TestBusyEdgeGetsNoClients(t *testing.T) {
 	state := &rpc.ControlState{Edges: []*rpc.Edge{edge(1, 900), edge(2, 0), edge(3, 1000), edge(4, 900)}}
 	state.Edges[0].Load.Busy, state.Edges[1].Load.Busy = true, true
 	if got := ofFirst(state); !slices.Equal(slices.Compact(got.GetSpare()), []uint64{4}) || len(got.GetTargets()) > 0 {

@@ -27,7 +27,7 @@ func pair(t *testing.T) (dialled, accepted net.Conn) {
 	return dialled, accepted
 }
 
-func TestADirectConnectionKeepsTheContractOfPackageNet(t *testing.T) {
+func TestDirectConnectionImplementsNetConn(t *testing.T) {
 	nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) {
 		a, b := pair(t)
 		return socket.Direct(a), socket.Direct(b), func() { _, _ = a.Close(), b.Close() }, nil

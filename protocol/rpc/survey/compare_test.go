@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestEveryShardThatDiffersIsNamed(t *testing.T) {
+func TestCompareNamesAllDivergedShards(t *testing.T) {
 	var sums []Checksum
 	for shard, pair := range [][2]string{{"a", "b"}, {"c", "c"}, {"d", "e"}} {
 		sums = append(sums, Checksum{Shard: uint32(shard), Checksum: pair[0]}, Checksum{Shard: uint32(shard), Checksum: pair[1]})

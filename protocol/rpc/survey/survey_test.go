@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestOnlyASlowWriteIsShown(t *testing.T) {
+func TestWriteIsShownOnlyIfSlow(t *testing.T) {
 	for want, st := range map[string]*rpc.NodeStatus{
 		"":                                       {WriteMs: 399},
 		"its latest write to the log took 400ms": {WriteMs: 400},
