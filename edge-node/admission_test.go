@@ -23,7 +23,7 @@ import (
 )
 
 // gated starts an edge that asks a service who may enter. The service gets "connect USER"
-// or "join USER ROOM", and returns its answer. mode is the admission policy of the rooms.
+// or "join USER ROOM", and returns its response. mode is the admission policy of the rooms.
 func gated(t *testing.T, mode string, service func(question string) string, change ...func(*Config)) (*prometheus.Registry, *Edge) {
 	t.Helper()
 	secret := "whsec_" + base64.StdEncoding.EncodeToString([]byte(strings.Repeat("s", 32)))
@@ -208,7 +208,7 @@ func TestAdmissionEndsWhenClientLeaves(t *testing.T) {
 	promptly(t, "ann is gone", func() bool { return e.Sessions() == 0 })
 	close(release)
 	await.True(t, "the back end has admitted ann", func() bool { return count(t, reg, "barrage_admission_answers_total") == 2 })
-	e.Close() // waits until the answer has been used
+	e.Close() // waits until the response has been used
 	if e.hub.Room("lobby") != nil {
 		t.Error("a client that had disconnected has joined")
 	}

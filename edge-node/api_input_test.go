@@ -80,7 +80,7 @@ func TestAPIRefusesBadInput(t *testing.T) {
 	b.post("/v1/users/bob/disconnect", `{"revoke":true,"before_ms":1790000000}`).want(t, 400, "bad_argument", "not seconds")
 }
 
-// Python's urllib and PHP send the whole request before they read the answer.
+// Python's urllib and PHP send the whole request before they read the response.
 func TestRefusalArrivesAfterLargeBody(t *testing.T) {
 	skipIfShort(t, "sends megabytes")
 	b, sign := startAPI(t, startCore(t))

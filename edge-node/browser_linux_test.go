@@ -118,7 +118,7 @@ func edgeForPages(t *testing.T, n *nat, floor time.Duration) (url, token string)
 	e, token := edgeBehind(t, n, func(c *Config) {
 		c.Listen = Listen{HTTP: natServer + ":0", Origins: []string{"*"}}
 		c.Adaptive.Floor, c.Adaptive.Cap = floor, time.Minute
-		c.Limits.HeartbeatTimeout = 30 * time.Second // a browser on a busy machine answers late
+		c.Limits.HeartbeatTimeout = 30 * time.Second // a browser on a busy machine responds late
 	})
 	return endpoints(e, "ws")[0], token
 }
@@ -140,7 +140,7 @@ func TestLongChromiumTeachesAPhoneNothing(t *testing.T) {
 		silent += interval
 	}
 	port := strings.TrimSuffix(url[strings.LastIndex(url, ":")+1:], "/v1/ws")
-	// While the answer to a heartbeat is not acknowledged, ss shows another timer.
+	// While the response to a heartbeat is not acknowledged, ss shows another timer.
 	await.True(t, "Chromium sends keep-alives, without which it could probe", func() bool {
 		out, _ := command("ip", "netns", "exec", n.client, "ss", "-tnoH", "state", "established", "dport", "= :"+port)
 		return strings.Contains(out, "keepalive")

@@ -83,7 +83,7 @@ func TestTokensWithADateInMillisecondsAreRevokedToo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	look := func() responded {
+	look := func() apiResult {
 		return (&backend{t, b.edge, signed}).call(http.MethodGet, "/v1/rooms?name=lobby", "")
 	}
 	if a := look(); a.status != 200 {

@@ -38,7 +38,7 @@
 // rules and the spam rules. A message that needs the moderation hook waits in a queue, and so do the publisher's
 // later messages to that room. Upstream then appends it to the lane of the room's shard, and
 // sends it again after a reconnect or an election. Core gives it a sequence number, and the
-// answer returns through the Sender.
+// response returns through the Sender.
 //
 // On the way down, the edge subscribes once to each room that has members here. The hub appends
 // the room's records to its tail, encodes each batch once for each transport.Format in use, and
@@ -50,7 +50,7 @@
 //
 // An idle connection has no goroutine and no timer in this part of the program. A session runs on
 // the goroutine that calls it: a reader of the transport, a worker of the hub, the handler of
-// core's answers, or the timing wheel that serves all sessions. These calls must not block, except
+// core's responses, or the timing wheel that serves all sessions. These calls must not block, except
 // the reader's, which delays only its own connection. Locks are taken in this order: a Sender's, a
 // session's, a member group's in the hub, a room's.
 //

@@ -48,7 +48,7 @@ type Options struct {
 	Plaintext bool
 	// Dial opens connections to core nodes; nil means TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Page answers HTTP requests other than those for WebSocket, tracks and the SDK; nil: 404.
+	// Page responds to HTTP requests other than those for WebSocket, tracks and the SDK; nil: 404.
 	Page http.Handler
 	// PageAPI serves the API for applications' servers beside Page, as well as on
 	// Config.Listen.API.
@@ -430,7 +430,7 @@ func (e *Edge) Close() {
 		if e.rooms != nil {
 			e.rooms.Close()
 		}
-		e.admission.Close() // before the hub, because its answers join rooms
+		e.admission.Close() // before the hub, because its responses join rooms
 		if e.hub != nil {
 			e.hub.Close()
 		}

@@ -60,7 +60,7 @@ func TestRetryUnderItsKeyIsTheSameMessage(t *testing.T) {
 	}
 }
 
-func TestResumeFromTheTailDoesNotAskCore(t *testing.T) {
+func TestResumeFromTheTailDoesNotQueryCore(t *testing.T) {
 	core := startCore(t)
 	e := startEdge(t, core)
 	stays := enter(t, e, "tcp", "stays")
@@ -108,7 +108,7 @@ func TestResumeBeyondRetentionNamesTheGap(t *testing.T) {
 	c.expect("lobby", 500, 1000)
 }
 
-func TestResumeOfAnotherEpochIsTold(t *testing.T) {
+func TestResumeOfAnotherEpochIsReported(t *testing.T) {
 	core := startCore(t)
 	core.Append("lobby", "a", "b")
 	e := startEdge(t, core)
@@ -119,7 +119,7 @@ func TestResumeOfAnotherEpochIsTold(t *testing.T) {
 	}
 }
 
-func TestResumeAheadAsksForTheTrueHead(t *testing.T) {
+func TestResumeAheadFetchesHead(t *testing.T) {
 	core := startCore(t)
 	core.Append("lobby", texts(3)...)
 	e := startEdge(t, core)
@@ -229,7 +229,7 @@ func TestTooFarBehindIsAGap(t *testing.T) {
 	c.expect("lobby", 2001, 2003)
 }
 
-func TestOrderHoldsBackWhatFollowsARefusal(t *testing.T) {
+func TestRefusalBlocksLaterPublishes(t *testing.T) {
 	core := startCore(t)
 	core.Refuse(func(p *rpc.Publish) protocol.Code {
 		if p.GetKey() == "k3" {

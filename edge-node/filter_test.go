@@ -149,7 +149,7 @@ func TestVerdictAndRulesTravelInTheCommand(t *testing.T) {
 
 // A held message is in the moderation feed before its sender gets the verdict. If the moderation feed cannot
 // accept it, the sender gets a temporary error and can retry.
-func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
+func TestHeldIsReportedOnceTheFeedHasIt(t *testing.T) {
 	core := startCore(t)
 	e := startWithRules(t, core)
 	refusals := 2
@@ -188,7 +188,7 @@ func TestHeldIsToldOnceTheFeedHasIt(t *testing.T) {
 	if attempts < 2 {
 		t.Errorf("held after %d refusals, but the moderation feed refused twice", attempts)
 	}
-	// A retry, as after a lost answer, must not add a second item.
+	// A retry, as after a lost response, must not add a second item.
 	if f := ann.call(publish("lobby", "k1", "holdword")); code(f) != protocol.Held {
 		t.Errorf("retry: %v", f)
 	}
@@ -237,7 +237,7 @@ func TestBlockedFloodsDoNotFloodModerators(t *testing.T) {
 	}
 }
 
-func TestLargeItemsAreCut(t *testing.T) {
+func TestLargeItemsAreTruncated(t *testing.T) {
 	core := startCore(t)
 	e := startWithRules(t, core)
 	ann := enter(t, e, "tcp", "ann")

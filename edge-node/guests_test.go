@@ -66,7 +66,7 @@ func TestResumeIsNotAuthToken(t *testing.T) {
 }
 
 // The Go SDK sends the resume value that it was given.
-func TestTheSDKKeepsAGuest(t *testing.T) {
+func TestSDKKeepsGuest(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	core := startCore(t)
 	one, two := startEdge(t, core), startEdge(t, core, func(c *Config) { c.Name = "edge-2" })

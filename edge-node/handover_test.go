@@ -21,7 +21,7 @@ import (
 )
 
 // Clients must not notice that the connection to core is replaced, even many times under
-// load. A client that never retries gets an answer to every publish and every read.
+// load. A client that never retries gets a response to every publish and every read.
 // Members receive all messages in order, and no member leaves a room.
 func TestClientsNoticeNothingOfAHandOver(t *testing.T) {
 	skipIfShort(t, "waits for timers")
@@ -161,7 +161,7 @@ func TestIdleEdgeDetectsLostCoreNode(t *testing.T) {
 	promptly(t, "the edge connects to the second node", func() bool { return second.Edge(e.core.Incarnation()) != nil })
 }
 
-// steady sends one command after the other, each when the previous one has been answered,
+// steady sends one command after the other, each when the previous one has received a response,
 // until ctx ends. It returns the first refusal as an error.
 func steady(ctx context.Context, e *Edge, name string, next func(uint64) *wire.ClientFrame) error {
 	conn, err := transport.Dial(context.WithoutCancel(ctx), e.Endpoints()[1], transport.DialOptions{Encoding: protocol.Proto})

@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// patience is how long a test waits for an expected event. It is less than the default
+	// waitTimeout is how long a test waits for an expected event. It is less than the default
 	// heartbeat interval, which would end a silent connection anyway.
 	waitTimeout = 20 * time.Second
 	// prompt is the limit of promptly. It is less than the default lease.

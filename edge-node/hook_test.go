@@ -106,7 +106,7 @@ func TestHookAndRulesUseStricterVerdict(t *testing.T) {
 	if f := say("nothing to mask"); code(f) != protocol.Unchecked {
 		t.Errorf("mask without a text: %v", f)
 	}
-	// The hook's answer is weaker than the verdict of the edge's own rules.
+	// The hook's response is weaker than the verdict of the edge's own rules.
 	if p := say("pass maskword").GetPublished(); p.GetText() != "pass ********" {
 		t.Errorf("own mask: %v", p)
 	}
@@ -341,7 +341,7 @@ func TestSessionEndCancelsHookCalls(t *testing.T) {
 	}
 }
 
-// The moderation hook answers late, wrongly or not at all, at random. Publishers that use
+// The moderation hook responds late, wrongly or not at all, at random. Publishers that use
 // the SDK must lose no message, and their messages must stay in order.
 func TestUnreliableHookKeepsPublishersInOrder(t *testing.T) {
 	skipIfShort(t, "waits for timers")

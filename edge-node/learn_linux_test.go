@@ -249,7 +249,7 @@ func TestHeartbeatLearnsNATTimeout(t *testing.T) {
 
 // The NAT drops the connection during each silence, and then assigns another port. A QUIC
 // connection must continue through that without an error.
-func TestAQUICConnectionOutlivesItsNATsMemory(t *testing.T) {
+func TestQUICSurvivesNATExpiry(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	const forgets, times = 2 * time.Second, 10

@@ -262,7 +262,7 @@ func TestUserConnectionsAreLimited(t *testing.T) {
 	enter(t, e, "tcp", "ann")
 }
 
-func TestSilentClientIsAskedThenClosed(t *testing.T) {
+func TestSilentClientIsProbedThenClosed(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	e := startEdge(t, startCore(t), func(c *Config) { c.Limits.Heartbeat, c.Limits.HeartbeatTimeout = time.Second, stall })
@@ -275,7 +275,7 @@ func TestSilentClientIsAskedThenClosed(t *testing.T) {
 	}
 }
 
-func TestDrainAsksThenCloses(t *testing.T) {
+func TestDrainRequestsMovesThenCloses(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := startCore(t)

@@ -316,7 +316,7 @@ func (c *peer) sanction(action string) *wire.Sanction {
 	return c.wait(action, func(f *wire.ServerFrame) bool { return f.GetSanction().GetAction() == action }).GetSanction()
 }
 
-func TestMutedUsersAreToldAndRefused(t *testing.T) {
+func TestMutedUsersAreNotifiedAndRefused(t *testing.T) {
 	core := moderated(t)
 	e := startEdge(t, core)
 	mia, ann, other := enter(t, e, "ws-json", "mia"), enter(t, e, "tcp", "ann"), enter(t, e, "ws-proto", "ann")
@@ -564,10 +564,10 @@ func TestSlowModeOfModerators(t *testing.T) {
 	}
 	refused(t, ann.call(publish("lobby", "k9", "hi")), protocol.SlowMode)
 
-	// If this edge has no members in the room, core reports the slow mode with the answer
+	// If this edge has no members in the room, core reports the slow mode with the response
 	// to the first publish.
 	core.Moderate(&rpc.Moderate{Room: "studio", Action: protocol.Slow, DurationMs: 60_000, Rank: 1})
-	for i := range 2 { // from the first answer the edge learns of the slow mode, and the second uses the user's allowance
+	for i := range 2 { // from the first response the edge learns of the slow mode, and the second uses the user's allowance
 		if f := ann.call(publish("studio", fmt.Sprint("k", i), "hi")); f.GetPublished() == nil {
 			t.Errorf("publish %d: %v", i, f)
 		}

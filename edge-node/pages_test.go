@@ -15,7 +15,7 @@ import (
 func fullPage() []string { return slices.Repeat([]string{strings.Repeat("x", 4000)}, 33) }
 
 // The pages together are far larger than the outbox and the sockets' buffers.
-func TestPagesThatAreAskedForTogetherAllArrive(t *testing.T) {
+func TestConcurrentPagesAllArrive(t *testing.T) {
 	core := startCore(t)
 	core.Append("lobby", fullPage()...)
 	c := enter(t, startEdge(t, core, func(c *Config) { c.Limits.ReadBurst = 1000 }), "tcp", "ann")
@@ -63,7 +63,7 @@ func TestJoinsWithManyMessagesDoNotCloseTheConnection(t *testing.T) {
 	for i := range rooms {
 		joins = append(joins, c.send(joining(fmt.Sprint("room", i), recent)))
 	}
-	for i := range rooms { // afterwards the edge has had the time to answer ann
+	for i := range rooms { // afterwards the edge has had the time to respond to ann
 		other.join(fmt.Sprint("room", i))
 	}
 	c.goOn()

@@ -19,7 +19,7 @@ func within(key string, order uint64, timeout time.Duration) *wire.ClientFrame {
 
 // Without a leader, the outcome of a publish is unknown. The sender gets a timeout, and
 // can retry in order until the outcome is known.
-func TestPublishesAreAnsweredWithoutALeader(t *testing.T) {
+func TestPublishesGetResponsesWithoutALeader(t *testing.T) {
 	skipIfShort(t, "waits for timers")
 	t.Parallel()
 	core := moderated(t)
@@ -57,7 +57,7 @@ func TestRetryReturnsOriginalOutcome(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
 	ann := enter(t, startEdge(t, core), "tcp", "ann")
-	core.Silence(true) // core applies the publish, but does not answer
+	core.Silence(true) // core applies the publish, but does not respond
 	refused(t, ann.call(within("k", 1, stall)), protocol.Timeout)
 	core.Silence(false)
 	core.Reset()
@@ -73,7 +73,7 @@ func TestRetryReturnsOriginalOutcome(t *testing.T) {
 
 // When core sends no history pages, each join that needs one occupies a reader. All joins
 // must be refused in time, not one after the other.
-func TestJoinsAreAnsweredWhenPagesDoNotCome(t *testing.T) {
+func TestJoinsGetResponsesWhenPagesDoNotCome(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	core := startCore(t)

@@ -112,7 +112,7 @@ func TestPushedRightsMatchFreshJoin(t *testing.T) {
 }
 
 // The end of a moderator's mute must not tell a user whose role is muted that it may publish.
-func TestUnmuteIsOnlyToldWhenNoMuteIsLeft(t *testing.T) {
+func TestUnmuteIsOnlyReportedWhenNoMuteIsLeft(t *testing.T) {
 	core := startCore(t)
 	core.Policy(func(p *rpc.Policy) { p.Role = protocol.RoleMuted })
 	ann := enter(t, startEdge(t, core), "tcp", "ann")

@@ -62,7 +62,7 @@ func sdk(t *testing.T, name, scheme string, roots *x509.CertPool, edges ...*Edge
 	return c
 }
 
-// Lost answers, a restart of core and the drain of an edge must not lose, duplicate or
+// Lost responses, a restart of core and the drain of an edge must not lose, duplicate or
 // reorder messages.
 func TestSDKLosesNothingDuringMoves(t *testing.T) {
 	need.Tier(t, need.Slow)
@@ -146,7 +146,7 @@ func TestSecondSignalDoesNotWaitForClients(t *testing.T) {
 	}
 }
 
-// publishSteadily sends numbered messages to the lobby, and waits for all answers.
+// publishSteadily sends numbered messages to the lobby, and waits for all responses.
 func publishSteadily(t *testing.T, c *client.Client, name string, count int, pause time.Duration) {
 	var open sync.WaitGroup
 	for n := range count {

@@ -15,7 +15,7 @@ import (
 const (
 	// sdkPath is the path of the JavaScript SDK, for pages that do not use npm.
 	sdkPath = "/sdk/barrage.js"
-	// sdkFresh lets a browser use its copy for 5 minutes before it asks for a newer one.
+	// sdkFresh lets a browser use its copy for 5 minutes before it requests a newer one.
 	// Reloading a page in that time causes no request, and a page that was deployed with
 	// a new version gets that soon.
 	sdkFresh = "public, max-age=300"

@@ -31,7 +31,7 @@ func body(t *testing.T, from io.Reader) string {
 	return string(b)
 }
 
-func TestAnyPageMayImportTheSDK(t *testing.T) {
+func TestAnyPageMayImportSDK(t *testing.T) {
 	res := request(t, http.MethodGet, "Origin", "https://elsewhere.example")
 	for name, want := range map[string]string{
 		"Access-Control-Allow-Origin": "*", "Cross-Origin-Resource-Policy": "cross-origin",
@@ -47,7 +47,7 @@ func TestAnyPageMayImportTheSDK(t *testing.T) {
 	}
 }
 
-func TestTheSDKIsCompressedForThoseWhoTakeIt(t *testing.T) {
+func TestSDKIsCompressedIfAccepted(t *testing.T) {
 	for accept, want := range map[string]bool{
 		"gzip, deflate, br, zstd": true, "br;q=1, GZIP ; q=0.5": true, "": false, "br": false, "gzip;q=0": false, "gzip; q=0, br": false,
 	} {
@@ -69,7 +69,7 @@ func TestTheSDKIsCompressedForThoseWhoTakeIt(t *testing.T) {
 	}
 }
 
-func TestTheSDKIsNotSentTwice(t *testing.T) {
+func TestSDKIsNotSentTwice(t *testing.T) {
 	for _, accept := range []string{"", "gzip"} {
 		tag := request(t, http.MethodGet, "Accept-Encoding", accept).Header().Get("ETag")
 		again := request(t, http.MethodGet, "Accept-Encoding", accept, "If-None-Match", tag)
@@ -83,7 +83,7 @@ func TestTheSDKIsNotSentTwice(t *testing.T) {
 	}
 }
 
-func TestTheSDKIsOnlyRead(t *testing.T) {
+func TestSDKIsOnlyRead(t *testing.T) {
 	if res := request(t, http.MethodHead); res.Code != http.StatusOK || body(t, res.Body) != "" {
 		t.Errorf("HEAD: %d", res.Code)
 	}

@@ -18,7 +18,7 @@ import (
 // An event as a browser's EventSource reads it.
 type event struct{ id, name, data string }
 
-// A reader is an answer to a request for events.
+// A reader is a response to a request for events.
 type reader struct {
 	status int
 	kind   string // Content-Type

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// sweepEvery is how often the edge forgets users and rooms whose entries have ended. A full
+// sweepEvery is how often the edge evicts users and rooms whose entries have ended. A full
 // table takes a few milliseconds.
 const sweepEvery = 5 * time.Second
 

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// If a browser cuts a text in the middle of an emoji, only that message is lost. Later
+// If a browser truncates a text in the middle of an emoji, only that message is lost. Later
 // messages with order numbers are accepted, and the connection stays open.
 func TestHalfAnEmojiCostsOneMessage(t *testing.T) {
 	core := startCore(t)

@@ -9,7 +9,7 @@ import (
 // CleanName makes a valid display name from the name in a user directory. It never fails,
 // because users cannot change what their directory says. White space of any kind becomes
 // single spaces between words, unprintable characters are removed, and a name that is too
-// long is cut after the last whole character that fits into MaxName. Joiners and
+// long is truncated after the last whole character that fits into MaxName. Joiners and
 // non-joiners stay inside words, where scripts and emoji need them, and so do the tags of
 // flags.
 func CleanName(name string) string {

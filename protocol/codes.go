@@ -20,7 +20,7 @@ import (
 //	4300–4399 close: give up, the client or its configuration is wrong
 type Code uint32
 
-// Errors that answer a command.
+// Errors returned for a command.
 const (
 	OK Code = 0
 

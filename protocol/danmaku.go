@@ -36,9 +36,9 @@ const (
 	MaxComment = 1000
 	// MaxCommentID bounds the id of an imported comment, in bytes.
 	MaxCommentID = 48
-	// MaxSegment bounds the comments of one answer.
+	// MaxSegment bounds the comments of one response.
 	MaxSegment = 10_000
-	// MaxCounts bounds the stretches whose comments are counted for one answer.
+	// MaxCounts bounds the stretches whose comments are counted for one response.
 	MaxCounts = 4096
 	// MaxDanmaku bounds an encoded Danmaku with its tag and length, in bytes.
 	MaxDanmaku = MaxCommentID + 48

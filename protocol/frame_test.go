@@ -13,13 +13,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestFramesAreCutOneByOne(t *testing.T) {
+func TestFramesAreSplitOneByOne(t *testing.T) {
 	stream := protocol.AppendFrame(protocol.AppendFrame(nil, []byte("one")), bytes.Repeat([]byte("2"), 300))
 	frame, rest, err := protocol.NextFrame(stream, 1000)
 	if err != nil || string(frame) != "one" {
 		t.Fatalf("first frame %q, %v", frame, err)
 	}
-	for i := range rest { // an incomplete frame asks for more bytes
+	for i := range rest { // an incomplete frame needs more bytes
 		if f, r, err := protocol.NextFrame(rest[:i], 1000); f != nil || err != nil || len(r) != i {
 			t.Fatalf("%d bytes of a frame: %q, %v", i, f, err)
 		}

@@ -32,13 +32,13 @@ const (
 	MaxKind = 32
 	// MaxHistory bounds the messages of one history page.
 	MaxHistory = 1000
-	// MaxRecent bounds the recent messages a join may ask for.
+	// MaxRecent bounds the recent messages a join may request.
 	MaxRecent = 200
 	// MaxMembers bounds the members of one page.
 	MaxMembers = 1000
 	// MaxRooms bounds the rooms of one session.
 	MaxRooms = 256
-	// MaxOutstanding bounds a session's publishes that have no answer yet.
+	// MaxOutstanding bounds a session's publishes that have no response yet.
 	MaxOutstanding = 1024
 	// MaxSeq keeps seq exact in JSON numbers (2^53-1).
 	MaxSeq = 1<<53 - 1
@@ -53,6 +53,6 @@ const (
 	// MaxSanction bounds the duration of a temporary mute or ban. Set no duration for a
 	// permanent one.
 	MaxSanction = 10 * 365 * 24 * time.Hour
-	// MaxSlowMode bounds the pause between two messages of a user.
+	// MaxSlowMode bounds the interval between two messages of a user.
 	MaxSlowMode = 24 * time.Hour
 )

@@ -37,7 +37,8 @@ type RecordMark struct {
 	Purge string
 	// Moderator: its sender was a moderator or an owner. A shadow message never has this mark.
 	Moderator bool
-	// Reserved: the room's policy reserves its kind for back ends, as for a paid message. A shadow message never has this mark.
+	// Reserved: the room's policy reserves its kind for back ends, as for a paid message. A shadow message never
+	// has this mark.
 	Reserved bool
 }
 

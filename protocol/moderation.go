@@ -16,7 +16,7 @@ const (
 	Unmute  = "unmute"
 	Ban     = "ban" // a user is removed and may not join again
 	Unban   = "unban"
-	Slow    = "slow"    // minimum pause between two messages of a user
+	Slow    = "slow"    // minimum interval between two messages of a user
 	Approve = "approve" // publish a message that the filter held
 	Purge   = "purge"   // remove everything that a user has written so far
 	Deny    = "deny"    // refuse a held message, or retract a reported one

@@ -71,7 +71,7 @@ func appendRecordHead(dst []byte, seq uint64, timeMS int64, rest int) []byte {
 	return appendNumber(dst, timeTag, uint64(timeMS))
 }
 
-// NextRecord cuts the first record off a run. message is the record without tag and
+// NextRecord splits the first record off a run. message is the record without tag and
 // length; record includes both. ok is false at the end of the run, and where the run is
 // damaged: then rest is not empty.
 func NextRecord(run []byte) (record, message, rest []byte, ok bool) {

@@ -94,7 +94,7 @@ func TestEmptyReplyIsWhole(t *testing.T) {
 	}
 }
 
-func TestRecordsAreVisitedAndCut(t *testing.T) {
+func TestRecordsAreVisitedAndSplit(t *testing.T) {
 	whole := run(10)
 	var seqs []uint64
 	var joined []byte
@@ -142,7 +142,7 @@ func TestDamagedRunIsReported(t *testing.T) {
 		_, err := protocol.AppendRecordsJSON(nil, truncated)
 		visited := 0
 		each := protocol.ForEachRecord(truncated, func(_ uint64, _ int64, record []byte) bool { visited += len(record); return true })
-		if visited == i { // cut between two records
+		if visited == i { // truncated between two records
 			continue
 		}
 		if !errors.Is(err, corrupt) || !errors.Is(each, corrupt) {

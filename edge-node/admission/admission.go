@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	maxReason = 256 // bytes; a longer reason is cut
-	// logInterval is the pause between log lines about clients without an answer.
+	maxReason = 256 // bytes; a longer reason is truncated
+	// logInterval is the time between log lines about clients without a response.
 	logInterval = time.Minute
 )
 
@@ -56,7 +56,7 @@ type Check struct {
 	calls  *backend.Calls
 	log    *slog.Logger
 	met    metrics
-	users  *limit.Table // questions that Admit asks, by user
+	users  *limit.Table // questions that Admit sends, by user
 
 	decisions decisions
 	complaint rate.Sometimes // limits the log lines about single clients
@@ -95,7 +95,7 @@ func (c *Check) Close() {
 	}
 }
 
-// Connect asks whether a client may connect, and waits for the answer. An error has a
+// Connect asks whether a client may connect, and waits for the response. An error has a
 // close code.
 func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
 	if c == nil || c.cfg.Connect == Off {
@@ -137,7 +137,7 @@ func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
 	return nil, false
 }
 
-// request asks the back end, and remembers its decision.
+// request calls the back end, and remembers its decision.
 func (c *Check) request(ctx context.Context, policy string, about Question, then func(*protocol.Error)) {
 	q := question{
 		Type: "join", User: about.User, Name: about.Name, Room: about.Room, Role: about.Role,

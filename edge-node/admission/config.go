@@ -11,9 +11,9 @@ import (
 
 // Values of Config.Connect, and of a policy's admission field.
 const (
-	Off    = "off"    // the back end is not asked; also when the field of a policy is empty
-	Open   = "open"   // without an answer, everybody is admitted
-	Closed = "closed" // without an answer, nobody is admitted
+	Off    = "off"    // the back end is not queried; also when the field of a policy is empty
+	Open   = "open"   // without a response, everybody is admitted
+	Closed = "closed" // without a response, nobody is admitted
 )
 
 // Config describes the service that is asked.

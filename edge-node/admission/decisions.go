@@ -16,7 +16,7 @@ const (
 	// admittedFor is how long a user who has lost access may go on writing and reading history.
 	admittedFor = time.Minute
 	// refusedFor is short, because the user may buy a ticket at any time. It is also how long
-	// a user counts as admitted because the back end did not answer.
+	// a user counts as admitted because the back end did not respond.
 	refusedFor = 5 * time.Second
 	// maxDecisions bounds the decisions that an edge remembers, to about 20 MB. A further one
 	// replaces any other.
@@ -44,7 +44,7 @@ func (c *Check) Known(policy string, q Question) (refusal *protocol.Error, known
 	return c.decisions.find(q, time.Now())
 }
 
-// Admit is Known, but asks the back end if necessary, and waits. Callers with the same question
+// Admit is Known, but queries the back end if necessary, and waits. Callers with the same question
 // share one request.
 func (c *Check) Admit(ctx context.Context, policy string, q Question) *protocol.Error {
 	if refusal, known := c.Known(policy, q); known {
@@ -86,7 +86,7 @@ func (c *Check) fetchDecision(ctx context.Context, policy string, q Question) {
 	c.request(ctx, policy, q, then)
 }
 
-// decisions are the back end's latest answers, and the requests that callers of Admit wait for.
+// decisions are the back end's latest responses, and the requests that callers of Admit wait for.
 type decisions struct {
 	mu      sync.Mutex // guards the fields below
 	latest  map[subject]decision
@@ -96,7 +96,7 @@ type decisions struct {
 
 type subject struct{ user, room string }
 
-// decisionKey is all of a question that the answer may depend on.
+// decisionKey is all of a question that the response may depend on.
 type decisionKey struct {
 	subject
 	facts uint64
@@ -114,7 +114,7 @@ func (q *Question) facts() uint64 {
 }
 
 type decision struct {
-	facts  uint64 // it holds only for the role and tags that the back end was told
+	facts  uint64 // it applies only to the role and tags that the back end was told
 	reason string // why the user is refused; empty: admitted
 	until  time.Time
 }
@@ -155,7 +155,7 @@ func (d *decisions) remember(q Question, reason string, until time.Time) {
 	d.latest[subject{q.User, q.Room}] = decision{q.facts(), reason, until}
 }
 
-// Sweep forgets the decisions and the rate limits that have ended.
+// Sweep evicts the decisions and the rate limits that have ended.
 func (c *Check) Sweep(now time.Time) {
 	c.users.Sweep(now)
 	d := &c.decisions
@@ -169,7 +169,7 @@ func (c *Check) Sweep(now time.Time) {
 }
 
 // await returns the request for a question. If first is true, the caller has to make it, and
-// to call answer.
+// to call resolve.
 func (d *decisions) await(q Question) (r *request, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -27,7 +27,7 @@ import (
 const (
 	maxBody     = 1 << 20   // bytes of a request
 	maxMessages = 1000      // per request; a message to several rooms counts once for each
-	maxRooms    = 500       // rooms whose heads are asked for at once
+	maxRooms    = 500       // rooms whose heads are requested at once
 	maxHeader   = 256 << 10 // bytes, with a query of maxRooms names, each of them encoded
 )
 
@@ -83,7 +83,7 @@ func NewServer(a *API) *http.Server {
 		Handler:           a,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       15 * time.Second,
-		WriteTimeout:      45 * time.Second, // core answers, or the publish times out, long before
+		WriteTimeout:      45 * time.Second, // core responds, or the publish times out, long before
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    maxHeader,
 		ErrorLog:          log.New(io.Discard, "", 0), // the callers' faults are counted, not logged
@@ -194,7 +194,7 @@ func (a *API) serveDocument(w http.ResponseWriter, _ *http.Request) {
 	_, _ = w.Write(a.document) // the caller may have disconnected
 }
 
-// serveReady answers the health check of a load balancer that knows only this port. The caller
+// serveReady responds to the health check of a load balancer that knows only this port. The caller
 // has no token, so the reason is left to /readyz on the ops port.
 func serveReady(w http.ResponseWriter, problem error) {
 	if problem != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestAnswersHaveAllFieldsOfTheFrames(t *testing.T) {
+func TestResponsesHaveAllFieldsOfTheFrames(t *testing.T) {
 	for _, c := range []struct {
 		errorResponse any
 		frame         proto.Message

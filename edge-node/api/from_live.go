@@ -31,7 +31,7 @@ type fromLiveIn struct {
 	Cursor string `json:"cursor,omitempty" doc:"cursor of the previous call"`
 }
 
-// copied is the answer to one call of a copy. Its totals are those of that call.
+// copied is the response to one call of a copy. Its totals are those of that call.
 type copied struct {
 	comments.Totals
 	MissingBefore uint64   `json:"missing_before,omitempty" doc:"the span may have had messages before this seq, which have left the history"`
@@ -161,7 +161,8 @@ func (c *liveCopy) lose(first uint64) {
 	c.after, c.out.MissingBefore = last, first
 }
 
-// isRemoval reports whether a message is the record of a retraction or a purge. Nobody has written it, so it is not counted.
+// isRemoval reports whether a message is the record of a retraction or a purge. Nobody has written it, so it
+// is not counted.
 func isRemoval(m *wire.Message) bool { return m.GetRetracts() != 0 || m.GetPurge() != "" }
 
 // obstacle returns why a message cannot become a comment, or nothing.

@@ -13,7 +13,7 @@ type importIn struct {
 	Comments []comments.Comment `json:"comments" max:"comments"`
 }
 
-// imported is the answer to an import.
+// imported is the response to an import.
 type imported struct {
 	comments.Totals
 	Done    int      `json:"done" doc:"how many comments, from the first one on, are in the totals"`

@@ -35,7 +35,7 @@ type publishIn struct {
 	content
 }
 
-// published is the answer to a message that is stored.
+// published is the response to a message that is stored.
 type published struct {
 	Room string `json:"room"`
 	stored

@@ -38,7 +38,7 @@ type sanction struct {
 	Code    uint32 `json:"code,omitempty" doc:"that of forbidden, if no moderator decided it"`
 }
 
-// An answer says how a code is reported over HTTP.
+// An errorResponse says how a code is reported over HTTP.
 type errorResponse struct {
 	status int
 	hint   string
@@ -113,7 +113,7 @@ var codes = map[int]protocol.Code{
 	http.StatusNotFound: protocol.NotFound, http.StatusMethodNotAllowed: protocol.Unsupported, http.StatusRequestEntityTooLarge: protocol.TooLarge,
 }
 
-// asRefusal turns any error of an operation into the answer for the caller.
+// asRefusal turns any error of an operation into the response for the caller.
 func asRefusal(err error) *Refusal {
 	if r, ok := errors.AsType[*Refusal](err); ok {
 		return r

@@ -229,7 +229,7 @@ func (v *Verifier) refusal(err error) *protocol.Error {
 	return &protocol.Error{Code: r.code, Message: r.message, RetryAfter: r.retryAfter.Milliseconds()}
 }
 
-// Reply converts an error of Verify to the answer to a refresh, which does not end the
+// Reply converts an error of Verify to the response to a refresh, which does not end the
 // connection. The code is TokenInvalid, or Unavailable if a retry may succeed.
 func Reply(err error) *protocol.Error {
 	e := &protocol.Error{Code: protocol.TokenInvalid, Message: err.Error()}
@@ -303,7 +303,7 @@ func (v *Verifier) claimsOf(c *token.Payload, from *issuer) (*Claims, error) {
 	return claims, nil
 }
 
-// logInterval is the pause between log lines about one claim of one issuer.
+// logInterval is the time between log lines about one claim of one issuer.
 const logInterval = 10 * time.Minute
 
 // noteIgnored counts and logs why a part of a claim was left out, if one was.

@@ -26,12 +26,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/token/keys"
 )
 
-// provider is an identity provider on loopback. A test sets its answers.
+// provider is an identity provider on loopback. A test sets its responses.
 type provider struct {
 	*httptest.Server
 	fetched chan struct{} // one for each request, before it is answered
 
-	mu       sync.Mutex // guards answer
+	mu       sync.Mutex // guards response
 	response http.HandlerFunc
 }
 
@@ -279,7 +279,7 @@ func TestWaitingEndsWithTheCaller(t *testing.T) {
 	}
 }
 
-// The size of a provider's answer is limited, and redirects are not followed.
+// The size of a provider's response is limited, and redirects are not followed.
 func TestHostileProviders(t *testing.T) {
 	good := keySet(t, map[string]keyPair{"k": newKeyPair(t, token.EdDSA)})
 	reached := make(chan struct{}, 1)

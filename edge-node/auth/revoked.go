@@ -24,7 +24,7 @@ type revocation struct {
 	version uint64
 	made    int64     // rpc.Disconnect.made_ms
 	before  time.Time // tokens made before this are refused; zero: none are
-	until   time.Time // forgotten after this; by the steady clock
+	until   time.Time // expires after this; by the steady clock
 }
 
 // Learn stores what core has sent. It returns the entries that are new for this edge, by
@@ -50,7 +50,7 @@ func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rp
 	return fresh
 }
 
-// Sweep forgets the entries that have ended.
+// Sweep evicts the entries that have ended.
 func (r *Revocations) Sweep(now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -5,12 +5,12 @@ import "time"
 // Limits of the breaker.
 const (
 	breakAfter = 5                      // failed calls in a row that open the breaker
-	minBreak   = 500 * time.Millisecond // the first pause
-	maxBreak   = 10 * time.Second       // each failed retry doubles the pause, up to this
+	minBreak   = 500 * time.Millisecond // the first cooldown
+	maxBreak   = 10 * time.Second       // each failed retry doubles the cooldown, up to this
 )
 
 // A breaker stops calls to a service that does not respond, so that not every client waits
-// for the deadline. While it is open, one call at a time is allowed after each pause. It
+// for the deadline. While it is open, one call at a time is allowed after each cooldown. It
 // is pure code; Calls locks around it.
 type breaker struct {
 	failures int
@@ -20,7 +20,7 @@ type breaker struct {
 }
 
 // allow reports whether a call may be made now, and whether it tries out a service after a
-// pause. The caller must call done or gaveUp after each allowed call.
+// cooldown. The caller must call done or gaveUp after each allowed call.
 func (b *breaker) allow(now time.Time) (allowed, halfOpen bool) {
 	if b.cooldown == 0 {
 		return true, false

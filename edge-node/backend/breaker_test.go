@@ -36,7 +36,7 @@ func TestBreakerTranscript(t *testing.T) {
 		}
 		now = now.Add(time.Millisecond)
 		_, probe := b.allow(now)
-		b.gaveUp(false) // calls from before the pause end while the trial runs
+		b.gaveUp(false) // calls from before the cooldown end while the probe runs
 		b.done(false, false, now)
 		if again, _ := b.allow(now); !probe || again {
 			t.Fatal("after the pause, exactly one call must be allowed")

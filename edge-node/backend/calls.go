@@ -1,6 +1,6 @@
 // Package backend calls services of an application's back end that decide something while
 // a client waits: within a deadline, a limited number at a time, and not at all while the
-// service does not respond. What is asked, and what happens without an answer, is up to
+// service does not respond. What is requested, and what happens without a response, is up to
 // the callers.
 package backend
 
@@ -23,7 +23,7 @@ const (
 	MaxDeadline = 5 * time.Second
 	// MaxInFlight limits the calls at the same time; each keeps its request in memory.
 	MaxInFlight = 4096
-	// MaxResponse limits the answers of services, in bytes on the wire.
+	// MaxResponse limits the responses of services, in bytes on the wire.
 	MaxResponse = 128 << 10
 	// maxCalls bounds the calls that run or wait for a place. One room's bulk work gets a fifth, which holds
 	// any request of an import.
@@ -31,11 +31,11 @@ const (
 	// A call waits for a place for the deadline and this much longer, so that it sees the breaker open if the service
 	// hangs. Bulk work waits for half of the default publish timeout.
 	extraWait, bulkWait = 500 * time.Millisecond, 5 * time.Second
-	// minWait is the shortest time after which a client should ask again.
+	// minWait is the shortest time after which a client should retry.
 	minWait = 100 * time.Millisecond
 )
 
-// ErrInvalid marks an answer that the edge does not understand.
+// ErrInvalid marks a response that the edge does not understand.
 var ErrInvalid = errors.New("invalid answer")
 
 // errBusy marks a response with which a service sheds load.
@@ -43,7 +43,7 @@ var errBusy = errors.New("it is overloaded or down")
 
 // An Observer is notified of the outcomes of calls. Any goroutine may call its methods.
 type Observer interface {
-	// Failed reports a request without a valid answer, by reason: busy, timeout, error, garbage
+	// Failed reports a request without a valid response, by reason: busy, timeout, error, garbage
 	// or open. The last one was not sent, and has no error.
 	Failed(reason string, err error)
 	// Paused reports that calls have stopped, because the service does not respond.
@@ -74,7 +74,7 @@ type Outcome uint8
 // The outcomes.
 const (
 	Responded  Outcome = iota
-	Failed             // the service gave no valid answer, so the caller's policy for that case decides
+	Failed             // the service gave no valid response, so the caller's policy for that case decides
 	Overloaded         // this edge has too many calls, so the caller must reject the request temporarily
 )
 
@@ -137,7 +137,7 @@ func (c *Calls) await(ctx context.Context, place *request) bool {
 // Wait waits for all calls. The caller has to end them first.
 func (c *Calls) Wait() { c.done.Wait() }
 
-// RetryAfter returns when a client that was refused because the service did not answer may ask again.
+// RetryAfter returns when a client that was refused because the service did not respond may retry.
 func (c *Calls) RetryAfter() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,7 +162,8 @@ func (c *Calls) run(ctx context.Context, place *request, call func(context.Conte
 	if err == nil {
 		c.places.recordResponse(place, time.Since(began))
 	}
-	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls have made fail.
+	// A call that its client has cancelled says nothing about the service. Nor does one that our other calls
+	// have made fail.
 	if err != nil && (ctx.Err() != nil || c.congested(place, err)) {
 		c.mu.Lock()
 		c.breaker.gaveUp(halfOpen)
@@ -181,7 +182,8 @@ func (c *Calls) congested(place *request, err error) bool {
 	return reasonOf(err) == "timeout" && c.places.timedOut(place)
 }
 
-// isBusy reports whether a service has shed a call. The gRPC library uses the same code for a response that is too large.
+// isBusy reports whether a service has shed a call. The gRPC library uses the same code for a response that
+// is too large.
 func isBusy(err error) bool {
 	s := status.Convert(err)
 	return errors.Is(err, errBusy) || s.Code() == codes.ResourceExhausted && !strings.HasPrefix(s.Message(), "grpc: ")

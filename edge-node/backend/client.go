@@ -30,7 +30,7 @@ const (
 // A Client posts signed JSON to one URL.
 type Client struct {
 	settings string // name of the service's settings, for errors
-	example  string // of an answer
+	example  string // of a response
 	url      *url.URL
 	secrets  []signature.SigningKey
 	client   *http.Client
@@ -39,7 +39,7 @@ type Client struct {
 }
 
 // NewClient returns a client of a service at a URL that ParseURL has accepted. settings is the
-// name of the settings address and secret, such as filter.hook. example is a valid answer, for
+// name of the settings address and secret, such as filter.hook. example is a valid response, for
 // error messages.
 func NewClient(settings string, u *url.URL, secretFile string, inFlight int, example string) (*Client, error) {
 	secrets, err := readSecrets(secretFile)
@@ -86,8 +86,8 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// Post sends a question, and reads the answer. An error that wraps ErrInvalid means that the
-// service has answered with status 200, but with an invalid answer.
+// Post sends a question, and reads the response. An error that wraps ErrInvalid means that the
+// service has responded with status 200, but with an invalid response.
 func (c *Client) Post(ctx context.Context, question, response any) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -143,7 +143,7 @@ func (c *Client) statusError(status int) error {
 	return fmt.Errorf("%s; look for the cause in its own log. It has to answer with status 200 and JSON such as %s", text, c.example)
 }
 
-// parse reads an answer of status 200.
+// parse reads a response of status 200.
 func (c *Client) parse(contentType string, body []byte, response any) error {
 	if len(body) > MaxResponse {
 		return fmt.Errorf("%w: it has more than %d bytes", ErrInvalid, MaxResponse)

@@ -59,7 +59,7 @@ func post(t *testing.T, c *Client) error {
 	return err
 }
 
-// yes answers requests whose signature the official library accepts.
+// yes responds to requests whose signature the official library accepts.
 func yes(t *testing.T) http.HandlerFunc {
 	webhook, err := official.NewWebhook(secretText)
 	if err != nil {
@@ -105,7 +105,7 @@ func TestHTTPSConnectionsAreKept(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		// With HTTP/1, net/http drops a connection if its writer gets no CPU for 50 ms after the answer.
+		// With HTTP/1, net/http drops a connection if its writer gets no CPU for 50 ms after the response.
 		if n := connections.Load() - before; n > 5 || http2 && n != 1 {
 			t.Errorf("HTTP/2 %t: 20 requests took %d connections", http2, n)
 		}
@@ -117,7 +117,7 @@ func TestServiceMayCloseIdleConnections(t *testing.T) {
 	type used struct{}
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if before, _ := r.Context().Value(used{}).(*atomic.Bool); before.Swap(true) {
-			panic(http.ErrAbortHandler) // closes the connection without an answer
+			panic(http.ErrAbortHandler) // closes the connection without a response
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, `{"ok":true}`)

@@ -13,9 +13,9 @@ const deadlineSteps = 10
 
 var errDeadline = fmt.Errorf("no response in time: %w", context.DeadlineExceeded)
 
-// withDeadline returns a context that ends with the cause errDeadline when a service has had d to respond. Time in which
-// this process was throttled or too busy to read the response does not count: d passes in steps, and after each of them
-// the network must have been polled. stop waits for the timer.
+// withDeadline returns a context that ends with the cause errDeadline when a service has had d to respond.
+// Time in which this process was throttled or too busy to read the response does not count: d passes in
+// steps, and after each of them the network must have been polled. stop waits for the timer.
 func withDeadline(ctx context.Context, d time.Duration, m *overload.Manager) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	step, done := d/deadlineSteps, make(chan struct{})

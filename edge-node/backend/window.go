@@ -14,7 +14,7 @@ const (
 	maxRejectionGap = time.Second
 )
 
-// A window adapts the number of concurrent calls to what the service answers in time. Without it, a burst
+// A window adapts the number of concurrent calls to what the service can handle in time. Without it, a burst
 // would make a healthy service miss its deadline, and pass unchecked. It is pure code.
 type window struct {
 	limits    Limits

@@ -182,11 +182,11 @@ func (c *Core) Refuse(f func(*rpc.Publish) protocol.Code) { c.change(func() { c.
 // Vanish simulates a power failure: connections stay open, but nothing is sent any more.
 func (c *Core) Vanish(gone bool) { c.change(func() { c.gone = gone }) }
 
-// Silence stops the answers to proposals, which are still applied. Reset lets the lanes
+// Silence stops the responses to proposals, which are still applied. Reset lets the lanes
 // continue.
 func (c *Core) Silence(silent bool) { c.change(func() { c.silent = silent }) }
 
-// Deaf drops proposals without an answer. Reset lets the lanes continue.
+// Deaf drops proposals without a response. Reset lets the lanes continue.
 func (c *Core) Deaf(deaf bool) { c.change(func() { c.deaf = deaf }) }
 
 // Headless simulates a shard without a leader: proposals are not applied, and their lanes

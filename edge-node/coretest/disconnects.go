@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Disconnect implements rpc.CoreServer. Nothing is forgotten.
+// Disconnect implements rpc.CoreServer. Entries never expire.
 func (c *Core) Disconnect(_ context.Context, req *rpc.DisconnectUser) (*rpc.ControlResult, error) {
 	now := time.Now()
 	d := &rpc.Disconnect{User: req.GetUser(), Reason: req.GetReason(), MadeMs: now.UnixMilli(), UntilMs: now.Add(rpc.RevokeFor).UnixMilli()}

@@ -46,7 +46,7 @@ func (t *Tracker) confirm(now time.Time) {
 	t.confirmations = min(t.confirmations+1, uint8(len(ages)-1))
 }
 
-// survived updates the bracket after an answered heartbeat.
+// survived updates the bracket after an acknowledged heartbeat.
 func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 	longest := inMillis(r.Cap)
 	switch {

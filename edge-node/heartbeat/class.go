@@ -40,7 +40,7 @@ const (
 	disputeAbove = 1.25
 )
 
-// elect decides whether the member that asks becomes a prober. A class with enough
+// elect decides whether the calling member becomes a prober. A class with enough
 // observations chooses only members that were drawn at random.
 func (k *class) elect(now time.Time, drawn bool) bool {
 	if k.alarmed(now) || now.Unix()-int64(k.elected) < int64(electEvery/time.Second) {
@@ -137,7 +137,7 @@ const (
 	windowSpan  = 5 * time.Minute
 	minLosses   = 3  // lost connections of different users
 	lossShare   = 20 // at least one in this many members
-	acksPerLoss = 2  // and at least one loss for this many answered heartbeats
+	acksPerLoss = 2  // and at least one loss for this many acknowledged heartbeats
 )
 
 func (w *window) count(lost bool, now time.Time) {

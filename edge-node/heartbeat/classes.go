@@ -16,7 +16,7 @@ type Estimate struct {
 	Version  uint32        // changes with Interval and Since: a member that knows another version must call Plan again
 	Since    uint32        // when many connections were lost at once, in Unix seconds: older observations are invalid; 0: never
 	Alarm    bool          // that was less than freeze ago, and nothing is learnt at present
-	Probe    bool          // the member that asked must search for the interval
+	Probe    bool          // the calling member must search for the interval
 }
 
 // Addresses with a common prefix of this length count as one network. It is the usual
@@ -131,7 +131,7 @@ func (t *Classes) Leave(c idle.Class, now time.Time) {
 }
 
 // Estimate returns the class's current estimate. Call it only before Plan: a class with
-// few observations makes the member that asks a prober, if it is a candidate.
+// few observations makes the calling member a prober, if it is a candidate.
 func (t *Classes) Estimate(c idle.Class, candidate bool, now time.Time) Estimate {
 	t.mu.Lock()
 	defer t.mu.Unlock()

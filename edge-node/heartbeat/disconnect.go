@@ -2,17 +2,17 @@ package heartbeat
 
 import "time"
 
-// A proxy closes a connection as soon as it has been silent for the proxy's limit, so a cut
-// shows that limit, and no search is needed. But a proxy that restarts cuts connections too, after
-// any silence. A cut is therefore believed only when it is repeated after the same silence.
+// A proxy closes a connection as soon as it has been silent for the proxy's limit, so a disconnect
+// shows that limit, and no search is needed. But a proxy that restarts closes connections too, after
+// any silence. A disconnect is therefore confirmed only when it is repeated after the same silence.
 const (
 	limitMargin    = 0.94 // the part of a limit that is used; it closes the bracket
-	agreeRatio     = 0.95 // two cuts agree if the shorter silence is at least this part of the longer one,
+	agreeRatio     = 0.95 // two disconnects agree if the shorter silence is at least this part of the longer one,
 	agreeTolerance = 200  // or if they differ by at most this many milliseconds
-	maxUnconfirmed = 3    // the last of this many cuts in a row is believed, whether they agree or not
+	maxUnconfirmed = 3    // the last of this many disconnects in a row is confirmed, whether they agree or not
 )
 
-// MinDisconnectSilence returns the shortest silence after which the end of a connection is a cut. It is
+// MinDisconnectSilence returns the shortest silence after which the end of a connection is a disconnect. It is
 // below the floor, because a limit just above the floor may be measured as just below it.
 func (r Rules) MinDisconnectSilence() time.Duration { return r.Floor * 9 / 10 }
 
@@ -63,7 +63,7 @@ func (c *ceiling) observe(source uint64, o Observation, now time.Time) bool {
 	return true
 }
 
-// exceeded reports whether connections with this interval would be cut.
+// exceeded reports whether connections with this interval would be disconnected.
 func (c *ceiling) exceeded(interval time.Duration) bool { return c.limit > 0 && interval >= c.limit }
 
 // interval returns the interval of a class whose estimate is too long.

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 )
 
-// disconnect reconnects with the saved state after a cut.
+// disconnect reconnects with the saved state after a disconnect.
 func (w *walk) disconnect(silence time.Duration) heartbeat.Observation {
 	w.now = w.now.Add(silence)
 	w.tracker = heartbeat.Begin(w.r, w.e, w.tracker.Saved(w.r, w.now), false, w.now)
@@ -46,7 +46,7 @@ func TestDisconnectIsConfirmedByRepetition(t *testing.T) {
 	}
 }
 
-// The saved state has no room for both a cut and the upper bound of the search.
+// The saved state has no room for both a disconnect and the upper bound of the search.
 func TestRestartDoesNotReopenSearch(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{}, true)
 	w.until(known280)

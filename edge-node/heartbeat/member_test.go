@@ -70,7 +70,7 @@ func TestProberStartsAtClassInterval(t *testing.T) {
 	w.is("it was asked to probe", known280+time.Second, known280*12/10)
 }
 
-// What a class learns from lost connections and from answers.
+// What a class learns from lost connections and from acks.
 func TestMemberObservations(t *testing.T) {
 	confirmations, lost, nothing := heartbeat.Observation{Kept: true}, heartbeat.Observation{Lost: true}, heartbeat.Observation{}
 	w := newWalk(t, heartbeat.Estimate{Interval: known280}, false)
@@ -126,7 +126,7 @@ func TestMissedBeatProvesNothing(t *testing.T) {
 }
 
 // Doubt also applies in the foreground, and while longer silences are tested on another connection.
-func TestDoubtHoldsWhereNothingIsProbed(t *testing.T) {
+func TestDoubtPersistsWhereNothingIsProbed(t *testing.T) {
 	for mode, known := range map[heartbeat.Mode]time.Duration{heartbeat.Foreground: 2 * time.Minute, heartbeat.SideFlow: 1200 * time.Second} {
 		w := newWalk(t, heartbeat.Estimate{Interval: known}, false)
 		w.tracker.SetMode(mode)

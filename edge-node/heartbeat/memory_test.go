@@ -11,7 +11,7 @@ import (
 
 // A client that reconnects ends up in the same state as one that stays connected, because its
 // saved state is complete. That state assumes that a heartbeat in flight arrives.
-func TestReconnectingForgetsNothing(t *testing.T) {
+func TestReconnectKeepsState(t *testing.T) {
 	const unit = 2 * time.Minute // of the time that clients keep
 	r, nothing := heartbeat.RulesFor(idle.TCP, false, 0, 0), heartbeat.Estimate{}
 	random := rand.New(rand.NewPCG(1, 2))
@@ -41,7 +41,7 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 			l.Sent(silence)
 			planned, kept := l.Plan(r, nothing, now, 0.5), l.Saved(r, now)
 			l.Acked(r, 0, now)
-			// The report to the class is recorded only when the answer arrives.
+			// The report to the class is recorded only when the ack arrives.
 			if after := l.Saved(r, now); after.Proven != kept.Proven || after.Dead != kept.Dead {
 				t.Fatalf("beat %d: the client keeps %+v, and %+v once it has answered", beat, kept, after)
 			}
@@ -52,7 +52,7 @@ func TestReconnectingForgetsNothing(t *testing.T) {
 			if got := back.Plan(r, nothing, now, 0.5); got != planned || back.Prober() != l.Prober() {
 				t.Fatalf("beat %d: the interval is %v, and %v after a new connection", beat, planned, got)
 			}
-			again := l // the next one is answered on either
+			again := l // the next one is acknowledged on either
 			again.Sent(planned)
 			back.Sent(planned)
 			if a, b := again.Acked(r, 0, now), back.Acked(r, 0, now); a != b {

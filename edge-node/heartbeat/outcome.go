@@ -12,7 +12,7 @@ type Observation struct {
 	// safe.
 	Kept, Lost bool
 	// Lived is a silence that the connection has just survived. Limit is one after which
-	// a proxy cuts it.
+	// a proxy closes it.
 	Lived, Limit time.Duration
 }
 
@@ -27,7 +27,7 @@ func (t *Tracker) Counts(silence time.Duration, now time.Time) bool {
 	return now.Add(time.Second-silence).Unix() >= int64(t.since)
 }
 
-// Unacked records that the answer is late. It returns true if the heartbeat must be
+// Unacked records that the ack is late. It returns true if the heartbeat must be
 // sent again. If it returns false, the session waits for the client's watchdog, and then
 // calls Failed.
 func (t *Tracker) Unacked() (repeat bool) {
@@ -36,8 +36,8 @@ func (t *Tracker) Unacked() (repeat bool) {
 	return repeat
 }
 
-// Acked records that the client has answered the heartbeat, which arrived late by this
-// much by the client's clock. If the client sends another frame instead of an answer,
+// Acked records that the client has acknowledged the heartbeat, which arrived late by this
+// much by the client's clock. If the client sends another frame instead of an ack,
 // late is 0.
 func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observation) {
 	t.late = uint8(min(max(late, 0), maxLate) / time.Second)
@@ -105,7 +105,7 @@ func (t *Tracker) Probe(r Rules, now time.Time) (silence time.Duration, ok bool)
 }
 
 // Probed records whether the separate connection has survived the silence. If it has ended
-// before the silence that Probe asks for, it was cut.
+// before the silence that Probe requests, it was disconnected.
 func (t *Tracker) Probed(r Rules, silence time.Duration, alive bool, now time.Time) Observation {
 	requested, _ := t.probe(r, now)
 	switch {

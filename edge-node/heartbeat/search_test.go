@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
-// A walk is a tracker whose beats a test answers or not.
+// A walk is a tracker whose beats a test acknowledges or not.
 type walk struct {
 	t       *testing.T
 	r       heartbeat.Rules
@@ -47,7 +47,7 @@ func (w *walk) is(what string, minimum, maximum time.Duration) {
 	}
 }
 
-// until answers heartbeats after silences shorter than patience, until there is an observation for the class.
+// until acks heartbeats after silences shorter than idleTimeout, until there is an observation for the class.
 func (w *walk) until(idleTimeout time.Duration) (o heartbeat.Observation) {
 	w.t.Helper()
 	for end := w.now.Add(48 * time.Hour); w.now.Before(end); {

@@ -107,7 +107,7 @@ func TestAlarmReachesOtherEdges(t *testing.T) {
 	}
 }
 
-func TestClassesWithoutMembersAreForgotten(t *testing.T) {
+func TestClassesWithoutMembersAreEvicted(t *testing.T) {
 	classes := known(here)
 	classes.Join(faraway, true, start, 0.5)
 	classes.Take(10, start.Add(heartbeat.MaxAge+time.Hour))
@@ -123,7 +123,7 @@ func TestStaggerSpreadsBurst(t *testing.T) {
 			t.Fatalf("client %d of a quiet minute begins at %v", i, p)
 		}
 	}
-	// 60 connections in each of two windows are a rush only if the windows are adjacent.
+	// 60 connections in each of two windows are a burst only if the windows are adjacent.
 	for gap, want := range map[time.Duration]bool{10 * time.Second: true, 20 * time.Second: false} {
 		r, spread := heartbeat.Stagger{}, false
 		for i := range 120 {

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// A Rush spreads the first heartbeats of clients that connect at the same time, so that
+// A Stagger spreads the first heartbeats of clients that connect at the same time, so that
 // their later heartbeats are not all at the same time either. It is not safe for
 // concurrent use.
 type Stagger struct {

@@ -11,8 +11,8 @@ type Tracker struct {
 	proven        millis // the longest silence that the connection has survived, or is assumed to survive; at least the floor
 	dead          millis // the shortest silence that it did not survive; more than proven; 0: none
 	interval      millis // the last result of Plan
-	tried         millis // the silence before the unanswered heartbeat; 0: none
-	disconnect    millis // the silence before the last cut, while that is not believed; 0: none
+	tried         millis // the silence before the unacknowledged heartbeat; 0: none
+	disconnect    millis // the silence before the last disconnect, while that is not confirmed; 0: none
 	tested        uint32 // when the bracket was last confirmed, in Unix seconds
 	since         uint32 // when the oldest part of this state was learnt, in Unix seconds
 	mode          Mode
@@ -20,9 +20,9 @@ type Tracker struct {
 	prober        bool  // the connection searches for its class
 	guess         bool  // dead is only a guess, and is tested next
 	reported      bool  // this bracket has been reported to the class
-	repeated      bool  // the unanswered heartbeat has been sent twice
+	repeated      bool  // the unacknowledged heartbeat has been sent twice
 	confirmations uint8 // how many tests in a row have confirmed the bracket
-	disconnects   uint8 // how many cuts in a row are not believed yet
+	disconnects   uint8 // how many disconnects in a row are not confirmed yet
 	late          uint8 // by how many seconds heartbeats arrive late, by the client's clock
 }
 
@@ -48,13 +48,13 @@ const (
 	stateProber        = 1 << 2
 	stateReported      = 1 << 3
 	stateGuess         = 1 << 4
-	stateConfirmations = 5 // shift of held, which has two bits
+	stateConfirmations = 5 // shift of confirmations, which has two bits
 	stateTested        = 7 // shift of the time at which the bracket was tested, in units of testedUnit seconds
 	testedUnit         = 2 * 60
 
-	// unconfirmedDisconnect is a value that held never has. It says that Saved.Dead is a cut that is not believed
-	// yet. Then stateGuess says that there was a closed bracket, and stateReported that it is the second
-	// cut. Released SDKs store nothing but the three numbers of Saved.
+	// unconfirmedDisconnect is a value that confirmations never has. It says that Saved.Dead is a disconnect
+	// that is not confirmed yet. Then stateGuess says that there was a closed bracket, and stateReported that it
+	// is the second disconnect. Released SDKs store nothing but the three numbers of Saved.
 	unconfirmedDisconnect = 3
 )
 
@@ -93,7 +93,7 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 	return t
 }
 
-// Saved returns what the client should store now. It assumes that the unanswered
+// Saved returns what the client should store now. It assumes that the unacknowledged
 // heartbeat arrives, because that heartbeat carries this state to the client.
 func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 	after := t.ifAcked(r, now)
@@ -114,7 +114,7 @@ func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 	return Saved{after.proven.duration(), after.dead.duration(), state}
 }
 
-// ifAcked returns the state for the case that the unanswered heartbeat arrives.
+// ifAcked returns the state for the case that the unacknowledged heartbeat arrives.
 func (t *Tracker) ifAcked(r Rules, now time.Time) Tracker {
 	after := *t
 	if t.tried > 0 {
@@ -159,7 +159,7 @@ func (t *Tracker) slack() time.Duration {
 // and sends a ping on the connection.
 func (t *Tracker) Watchdog() time.Duration { return t.Interval() + t.slack() }
 
-// Repeat returns how long a heartbeat may stay unanswered before Unanswered is called. It
+// Repeat returns how long a heartbeat may stay unacknowledged before Unacked is called. It
 // is short, because a heartbeat that was lost on the way has not renewed the connection's
 // state in the network.
 func (t *Tracker) Repeat() time.Duration { return min(t.slack()/2, maxRepeat) }

@@ -8,7 +8,7 @@ type Ping uint8
 // The results of a ping.
 const (
 	NoPing Ping = iota // no ping was sent: the connection ended before a heartbeat was due
-	Acked              // answered on the old connection, whatever the client's port
+	Acked              // acknowledged on the old connection, whatever the client's port
 	Reset
 	Silent
 )
@@ -30,8 +30,8 @@ type Verdict uint8
 const (
 	Alive        Verdict = iota // the connection did not fail
 	Revived                     // the NAT had dropped the connection's state, and created it again for the client's ping
-	Refused                     // the state was dropped, and the ping was answered with a reset
-	Expired                     // the state was dropped, and the ping got no answer
+	Refused                     // the state was dropped, and the ping got a reset
+	Expired                     // the state was dropped, and the ping got no ack
 	Disconnected                // a proxy or another device closed the connection during the silence
 	Outage                      // the network was unavailable, which says nothing about its timeout
 	Moved                       // the client has changed its network, which says nothing about the timeout either

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 )
 
-func TestFailuresAreToldApart(t *testing.T) {
+func TestFailuresAreClassified(t *testing.T) {
 	const minute, fast, slow = time.Minute, time.Second, time.Minute
 	for _, test := range []struct {
 		failure heartbeat.Failure

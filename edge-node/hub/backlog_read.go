@@ -148,7 +148,7 @@ func (p *pageRead) fetch(ctx context.Context, after uint64) (got *page, first ui
 	return got, resp.GetFirst(), nil
 }
 
-// failed answers the joins that have waited, and lets the members try again later.
+// failed responds to the joins that have waited, and lets the members try again later.
 func (p *pageRead) failed(err error) {
 	r, h := p.room, p.room.hub
 	h.met.dropped.WithLabelValues("history_retry").Inc()

@@ -57,7 +57,7 @@ func TestResumesShareReadsAndSegments(t *testing.T) {
 }
 
 // The arena's history never applies retractions, like a replica that is behind.
-func TestBacklogForgetsRemovedMessages(t *testing.T) {
+func TestBacklogEvictsRemovedMessages(t *testing.T) {
 	for _, seq := range []uint64{50, 550} { // in a page, in the tail
 		for _, mark := range []protocol.RecordMark{{Retracts: seq}, {Retracts: 1, Purge: "eve"}, {Retracts: 601, Purge: protocol.PurgeAll}} {
 			for _, cached := range []bool{false, true} {

@@ -34,7 +34,7 @@ func (m *Member) isCurrent() bool {
 
 // catchUp is one turn of a member that has missed messages.
 func (m *Member) catchUp() {
-	if m.awaitsRefresh() { // the tail may have dropped messages that flushes hold back for it
+	if m.awaitsRefresh() { // the tail may have dropped messages that flushes buffer for it
 		m.owner.RefreshRights(m)
 	}
 	m.group.mu.Lock()

@@ -8,8 +8,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A room's tail begins with the oldest message that its first joins have asked for. If a later
-// join asks for older ones, up to protocol.MaxRecent, they are read once and put in front of the
+// A room's tail begins with the oldest message that its first joins have requested. If a later
+// join requests older ones, up to protocol.MaxRecent, they are read once and put in front of the
 // tail. All joins that come meanwhile wait for the same read.
 
 // earlier is the state of that. Room.mu guards it.
@@ -69,8 +69,8 @@ func (h *Hub) awaitEarlier(m *Member) bool {
 	return true
 }
 
-// readEarlier extends a room's tail, and answers the joins that have waited for it. If core
-// cannot be asked, they get what the tail has.
+// readEarlier extends a room's tail, and responds to the joins that have waited for it. If core
+// cannot be queried, they get what the tail has.
 func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	r.mu.Lock()
 	epoch, base, served := r.epoch, r.tail.base, len(r.earlier.waiters)
@@ -104,7 +104,7 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 	}
 }
 
-// hasResponse reports whether m's join has its answer. sweep answers joins that have waited for too long.
+// hasResponse reports whether m's join has its response. sweep responds to joins that have waited for too long.
 func (m *Member) hasResponse() bool { return m.responded.Load() }
 
 // readTail reads the messages in (after, to] that history still has, or the newest ones of them

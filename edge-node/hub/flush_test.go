@@ -72,7 +72,7 @@ func (v *venue) seat(room string, n int, like guest) (g *guest) {
 		g = &guest{venue: v, info: like.info, onWrite: like.onWrite}
 		g.member = NewMember(g, g, new(atomic.Int64), JoinRequest{})
 		if v.hub.Join(g.member, room); i == 0 {
-			synctest.Wait() // a worker answers the first join
+			synctest.Wait() // a worker responds to the first join
 		}
 	}
 	return g

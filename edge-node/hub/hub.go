@@ -182,7 +182,7 @@ func (h *Hub) allRooms() []*Room {
 
 func (h *Hub) now() time.Time { return time.Now() }
 
-// A task is one of: a room to flush, a flush to help with, joins to answer, a member that
+// A task is one of: a room to flush, a flush to help with, joins to respond to, a member that
 // catches up, or a function for rarer work.
 type task struct {
 	room   *Room
@@ -193,7 +193,7 @@ type task struct {
 	do     func()
 }
 
-// joinsPerTask is how many joins a worker answers before other rooms have their turn. A reply with
+// joinsPerTask is how many joins a worker completes before other rooms have their turn. A reply with
 // recent messages costs as much as several writes.
 const joinsPerTask = 16
 

@@ -35,7 +35,7 @@ func (h *Hub) Join(m *Member, name string) {
 		r.waiters = append(r.waiters, m)
 	}
 	r.mu.Unlock()
-	if begin { // now, so that the subscription asks for the messages that m wants
+	if begin { // now, so that the subscription requests the messages that m wants
 		h.core.Subscribe(name, r)
 	}
 	if !waits {
@@ -43,7 +43,7 @@ func (h *Hub) Join(m *Member, name string) {
 	}
 }
 
-// respondToJoins queues the answers to joins that have waited. There may be thousands, so
+// respondToJoins queues the responses to joins that have waited. There may be thousands, so
 // the feed does not wait for them.
 func (h *Hub) respondToJoins(waiters []*Member) {
 	if len(waiters) > 0 {
@@ -51,7 +51,7 @@ func (h *Hub) respondToJoins(waiters []*Member) {
 	}
 }
 
-// respond answers a join to a room whose feed has started, now or later.
+// respond completes a join of a room whose feed has started, now or later.
 func (h *Hub) respond(m *Member) {
 	if m.Join.Rank == rpc.Rank_MEMBER && m.room.Settings().Appoints(m.user) { // the owner could not know that before the feed started
 		m.Join.Rank = rpc.Rank_MODERATOR
@@ -62,7 +62,7 @@ func (h *Hub) respond(m *Member) {
 	}
 }
 
-// respondFromTail answers a join from the room's tail or backlog. Joins that need more history,
+// respondFromTail responds to a join from the room's tail or backlog. Joins that need more history,
 // or that are ahead of this edge, wait for a read from core.
 func (h *Hub) respondFromTail(m *Member) {
 	r, req := m.room, &m.Join
@@ -143,7 +143,7 @@ func (r *Room) newest(after uint64) (from uint64, records []byte, last uint64) {
 	return r.flushed, nil, r.flushed
 }
 
-// reply creates the common part of the answer to a join. Caller holds mu.
+// reply creates the common part of the response to a join. Caller holds mu.
 func (r *Room) reply() *wire.Joined {
 	return &wire.Joined{
 		Room: r.name, Epoch: protocol.FormatEpoch(r.epoch), Head: r.tail.head, First: r.first, Members: r.members, Survive: r.survive,

@@ -17,10 +17,10 @@ import (
 type Owner interface {
 	// Identity returns the user of the session, and the display name and the profile that a room's members see.
 	Identity(room string) (user, name string, profile []byte)
-	// Joined answers a join. The owner adds the member's rights to the reply (InitRights),
+	// Joined responds to a join. The owner adds the member's rights to the reply (InitRights),
 	// sends it with the records, then calls Activate. Until then the member receives nothing.
 	Joined(m *Member, reply *wire.Joined, records []byte)
-	// JoinFailed answers a join that failed. The member is not in the room.
+	// JoinFailed responds to a join that failed. The member is not in the room.
 	JoinFailed(m *Member, err *protocol.Error)
 	// RefreshRights is called when a sanction or a policy may have changed the user's rights.
 	// The owner calls SetRights, or leaves the room. It may be called before Joined.
@@ -53,7 +53,7 @@ type Member struct {
 	conn    transport.Conn
 	format  transport.Format
 	deflate bool          // the connection accepts compressed batches
-	wish    tier          // which messages the client has asked for; never changed after the join
+	wish    tier          // which messages the client has requested; never changed after the join
 	sent    *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
 
 	owner Owner
@@ -61,14 +61,14 @@ type Member struct {
 	user  string        // the user of the session
 	rank  atomic.Uint32 // that of rights, for readers without the lock
 
-	responded atomic.Bool // the join has been answered
+	responded atomic.Bool // the join has received a response
 
 	// Guarded by group.mu.
 	group   *memberGroup
 	index   int // in group.members
 	state   memberState
 	stale   stale  // missed pushes; their newest state is sent later
-	watches bool   // it has asked for the totals of reactions
+	watches bool   // it has requested the totals of reactions
 	delayed bool   // it catches up because of the edge, not because of its connection
 	cursor  uint64 // newest seq sent
 	epoch   uint64 // epoch of cursor

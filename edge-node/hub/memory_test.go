@@ -36,7 +36,7 @@ func TestRecentMessagesReturnAfterAShortage(t *testing.T) {
 	})
 }
 
-func TestSamplersForgetRemovedMessages(t *testing.T) {
+func TestSamplersEvictRemovedMessages(t *testing.T) {
 	for _, mark := range []protocol.RecordMark{{Retracts: 2}, {Retracts: 1, Purge: "eve"}} {
 		inArena(t, 5, func(t *testing.T, a *arena) {
 			ann := a.join("ann", 0, JoinRequest{})

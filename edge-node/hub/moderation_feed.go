@@ -71,7 +71,7 @@ func (r *Room) changesSince(was *rpc.ModerationState) changes {
 	return byUser
 }
 
-// moderated follows takeModeration. was is the state from before, and members says whether
+// moderated follows takeModeration. was is the state from before, and members reports whether
 // the room could have any then. fits is the result of takeModeration.
 func (r *Room) moderated(was *rpc.ModerationState, members, fits bool) {
 	switch {

@@ -45,7 +45,7 @@ func TestSanctionsReachLowerRanks(t *testing.T) {
 	}
 }
 
-func TestChangesAreToldOnce(t *testing.T) {
+func TestChangesAreReportedOnce(t *testing.T) {
 	mute := &rpc.Sanction{User: "ann", Action: protocol.Mute, Rank: 1}
 	longer := &rpc.Sanction{User: "ann", Action: protocol.Mute, Rank: 1, UntilMs: 5}
 	ban := &rpc.Sanction{User: "bob", Action: protocol.Ban, Rank: 1}

@@ -29,7 +29,7 @@ func (h *Hub) readFor(j job) {
 	h.reads.put(j)
 }
 
-// await notes that a join waits for a read. sweep ends the wait if core does not answer in time.
+// await notes that a join waits for a read. sweep ends the wait if core does not respond in time.
 func (h *Hub) await(m *Member) {
 	h.lateMu.Lock()
 	h.fetching = append(h.fetching, waitingJoin{m, h.now()})
@@ -57,7 +57,7 @@ func (h *Hub) overdue(now time.Time) (list []*Member) {
 	return list
 }
 
-// retry lets a member catch up after a pause, because core could not answer.
+// retry lets a member catch up after a backoff, because core could not respond.
 func (h *Hub) retry(m *Member) {
 	h.lateMu.Lock()
 	h.again = append(h.again, m)
@@ -110,7 +110,7 @@ func (h *Hub) page(ctx context.Context, room string, epoch, seq uint64, limit ui
 	}
 }
 
-// joinAhead answers a join whose seq is newer than the messages that this edge has
+// joinAhead responds to a join whose seq is newer than the messages that this edge has
 // received.
 func (h *Hub) joinAhead(ctx context.Context, m *Member) {
 	r, req := m.room, &m.Join

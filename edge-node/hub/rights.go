@@ -141,7 +141,8 @@ func (h *Hub) RefreshRights() {
 // refreshAfterPolicy refreshes the rights that may differ between two policies.
 func (r *Room) refreshAfterPolicy(was, is *rpc.Policy) {
 	reacts := func(p *rpc.Policy) bool { return len(rpc.ReactionKinds(p)) > 0 }
-	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) || reacts(was) != reacts(is) || was.GetRetractOwn() != is.GetRetractOwn() {
+	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) ||
+		reacts(was) != reacts(is) || was.GetRetractOwn() != is.GetRetractOwn() {
 		r.refreshEverybody()
 		return
 	}

@@ -104,7 +104,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 		r.epoch = s.GetEpoch()
 		r.restartTail(s.GetStart())
 		// The blocks up to the head follow immediately. Joins wait for them, so that the tail
-		// can answer requests for recent messages and resumes.
+		// can respond to requests for recent messages and resumes.
 		r.joinHead = s.GetHead()
 	}
 	r.live, r.dropped = true, false
@@ -143,7 +143,7 @@ func (r *Room) restartTail(start uint64) {
 	r.flushed, r.sweep = start, true
 }
 
-// joinable reports whether the room knows enough to answer joins. Caller holds mu.
+// joinable reports whether the room knows enough to respond to joins. Caller holds mu.
 func (r *Room) joinable() bool { return r.live && r.tail.head >= r.joinHead && r.moderationFeed.known }
 
 // ready removes and returns the waiting joins, if they can be answered now. Caller holds
@@ -232,7 +232,7 @@ func (r *Room) Gap(g *rpc.FeedGap) {
 }
 
 // Gone implements upstream.Feed. Core has dropped the room. The next presence command
-// creates it again, under another epoch. Core answers the new subscription with Gone too, and
+// creates it again, under another epoch. Core responds to the new subscription with Gone too, and
 // then waits for the room.
 func (r *Room) Gone(g *rpc.RoomGone) {
 	r.mu.Lock()

@@ -53,7 +53,7 @@ func (r *Room) policyTier() tier { return tierOf(r.policy.Load().GetDeliverRate(
 // sampling is the state of a room in which a member has had samples. Room.mu guards it.
 type sampling struct {
 	samplers    [byPolicy]*sampler // by tier; nil: no member has it
-	timer       *time.Timer        // flushes the messages that samplers hold back
+	timer       *time.Timer        // flushes the messages that samplers buffer
 	retractions []retraction       // by ascending seq
 }
 

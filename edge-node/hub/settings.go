@@ -42,7 +42,7 @@ func (s *Settings) fromCore() *rpc.RoomSettings {
 // Values returns the settings, without the slow mode, which is in the room's policy. It may be nil.
 func (s *Settings) Values() *wire.Settings { return s.fromCore().GetSettings() }
 
-// Digest returns what core compares to see that a message was judged by the current settings.
+// Digest returns what core compares to see that a message was evaluated by the current settings.
 func (s *Settings) Digest() uint64 { return s.fromCore().GetDigest() }
 
 // Appoints reports whether the settings name a user as a moderator.
@@ -71,8 +71,8 @@ func (h *Hub) Guard() *spam.Guard { return h.guard() }
 // Settings returns the room's settings. They are known once Policy is not nil.
 func (r *Room) Settings() *Settings { return r.settings.Load() }
 
-// LearnSettings takes settings from an answer of core, which may be ahead of the feed. It returns false if the feed has not
-// started.
+// LearnSettings takes settings from a response of core, which may be ahead of the feed. It returns false if
+// the feed has not started.
 func (r *Room) LearnSettings(stored *rpc.RoomSettings) bool {
 	r.mu.Lock()
 	if !r.live || r.closed {
@@ -142,8 +142,8 @@ func (r *Room) setReview(is *wire.ReviewState) {
 	r.requestRefresh(func(f *refresh) { f.review = true })
 }
 
-// countRepeats shows the guard the messages after a seq. So repeats count over all edges, although each judges alone.
-// Caller holds mu, so that no member can get a message, and repeat it, before it is counted.
+// countRepeats shows the guard the messages after a seq. So repeats count over all edges, although each
+// evaluates alone. Caller holds mu, so that no member can get a message, and repeat it, before it is counted.
 func (r *Room) countRepeats(records []byte, after uint64, now time.Time) {
 	table := r.hub.policies.Load()
 	if table == nil {

@@ -58,7 +58,7 @@ func (p *rateMeter) window(members int, mode string) time.Duration {
 	return max(short, min(crowd, share(time.Second, fullBatch/p.rate)))
 }
 
-// share returns a part of whole. The part is cut to the range from 0 to 1.
+// share returns a part of whole. The part is clamped to the range from 0 to 1.
 func share(whole time.Duration, part float64) time.Duration {
 	return time.Duration(float64(whole) * min(max(part, 0), 1))
 }

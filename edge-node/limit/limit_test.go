@@ -83,7 +83,7 @@ func TestTimeGoingBackGivesNothing(t *testing.T) {
 	}
 }
 
-func TestFullTableForgetsIdleKeysOnly(t *testing.T) {
+func TestFullTableEvictsIdleKeysOnly(t *testing.T) {
 	const keys = 64
 	table := limit.NewTable(1, 1, keys)
 	refused := 0
@@ -113,7 +113,7 @@ func TestFullTableForgetsIdleKeysOnly(t *testing.T) {
 	}
 }
 
-func TestKeyInUseIsNotForgotten(t *testing.T) {
+func TestKeyInUseIsNotEvicted(t *testing.T) {
 	table := limit.NewTable(1, 10, 16) // one key per stripe
 	take(table, "busy", 10, noon)
 	for i := range 1000 {

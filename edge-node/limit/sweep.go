@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// Sweep forgets the keys whose buckets are full again, which changes no result. Without it,
+// Sweep evicts the keys whose buckets are full again, which changes no result. Without it,
 // a table keeps up to maxKeys keys that have long gone.
 func (t *Table) Sweep(now time.Time) {
 	for i := range t.stripe {

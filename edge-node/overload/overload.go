@@ -104,7 +104,8 @@ func (m *Manager) AdmitRequest(ctx context.Context, class Class, cost time.Durat
 	return admitted
 }
 
-// Reserve adds an item to a queue, if its source's share and the memory budget allow it. Otherwise it counts it as shed.
+// Reserve adds an item to a queue, if its source's share and the memory budget allow it. Otherwise it counts
+// it as shed.
 func (m *Manager) Reserve(queue *Shares, from Source, size int) bool {
 	switch pressure := m.MemoryPressure(); {
 	case pressure == High && from.Class == Bulk, pressure == Critical && from.Class > Site:

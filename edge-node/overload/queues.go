@@ -31,7 +31,7 @@ func (id queueID) weight() int64 {
 	return weights[class]
 }
 
-// A turn is what work asks for.
+// A turn is a request to run.
 type turn struct {
 	queue     queueID
 	room      string

@@ -5,8 +5,8 @@ import "sync"
 // ceilings say up to how many sixteenths each class may fill a queue.
 var ceilings = [numClasses]int{Moderation: 16, Site: 15, Chat: 14, Arrival: 14, Bulk: 8}
 
-// A source is quiet while it holds at most 1/quietShare of a queue. The last sixteenth below a ceiling is only for those,
-// because hundreds of flooding rooms would leave almost nothing free.
+// A source is quiet while it holds at most 1/quietShare of a queue. The last sixteenth below a ceiling is
+// only for those, because hundreds of flooding rooms would leave almost nothing free.
 const quietShare = 1024
 
 // A Source is where work comes from. Queues are shared fairly among sources.
@@ -16,8 +16,8 @@ type Source struct {
 }
 
 // Shares divides a bounded queue among sources: none may hold more than is still free below the ceiling of its class
-// (Choudhury and Hahne's dynamic threshold, 1998). So one source gets about half, two get a third each, and one that holds
-// nothing finds room. Any goroutine may use it.
+// (Choudhury and Hahne's dynamic threshold, 1998). So one source gets about half, two get a third each, and
+// one that holds nothing finds room. Any goroutine may use it.
 type Shares struct {
 	Limit int // in the caller's unit; never changed
 

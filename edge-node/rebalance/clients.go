@@ -14,7 +14,7 @@ const (
 	// handover is how long the SDKs may need to finish a move, in seconds. They ignore another
 	// request until then.
 	handover = 6
-	// followWithin is how long a move may take if some endpoints do not answer, in seconds.
+	// followWithin is how long a move may take if some endpoints do not respond, in seconds.
 	followWithin = 60
 	// idleAfter is how long after its last publish a client counts as idle, in seconds.
 	idleAfter = 60

@@ -204,7 +204,7 @@ func TestLargerEdgesGetMore(t *testing.T) {
 	})
 }
 
-func TestIdleClientsAreAskedFirst(t *testing.T) {
+func TestIdleClientsMoveFirst(t *testing.T) {
 	const now = 1000
 	clients := []rebalance.Client{
 		{Published: now - 1},

@@ -11,7 +11,7 @@ import (
 
 // A gate is a question to the admission check, with the policy that applies to it.
 type gate struct {
-	policy string // empty: the check is not asked
+	policy string // empty: the check is not queried
 	admission.Question
 }
 
@@ -32,8 +32,8 @@ func (s *Service) gates(c Caller, room string, policy *rpc.Policy) (g [2]gate) {
 	return g
 }
 
-// JoinQuestion returns what the admission check is asked about a room. The role leaves out the room's settings, which an
-// edge may not have before the join.
+// JoinQuestion returns what the admission check is asked about a room. The role leaves out the room's
+// settings, which an edge may not have before the join.
 func JoinQuestion(claims *auth.Claims, policy *rpc.Policy, room string) admission.Question {
 	return admission.Question{User: claims.User, Name: claims.Name, Room: room, Role: roleIn(claims, policy, nil, room).Name, Tags: claims.Tags}
 }

@@ -97,7 +97,7 @@ func (b Backend) Members(ctx context.Context, claims *auth.Claims, m *wire.Membe
 // A room that the user may not look at has a code.
 func (b Backend) LookAtRooms(ctx context.Context, claims *auth.Claims, names []string) ([]*rpc.RoomGlance, *protocol.Error) {
 	list := make([]*rpc.RoomGlance, len(names))
-	var at []int // indexes in list of the rooms that core is asked for
+	var at []int // indexes in list of the rooms to fetch from core
 	req := &rpc.LookAtRoomsRequest{}
 	for i, name := range names {
 		_, err := b.svc.Allowed(request{claims: claims}, token.Members, name)
@@ -193,7 +193,7 @@ func (b Backend) TakeOut(ctx context.Context, claims *auth.Claims, room, user, r
 	return b.send(ctx, claims, command)
 }
 
-// send sends a moderator's command to core and waits for the answer.
+// send sends a moderator's command to core and waits for the response.
 func (b Backend) send(ctx context.Context, claims *auth.Claims, command *Command) (*wire.Moderated, *protocol.Error) {
 	if err := b.svc.rates.allowCall(request{claims: claims}, overload.Moderation); err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 // uncheckedWait is when a client may retry if no moderation hook is configured, in milliseconds.
 const uncheckedWait = 1000
 
-// Values of a policy's hook field: whether messages pass when the check does not answer.
+// Values of a policy's hook field: whether messages pass when the check does not respond.
 const (
 	hookOpen   = "open"
 	hookClosed = "closed"
@@ -39,7 +39,7 @@ func (j *queuedPublish) checkAdmission() (waits bool) {
 	return waits
 }
 
-// callHook sends the message to the moderation hook, unless that cannot be asked now.
+// callHook sends the message to the moderation hook, unless that cannot be queried now.
 func (j *queuedPublish) callHook() (waits bool) {
 	svc, m := j.from.svc, &j.message
 	if svc.hook == nil {
@@ -70,7 +70,8 @@ func (j *queuedPublish) tags() []string {
 	return nil
 }
 
-// onHookResponse applies the hook's answer. The policy decides only if the hook has failed, not if this edge is overloaded.
+// onHookResponse applies the hook's response. The policy decides only if the hook has failed, not if this
+// edge is overloaded.
 func (j *queuedPublish) onHookResponse(a rules.HookResponse, outcome backend.Outcome) {
 	if outcome == backend.Overloaded && !j.verdict.Report {
 		j.err = overloaded("too many messages are waiting for the moderation hook; send the message again", 500)

@@ -58,9 +58,10 @@ func (b Backend) MayImport(claims *auth.Claims, room string) *protocol.Error {
 	return nil
 }
 
-// Import is Post for comments that were written elsewhere. Each needs As, Text and a Danmaku with an id. These two and the
-// position identify it for as long as the track has it, so a repeated one is a duplicate even if its text differs.
-// The filter and sanctions apply. The rates of the room and of users do not, and all comments count as one call.
+// Import is Post for comments that were written elsewhere. Each needs As, Text and a Danmaku with an id.
+// These two and the position identify it for as long as the track has it, so a repeated one is a duplicate
+// even if its text differs. The filter and sanctions apply. The rates of the room and of users do not, and
+// all comments count as one call.
 func (b Backend) Import(ctx context.Context, claims *auth.Claims, room string, comments []Post) ([]Outcome, *protocol.Error) {
 	if err := b.MayImport(claims, room); err != nil {
 		return nil, err

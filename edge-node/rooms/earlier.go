@@ -104,7 +104,7 @@ func (r *posts) findIn(ctx context.Context, room string, list []*post) {
 	}
 }
 
-// findKeys asks core, and retries while the room has no leader.
+// findKeys queries core, and retries while the room has no leader.
 func findKeys(ctx context.Context, core *upstream.Client, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, searchFor)
 	defer cancel()

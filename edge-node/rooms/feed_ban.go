@@ -20,7 +20,7 @@ const (
 	// banCheckEvery is how long a banned moderator may stay in a moderation feed, on an edge that
 	// has no member of the room itself.
 	banCheckEvery = 2 * time.Second
-	// banCheckFor bounds the wait for one answer of core.
+	// banCheckFor bounds the wait for one response of core.
 	banCheckFor = 5 * time.Second
 )
 
@@ -37,7 +37,7 @@ type FeedReader interface {
 }
 
 // GuardFeed lets a reader into the moderation feed of a room unless it is banned from the room, and
-// then keeps asking core. A reader stays while core does not answer. GuardFeed does not block.
+// then keeps querying core. A reader stays while core does not respond. GuardFeed does not block.
 func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 	if !s.start(func() {
 		refusal := s.fetchBan(s.ctx, c.Claims(), room)
@@ -68,7 +68,7 @@ func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 }
 
 // fetchBan returns the refusal for a user who is banned from a room and wants to read its moderation
-// feed. It also refuses if core does not answer.
+// feed. It also refuses if core does not respond.
 func (s *Service) fetchBan(ctx context.Context, claims *auth.Claims, room string) *protocol.Error {
 	ctx, cancel := context.WithTimeout(ctx, banCheckFor)
 	defer cancel()

@@ -61,7 +61,7 @@ func (j *heldPublish) command() *rpc.Moderate {
 	}
 }
 
-// queued continues with the answer of the review queue.
+// queued continues with the response of the review queue.
 func (j *heldPublish) queued(r *rpc.Result) {
 	defer j.from.guard()
 	j.from.mu.Lock()
@@ -94,7 +94,8 @@ func (j *heldPublish) queued(r *rpc.Result) {
 
 func (j *heldPublish) tellFeed() *protocol.Error {
 	svc, room := j.from.svc, j.out.Room
-	return svc.core.Publish(upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j, Class: overload.Chat}, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item))
+	publish := upstream.Publish{Room: protocol.FeedRoom(room), Deadline: j.out.Deadline, Owner: j, Class: overload.Chat}
+	return svc.core.Publish(publish, svc.moderationFeed.item(room, &j.message, &j.verdict, j.item))
 }
 
 // OnResult implements upstream.Owner: the moderation feed has stored the message, or refused it.

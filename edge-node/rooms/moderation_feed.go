@@ -20,7 +20,7 @@ const (
 	// user who floods a room must not flood its moderators.
 	itemRate  = 1 // items per second
 	itemBurst = 20
-	// minText is the length, in bytes, below which a text is not cut.
+	// minText is the length, in bytes, below which a text is not truncated.
 	minText = 64
 )
 
@@ -104,7 +104,7 @@ func (f *moderationFeed) size(room string) int {
 }
 
 // fit shortens the item to the size of one message. It drops the data first, because
-// people cannot read it, then the reason, and then cuts the text.
+// people cannot read it, then the reason, and then truncates the text.
 func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
 	encode := func() int {
 		data, _ = json.Marshal(n) // strings and numbers always encode

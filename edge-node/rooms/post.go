@@ -48,8 +48,8 @@ type posts struct {
 	stuck map[string]bool // rooms in which a message was refused temporarily
 }
 
-// settingsWaits are the pauses before messages are sent again because their rooms' settings have changed. The room's lane
-// accepts none until core has answered those that were on their way.
+// settingsWaits are the backoffs before messages are sent again because their rooms' settings have changed.
+// The room's lane accepts none until core has responded to those that were on their way.
 var settingsWaits = [...]time.Duration{time.Millisecond, 20 * time.Millisecond, 200 * time.Millisecond, time.Second}
 
 // Post publishes messages, and returns when all outcomes are known. That takes a little
@@ -73,7 +73,8 @@ func (b Backend) Post(ctx context.Context, claims *auth.Claims, list []Post) []O
 	return outcomes
 }
 
-// refusedForSettings returns the messages that were judged by outdated settings, and those behind them, with their indexes.
+// refusedForSettings returns the messages that were evaluated by outdated settings, and those behind them,
+// with their indexes.
 func refusedForSettings(list []Post, outcomes []Outcome) (again []Post, at []int) {
 	rooms := map[string]bool{}
 	for i, o := range outcomes {
@@ -103,7 +104,7 @@ func (b Backend) post(ctx context.Context, claims *auth.Claims, list []Post) []O
 		}
 	}
 	r.findEarlier(ctx)
-	for i := range r.list { // in order, because a temporary refusal holds up only later messages
+	for i := range r.list { // in order, because a temporary refusal blocks only later messages
 		p := &r.list[i]
 		fields := p.fields(i)
 		if p.decided != nil {

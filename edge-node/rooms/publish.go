@@ -50,7 +50,7 @@ type Outcome struct {
 //	send        filter rules, spam rules, order
 //	forward     admission check, moderation hook, key look-up or moderation feed, if the message needs them
 //	sendToCore  masks the text, and queues the message for its shard
-//	Answered    reports core's answer to the publisher
+//	OnResult    reports core's response to the publisher
 //
 // A message that is refused for what it says or for who sends it may be the retry of a stored one.
 // So it continues to the look-up of its key, in retry.go.
@@ -70,7 +70,7 @@ type Sender struct {
 	class   overload.Class
 
 	// mu is held from the check of a message's order until the message is in its lane, or in the
-	// room's check queue. Upstream continues with a room's later publishes only after Answered has
+	// room's check queue. Upstream continues with a room's later publishes only after OnResult has
 	// returned for a refused one, so no publish can overtake that one.
 	mu      sync.Mutex
 	queued  []*checkQueue // of those rooms in which messages wait
@@ -124,13 +124,13 @@ func (s *Sender) Publish(p *protocol.Publish, waited time.Duration) *protocol.Er
 // send applies the filter rules to a message, and forwards it. The message arrived at now.
 func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Error {
 	svc, claims := s.svc, s.to.Claims()
-	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's answer
+	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's response
 	if d.refusal == nil && !claims.Service {
 		if tooSoon = svc.rates.allowSlow(d.rateKey, d.room, &d.message, d.policy, now); tooSoon != nil && !svc.reached(rpc.LevelSlowMode) {
 			d.refusal = tooSoon
 		}
 	}
-	known := true // false: the admission check has to be asked
+	known := true // false: the admission check has to be queried
 	if d.refusal == nil {
 		d.refusal, known = svc.knownAdmission(s.caller, d.room, d.policy)
 	}
@@ -185,7 +185,7 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 		m.Text = v.masked(m.Text)
 		out.Masked, out.Rule = string(m.Text), v.rule()
 	case filter.Shadow:
-		m.Verdict = rpc.VerdictShadow // the sender gets the usual answer
+		m.Verdict = rpc.VerdictShadow // the sender gets the usual response
 	case filter.Pass, filter.Hold, filter.Block: // a passed message is unchanged; held and blocked ones are not sent from here
 	}
 	if item != nil {
@@ -207,7 +207,7 @@ func (s *Sender) push(out *upstream.Publish, m *upstream.Message) *protocol.Erro
 	return err
 }
 
-// OnResult implements upstream.Owner: core has answered.
+// OnResult implements upstream.Owner: core has responded.
 func (s *Sender) OnResult(p *upstream.Publish, r *rpc.Result) {
 	defer s.guard()
 	s.svc.noteSlowMode(p.Room, r.GetSlowModeMs())

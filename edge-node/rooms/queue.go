@@ -28,8 +28,8 @@ const (
 
 // A checkQueue has a sender's messages to one room that have not been sent to core,
 // because the first of them waits for the admission check, the moderation hook, the look-up
-// of its key or the moderation feed. Later publishes wait behind it even if they need no check, so that the order is kept.
-// Their order numbers are used, and they count as unanswered.
+// of its key or the moderation feed. Later publishes wait behind it even if they need no check, so that the
+// order is kept. Their order numbers are used, and they count as unanswered.
 type checkQueue struct {
 	room      string
 	publishes []*queuedPublish // never empty while in Sender.queued; publishes[0] is not ready
@@ -57,9 +57,9 @@ type queuedPublish struct {
 	cancel  context.CancelFunc // cancels the latest call of the admission check or the hook; nil: there was none
 	verdict verdict
 	ready   bool            // the decision is made
-	gone    bool            // removed from the queue: later answers are ignored
+	gone    bool            // removed from the queue: later responses are ignored
 	err     *protocol.Error // why the message is refused
-	stored  *rpc.Result     // the message is a retry, and this is core's answer
+	stored  *rpc.Result     // the message is a retry, and this is core's response
 }
 
 // A step is something that a queuedPublish may have to wait for. They are taken in this order.
@@ -126,8 +126,8 @@ func (s *Sender) newQueued(out *upstream.Publish, d *draft, v *verdict) *queuedP
 	return j
 }
 
-// proceed takes the next steps. It returns false if it has to wait for one, whose answer calls
-// resume. Caller holds the sender's mu, so no answer can arrive before the publish is in its queue.
+// proceed takes the next steps. It returns false if it has to wait for one, whose response calls
+// resume. Caller holds the sender's mu, so no response can arrive before the publish is in its queue.
 func (j *queuedPublish) proceed() (decided bool) {
 	for waits := false; !waits; {
 		at := j.next
@@ -148,7 +148,7 @@ func (j *queuedPublish) proceed() (decided bool) {
 	return false
 }
 
-// resume continues after a step that had to wait. answered stores the step's result.
+// resume continues after a step that had to wait. onResult stores the step's result.
 func (j *queuedPublish) resume(onResult func()) {
 	defer j.from.guard()
 	j.from.mu.Lock()
@@ -183,7 +183,7 @@ func (j *queuedPublish) release() {
 		err := first.err
 		if err == nil {
 			if err = j.from.sendToCore(&first.out, &first.message, &first.verdict); err == nil {
-				continue // core will answer this one
+				continue // core will respond to this one
 			}
 		}
 		j.from.refuseLocked(&first.out, err)

@@ -43,7 +43,7 @@ func newRates(l Limits) *rates {
 	}
 }
 
-// Sweep forgets the users and rooms that no rate limit holds back any more.
+// Sweep evicts the users and rooms that no rate limit restricts any more.
 func (s *Service) Sweep(now time.Time) {
 	r := s.rates
 	r.mu.Lock()
@@ -121,7 +121,7 @@ func (r *rates) allowSlow(key, room string, m *upstream.Message, policy *rpc.Pol
 }
 
 // slowRooms are rooms without members here whose slow mode was set by moderators. It is
-// not in the table of policies, but core's answer to every publish includes it.
+// not in the table of policies, but core's response to every publish includes it.
 type slowRooms struct {
 	some atomic.Bool // set is not empty; lets publishes skip the lock
 
@@ -136,7 +136,7 @@ func (l *slowRooms) note(room string, ms uint32) {
 	case ms == 0:
 		delete(l.set, room)
 	case !known && len(l.set) >= maxSlowRooms:
-		clear(l.set) // core's answer to the next publish in each room includes it again
+		clear(l.set) // core's response to the next publish in each room includes it again
 		fallthrough
 	default:
 		if l.set == nil {
@@ -157,7 +157,7 @@ func (l *slowRooms) of(room string, policy *rpc.Policy) uint32 {
 	return cmp.Or(l.set[room], policy.GetSlowModeMs())
 }
 
-// noteSlowMode stores the slow mode from core's answer. A room with members here gets it from
+// noteSlowMode stores the slow mode from core's response. A room with members here gets it from
 // its feed instead.
 func (s *Service) noteSlowMode(room string, ms uint32) {
 	if ms == 0 && !s.rates.slow.some.Load() {

@@ -20,7 +20,7 @@ const (
 // React counts n reactions, without waiting for core. The caller must be a member of the room:
 // core sees no users in a sum, and the edge knows sanctions only of rooms with members.
 //
-// If the admission check has to be asked first, React returns later, which counts the reactions.
+// If the admission check has to be queried first, React returns later, which counts the reactions.
 func (s *Service) React(c Caller, room, kind string, n uint32) (later Read[struct{}], _ *protocol.Error) {
 	may, err := s.allowed(c, token.Publish, room)
 	if err == nil {

@@ -10,11 +10,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Core recognises a retry before it judges it. This file does the same for messages that an edge
+// Core recognises a retry before it evaluates it. This file does the same for messages that an edge
 // would refuse: see docs/adr/0045-a-refusal-asks-core-first.md.
 
 // lookUp asks core whether a message that this edge refuses is stored. It sends only the key and a
-// hash, on the lane of the room, behind a first copy that may still be there. Core also says
+// hash, on the lane of the room, behind a first copy that may still be there. Core also reports
 // whether the settings behind the refusal still hold. Caller holds the sender's mu.
 func (j *queuedPublish) lookUp() (waits bool) {
 	svc := j.from.svc
@@ -96,7 +96,7 @@ func (s *Service) readMasked(ctx context.Context, req *rpc.FindKeysRequest) stri
 	case <-ctx.Done():
 		return ""
 	}
-	found, _ := findKeys(ctx, s.core, req) // without an answer, it has no keys
+	found, _ := findKeys(ctx, s.core, req) // without a response, it has no keys
 	if len(found.GetKeys()) != 1 {
 		return ""
 	}

@@ -70,7 +70,7 @@ func tooEarly(what string) *protocol.Error {
 	return protocol.Errorf(protocol.Unsupported, "%s needs level %d of the cluster; try again when its upgrade is finished", what, rpc.LevelSettings)
 }
 
-// readRefusal returns the error of an answer to a rpc.RoomRequest, or nil.
+// readRefusal returns the error of a response to a rpc.RoomRequest, or nil.
 func readRefusal(room string, refusal *rpc.Refusal, err error) *protocol.Error {
 	switch {
 	case status.Code(err) == codes.Unimplemented, status.Code(err) == codes.PermissionDenied:

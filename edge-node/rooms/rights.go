@@ -135,8 +135,8 @@ func (s *Service) allowedInRoom(claims *auth.Claims, settings *hub.Settings, ver
 // maxConfinedName is the longest name that is a part of the name of its moderation feed, in bytes.
 var maxConfinedName = protocol.MaxRoomName - len(protocol.FeedRoom(""))
 
-// checkConfinable refuses to write to a room that must be kept in named regions, if its moderation feed cannot follow it
-// there. What the room already has can still be read and moderated.
+// checkConfinable refuses to write to a room that must be kept in named regions, if its moderation feed
+// cannot follow it there. What the room already has can still be read and moderated.
 func (s *Service) checkConfinable(verb, room string) *protocol.Error {
 	if len(room) <= maxConfinedName || verb != token.Join && verb != token.Publish && verb != token.Speak {
 		return nil

@@ -1,4 +1,4 @@
-// Package rooms does what a user asks for in a room, with or without a connection: it checks
+// Package rooms does what a user requests in a room, with or without a connection: it checks
 // rights and rate limits, publishes, reads pages and passes on moderators' commands. Package
 // session calls it for connections, and package api for HTTP requests. It knows neither frames
 // nor HTTP, and it does not deliver messages: the hub does that.
@@ -120,7 +120,7 @@ func (s *Service) start(f func()) bool {
 // reached reports whether the cluster may use what a level brings.
 func (s *Service) reached(level uint32) bool { return s.core.State().GetLevel() >= level }
 
-// Idle reports whether no publish is being checked and core has answered everything.
+// Idle reports whether no publish is being checked and core has responded to everything.
 func (s *Service) Idle() bool { return s.waitingPublishes.Load() == 0 && s.core.Pending() == 0 }
 
 // CountRefusal counts a command that the caller has refused. A Sender counts the outcomes that

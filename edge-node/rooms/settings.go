@@ -14,12 +14,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// maxRemembered bounds the rooms without members here whose settings an edge remembers. A publish to another one that has
-// settings is sent twice.
+// maxRemembered bounds the rooms without members here whose settings an edge remembers. A publish to another
+// one that has settings is sent twice.
 const maxRemembered = 4096
 
-// roomSettings finds the settings of rooms. A room with members on this edge has them from its feed. For the others, core
-// sends them when it refuses a message that was judged without them.
+// roomSettings finds the settings of rooms. A room with members on this edge has them from its feed. For the
+// others, core sends them when it refuses a message that was evaluated without them.
 type roomSettings struct {
 	hub  *hub.Hub
 	some atomic.Bool // remembered is not empty; lets publishes skip the lock
@@ -36,7 +36,7 @@ func (s *roomSettings) current(room string) (_ *hub.Settings, followed bool) {
 	return nil, false
 }
 
-// forPublish returns the settings by which a message is judged. They may be out of date, because core checks that.
+// forPublish returns the settings by which a message is evaluated. They may be out of date, because core checks that.
 func (s *roomSettings) forPublish(room string) *hub.Settings {
 	if settings, followed := s.current(room); followed || !s.some.Load() {
 		return settings
@@ -46,7 +46,7 @@ func (s *roomSettings) forPublish(room string) *hub.Settings {
 	return s.remembered[room]
 }
 
-// learn takes the settings from an answer of core, if it has any.
+// learn takes the settings from a response of core, if it has any.
 func (s *roomSettings) learn(room string, stored *rpc.RoomSettings) {
 	if stored == nil {
 		return
@@ -97,7 +97,8 @@ func muteOf(claims *auth.Claims, settings *hub.Settings) *rpc.Sanction {
 	return nil
 }
 
-// Configure prepares to change a room's settings, or to read them. Users who are no moderators read only the public ones.
+// Configure prepares to change a room's settings, or to read them. Users who are no moderators read only the
+// public ones.
 func (s *Service) Configure(c Caller, in *wire.Configure) (Read[*wire.Configured], *protocol.Error) {
 	room, verb := in.GetRoom(), token.Moderate
 	reads := in.GetSet() == nil && len(in.GetClear()) == 0

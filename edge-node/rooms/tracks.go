@@ -26,7 +26,7 @@ func (b Backend) Track(room string) (public bool, _ *protocol.Error) {
 }
 
 // MayReadTrack returns why a user cannot read a track's comments, or nil. It counts as a page of history, and asks core
-// for a ban. known is a version of the track, or 0; while that is the current one, core answers without a read.
+// for a ban. known is a version of the track, or 0; while that is the current one, core responds without a read.
 func (b Backend) MayReadTrack(ctx context.Context, claims *auth.Claims, room string, known uint64) *protocol.Error {
 	caller := request{claims: claims}
 	may, err := b.svc.Allowed(caller, token.History, room)

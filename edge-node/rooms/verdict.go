@@ -10,7 +10,7 @@ import (
 )
 
 // A verdict is the decision about a message: the outcome of the rules, combined with the
-// hook's answer.
+// hook's response.
 type verdict struct {
 	rules.Outcome
 	text   []byte // from the hook: the text that replaces the message's
@@ -41,8 +41,8 @@ func (v *verdict) masked(text []byte) []byte {
 	return text
 }
 
-// apply applies the hook's answer if it is stricter than the rules' verdict. It returns
-// false if the answer cannot be applied: it asks to mask, but has no text or one longer
+// apply applies the hook's response if it is stricter than the rules' verdict. It returns
+// false if the response cannot be applied: it asks to mask, but has no text or one longer
 // than limit bytes.
 func (v *verdict) apply(a rules.HookResponse, limit int) bool {
 	own := &v.Finding

@@ -10,7 +10,7 @@ import (
 )
 
 // The race detector empties pools, so this test is built without it.
-func TestJudgingCleanTextAllocatesNothing(t *testing.T) {
+func TestEvaluateCleanTextAllocatesNothing(t *testing.T) {
 	s := enforcerWith(t, inForce(t, "a", "*", modeEnforce, 1, word("apple", filter.Block)), inForce(t, "b", "lob*", modeEnforce, 1, word("pear", filter.Block)))
 	text := []byte("a quite ordinary message, 你好, such as people send")
 	policy := &rpc.Policy{}

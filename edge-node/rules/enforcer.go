@@ -1,6 +1,6 @@
 // Package rules has the filter rules in force on an edge. It watches the cluster's state
 // for rule sets, fetches their bundles, verifies and compiles them in the background, and
-// then uses them to judge messages. It also has the client of the moderation
+// then uses them to evaluate messages. It also has the client of the moderation
 // hook. Package rooms decides what a verdict means for a message.
 package rules
 
@@ -30,7 +30,7 @@ const (
 	// maxProblem bounds the reason in a report of refused rules, in bytes, because every
 	// core node stores it.
 	maxProblem = 200
-	// minRetry and maxRetry bound the pause between two attempts to fetch a bundle.
+	// minRetry and maxRetry bound the backoff between two attempts to fetch a bundle.
 	minRetry = 200 * time.Millisecond
 	maxRetry = 30 * time.Second
 	// reportInterval is the shortest time between two reports while rules are being loaded,
@@ -54,7 +54,7 @@ type Source interface {
 	Report(filters []*rpc.FilterReport)
 }
 
-// An Enforcer has the rules in force. Any goroutine may call Judge at any time.
+// An Enforcer has the rules in force. Any goroutine may call Evaluate at any time.
 type Enforcer struct {
 	// Set by Start, never changed.
 	region string

@@ -120,7 +120,7 @@ func (s *Enforcer) MaskName(room string, policy *rpc.Policy, name string) string
 }
 
 // AppendMasked appends text, with asterisks in place of the parts that the enforced sets
-// mask. text is the judged text, or a replacement from the hook for the same room.
+// mask. text is the evaluated text, or a replacement from the hook for the same room.
 func (o *Outcome) AppendMasked(dst, text []byte) []byte {
 	start := len(dst)
 	first := true

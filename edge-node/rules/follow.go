@@ -124,7 +124,7 @@ func (s *Enforcer) drop(w *setState) {
 	}
 }
 
-// enforce makes the current sets available to Judge.
+// enforce makes the current sets available to Evaluate.
 func (s *Enforcer) enforce() {
 	var list []*set
 	bytes := 0

@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	maxReason = 256 // bytes; a longer reason is cut
-	// logInterval is the pause between log lines about messages without an answer.
+	maxReason = 256 // bytes; a longer reason is truncated
+	// logInterval is the time between log lines about messages without a response.
 	logInterval = time.Minute
 )
 
 // HookSet is the set's name in findings that come from the hook.
 const HookSet = "hook"
 
-// An Answer is the hook's answer for a message.
+// A HookResponse is the hook's response for a message.
 type HookResponse struct {
 	Action     filter.Action
 	Text       []byte // if Action is Mask: the text to send instead; empty: use the text as masked by the edge's rules
@@ -36,7 +36,7 @@ type HookResponse struct {
 }
 
 // A checkService makes the calls, in one protocol. Calls may overlap. An error that wraps
-// backend.ErrInvalid means that the service has answered.
+// backend.ErrInvalid means that the service has responded.
 type checkService interface {
 	check(ctx context.Context, req *rpc.CheckRequest) (*rpc.CheckResponse, error)
 	Close() error // cancels all calls
@@ -142,7 +142,7 @@ func (h *Hook) Check(ctx context.Context, class overload.Class, req *rpc.CheckRe
 }
 
 // Wait returns how long a client should wait before it sends a message again that was
-// refused because the hook did not answer. It does not block.
+// refused because the hook did not respond. It does not block.
 func (h *Hook) Wait() time.Duration { return h.calls.RetryAfter() }
 
 // Failed implements backend.Observer.
@@ -167,7 +167,7 @@ func (h *Hook) Resumed() {
 	h.log.Info("the moderation hook is responding again")
 }
 
-// parseResponse checks and converts an answer.
+// parseResponse checks and converts a response.
 func parseResponse(res *rpc.CheckResponse) (a HookResponse, err error) {
 	invalid := func(format string, args ...any) (HookResponse, error) {
 		return HookResponse{}, fmt.Errorf("%w: "+format, append([]any{backend.ErrInvalid}, args...)...)
@@ -193,7 +193,7 @@ func parseResponse(res *rpc.CheckResponse) (a HookResponse, err error) {
 	return a, nil
 }
 
-// TruncateText returns the first n bytes of a text, or fewer so that no character is cut in
+// TruncateText returns the first n bytes of a text, or fewer so that no character is split in
 // half.
 func TruncateText(text string, n int) string {
 	if len(text) <= n {

@@ -19,7 +19,7 @@ import (
 )
 
 // maxReconnect is the longest wait between two attempts to connect. It is shorter than the
-// longest pause between calls to a service that does not respond.
+// longest cooldown between calls to a service that does not respond.
 const maxReconnect = 5 * time.Second
 
 // A grpcService is a moderation hook that implements barrage.hook.v1.

@@ -115,8 +115,8 @@ func (b *logBuffer) String() string {
 	return b.text.String()
 }
 
-// Invalid answers over HTTP count as no answer. The log says once what to do.
-func TestWrongAnswersOverHTTP(t *testing.T) {
+// Invalid responses over HTTP count as no response. The log says once what to do.
+func TestWrongResponsesOverHTTP(t *testing.T) {
 	var elsewhere atomic.Bool
 	for name, c := range map[string]struct {
 		status         int

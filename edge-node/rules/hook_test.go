@@ -133,7 +133,7 @@ func callHook(t *testing.T, h *Hook, text string) hookResult {
 	}
 }
 
-func TestHookAnswersAndGarbage(t *testing.T) { forEachKind(t, hookResponsesAndGarbage) }
+func TestHookResponsesAndGarbage(t *testing.T) { forEachKind(t, hookResponsesAndGarbage) }
 
 func hookResponsesAndGarbage(t *testing.T, k kind) {
 	responses := map[string]*rpc.CheckResponse{
@@ -190,7 +190,7 @@ func aSlowHookIsNotWaitedForBeyondItsDeadline(t *testing.T, k kind) {
 			calls++
 		}
 	}
-	// On a slow machine a pause may end, and then one call tries the hook again.
+	// On a slow machine a cooldown may end, and then one call tries the hook again.
 	if took := time.Since(began); calls > min(int(took/minBreak), breakAfter) {
 		t.Errorf("%d calls were made in %v, although the breaker should be open", calls, took)
 	}

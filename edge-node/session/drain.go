@@ -12,7 +12,7 @@ import (
 // Drain times.
 const (
 	drainStep     = 50 * time.Millisecond // between two groups of clients that are asked to move
-	responseGrace = 5 * time.Second       // for core to answer the remaining publishes
+	responseGrace = 5 * time.Second       // for core to respond to the remaining publishes
 	goneGrace     = 3 * time.Second       // for close frames to be sent
 )
 

@@ -58,7 +58,7 @@ func enter(t *testing.T, s *Server, user string) (*conn, transport.Handler) {
 }
 
 // In a room with a message every second, a client that only listens gets heartbeats as
-// often as in a quiet room. If it does not answer, it is closed as soon.
+// often as in a quiet room. If it does not respond, it is closed as soon.
 func TestUnresponsiveClientClosesDespiteTraffic(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		dead, frozen := enter(t, s, "dead")
@@ -91,7 +91,7 @@ func TestUnresponsiveClientClosesDespiteTraffic(t *testing.T) {
 }
 
 // A heartbeat may wait behind frames that the connection has not accepted yet. The time
-// for the answer starts when the heartbeat is sent.
+// for the ack starts when the heartbeat is sent.
 func TestHeartbeatTimeoutStartsAtSend(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		c, h := enter(t, s, "slow")
@@ -112,7 +112,7 @@ func TestHeartbeatTimeoutStartsAtSend(t *testing.T) {
 }
 
 // A phone that loses its network leaves an open connection each time. These connections
-// must not prevent it from connecting, and a connection that answers must not be closed
+// must not prevent it from connecting, and a connection that responds must not be closed
 // for a new one.
 func TestSilentConnectionsGiveWayToTheirUser(t *testing.T) {
 	cfg := Default()
@@ -159,8 +159,8 @@ func (c *hookedConn) Send(image []byte) error {
 	return c.conn.Send(image)
 }
 
-// On a busy machine, the answer can be read before the write of the heartbeat returns.
-func TestAnswerDuringTheWriteOfTheHeartbeatCounts(t *testing.T) {
+// On a busy machine, the ack can be read before the write of the heartbeat returns.
+func TestResponseDuringTheWriteOfTheHeartbeatCounts(t *testing.T) {
 	bubble(t, Default(), func(t *testing.T, s *Server) {
 		c, beats := &hookedConn{}, 0
 		var h transport.Handler

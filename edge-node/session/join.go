@@ -82,7 +82,7 @@ func (s *Server) samples(j *wire.Join) bool {
 }
 
 // enter joins a room in the hub, after the application's back end has admitted the user
-// if the room's policy asks for that. The client's other commands do not wait.
+// if the room's policy requires that. The client's other commands do not wait.
 func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
 	s.srv.Admission.Join(s.srv.ctx, policy.GetAdmission(), rooms.JoinQuestion(s.Claims(), policy, room), func(refusal *protocol.Error) {
 		s.enterHub(m, room, refusal)
@@ -96,7 +96,7 @@ func (s *Session) enterHub(m *hub.Member, room string, refusal *protocol.Error) 
 		s.JoinFailed(m, refusal)
 		return
 	}
-	if s.is(connected) { // a client that disconnects now leaves again with the hub's answer
+	if s.is(connected) { // a client that disconnects now leaves again with the hub's response
 		s.srv.Hub.Join(m, room)
 	}
 }

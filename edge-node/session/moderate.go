@@ -9,7 +9,7 @@ import (
 )
 
 // moderate sends a moderator's command to core. The client gets its reply when core has
-// answered.
+// responded.
 func (s *Session) moderate(id uint64, m *wire.Moderate) {
 	command, err := s.srv.Rooms.Moderate(s, m)
 	switch {
@@ -35,8 +35,8 @@ func (s *Session) configure(id uint64, c *wire.Configure) {
 	})
 }
 
-// callInOrder makes a call after the session's earlier ones, and replies with its result. err is the error of preparing it.
-// Only OnFrame may call it.
+// callInOrder makes a call after the session's earlier ones, and replies with its result. err is the error of
+// preparing it. Only OnFrame may call it.
 func callInOrder[T any](s *Session, id uint64, call rooms.Read[T], err *protocol.Error, frame func(T) *wire.ServerFrame) {
 	if err == nil {
 		err = s.countCommand()
@@ -84,7 +84,7 @@ func (s *Session) sendCommand(id uint64, command *rooms.Command) {
 	}
 }
 
-// countCommand counts a command that core has to answer; countResponse counts the answer.
+// countCommand counts a command that awaits core's response; countResponse counts the response.
 func (s *Session) countCommand() *protocol.Error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

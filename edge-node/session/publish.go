@@ -37,7 +37,7 @@ func (s *Session) publishing() *publisher {
 	return s.publisher
 }
 
-// publish sends a message to core. The client gets its reply when core has answered.
+// publish sends a message to core. The client gets its reply when core has responded.
 func (s *Session) publish(m *protocol.Publish, now int64) {
 	s.published.Store(uint32(seconds(s.beat.HeardAt())))
 	p := s.publishing()

@@ -38,7 +38,7 @@ func (s *Session) InRoom(room string) bool {
 	return err == nil
 }
 
-// memberIn returns the session's member in a room whose join has been answered.
+// memberIn returns the session's member in a room whose join has received a response.
 func (s *Session) memberIn(room string) (*hub.Member, *protocol.Error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 type pageQueue struct {
 	waiting []*wire.ClientFrame
 	bytes   int // the sum of pageCost over waiting
-	reading int // requests that core has not answered
+	reading int // requests that await core's response
 }
 
 func pageCost(f *wire.ClientFrame) int { return pageOverhead + proto.Size(f) }

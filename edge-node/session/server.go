@@ -191,7 +191,7 @@ func countedAddress(addr net.Addr) string {
 }
 
 // CloseFrame returns a close frame. If the client may reconnect, it says when and where.
-// udp says whether the client has connected over UDP. The transports use it too.
+// udp reports whether the client has connected over UDP. The transports use it too.
 func (s *Server) CloseFrame(f transport.Format, udp bool, err *protocol.Error) []byte {
 	frame := &wire.Close{Code: uint32(err.Code), Name: err.Code.Name(), Message: err.Message}
 	if err.Code.Reconnect() {

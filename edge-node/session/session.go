@@ -57,13 +57,13 @@ type Session struct {
 	greeted   bool // the reply to connect has been queued
 	throttled bool // the edge does not read the connection, so its silence proves nothing
 	mark      rebalance.Mark
-	open      int32 // publishes and moderators' commands that core has not answered
+	open      int32 // publishes and moderators' commands that await core's response
 	large     int32 // how many bytes of out came from pushLarge
 	claims    *auth.Claims
 	beat      monitor.Conn
 	id        string
 	out       []byte        // frames that wait for the connection
-	pages     *pageQueue    // nil unless pages have been asked for
+	pages     *pageQueue    // nil unless pages have been requested
 	admit     []*hub.Member // members whose joined reply is in out
 	rooms     []joinedRoom  // rooms joined or being joined
 }
@@ -197,7 +197,7 @@ func (s *Session) OnClose(err error) {
 	for _, seat := range seats {
 		if seat.joined {
 			s.srv.Hub.Leave(seat.member)
-		} // a room that is still being joined is left when the hub answers
+		} // a room that is still being joined is left when the hub responds
 	}
 	if claims != nil {
 		s.srv.users.leave(claims.User, s)

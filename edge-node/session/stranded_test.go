@@ -66,7 +66,7 @@ func behindFake(t *testing.T, core *coretest.Core) (s *Server, stop func()) {
 
 // After LostGrace, the packets of a QUIC client may be sent to another edge. The client
 // must have been asked to move by then, but not for a short loss of core.
-func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
+func TestQUICClientsGetMoveRequestsWithinTheGrace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core := coretest.New()
 		core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Endpoints: []string{"quic://other.example"}})
@@ -94,7 +94,7 @@ func TestQUICClientsAreAskedToMoveWithinTheGrace(t *testing.T) {
 	})
 }
 
-func TestClientsAreAskedToMoveIfOtherEdgesMayBeServed(t *testing.T) {
+func TestClientsGetMoveRequestsIfOtherEdgesMayBeServed(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes []string // the edge reaches only the first
 		lost  bool     // or none

@@ -9,7 +9,7 @@ import (
 )
 
 // A wheel visits every session when something may be due: a heartbeat, the deadline for
-// its answer, or the expiry of a token. It needs one goroutine and one pointer per
+// its response, or the expiry of a token. It needs one goroutine and one pointer per
 // session, instead of one timer per session. Sessions that have ended are removed when
 // their slot is due.
 type wheel struct {

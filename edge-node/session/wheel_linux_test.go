@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A crowd is a server with idle clients. Each gets a heartbeat after a silence, and answers it.
+// A crowd is a server with idle clients. Each gets a heartbeat after a silence, and responds to it.
 // The benchmark controls the time.
 type crowd struct {
 	s             *Server
@@ -74,7 +74,7 @@ func (n *crowd) second() {
 }
 
 // BenchmarkHeartbeats simulates one second of a million idle clients with a heartbeat every 300
-// s. The wheel finds the sessions that are due, and they are visited and answer as on a running
+// s. The wheel finds the sessions that are due, and they are visited and respond as on a running
 // edge. cpu-ms is the CPU time for that, without writing to sockets; 10 ms is 1 % of a CPU.
 func BenchmarkHeartbeats(b *testing.B) {
 	n := newCrowd(b, 1_000_000, 300*time.Second)

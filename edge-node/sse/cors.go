@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// Preflight answers the request with which a browser asks whether a page may send headers of its own.
+// Preflight responds to the request with which a browser asks whether a page may send headers of its own.
 func Preflight(o transport.Options) http.Handler {
 	return forAllowedOrigins(o, func(w http.ResponseWriter, _ *http.Request) {
 		h := w.Header()
@@ -19,7 +19,7 @@ func Preflight(o transport.Options) http.Handler {
 	})
 }
 
-// forAllowedOrigins refuses pages of other origins, and lets the allowed ones read the answer.
+// forAllowedOrigins refuses pages of other origins, and lets the allowed ones read the response.
 func forAllowedOrigins(o transport.Options, next http.HandlerFunc) http.Handler {
 	allowed := o.OriginCheck()
 	// The edge reads no cookies, but a proxy in front of it may turn one into a token. That must

@@ -66,7 +66,7 @@ func tokenOf(r *http.Request) string {
 	return r.URL.Query().Get("token")
 }
 
-// A joinRequest is what a reader has asked for.
+// A joinRequest is what a reader has requested.
 type joinRequest struct {
 	*wire.Join
 	reactions bool     // the reader wants their totals too
@@ -116,7 +116,7 @@ func joinOf(r *http.Request) (joinRequest, *protocol.Error) {
 	return join, nil
 }
 
-// refuseRequest answers a request that never becomes a stream. A browser's EventSource does
+// refuseRequest responds to a request that never becomes a stream. A browser's EventSource does
 // not try again.
 func refuseRequest(w http.ResponseWriter, err *protocol.Error) {
 	status, body := errorResponse(w.Header(), err)

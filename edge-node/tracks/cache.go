@@ -12,8 +12,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A cache has the answers that were asked for last. It asks core once for all who want the same answer at the same time,
-// and only the caller who starts that read is counted in the limits.
+// A cache has the responses that were requested last. It asks core once for all who want the same response at
+// the same time, and only the caller who starts that read is counted in the limits.
 type cache struct {
 	// Set by newCache, never changed.
 	read     readFunc
@@ -36,7 +36,7 @@ type entry struct {
 	*response
 	query     query
 	version   uint64
-	fetchedAt time.Time // when the last read began that returned or confirmed the answer
+	fetchedAt time.Time // when the last read began that returned or confirmed the response
 	fresh     time.Duration
 }
 
@@ -54,7 +54,8 @@ func newCache(read readFunc, maxBytes int, rates *limit.Table, met *metrics) *ca
 	}
 }
 
-// get returns the answer to a query. caller returns the key of the limits, or "" for none. It is called only for a read.
+// get returns the response to a query. caller returns the key of the limits, or "" for none. It is called
+// only for a read.
 func (c *cache) get(ctx context.Context, q query, caller func() string) (*response, *protocol.Error) {
 	c.mu.Lock()
 	old := c.find(q)
@@ -86,7 +87,7 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*respon
 	return nil, err
 }
 
-// version returns the version of the track that the cached answer to a query has, or 0.
+// version returns the version of the track that the cached response to a query has, or 0.
 func (c *cache) version(q query) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -84,7 +84,7 @@ func (s *Server) sendDPlayer(w http.ResponseWriter, r *http.Request) *protocol.E
 	switch {
 	case outcome.Err == nil:
 		rest.WriteJSON(w, http.StatusOK, map[string]any{"code": 0, "data": map[string]uint64{"seq": outcome.Seq}})
-	case outcome.Err.Code == protocol.Timeout: // the usual message asks for a retry with the same key
+	case outcome.Err.Code == protocol.Timeout: // the usual message requests a retry with the same key
 		return protocol.Errorf(protocol.Timeout, "the server did not answer in time; reload to see whether the comment was stored")
 	}
 	return outcome.Err
@@ -124,7 +124,7 @@ func (c *dplayerComment) danmaku() (*wire.Danmaku, *protocol.Error) {
 // as they are in the first.
 var noMarkup = strings.NewReplacer("<", "‹", ">", "›")
 
-// refuseDPlayer answers with status 200, because otherwise DPlayer does not show the message.
+// refuseDPlayer responds with status 200, because otherwise DPlayer does not show the message.
 func refuseDPlayer(w http.ResponseWriter, err *protocol.Error) {
 	rest.WriteJSON(w, http.StatusOK, map[string]any{"code": 1, "name": err.Code.Name(), "msg": noMarkup.Replace(err.Message)})
 }

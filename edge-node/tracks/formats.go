@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A format is one way to ask for a part of a track, and to write it.
+// A format is one way to request a part of a track, and to write it.
 type format struct {
 	name        string // in metrics
 	contentType string
@@ -40,7 +40,7 @@ var (
 	}
 )
 
-// authorOf returns what an answer has in place of a user id. A connected page computes it too, to apply a purge.
+// authorOf returns what a response has in place of a user id. A connected page computes it too, to apply a purge.
 func authorOf(room, sender string) string {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(room + "\n" + sender)) // a hash returns no error
@@ -97,7 +97,7 @@ func encodeXML(q query, page *rpc.TrackPage) []byte {
 	return append(out, comments.XMLFooter...)
 }
 
-// marshal leaves & and < as they are, because no browser reads the answer as a page.
+// marshal leaves & and < as they are, because no browser reads the response as a page.
 func marshal(v any) []byte {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)

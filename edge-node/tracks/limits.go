@@ -12,18 +12,18 @@ const DefaultCacheBytes = 64 << 20
 // How long a retracted comment may still be served. maxStale and sharedAge together are below a minute, and leave
 // some seconds for a replica that is behind.
 const (
-	// An answer is used for minFresh without asking core, and longer the more comments core has to visit for it.
+	// A response is used for minFresh without querying core, and longer the more comments core has to visit for it.
 	minFresh, maxFresh = time.Second, 20 * time.Second
 	freshPerComment    = 20 * time.Microsecond
-	// maxStale is the age up to which an answer is used if core cannot be asked.
+	// maxStale is the age up to which a response is used if core cannot be queried.
 	maxStale = 25 * time.Second
-	// sharedAge is how long a CDN may use an answer, in seconds. Browsers always ask, so a reload shows a new comment.
+	// sharedAge is how long a CDN may use a response, in seconds. Browsers always ask, so a reload shows a new comment.
 	sharedAge = "30"
 )
 
 // Limits of the cache.
 const (
-	// keepFor is how long an unused answer stays, because confirming it costs core less than reading it again.
+	// keepFor is how long an unused response stays, because confirming it costs core less than reading it again.
 	keepFor = 5 * time.Minute
 	// entryBytes is the memory of an entry besides its body, with the longest room name.
 	entryBytes = 512

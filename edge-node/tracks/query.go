@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// A query is what an answer depends on, with the defaults filled in. It is the key of the cache.
+// A query is what a response depends on, with the defaults filled in. It is the key of the cache.
 type query struct {
 	format              *format
 	room                string

@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
-// An answer is a finished body. It never changes.
+// A response is a finished body. It never changes.
 type response struct {
 	zipped []byte // only this form is kept, because every browser accepts it
 	size   int    // before compression
@@ -35,7 +35,7 @@ func newResponse(body []byte) *response {
 	return &response{zipped: bytes.Clone(small.Bytes()), size: len(body), tag: `"` + hex.EncodeToString(sum[:12]) + `"`}
 }
 
-// send writes the answer, or 304 if the client has it. Write errors mean that the client has disconnected.
+// send writes the response, or 304 if the client has it. Write errors mean that the client has disconnected.
 func (a *response) send(w http.ResponseWriter, r *http.Request, contentType string, public bool) {
 	h := w.Header()
 	h.Set("Vary", "Accept-Encoding")

@@ -43,7 +43,7 @@ type Options struct {
 	Registry            prometheus.Registerer
 }
 
-// A Server answers the requests below Prefix.
+// A Server responds to the requests below Prefix.
 type Server struct {
 	// Set by New, never changed.
 	o             Options
@@ -93,7 +93,7 @@ func (s *Server) route(pattern, name string, refuse func(http.ResponseWriter, *p
 	})
 }
 
-// ServeHTTP implements http.Handler. Every page may read every answer, so a CDN needs one copy for all origins.
+// ServeHTTP implements http.Handler. Every page may read every response, so a CDN needs one copy for all origins.
 // Browsers send no cookies then. The allowed origins apply where a token is needed: see authenticate.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
@@ -104,14 +104,14 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mux.ServeHTTP(w, r)
 }
 
-// Sweep forgets the answers that nobody asks for, and the callers that no limit holds back.
+// Sweep evicts the responses that nobody requests, and the callers that no limit restricts.
 func (s *Server) Sweep(now time.Time) { s.cache.sweep(now) }
 
-// ShrinkCache drops the least recently used answers, down to an eighth of Options.CacheBytes. Without
+// ShrinkCache drops the least recently used responses, down to an eighth of Options.CacheBytes. Without
 // the popular ones, every viewer would cause a read from core.
 func (s *Server) ShrinkCache() { s.cache.shrink(s.cache.maxBytes / 8) }
 
-// read answers a request for comments or counts. The policy is checked for each request, before the cache.
+// read responds to a request for comments or counts. The policy is checked for each request, before the cache.
 func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protocol.Error {
 	q, token, err := parseQuery(r, f)
 	if err != nil {
@@ -140,8 +140,8 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protoc
 	return nil
 }
 
-// addressKey returns the key of an address in the limits. As for connections, loopback has no limit, because all clients
-// of a local proxy have that address.
+// addressKey returns the key of an address in the limits. As for connections, loopback has no limit, because
+// all clients of a local proxy have that address.
 func addressKey(addr net.Addr) string {
 	if tcp, ok := addr.(*net.TCPAddr); ok && tcp.IP.IsLoopback() {
 		return ""

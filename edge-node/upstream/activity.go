@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// ReportActivity gives the core node this edge's live figures. An older node answers codes.Unimplemented.
+// ReportActivity gives the core node this edge's live figures. An older node returns codes.Unimplemented.
 func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) error {
 	l := c.reading()
 	if l == nil {

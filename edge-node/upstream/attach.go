@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// minResetWait is the shortest pause before a reset lane restarts. It prevents a busy
+// minResetWait is the shortest interval before a reset lane restarts. It prevents a busy
 // loop while a shard has no leader.
 const minResetWait = 10 * time.Millisecond
 
@@ -20,7 +20,7 @@ func (c *Client) sendLanes(ctx context.Context, l *link, stream grpc.BidiStreami
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	var proposals []*rpc.Proposal
-	hello := l.hello // nil during the pause after a hello
+	hello := l.hello // nil during the interval after a hello
 	var backoff <-chan time.Time
 	for {
 		var next time.Time
@@ -159,7 +159,7 @@ func (c *Client) results(r *rpc.ProposalResults) {
 		}
 	}
 	pass(responses)
-	if blocked { // before clients get their replies, so that their next publishes find no hold
+	if blocked { // before clients get their replies, so that their next publishes find no block
 		c.mu.Lock()
 		l.release()
 		c.mu.Unlock()
@@ -173,7 +173,7 @@ func (c *Client) results(r *rpc.ProposalResults) {
 }
 
 // responsesDelivered lets a lane continue after the owners of its publishes have received
-// their answers.
+// their responses.
 func (c *Client) responsesDelivered(l *lane) {
 	c.mu.Lock()
 	more := len(l.blocked) > 0
@@ -184,7 +184,7 @@ func (c *Client) responsesDelivered(l *lane) {
 	}
 }
 
-// reset starts the next generation of a lane, after the pause that core asked for.
+// reset starts the next generation of a lane, after the backoff that core requested.
 func (c *Client) reset(r *rpc.LaneReset) {
 	now := time.Now()
 	c.mu.Lock()
@@ -192,7 +192,7 @@ func (c *Client) reset(r *rpc.LaneReset) {
 		wait := max(time.Duration(r.GetRetryAfterMs())*time.Millisecond, minResetWait)
 		l.stop(now.Add(min(wait, maxBackoff)), now)
 		if code := protocol.Code(r.GetCode()); code == protocol.DiskFull || code == protocol.Overloaded {
-			l.waiting = time.Time{} // the leader has answered, and would say the same through any node
+			l.waiting = time.Time{} // the leader has responded, and would say the same through any node
 		}
 	}
 	c.mu.Unlock()
@@ -246,7 +246,7 @@ func (c *Client) runExpiry(ctx context.Context) {
 	}
 }
 
-// expire answers the commands that have waited for too long.
+// expire responds to the commands that have waited for too long.
 func (c *Client) expire() {
 	now := time.Now()
 	var responses []response

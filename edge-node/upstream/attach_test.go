@@ -56,7 +56,7 @@ func TestHelloIntervalDelaysOnlyNextHello(t *testing.T) {
 }
 
 // A draining edge closes its connections when nothing is unanswered. So a command must count
-// until its owner has the answer, or the client would lose the reply.
+// until its owner has the response, or the client would lose the reply.
 func TestCommandIsPendingUntilOwnerIsNotified(t *testing.T) {
 	met, err := newMetrics(nil)
 	if err != nil {

@@ -110,7 +110,7 @@ func (c *Client) dial(target string) (*grpc.ClientConn, error) {
 }
 
 // resolveNames regularly stores the IP addresses of core nodes, so that they can be
-// reached when the name service fails.
+// reached when DNS fails.
 func (c *Client) resolveNames(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.addresses.Learn(ctx, c.cfg.Lookup, slices.DeleteFunc(c.nodes(), mesh.Target))

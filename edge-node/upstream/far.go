@@ -6,9 +6,10 @@ import (
 )
 
 // With several placements, one shard may be out of reach while the others work. Requests that wait for it would use up
-// the edge's limits for reads and for calls of the server API. So they are refused once the shard has stopped answering.
+// the edge's limits for reads and for calls of the server API. So they are refused once the shard has stopped
+// responding.
 
-// shardReadTimeout is how long a shard may answer no read before only one at a time is sent to it.
+// shardReadTimeout is how long a shard may leave all reads unanswered before only one at a time is sent to it.
 const shardReadTimeout = time.Second
 
 // spread reports whether the shards may stand on different nodes.
@@ -25,7 +26,7 @@ type shardReads struct {
 
 type waitingReads struct {
 	running int
-	since   time.Time // the last answer, or the first read after it; zero: none is awaited
+	since   time.Time // the last response, or the first read after it; zero: none is awaited
 }
 
 // beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.

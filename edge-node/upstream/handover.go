@@ -13,7 +13,7 @@ import (
 // errReplaced ends a link after the next link has been opened.
 var errReplaced = errors.New("replaced by the next link")
 
-// replaceLink opens the next link when l's node is of little use and another one is
+// replaceLink opens the next link when l's node is unhealthy and another one is
 // better, when l has reached its age, or when a healthy node in this edge's own region can
 // be reached again. Streams never end by themselves, and changed
 // weights, localities and addresses take effect only for new streams. The new link uses
@@ -61,7 +61,7 @@ func (c *Client) replaceLink(clientCtx, linkCtx context.Context, l *link) (*link
 }
 
 // findBetter returns a link to a node with fewer problems than l's. If there is none, it
-// returns nil after a pause. logged is when that was last written to the log.
+// returns nil after a backoff. logged is when that was last written to the log.
 func (c *Client) findBetter(clientCtx, linkCtx context.Context, l *link, logged *time.Time) *link {
 	now := time.Now()
 	v := c.evaluate(l, now)

@@ -17,9 +17,9 @@ const (
 	// problemLimit is how long a node may report problems before the edge looks for a better
 	// one. An ordinary change of leader is over sooner.
 	problemLimit = 1500 * time.Millisecond
-	// responseTimeout is the same for a lane without an answer, whatever the node reports.
+	// responseTimeout is the same for a lane without a response, whatever the node reports.
 	responseTimeout = 3 * time.Second
-	// searchEvery is the shortest pause between two searches for a better node.
+	// searchEvery is the shortest interval between two searches for a better node.
 	searchEvery = time.Second
 	// uselessAfter is how long the search may take before the edge counts as lost.
 	uselessAfter = 2 * time.Second
@@ -45,7 +45,7 @@ type problem struct {
 
 // A verdict is the edge's opinion of its core node.
 type verdict struct {
-	problems  int   // shards that the node reports, or that do not answer
+	problems  int   // shards that the node reports, or that do not respond
 	leave     error // why another node should be tried; nil: no reason
 	unhealthy error // why clients are not served; nil: they are
 }
@@ -71,7 +71,7 @@ func (l *link) reported() []problem {
 	return nil
 }
 
-// evaluate decides about a link's node, each shard by itself.
+// evaluate checks a link's node, each shard by itself.
 func (c *Client) evaluate(l *link, now time.Time) verdict {
 	reported := l.reported()
 	v := verdict{problems: len(reported)}
@@ -194,7 +194,7 @@ type Service struct {
 	// Lost is about how long the edge has had no node that serves it. It is 0 without a
 	// Problem, and before the first connection.
 	Lost time.Duration
-	// Useless is true if the edge has a node, which may still answer reads.
+	// Useless is true if the edge has a node, which may still respond to reads.
 	Useless bool
 	// Everywhere is true if most core nodes have a problem, so other edges are no better.
 	Everywhere bool

@@ -9,7 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// inboxFrames is several seconds of results. Core sends none without a command, so the limits of lanes bound their size.
+// inboxFrames is several seconds of results. Core sends none without a command, so the limits of lanes bound
+// their size.
 const inboxFrames = 8192
 
 // An inbox has the frames of a link whose handling takes the locks of clients. The link's reader only queues them, so

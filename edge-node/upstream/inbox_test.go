@@ -29,7 +29,7 @@ func TestLinkDoesNotWaitForAClient(t *testing.T) {
 	defer c.Close()
 	await.True(t, "the edge connects", c.Connected)
 
-	blocked := make(outcome) // nobody takes its answers until the test ends
+	blocked := make(outcome) // nobody takes its responses until the test ends
 	for i, key := range []string{"a", "b"} {
 		if err := c.Publish(Publish{Room: "r", Owner: blocked}, &Message{User: "ann", Key: []byte(key), Text: []byte(key)}); err != nil {
 			t.Fatal(err)

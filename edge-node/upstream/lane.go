@@ -46,12 +46,12 @@ const (
 	opReact
 )
 
-// An op is one command of a lane. It is kept until core has answered it.
+// An op is one command of a lane. It is kept until core has responded to it.
 type op struct {
 	kind          opKind
 	class         overload.Class
 	tried         bool // sent at least once, so its outcome may be unknown
-	ownerNotified bool // the owner has been given an answer; the op keeps its ordinal until core answers
+	ownerNotified bool // the owner has been given a response; the op keeps its ordinal until core responds
 	room          string
 	user          string    // of a publish
 	deadline      time.Time // deadline of a moderator's command; zero: none
@@ -68,7 +68,7 @@ func (o *op) share() (from overload.Source, size int) {
 	return overload.Source{Class: o.class, Room: o.room}, max(len(o.data)+opOverhead, maxLaneBytes/maxLaneCommands)
 }
 
-// waitsFor reports whether a key of lane.held holds up the op.
+// waitsFor reports whether a key of lane.blocked blocks the op.
 func (o *op) waitsFor(key string) bool {
 	if o.kind != opPublish || !strings.HasPrefix(key, o.room) {
 		return false
@@ -100,7 +100,7 @@ func (o *op) expired(now time.Time) bool {
 
 func (o *op) response(r *rpc.Result) response { return response{o.room, &o.publish, o.done, r} }
 
-// An answer is the result of a publish or, if done is set, of a moderator's command.
+// A response is the result of a publish or, if done is set, of a moderator's command.
 type response struct {
 	room    string
 	publish *Publish
@@ -110,7 +110,7 @@ type response struct {
 
 // A lane is the ordered stream of this edge's commands to one shard. It is pure code
 // without I/O or locks: the Client passes commands, results and times in, and sends the
-// proposals and answers that it returns.
+// proposals and responses that it returns.
 //
 // Commands are numbered from 1 within a generation. queue[0] has the ordinal base.
 // queue[:sent] was sent in this generation; sent <= len(queue).
@@ -123,27 +123,27 @@ type lane struct {
 	shares     *overload.Shares // of queue
 	inFlight   []uint64         // the last ordinal of each proposal in flight
 	lastSend   time.Time        // when a proposal was last sent in this generation
-	progress   time.Time        // the last answer, or the first proposal after an idle time
-	waiting    time.Time        // like progress, but a new generation does not renew it; zero: no answer is awaited
+	progress   time.Time        // the last response, or the first proposal after an idle time
+	waiting    time.Time        // like progress, but a new generation does not renew it; zero: no response is awaited
 	open       bool             // a generation has started on the current stream
 	resumeAt   time.Time        // if not open: when the next generation may start
 	stalled    time.Time        // if not open: since when
 	time       shardTime
 	lease      laneLease
 	reactions  laneReactions
-	// held has the rooms in which core refuses this lane's publishes temporarily, with
+	// blocked has the rooms in which core refuses this lane's publishes temporarily, with
 	// the number of publishes whose refusal has not arrived yet. Further publishes to
 	// such a room are refused here until all refusals have arrived, the owners have
 	// received them, and the Release command is queued. The key is rpc.HoldKey, or rpc.UserInRoom
-	// for slow mode, which holds up only one user.
+	// for slow mode, which blocks only one user.
 	blocked map[string]int
-	// reconfigured has those of held whose settings have changed. They accept publishes again in a moment.
+	// reconfigured has those of blocked whose settings have changed. They accept publishes again in a moment.
 	reconfigured map[string]bool
 	// dropping is true while publishes have been given up and their owners have not been
 	// notified yet. New publishes are refused until then.
 	dropping bool
-	late     []response // answers for the commands that restart gave up; expire returns them
-	// undelivered counts the answers that results and expire have returned, until their
+	late     []response // responses for the commands that restart gave up; expire returns them
+	// undelivered counts the responses that results and expire have returned, until their
 	// owners have received them.
 	undelivered int
 
@@ -189,7 +189,7 @@ func (l *lane) enqueue(o *op) {
 }
 
 // restart starts the next generation: first the lease, then all unanswered commands, in
-// order. Commands that were sent before and have expired are not sent again, nor are held ones.
+// order. Commands that were sent before and have expired are not sent again, nor are blocked ones.
 func (l *lane) restart(lease []byte, now time.Time) {
 	l.late = append(l.late, l.giveUp(now, 0)...)
 	l.late = append(l.late, l.giveUpBlocked()...)
@@ -314,7 +314,7 @@ func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []respo
 	return responses, fresh
 }
 
-// onResponse updates held after the result of a publish. rest has the ops whose results are
+// onResponse updates blocked after the result of a publish. rest has the ops whose results are
 // in the same message, after this one.
 func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	code := protocol.Code(res.GetCode())
@@ -346,12 +346,12 @@ func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	}
 }
 
-// blockedBy returns the keys of held that apply to a command.
+// blockedBy returns the keys of blocked that apply to a command.
 func (l *lane) blockedBy(o *op) (keys []string) {
 	if len(l.blocked) == 0 || o.kind != opPublish {
 		return nil
 	}
-	// While one room is held, every publish comes here. These look-ups do not allocate.
+	// While one room is blocked, every publish comes here. These look-ups do not allocate.
 	for p := o.publish.Overtakes; p <= rpc.PriorityReserved; p++ {
 		if _, blocked := l.blocked[rpc.HoldKey(o.room, p)]; blocked {
 			keys = append(keys, rpc.HoldKey(o.room, p))
@@ -363,7 +363,7 @@ func (l *lane) blockedBy(o *op) (keys []string) {
 	return keys
 }
 
-// responsesDelivered is called after the owners have received all answers so far.
+// responsesDelivered is called after the owners have received all responses so far.
 func (l *lane) responsesDelivered() {
 	l.dropping, l.undelivered = len(l.late) > 0, 0
 	l.release()
@@ -386,13 +386,13 @@ func (l *lane) release() {
 // the lane's later publishes to that room until they are released.
 func blocks(c protocol.Code) bool { return c.Temporary() }
 
-// expire answers clients' commands whose deadline has passed. If the lane has been down
-// for longer than hold, it also answers those that were never sent.
+// expire responds to clients' commands whose deadline has passed. If the lane has been down
+// for longer than bufferTimeout, it also responds to those that were never sent.
 func (l *lane) expire(now time.Time, bufferTimeout time.Duration) []response {
 	down := !l.open && now.Sub(l.stalled) >= bufferTimeout
 	grace := responseGrace
 	if !l.open {
-		grace = 0 // no answer can arrive
+		grace = 0 // no response can arrive
 	}
 	responses := append(l.late, l.giveUp(now, grace)...)
 	l.late = nil
@@ -427,8 +427,8 @@ func (l *lane) drop(o *op) {
 	l.unblock(o)
 }
 
-// unblock updates held for a publish that core has answered, or will not answer any more. It
-// reports whether the publish was held up.
+// unblock updates blocked for a publish that core has responded to, or never will. It
+// reports whether the publish was blocked.
 func (l *lane) unblock(o *op) bool {
 	keys := l.blockedBy(o)
 	for _, key := range keys {
@@ -444,7 +444,7 @@ func (l *lane) pending(now time.Time, limit time.Duration) bool {
 }
 
 // stuck reports whether a sent command has waited for longer than limit without any
-// answer from core.
+// response from core.
 func (l *lane) stuck(now time.Time, limit time.Duration) bool {
 	return l.open && l.sent > 0 && now.Sub(l.progress) >= limit
 }

@@ -101,7 +101,7 @@ func TestGenerationBeginsWithLeaseThenWhatIsUnanswered(t *testing.T) {
 	want(t, sends(l, t0), "2/1: lease b c d")
 }
 
-func TestAnswersOfAnotherGenerationOrPlaceAreIgnored(t *testing.T) {
+func TestResponsesOfAnotherGenerationOrPlaceAreIgnored(t *testing.T) {
 	l := opened(t)
 	mustPush(t, l, "r", "a")
 	sends(l, t0)
@@ -114,7 +114,7 @@ func TestAnswersOfAnotherGenerationOrPlaceAreIgnored(t *testing.T) {
 	want(t, responses(l, 1, protocol.OK, protocol.OK), "a=ok")
 }
 
-func TestSlowModeHoldsUpOnlyItsUser(t *testing.T) {
+func TestSlowModeBlocksOnlyItsUser(t *testing.T) {
 	l := opened(t)
 	as := func(user, key string) *protocol.Error {
 		return l.push(&op{kind: opPublish, room: "r", user: user, data: []byte(key), publish: Publish{Room: "r", Owner: named(key)}})
@@ -270,7 +270,7 @@ func TestPublishGetsOneResponseInOrder(t *testing.T) {
 			},
 			"break": func(*rapid.T) {
 				l.stop(time.Time{}, now)
-				l.restart([]byte("lease"), now) // flight stays: late answers must be ignored
+				l.restart([]byte("lease"), now) // flight stays: late responses must be ignored
 			},
 			"": func(t *rapid.T) {
 				if len(onResponse) > len(pushed) || strings.Join(onResponse, " ") != strings.Join(pushed[:len(onResponse)], " ") {
@@ -304,7 +304,7 @@ func TestModerationGoesWithThePublishes(t *testing.T) {
 	want(t, sends(l, t0), "1/1: lease a mute b")
 	l.restart([]byte("lease"), t0)
 	want(t, sends(l, t0), "2/1: lease a mute b")
-	refused := &rpc.Result{Code: uint32(protocol.RateLimited)} // holds back publishes, but not moderators' commands
+	refused := &rpc.Result{Code: uint32(protocol.RateLimited)} // delays publishes, but not moderators' commands
 	responses, _ := l.results(&rpc.ProposalResults{Shard: 1, Generation: 2, First: 1, Results: []*rpc.Result{{}, refused, {Code: uint32(protocol.Forbidden)}}}, t0)
 	deliver(responses)
 	moderate("ban", t0.Add(10*time.Millisecond))
@@ -353,7 +353,7 @@ func TestFloodsLeaveRoomInTheLane(t *testing.T) {
 	}
 }
 
-func TestPriorityOvertakesOnlyOrdinaryHolds(t *testing.T) {
+func TestPriorityOvertakesOnlyOrdinaryBlocks(t *testing.T) {
 	l := opened(t)
 	paid := func(key string) *protocol.Error {
 		return l.push(&op{kind: opPublish, room: "r", user: "shop", data: []byte(key), publish: Publish{Owner: named(key), Overtakes: rpc.PriorityReserved}})

@@ -7,9 +7,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// responseGrace is how long a lane waits for core's answer after the deadline of a command
-// that was sent. Core's answer says whether the deadline was kept. The time covers the
-// answer's journey from the farthest region.
+// responseGrace is how long a lane waits for core's response after the deadline of a command
+// that was sent. Core's response reports whether the deadline was kept. The time covers the
+// response's journey from the farthest region.
 const responseGrace = 500 * time.Millisecond
 
 // timeoutWait is when a client may retry a command that has timed out, in milliseconds.
@@ -22,12 +22,12 @@ type sequence struct {
 	room string
 }
 
-// giveUp answers commands that were sent and whose deadline passed more than grace ago.
-// Their outcome is unknown, so the answer is timeout; a retry of the same command returns
+// giveUp responds to commands that were sent and whose deadline passed more than grace ago.
+// Their outcome is unknown, so the response is timeout; a retry of the same command returns
 // the outcome. Later publishes of the same sequence are given up too. Otherwise they
 // would overtake the retry of the first one.
 //
-// Commands that have an ordinal stay in the queue, because core's answer may still
+// Commands that have an ordinal stay in the queue, because core's response may still
 // arrive. It is ignored then.
 func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response) {
 	var lost map[sequence]bool
@@ -57,8 +57,8 @@ func (l *lane) giveUp(now time.Time, grace time.Duration) (responses []response)
 	return responses
 }
 
-// giveUpBlocked answers the publishes that wait behind a temporarily rejected one. Core forgets
-// its holds in a new generation, so they would overtake the retry of that one.
+// giveUpBlocked responds to the publishes that wait behind a temporarily rejected one. Core drops
+// its blocks in a new generation, so they would overtake the retry of that one.
 func (l *lane) giveUpBlocked() (responses []response) {
 	for _, o := range l.queue {
 		if !o.owned() || len(l.blockedBy(o)) == 0 {

@@ -28,7 +28,7 @@ func words(list []response) string {
 }
 
 // A command that was sent but not answered gets a timeout after its deadline. It is not
-// sent again, and core's late answer is ignored.
+// sent again, and core's late response is ignored.
 func TestTimedOutCommandHasUnknownOutcome(t *testing.T) {
 	l := opened(t)
 	end := t0.Add(time.Second)
@@ -56,7 +56,7 @@ func TestExpiredCommandIsNotResent(t *testing.T) {
 	_ = pushFor(l, nil, "good", end.Add(time.Minute))
 	want(t, sends(l, t0), "1/1: lease late good")
 	l.restart([]byte("lease"), end.Add(time.Millisecond))
-	l.responsesDelivered() // for other answers
+	l.responsesDelivered() // for other responses
 	if err := pushFor(l, nil, "next", end.Add(time.Minute)); err == nil {
 		t.Error("a publish was accepted before the previous owner had its answer")
 	}
@@ -82,7 +82,7 @@ func TestUnknownOutcomeKeepsOrder(t *testing.T) {
 }
 
 // A publisher that follows the protocol gets each message into the log once and in order,
-// even if the leader fails and proposals and answers are lost. It always gets an answer.
+// even if the leader fails and proposals and responses are lost. It always gets a response.
 func TestPublishersStayInOrderThroughTimeouts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const timeout = 100 * time.Millisecond
@@ -95,8 +95,8 @@ func TestPublishersStayInOrderThroughTimeouts(t *testing.T) {
 		var flight []*rpc.Proposal      // proposals that are not applied yet
 		var back []*rpc.ProposalResults // results that have not arrived yet
 		sent := 0                       // the next message
-		done := map[int]bool{}          // messages whose answer was final
-		due := map[string]time.Time{}   // when each answer is due at the latest
+		done := map[int]bool{}          // messages whose response was final
+		due := map[string]time.Time{}   // when each response is due at the latest
 
 		hear := func(list []response) {
 			for _, a := range list {

@@ -22,8 +22,8 @@ import (
 
 // Timeouts and intervals of a link.
 const (
-	connectTimeout = 3 * time.Second        // for the first answer from a node
-	silenceLimit   = 5 * time.Second        // the edge disconnects from a node that answers no command for this long
+	connectTimeout = 3 * time.Second        // for the first response from a node
+	silenceLimit   = 5 * time.Second        // the edge disconnects from a node that responds to no command for this long
 	missedBeats    = 3                      // and from one that sends nothing for this many beats
 	watchEvery     = 250 * time.Millisecond // how often both are checked
 	helloInterval  = 50 * time.Millisecond  // between two hellos; requests in between are combined
@@ -43,7 +43,7 @@ const (
 
 // A link is the connection to one core node: an attach stream and a feed stream, which
 // end together. If the target belongs to a control plane, the two streams and each read
-// may reach different nodes; each node answers from its own replica.
+// may reach different nodes; each node responds from its own replica.
 type link struct {
 	node     string // address, or a control plane's target
 	conn     *conn
@@ -166,7 +166,8 @@ func (c *Client) openStreams(ctx context.Context, l *link, maxProblems int) (err
 	if l.feed, err = l.core.Feed(ctx); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
-	if err := l.feed.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: &rpc.FeedHello{Incarnation: c.cfg.Incarnation, Packs: true, ModerationChanges: true}}}); err != nil {
+	feedHello := &rpc.FeedHello{Incarnation: c.cfg.Incarnation, Packs: true, ModerationChanges: true}
+	if err := l.feed.Send(&rpc.FeedRequest{Frame: &rpc.FeedRequest_Hello{Hello: feedHello}}); err != nil {
 		return fmt.Errorf("feed: %w", err)
 	}
 	if mesh.Target(l.node) { // the attach stream may reach another node than this stream
@@ -284,7 +285,7 @@ func (c *Client) begin(l *link) {
 	c.learn(l.welcome.GetState())
 	now := time.Now()
 	c.trouble.setForeign(nil)
-	if c.unreachable() { // what was judged before says nothing about now
+	if c.unreachable() { // what was evaluated before says nothing about now
 		c.trouble.recordVerdict("", nil, now)
 	}
 	c.mu.Lock()
@@ -295,7 +296,7 @@ func (c *Client) begin(l *link) {
 	}
 	c.mu.Unlock()
 	c.watchers.wake() // ControlTime is known from here on
-	c.expire()        // answers the commands that restart gave up
+	c.expire()        // responds to the commands that restart gave up
 	if before != nil {
 		before.conn.release()
 		c.met.handovers.Inc()
@@ -332,7 +333,7 @@ func (c *Client) edge() *rpc.AttachRequest {
 }
 
 // watch returns an error if the node sends nothing, or leaves commands unanswered. If the
-// node is only of little use, it asks replaceLink for a better one.
+// node is only unhealthy, it asks replaceLink for a better one.
 func (c *Client) watch(ctx context.Context, l *link) error {
 	check := time.NewTicker(watchEvery)
 	defer check.Stop()
@@ -367,8 +368,8 @@ func (c *Client) watch(ctx context.Context, l *link) error {
 	}
 }
 
-// stuck reports whether the link should end because a lane gets no answer. With several placements the cause may be a
-// far region that is cut off. Then only that lane restarts, which also frees what it uses of the node's budget for
+// stuck reports whether the link should end because a lane gets no response. With several placements the cause may be a
+// far region that is partitioned. Then only that lane restarts, which also frees what it uses of the node's budget for
 // this edge.
 func (c *Client) stuck(now time.Time) bool {
 	c.mu.Lock()

@@ -34,7 +34,7 @@ func TestFailoverWorksWithoutDNS(t *testing.T) {
 		names[name+":"+port] = core.Address()
 		nodes, cores = append(nodes, name+":"+port), append(cores, core)
 	}
-	var gone atomic.Bool // the name service
+	var gone atomic.Bool // DNS
 	var requested atomic.Int32
 	c, err := upstream.Start(upstream.Config{
 		Nodes: nodes, Edge: "edge-1", Region: "eu",

@@ -87,7 +87,7 @@ func (c *Client) running(now time.Time) {
 
 // deadline returns the deadline of a command that was read at a time; zero: now. After a
 // pause the timeout counts from its start. If less than half of it is left, the command is
-// refused temporarily: it may be a new one, and core's answer expired would be final.
+// refused temporarily: it may be a new one, and the code expired from core would be final.
 func (c *Client) deadline(read, deadline time.Time) (time.Time, *protocol.Error) {
 	if deadline.IsZero() {
 		return deadline, nil

@@ -72,7 +72,7 @@ func TestSecondPauseDoesNotHideFirst(t *testing.T) {
 		if left := timeLeft(t, c, 10*time.Second); left != 0 {
 			t.Errorf("a message that may have waited for a minute has %v left", left)
 		}
-		for range 5 { // a machine that keeps stalling still forgets the first pause
+		for range 5 { // a machine that keeps stalling still drops the first pause
 			run(time.Second)
 			time.Sleep(time.Second)
 		}

@@ -26,7 +26,7 @@ const (
 	// gatherRooms is how long new rooms are collected when they come in quick succession.
 	// Each command costs the core nodes a log entry.
 	gatherRooms = 5 * time.Millisecond
-	// hurryRooms bounds the attempts at that interval, in case core does not answer.
+	// hurryRooms bounds the attempts at that interval, in case core does not respond.
 	hurryRooms = time.Second
 )
 
@@ -154,7 +154,7 @@ func (c *Client) Exit(room, user string) {
 	}
 	u.sessions--
 	rr.sessions--
-	// What core has never heard of is forgotten at once, so nothing piles up while core is away.
+	// What core has never heard of is dropped at once, so nothing piles up while core is away.
 	if rr.changed[user] = u; u.sessions == 0 && u.stated == 0 {
 		rr.settle(user, u)
 	}
@@ -169,7 +169,7 @@ func (c *Client) Exit(room, user string) {
 	}
 }
 
-// settle notes that core needs no news of a user, and forgets a user who has left.
+// settle notes that core needs no news of a user, and drops a user who has left.
 func (rr *roomRoster) settle(name string, u *userRoster) {
 	shrink.Delete(&rr.changed, &rr.peaks.changed, name)
 	if u.sessions == 0 {
@@ -187,7 +187,7 @@ func (rr *roomRoster) restate() {
 }
 
 // Crowded sets whether core keeps only counts of a room. Meanwhile names are not sent, and
-// afterwards all of them are, because core has forgotten them.
+// afterwards all of them are, because core has dropped them.
 func (c *Client) Crowded(room string, crowded bool) {
 	r := &c.roster
 	r.mu.Lock()

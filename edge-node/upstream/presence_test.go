@@ -103,7 +103,7 @@ func TestCrowdedRoomsStateCountsAndLaterNames(t *testing.T) {
 	}
 }
 
-func TestFreshLaneIsToldEverything(t *testing.T) {
+func TestFreshLaneGetsFullState(t *testing.T) {
 	rr := newRoom()
 	rr.enter("ann")
 	rr.enter("ben")
@@ -123,8 +123,8 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 		c.link.Store(&link{})
 		c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
 		go c.runTimers(t.Context())
-		// answer acts as if core had answered, and checks the number of commands so far.
-		response := func(when string, want int) {
+		// respond acts as if core had responded, and checks the number of commands so far.
+		respond := func(when string, want int) {
 			t.Helper()
 			synctest.Wait()
 			c.mu.Lock()
@@ -136,21 +136,21 @@ func TestNewRoomsAreSentSoonAndTogether(t *testing.T) {
 			}
 		}
 		c.Enter("a", "ann", "", nil)
-		response("one new room", 1)
+		respond("one new room", 1)
 		c.Enter("b", "ann", "", nil)
 		c.Enter("c", "ann", "", nil)
-		response("two more at once", 1)
+		respond("two more at once", 1)
 		time.Sleep(2 * gatherRooms)
 		c.Enter("d", "ann", "", nil)
 		time.Sleep(3 * gatherRooms)
-		response("another before core has answered", 3)
+		respond("another before core has answered", 3)
 		c.Enter("d", "ben", "", nil)
 		time.Sleep(3 * gatherRooms)
-		response("a second member", 3)
+		respond("a second member", 3)
 	})
 }
 
-func TestPresenceIsBoundedAndContinuesWithTheAnswers(t *testing.T) {
+func TestPresenceIsBoundedAndContinuesWithTheResponses(t *testing.T) {
 	c := &Client{cfg: Config{TTL: time.Hour, Hold: time.Hour}, lanes: map[uint32]*lane{}}
 	c.roster.init()
 	c.state.Store(&rpc.ControlState{Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}}}})
@@ -193,7 +193,7 @@ func TestPresenceIsBoundedWithoutCore(t *testing.T) {
 	}
 }
 
-// A shard reports only once that it has forgotten a lane: in the response to the lease that creates the lane again.
+// A shard reports only once that it has dropped a lane: in the response to the lease that creates the lane again.
 func TestMembersAreResentAfterLostLeaseResponse(t *testing.T) {
 	const ttl = 15 * time.Second
 	for name, tt := range map[string]struct {

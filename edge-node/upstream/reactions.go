@@ -54,7 +54,7 @@ func (c *Client) sendReactions() {
 }
 
 // queueReactions queues one command for each room with new reactions, and reports whether
-// there was one. It waits until core has answered the earlier ones, so commands do not pile
+// there was one. It waits until core has responded to the earlier ones, so commands do not pile
 // up during an outage.
 func (l *lane) queueReactions() bool {
 	r := &l.reactions

@@ -84,7 +84,7 @@ func (c *Client) Head(ctx context.Context, room string) (*rpc.HeadResponse, erro
 	return request(ctx, c, "a room's newest seq", rpc.CoreClient.Head, &rpc.HeadRequest{Room: room})
 }
 
-// FindKeys searches a room's history for messages by their keys. The room's leader answers.
+// FindKeys searches a room's history for messages by their keys. The room's leader responds.
 func (c *Client) FindKeys(ctx context.Context, req *rpc.FindKeysRequest) (*rpc.FindKeysResponse, error) {
 	return request(ctx, c, "the keys of earlier messages", rpc.CoreClient.FindKeys, req)
 }

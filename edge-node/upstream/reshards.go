@@ -40,8 +40,8 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 	c.signal()
 }
 
-// newReshards returns the cuts that state has in addition to old. ok is false if its routes do not continue those of old,
-// which happens when a cluster is restored from older data, or a shard is recovered.
+// newReshards returns the reshards that state has in addition to old. ok is false if its routes do not
+// continue those of old, which happens when a cluster is restored from older data, or a shard is recovered.
 func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 	had, has := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
 	if len(has) < len(had) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) || slices.ContainsFunc(has[len(had):], (*rpc.Cut).GetRecovery) {
@@ -51,13 +51,13 @@ func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
 	return has[len(had):], old.GetCluster() == state.GetCluster() || slices.EqualFunc(had, has[:len(had)], same)
 }
 
-// follow carries out one cut. Caller holds the locks of reroute.
+// follow carries out one reshard. Caller holds the locks of reroute.
 func (c *Client) follow(reshard *rpc.Cut, now time.Time) {
 	from := c.lanes[reshard.GetFrom()]
 	if from == nil {
 		return // the shard knows nothing of this edge
 	}
-	from.restart(c.lease(), now) // the cut has ended its generation
+	from.restart(c.lease(), now) // the reshard has ended its generation
 	if reshard.GetSplit() {
 		// The new shard has inherited this edge's members, so it needs a lane even if nothing is to be sent.
 		child := from.child(reshard.GetTo(), now)
@@ -101,8 +101,9 @@ func (l *lane) child(shard uint32, now time.Time) *lane {
 	return child
 }
 
-// deal passes everything about the rooms that move to another lane, in order. l must just have restarted. inherited says
-// that the other shard continues l's count of reactions; otherwise it has counted none of these.
+// deal passes everything about the rooms that move to another lane, in order. l must just have restarted.
+// inherited says that the other shard continues l's count of reactions; otherwise it has counted none of
+// these.
 func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 	queue := l.queue
 	l.queue, l.presence, l.reactions.queued = nil, 0, 0
@@ -135,7 +136,7 @@ func (l *lane) deal(to *lane, moves func(room string) bool, inherited bool) {
 	}
 }
 
-// dealPresence divides a presence command. No part may be dropped, because the roster has forgotten who has left.
+// dealPresence divides a presence command. No part may be dropped, because the roster no longer knows who has left.
 func dealPresence(o *op, from, to *lane, moves func(room string) bool) {
 	parts := map[*lane][]*rpc.RoomPresence{}
 	for _, p := range decode(o.data).GetPresence().GetRooms() {
@@ -163,7 +164,7 @@ func moveKeys[V any](from map[string]V, to *map[string]V, moves func(room string
 	}
 }
 
-// roomOfKey returns the room of a key of lane.held: rpc.HoldKey or rpc.UserInRoom.
+// roomOfKey returns the room of a key of lane.blocked: rpc.HoldKey or rpc.UserInRoom.
 func roomOfKey(key string) string {
 	room, _, _ := strings.Cut(key, rpc.UserInRoom("", ""))
 	return room

@@ -23,14 +23,14 @@ func (a accepting) OnResult(p *upstream.Publish, r *rpc.Result) {
 	}
 }
 
-func TestCommandsFollowCuts(t *testing.T) {
+func TestCommandsFollowReshards(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	all := []*rpc.CutRule{{Pattern: "room-1*", Moves: true}}
 	for name, test := range map[string]struct {
 		reshards []*rpc.Cut
-		stored   bool // the commands before the cut are applied, but not answered
-		welcome  bool // the edge learns the cuts from a new link
+		stored   bool // the commands before the reshard are applied, but not answered
+		welcome  bool // the edge learns the reshards from a new link
 	}{
 		"a split":             {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 3, Split: true, Share: 1 << 31}}, stored: true},
 		"a handover":          {reshards: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: all}}},

@@ -6,8 +6,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// maxResponseTime bounds how old an answer can be when it arrives, because the edge leaves
-// a core node that sends no answer for silenceLimit.
+// maxResponseTime bounds how old a response can be when it arrives, because the edge leaves
+// a core node that sends no response for silenceLimit.
 const maxResponseTime = 2 * silenceLimit
 
 // maxDrift bounds how far two steady clocks can drift apart: 1 part in maxDrift. Each
@@ -15,9 +15,9 @@ const maxResponseTime = 2 * silenceLimit
 const maxDrift = 1000
 
 // A shardTime is an edge's estimate of a shard's time: the last time that core sent, plus
-// the time since then. It is a little behind the real one, by the time that the answer
+// the time since then. It is a little behind the real one, by the time that the response
 // took to arrive. Therefore core never stores a publish after its deadline. It may refuse
-// one if the answer would have arrived after the deadline.
+// one if the response would have arrived after the deadline.
 type shardTime struct {
 	ms    int64 // 0: not known yet
 	heard time.Time
@@ -34,7 +34,7 @@ func (t *shardTime) at(when, now time.Time) int64 {
 	return t.ms + when.Sub(t.heard).Milliseconds()
 }
 
-// hear updates the estimate: the shard's time is ms or later. The answer that took the
+// hear updates the estimate: the shard's time is ms or later. The response that took the
 // shortest time gives the best estimate. Older estimates are reduced by the possible
 // drift, because this edge's clock may be the faster one.
 func (t *shardTime) hear(ms int64, now time.Time) {

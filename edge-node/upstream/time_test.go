@@ -51,7 +51,7 @@ func TestDeadlinesAreByTheShardsTime(t *testing.T) {
 	publish(t0.Add(time.Second))
 	want("a second later", t0.Add(2*time.Second), shard+6000, true)
 
-	say(2, shard+1990, t0.Add(2*time.Second)) // it took 10 ms longer than the first answer
+	say(2, shard+1990, t0.Add(2*time.Second)) // it took 10 ms longer than the first response
 	say(3, shard+3020, t0.Add(3*time.Second)) // and this one 20 ms less
 	publish(t0.Add(3 * time.Second))
 	want("after a quicker answer", t0.Add(3*time.Second), shard+8020, true)
@@ -90,7 +90,7 @@ func TestFasterClockDoesNotRunAhead(t *testing.T) {
 	for second := range int64(7 * 24 * 3600) {
 		ms := second * 1000
 		now := t0.Add(time.Duration(ms+ms/10_000) * time.Millisecond) // 1 in 10,000 faster
-		way := 5 + second*7919%20                                     // how long the answer takes
+		way := 5 + second*7919%20                                     // how long the response takes
 		s.response(&rpc.ProposalResults{TimeMs: shard + ms - way}, now)
 		if ahead := s.at(now, now) - shard - ms; ahead > 0 || ahead < -30 {
 			t.Fatalf("after %d s the estimate is %d ms ahead", second, ahead)

@@ -54,7 +54,7 @@ type Config struct {
 	Credentials credentials.TransportCredentials
 	// Dial opens connections; nil means TCP.
 	Dial dialer.Dial
-	// Lookup resolves the names of core nodes. The results are used if the name service
+	// Lookup resolves the names of core nodes. The results are used if DNS
 	// fails later; nil: names are not resolved in advance.
 	Lookup dialer.Lookup
 	// Sessions returns the number of connected clients, for the cluster's state.
@@ -102,7 +102,7 @@ type Publish struct {
 	// Class decides how much of its lane the publish may use. One that core will probably not store
 	// is bulk work, so that a wave of spam cannot fill the lane.
 	Class overload.Class
-	// Overtakes lets it pass a room in which publishes of a lower priority are held up: see rpc.HoldKey.
+	// Overtakes lets it pass a room in which publishes of a lower priority are blocked: see rpc.HoldKey.
 	Overtakes rpc.Priority
 
 	// Owner is notified of the outcome. ID and Order are for the owner's use. Taken is
@@ -122,7 +122,7 @@ type Publish struct {
 }
 
 // An Owner is notified of the outcomes of its publishes; those of one room are in order.
-// Answered must not block. Flush follows after a series of answers, so that the replies
+// OnResult must not block. Flush follows after a series of responses, so that the replies
 // can be sent in one write.
 type Owner interface {
 	OnResult(p *Publish, r *rpc.Result)
@@ -154,9 +154,9 @@ type Client struct {
 	lanes map[uint32]*lane
 	wake  chan struct{} // has a value when a lane may have something to send
 
-	expiry chan struct{} // has a value when a lane may have answers that expire must deliver
+	expiry chan struct{} // has a value when a lane may have responses that expire must deliver
 
-	// delivering is held while answers are delivered to their owners: from taking them
+	// delivering is held while responses are delivered to their owners: from taking them
 	// off a lane until the lane may continue. It is taken before roster.mu, and that before mu.
 	delivering sync.Mutex
 
@@ -239,7 +239,7 @@ func (c *Client) Survive() string { return c.welcome.Load().GetSurvive() }
 func (c *Client) Connected() bool { return c.link.Load() != nil }
 
 // Pending returns the number of publishes, moderators' commands and sums of reactions
-// without an answer. An answer counts only after its owner has received it.
+// without a response. A response counts only after its owner has received it.
 func (c *Client) Pending() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -338,7 +338,7 @@ func unavailable() *protocol.Error {
 	return &protocol.Error{Code: protocol.Unavailable, Message: "core cannot be reached at the moment; try again", RetryAfter: 1000}
 }
 
-// shard returns the shard of a room; false until core has been reached once. The answer holds while the caller
+// shard returns the shard of a room; false until core has been reached once. The result stays valid while the caller
 // has mu or roster.mu.
 func (c *Client) shard(room string) (uint32, bool) {
 	state := c.state.Load()
@@ -378,7 +378,7 @@ func notify(wake chan<- struct{}) {
 	}
 }
 
-// deliver passes the answers to their owners, then calls Flush for each.
+// deliver passes the responses to their owners, then calls Flush for each.
 func deliver(responses []response) {
 	pass(responses)
 	flush(responses)

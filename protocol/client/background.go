@@ -42,7 +42,7 @@ func (c *Client) SetBackground(on bool) {
 }
 
 // sendModeLocked tells the server whether the application is in the background. handle
-// applies the policy that the server answers with.
+// applies the policy that the server responds with.
 func (c *Client) sendModeLocked(l *connection) {
 	c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: c.background}}}, response{})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // The result includes the work of the in-memory service, which decodes, deduplicates and
-// answers each publish.
+// responds to each publish.
 func BenchmarkPublish(b *testing.B) {
 	s := clienttest.New()
 	c, err := client.Dial(b.Context(), client.Config{Endpoints: []string{edgeA}, Dialer: s})

@@ -26,7 +26,7 @@ type attempt struct {
 	err      error
 }
 
-// connectAny connects to endpoint. While no attempt has an answer, it adds the following endpoints of
+// connectAny connects to endpoint. While no attempt has a response, it adds the following endpoints of
 // this round, up to limit at a time. It returns the first attempt that an edge has accepted or refused,
 // or else the last one, and whether the round is over.
 func (c *Client) connectAny(endpoint string, round bool, limit int, resume string) (last attempt, over bool) {

@@ -26,7 +26,7 @@ func (d slowDialer) Dial(ctx context.Context, endpoint string) (client.Conn, err
 	}
 }
 
-func TestSilentEndpointsDoNotHoldTheOthersUp(t *testing.T) {
+func TestSilentEndpointsDoNotBlockOthers(t *testing.T) {
 	const edgeC, never = "ws://c", time.Hour
 	for name, tt := range map[string]struct {
 		delays map[string]time.Duration

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// handshakeTimeout bounds dialling and the answer to the connect command.
+	// handshakeTimeout bounds dialling and the response to the connect command.
 	handshakeTimeout = 5 * time.Second
 	// outBytes is how much may wait to be written, in bytes. Above that, publishes wait
 	// in their room queues.
@@ -41,21 +41,21 @@ type connection struct {
 
 	ack protocol.Published // owned by the reader
 
-	// The heartbeat part of the connect command and its answer. Later changes are not
+	// The heartbeat part of the connect command and its response. Later changes are not
 	// recorded here.
 	policy         *wire.HeartbeatPolicy
 	sentBackground bool // the connect command said that the application is in the background
 
 	err          error    // why it ended; nil while it is open
-	others       []string // other endpoints from the server's answer
+	others       []string // other endpoints from the server's response
 	lastID       uint64
 	responses    map[uint64]response
-	inFlight     int          // how many of the awaited answers are for publishes
+	inFlight     int          // how many of the awaited responses are for publishes
 	out          []byte       // encoded frames to be written
 	queued       []queuedCall // the calls in out
 	lastReceived time.Time
 	waitingSince time.Time     // since when replies have been outstanding
-	checkAt      time.Time     // when to check for overdue answers; zero: none were expected at the last check
+	checkAt      time.Time     // when to check for overdue responses; zero: none were expected at the last check
 	pingedAt     time.Time     // when the last ping was sent
 	epoch        string        // of the last acknowledgement
 	survive      string        // likewise
@@ -198,7 +198,7 @@ func (c *Client) checkResponsesLocked(l *connection, now time.Time) {
 	c.sendLocked(l, pingFrame(), response{})
 }
 
-// unresponsive reports whether a ping has not been answered yet.
+// unresponsive reports whether a ping has no response yet.
 func (l *connection) unresponsive() bool { return l.pingedAt.After(l.lastReceived) }
 
 // frameBytes is the largest frame that may be sent.
@@ -222,7 +222,7 @@ func (c *Client) drop(l *connection, err error) {
 	c.dropLocked(l, err)
 }
 
-// dropLocked ends a connection. Publishes without an answer become unsent again; calls
+// dropLocked ends a connection. Publishes without a response become unsent again; calls
 // and joins are repeated on the next connection.
 func (c *Client) dropLocked(l *connection, err error) {
 	if l.err != nil {

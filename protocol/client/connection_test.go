@@ -382,7 +382,7 @@ func TestMoveIsFollowedAfterSilence(t *testing.T) {
 	})
 }
 
-// An edge that responds but cannot answer publishes, because a shard has no leader, must
+// An edge that is alive but cannot complete publishes, because a shard has no leader, must
 // not be left: otherwise all its clients would leave at once.
 func TestEdgeIsKeptWhileItCannotRespondYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -430,7 +430,7 @@ func TestCallsSurviveABrokenConnection(t *testing.T) {
 	})
 }
 
-func TestSlowMoveDoesNotHoldPublishesUp(t *testing.T) {
+func TestSlowMoveDoesNotBlockPublishes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Command = func(endpoint string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -550,7 +550,7 @@ func TestClientsReturnToTheirRegion(t *testing.T) {
 	})
 }
 
-// An edge that has lost core answers pings, but no publish.
+// An edge that has lost core responds to pings, but not to publishes.
 func TestMoveBoundsWaitForResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()

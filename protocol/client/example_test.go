@@ -82,7 +82,7 @@ func ExampleClient_Publish() {
 	// seq 1 duplicate true
 }
 
-// The error of a publish says whether the message may have been stored.
+// The error of a publish reports whether the message may have been stored.
 func ExampleClient_Publish_errors() {
 	ctx := context.Background()
 	server := clienttest.New()

@@ -60,7 +60,7 @@ type terms interface {
 }
 
 // applyTermsLocked applies the interval, watchdog and idle limits that the server sent,
-// and starts a probe if it asks for one.
+// and starts a probe if it requests one.
 func (c *Client) applyTermsLocked(l *connection, t terms) {
 	if t.GetIntervalMs() > 0 {
 		l.interval = milliseconds(t.GetIntervalMs())
@@ -97,7 +97,7 @@ func (l *connection) missedAt() time.Time {
 	return l.quietSince().Add(l.heartbeat.watchdog)
 }
 
-// pingedAfterMiss reports whether the ping after a missed heartbeat has not been answered yet.
+// pingedAfterMiss reports whether the ping after a missed heartbeat has not been acknowledged yet.
 func (l *connection) pingedAfterMiss() bool {
 	return l.unresponsive() && l.heartbeat.missed.Equal(l.pingedAt)
 }
@@ -113,7 +113,7 @@ func (c *Client) missedBeatLocked(l *connection, now time.Time) {
 	c.sendLocked(l, pingFrame(), response{})
 }
 
-// beatLocked answers a heartbeat that arrived after a silence of length quiet.
+// beatLocked responds to a heartbeat that arrived after a silence of length quiet.
 func (c *Client) beatLocked(l *connection, b *wire.Heartbeat, quiet time.Duration) {
 	ack := &wire.HeartbeatAck{Seq: b.GetSeq()}
 	if ack.Seq != 0 {

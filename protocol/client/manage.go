@@ -236,7 +236,7 @@ func (c *Client) moveLocked(l *connection, hint *wire.Reconnect) {
 	c.wake()
 }
 
-// hedgeLocked dials another edge while l does not answer. l stays in use, because it may
+// hedgeLocked dials another edge while l does not respond. l stays in use, because it may
 // still recover.
 func (c *Client) hedgeLocked(l *connection, now time.Time) {
 	if l != c.current || c.next != nil || c.dialing || !c.dialAt.IsZero() {

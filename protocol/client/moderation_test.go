@@ -85,7 +85,7 @@ func TestPurgeNamesItsUser(t *testing.T) {
 	})
 }
 
-func TestMuteIsToldAndRefusesPublishes(t *testing.T) {
+func TestMuteIsReportedAndRefusesPublishes(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		mia, ann := dial(t, s, as("mia")), dial(t, s, as("ann"))
 		room, moderators := join(t, mia, "lobby", client.JoinOptions{})

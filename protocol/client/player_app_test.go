@@ -200,17 +200,17 @@ type dialled struct {
 	at       time.Time
 	cond     sync.Cond // guarded by the player's lock
 
-	response chan bool // until the player has answered
+	response chan bool // until the player has responded
 	accepted bool
 	closed   time.Time // by the client
 	taken    bool      // a line has named that
 	out      [][]byte  // to the client
 	ending   bool      // behind that
 	greeted  bool
-	open     map[float64]bool // ids without an answer
+	open     map[float64]bool // ids without a response
 }
 
-// Dial waits for the player's answer.
+// Dial waits for the player's response.
 func (p *player) Dial(ctx context.Context, endpoint string) (client.Conn, error) {
 	response := make(chan bool, 1)
 	d := &dialled{p: p, endpoint: endpoint, at: time.Now(), response: response, open: map[float64]bool{}}

@@ -34,7 +34,7 @@ func (c *Client) startProbeLocked(l *connection, silence time.Duration) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.probing = false
-		if known && c.current == l && c.err == nil { // otherwise the server will ask again
+		if known && c.current == l && c.err == nil { // otherwise the server will retry
 			c.sendLocked(l, &wire.ClientFrame{Command: &wire.ClientFrame_HeartbeatTrial{HeartbeatTrial: &wire.HeartbeatTrial{
 				SilenceMs: toMS(silence), Outlived: outlived,
 			}}}, response{})

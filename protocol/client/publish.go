@@ -25,7 +25,7 @@ type publish struct {
 	// Guarded by Client.mu until done, then never changed.
 	id      uint64 // frame id of the latest attempt
 	order   uint64 // order of that attempt; 0 while unsent
-	open    int    // attempts on the current connection without an answer
+	open    int    // attempts on the current connection without a response
 	lost    bool   // an earlier attempt's outcome is unknown
 	refusal error  // the last temporary refusal
 	done    bool   // ack or err is the final result
@@ -162,7 +162,7 @@ func randomKey() string {
 	return string(key[:])
 }
 
-// publishedLocked processes the server's answer to one attempt.
+// publishedLocked processes the server's response to one attempt.
 func (c *Client) publishedLocked(f *wire.ServerFrame, a response) {
 	switch body := f.GetBody().(type) {
 	case *wire.ServerFrame_Published:
@@ -213,7 +213,7 @@ func (a response) closeLocked() {
 	a.publish.queue.open--
 }
 
-// settleLocked lets a room queue continue after an answer.
+// settleLocked lets a room queue continue after a response.
 func (c *Client) settleLocked(rq *roomQueue) {
 	rq.trim()
 	c.listLocked(rq)
@@ -259,7 +259,7 @@ func (p *publish) verdict(e *protocol.Error) error {
 	return err
 }
 
-// giveUp returns the error for a publish that ends without a final answer.
+// giveUp returns the error for a publish that ends without a final response.
 func (p *publish) giveUp(reason error) error {
 	if p.refusal != nil {
 		reason = fmt.Errorf("%w; last refused with %w", reason, p.refusal)

@@ -86,7 +86,7 @@ func TestTemporarilyRefusedPublishIsNotOvertaken(t *testing.T) {
 	})
 }
 
-func TestRefusalInOneRoomDoesNotHoldAnother(t *testing.T) {
+func TestRefusalInOneRoomDoesNotBlockAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
@@ -163,9 +163,9 @@ func TestTimeoutSaysWhetherTheOutcomeIsKnown(t *testing.T) {
 	})
 }
 
-// If the answer to an earlier attempt was lost, a refusal does not prove that the message
+// If the response to an earlier attempt was lost, a refusal does not prove that the message
 // was not accepted.
-func TestRefusalAfterALostAnswerLeavesTheOutcomeOpen(t *testing.T) {
+func TestRefusalAfterALostResponseLeavesTheOutcomeOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		banned := false

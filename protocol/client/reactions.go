@@ -64,7 +64,7 @@ func (l *connection) endSingleCalls() {
 	}
 }
 
-// watchReactionsLocked asks for the totals after a join. A server of the first release
+// watchReactionsLocked requests the totals after a join. A server of the first release
 // refuses that, and the room continues without them.
 func (r *Room) watchReactionsLocked(l *connection) {
 	if r.events.OnReactions != nil {

@@ -21,7 +21,7 @@ type roomQueue struct {
 	order        uint64    // order of the last publish on the current connection
 	backoffUntil time.Time // nothing is sent before this time
 	refusals     int       // temporary refusals in a row
-	open         int       // attempts on the current connection without an answer
+	open         int       // attempts on the current connection without a response
 	window       int       // limit for the field open; 0: the server's limit
 	threshold    int       // window grows fast below this value and slowly above it
 	grown        int       // acknowledgements since window last grew
@@ -122,7 +122,7 @@ func (c *Client) resumeLocked(now time.Time) {
 }
 
 // unsendLocked marks the publishes on l as unsent after l has ended, because their
-// answers are lost.
+// responses are lost.
 func (c *Client) unsendLocked(l *connection) {
 	for _, a := range l.responses {
 		if p := a.publish; p != nil {
@@ -181,7 +181,7 @@ func (c *Client) restartQueuesLocked() {
 }
 
 // trim removes publishes from the head of the queue if they are finished and await no
-// answer.
+// response.
 func (rq *roomQueue) trim() {
 	for rq.head < len(rq.queue) && rq.queue[rq.head].done && rq.queue[rq.head].open == 0 {
 		rq.queue[rq.head] = nil

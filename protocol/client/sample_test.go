@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-func TestSamplesAreForThoseWhoAsk(t *testing.T) {
+func TestSamplesAreOptIn(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		var got, missed [3]uint64
 		for i, o := range []client.JoinOptions{{}, {Samples: true}, {DeliverRate: 20}} {

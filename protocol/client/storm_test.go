@@ -22,7 +22,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // Combines all faults, with a seed that reproduces them: broken connections, edges that
-// stop and restart, moves, temporary refusals, answers lost after the append, and lost
+// stop and restart, moves, temporary refusals, responses lost after the append, and lost
 // batches. Afterwards every message must be in its room's log once, in the order of the
 // calls, and every member must have seen the whole log.
 func TestStormLosesDoublesAndReordersNothing(t *testing.T) {

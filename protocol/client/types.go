@@ -26,7 +26,7 @@ var (
 	// previous user is not sent or repeated. For a publish it is returned together with
 	// ErrOutcomeUnknown or ErrNotSent.
 	ErrUserChanged = errors.New("client: the new token is for another user")
-	// ErrFull: Config.MaxPending publishes are waiting for an answer.
+	// ErrFull: Config.MaxPending publishes are waiting for a response.
 	ErrFull = errors.New("client: too many publishes pending; wait for some to complete")
 )
 
@@ -127,7 +127,7 @@ func (g Gap) Count() uint64 {
 }
 
 // Presence is a change of a room's membership. Joined and Left are present
-// only when the room's policy asks for events.
+// only when the room's policy requests events.
 type Presence struct {
 	Members      uint64
 	Joined, Left []Member
@@ -186,7 +186,7 @@ type Info struct {
 	Expires  time.Time // when the token expires; zero means never
 	Limits   Limits
 	// Heartbeat is how long the connection may be silent before the server sends a
-	// heartbeat. HeartbeatTimeout is how long an answer may take.
+	// heartbeat. HeartbeatTimeout is how long a response may take.
 	Heartbeat        time.Duration
 	HeartbeatTimeout time.Duration
 
@@ -212,7 +212,7 @@ type JoinOptions struct {
 	// what is left out, with the reason "merged". That may include the user's own messages: show
 	// them when their Ack arrives.
 	Samples bool
-	// DeliverRate asks for a sample at one of protocol.DeliverRates, whatever the policy says.
+	// DeliverRate requests a sample at one of protocol.DeliverRates, whatever the policy says.
 	DeliverRate uint32
 	// Rejoin keeps the room open when the user is banned, or is refused by its token, the
 	// room's policy or the admission check. OnState then reports Err with Rejoining, and the

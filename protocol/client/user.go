@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// renewRetry is the pause before a failed token refresh is retried.
+// renewRetry is the backoff before a failed token refresh is retried.
 const renewRetry = 5 * time.Second
 
 // Reconnect drops the connection, as a broken network would, and opens a new one with a new

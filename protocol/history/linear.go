@@ -34,7 +34,7 @@ var logModel = porcupine.Model{
 // that fits every call, acknowledgement and first delivery in real time? It checks only
 // rooms with at most 2,000 messages whose whole log was read, and spends at most limit on
 // each. Violations are added to report. It returns the rooms that it skipped or could not
-// decide in time. An append without an answer may have happened at any later time.
+// decide in time. An append without a response may have happened at any later time.
 func CheckLinearizable(events []Event, limit time.Duration, report *Report) (undecided []string) {
 	scratch := &Report{}
 	rooms, names := gather(scratch, events)

@@ -87,7 +87,7 @@ func (r *room) final(report *Report, e *Event) {
 	r.logged[place{e.Epoch, e.Seq}] = e
 }
 
-// checkLog compares the log with the answers that publishers got and with all deliveries.
+// checkLog compares the log with the responses that publishers got and with all deliveries.
 func (r *room) checkLog(report *Report) {
 	for _, m := range r.all {
 		if m.refuse == nil {

@@ -68,7 +68,7 @@ func TestReadableTextStaysReadable(t *testing.T) {
 	}
 }
 
-func TestOversizedValuesAreCut(t *testing.T) {
+func TestOversizedValuesAreTruncated(t *testing.T) {
 	var out bytes.Buffer
 	long := strings.Repeat("é", ops.MaxLogValue)
 	ops.NewLogger(&out, ops.LogConfig{}).Info("m", "v", long, "e", fmt.Errorf("read: %w", errors.New(long)))

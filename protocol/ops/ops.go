@@ -114,7 +114,7 @@ func Start(c Config, log *slog.Logger) (*Ops, error) {
 	return o, nil
 }
 
-// Handle adds a page to the ops listener, which asks for no credentials.
+// Handle adds a page to the ops listener, which requires no credentials.
 func (o *Ops) Handle(pattern string, page http.HandlerFunc) { o.pages.Handle(pattern, page) }
 
 // Registry returns the registry for the metrics of the process's parts.
@@ -175,7 +175,7 @@ func (o *Ops) Close() error {
 
 func (o *Ops) mux(exemplars bool) *http.ServeMux {
 	mux := http.NewServeMux()
-	// Liveness depends on no other process: if this one can answer, it is alive.
+	// Liveness depends on no other process: if this one can respond, it is alive.
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte("ok\n"))
 	})
@@ -195,7 +195,7 @@ func (o *Ops) mux(exemplars bool) *http.ServeMux {
 	return mux
 }
 
-// serveReady answers readiness checks. clients is true for /readyz/clients, which also
+// serveReady responds to readiness checks. clients is true for /readyz/clients, which also
 // fails when clients should use other endpoints.
 func (o *Ops) serveReady(w http.ResponseWriter, r *http.Request, clients bool) {
 	drains := !clients && r.URL.Query().Get("draining") == "ok"

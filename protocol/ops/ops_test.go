@@ -89,7 +89,7 @@ func TestReadinessNamesItsReasonsAndLivenessDoesNotCare(t *testing.T) {
 }
 
 // Draining a region is not a fault. /readyz must stay ready, so that the process is not
-// restarted. Only /readyz/clients, which balancers between regions use, must answer that
+// restarted. Only /readyz/clients, which balancers between regions use, must report that
 // clients should go elsewhere.
 func TestClientsGoElsewhereWhileTheProcessIsReady(t *testing.T) {
 	o := start(t)

@@ -16,7 +16,7 @@ const MetaActor = "barrage-actor"
 // under other keys. Older core nodes ignore it, and name only the process.
 const metaActorBinary = MetaActor + "-bin"
 
-// OnBehalf returns a context for calls that a user asked for. Core's audit log then names
+// OnBehalf returns a context for calls that a user requested. Core's audit log then names
 // the user.
 func OnBehalf(ctx context.Context, user string) context.Context {
 	if strings.ContainsFunc(user, func(r rune) bool { return r < ' ' || r > '~' }) {

@@ -30,7 +30,7 @@ func PackCommands(commands ...[]byte) []byte {
 	return dst
 }
 
-// NextCommand cuts the first command off the commands of a Proposal. ok is false at their
+// NextCommand splits the first command off the commands of a Proposal. ok is false at their
 // end, and where they are damaged: then rest is not empty.
 func NextCommand(commands []byte) (command, rest []byte, ok bool) {
 	num, kind, n := protowire.ConsumeTag(commands)

@@ -10,7 +10,7 @@ const (
 	MaxDrill = 2 * time.Minute
 )
 
-// Parts of a cluster that a drill can cut off from the network.
+// Parts of a cluster that a drill can partition from the network.
 const (
 	PartRegion = "region"
 	PartCore   = "core"
@@ -30,7 +30,7 @@ const MaxDrillDelay = 2 * time.Second
 // IsLinkDrill reports whether a drill is about the link between two regions.
 func IsLinkDrill(d *Drill) bool { return d.GetPart() == PartPartition || d.GetPart() == PartSlow }
 
-// DrillFarEnd returns the region to which a drill cuts or delays the link from a region.
+// DrillFarEnd returns the region to which a drill partitions or delays the link from a region.
 func DrillFarEnd(d *Drill, region string) (far string, ok bool) {
 	switch {
 	case !IsLinkDrill(d):

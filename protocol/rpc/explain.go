@@ -26,7 +26,7 @@ func Explain(err error, server string) error {
 			why, _, _ = strings.Cut(why, " (possibly because of") // drop Go's guess at the reason
 			return fmt.Errorf("the TLS handshake with core node %s failed: %s. Check that the certificate in --tls is from the same authority, and that --server is the port of a core node", server, why)
 		}
-		if strings.HasPrefix(detail, "core node ") { // it has answered
+		if strings.HasPrefix(detail, "core node ") { // it has responded
 			return errors.New(detail)
 		}
 		return fmt.Errorf("cannot reach core node %s: %s. Check that it is running, or choose another one with --server", server, detail)

@@ -38,7 +38,7 @@ const (
 
 	LevelChecksums     = 3 // log entries ask the replicas for a checksum of their state
 	LevelClusterID     = 3 // core nodes and edges that do not name their cluster are refused
-	LevelLinkDrills    = 3 // drills cut or delay the link between two regions
+	LevelLinkDrills    = 3 // drills partition or delay the link between two regions
 	LevelSlowMode      = 3 // the shards enforce slow mode
 	LevelLookUp        = 3 // edges ask whether a message that they refuse is stored
 	LevelBackEnd       = 3 // back ends have a rank of their own, and take users out without a ban
@@ -48,7 +48,7 @@ const (
 	LevelAnnouncements = 3 // control keeps the events that are announced to the predictors
 	LevelBackups       = 3 // control records backups and erasures
 	LevelSettings      = 3 // settings of rooms, profiles, spam rules, review queues, and authors' own retractions
-	LevelPlacements    = 3 // operators change placements, and shards are cut and moved
+	LevelPlacements    = 3 // operators change placements, and shards are split and moved
 	LevelTracks        = 3 // comments have a position in a video, and rooms are kept forever
 	LevelColdHistory   = 3 // the records of rooms sum up their blocks; an entry trims a limited amount; the key window's memory is limited
 

@@ -28,7 +28,8 @@ func PlacementPatterns(state *ControlState) (all []*Policy) {
 	return all
 }
 
-// PlacementRoomsAllowed returns the error for a change with room patterns that the cluster's level would ignore, or nil.
+// PlacementRoomsAllowed returns the error for a change with room patterns that the cluster's level would
+// ignore, or nil.
 func PlacementRoomsAllowed(level uint32, change *ChangePlacement) *protocol.Error {
 	if change.GetRooms() == nil || level >= LevelPlacementRooms {
 		return nil

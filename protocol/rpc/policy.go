@@ -16,7 +16,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Limits for policies. Control refuses higher values. They are also cut here, so that
+// Limits for policies. Control refuses higher values. They are also clamped here, so that
 // memory stays bounded whatever the log contains.
 const (
 	MaxRetainMessages = 1_000_000 // of one room, on disk
@@ -38,7 +38,7 @@ const MaxReservedKinds = 32
 const maxSeverity = 4 // of a filter entry
 
 // EffectivePolicy returns a copy of p with defaults filled in. Numbers that have a default
-// are also cut to their limits. nil means the built-in default policy.
+// are also clamped to their limits. nil means the built-in default policy.
 func EffectivePolicy(p *Policy) *Policy {
 	e := &Policy{Pattern: "*"}
 	if p != nil {

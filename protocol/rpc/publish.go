@@ -38,10 +38,10 @@ const (
 	VerdictFlag
 	VerdictMask
 	VerdictShadow // only the sender and moderators see the message
-	// VerdictRefused has no body: the edge refuses the message, unless it is a retry of a stored one. Core answers as
+	// VerdictRefused has no body: the edge refuses the message, unless it is a retry of a stored one. Core responds as
 	// for a retry, or with NotFound.
 	VerdictRefused
-	// VerdictNoSpace has no body either: the shard's leader has removed it, because its disk is nearly full. Core answers
+	// VerdictNoSpace has no body either: the shard's leader has removed it, because its disk is nearly full. Core responds
 	// as for a retry, or with DiskFull.
 	VerdictNoSpace
 )
@@ -62,7 +62,7 @@ type PublishContent struct {
 	Service bool   // slow mode does not apply
 
 	Facts    []byte // from protocol.AppendFacts
-	Settings uint64 // digest of the room's settings by which the message was judged
+	Settings uint64 // digest of the room's settings by which the message was evaluated
 	Reserved bool   // the room's policy reserves its kind
 
 	Overtakes Priority // see HoldKey

@@ -9,7 +9,7 @@ import (
 )
 
 // ShardOf returns the shard of a room. The FNV-1a hash of the room's name (64 bits), modulo the number of shards that
-// the cluster was created with, selects one of those. Then each cut in turn may take the name to another shard.
+// the cluster was created with, selects one of those. Then each reshard in turn may take the name to another shard.
 // ok is false if state is of no cluster yet.
 func ShardOf(state *ControlState, room string) (shard uint32, ok bool) {
 	shard, _, ok = RouteOf(state, room)
@@ -24,7 +24,8 @@ func FirstShards(state *ControlState) []uint32 {
 	return FindPlacement(state, DefaultPlacement).GetShards()
 }
 
-// NewestReshard returns the id of the newest cut of the routes, or 0. Cuts are published in the order of their ids.
+// NewestReshard returns the id of the newest reshard of the routes, or 0. Reshards are published in the order
+// of their ids.
 func NewestReshard(state *ControlState) uint64 {
 	reshards := state.GetRoutes().GetCuts()
 	if len(reshards) == 0 {
@@ -92,7 +93,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// RouteOf is ShardOf, and also returns the id of the last cut that has moved the room, or 0.
+// RouteOf is ShardOf, and also returns the id of the last reshard that has moved the room, or 0.
 func RouteOf(state *ControlState, room string) (shard uint32, reshard uint64, ok bool) {
 	first := FirstShards(state)
 	if len(first) == 0 {

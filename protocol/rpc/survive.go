@@ -12,7 +12,7 @@ const (
 )
 
 // Survives returns what a shard survives, given the region of each of its voters. It survives the loss of a region only
-// if a majority remains without any one of them. A voter whose region is unknown, "", may be in the lost one.
+// if a quorum remains without any one of them. A voter whose region is unknown, "", may be in the lost one.
 func Survives(regions []string) string {
 	voters, largest := map[string]int{}, 0
 	for _, region := range regions {
@@ -26,7 +26,7 @@ func Survives(regions []string) string {
 	return SurviveZone
 }
 
-// SurvivesWith corrects a result of Survives for operators: one or two voters have no majority after any loss. With 0
+// SurvivesWith corrects a result of Survives for operators: one or two voters have no quorum after any loss. With 0
 // voters their number is unknown.
 func SurvivesWith(survive string, voters int) string {
 	if voters == 1 || voters == 2 {

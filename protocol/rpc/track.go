@@ -26,14 +26,14 @@ const (
 	MaxQuotaMessages     = 5_000_000 // a read of a whole track visits each of them, and must end within its timeout
 )
 
-// IsTrack reports whether a room of a policy is a track. A moderation feed never is, whichever pattern matches it.
+// IsTrack reports whether a room with policy p is a track. A moderation feed never is, whichever pattern matches it.
 func IsTrack(p *Policy, room string) bool {
 	return (p.GetTrack() == TrackOn || p.GetTrack() == TrackPublic) && !protocol.IsFeed(room)
 }
 
-// KeepsForever reports whether retention is off in a room of a policy. kept says whether it was off so far. Only
-// KeepRetention turns it on again, so that a policy that is removed by mistake deletes nothing. A moderation feed always
-// expires, because it has copies of texts that no retraction reaches.
+// KeepsForever reports whether retention is off in a room with policy p. kept reports whether retention was
+// off until now. Only KeepRetention turns it on again, so that a policy that is removed by mistake deletes
+// nothing. A moderation feed always expires, because it has copies of texts that no retraction reaches.
 func KeepsForever(p *Policy, room string, kept bool) bool {
 	if p.GetKeep() == KeepRetention {
 		return false
@@ -41,7 +41,9 @@ func KeepsForever(p *Policy, room string, kept bool) bool {
 	return kept || IsTrack(p, room) || p.GetKeep() == KeepForever && !protocol.IsFeed(room)
 }
 
-// QuotaOf returns how much a room of a policy may hold if it is kept forever.
+// QuotaOf returns how much a room with policy p may hold if it is kept forever.
 func QuotaOf(p *Policy) (messages, bytes uint64) {
-	return min(cmp.Or(uint64(p.GetQuotaMessages()), DefaultQuotaMessages), MaxQuotaMessages), min(cmp.Or(p.GetQuotaBytes(), DefaultQuotaBytes), MaxRetainBytes)
+	messages = min(cmp.Or(uint64(p.GetQuotaMessages()), DefaultQuotaMessages), MaxQuotaMessages)
+	bytes = min(cmp.Or(p.GetQuotaBytes(), DefaultQuotaBytes), MaxRetainBytes)
+	return messages, bytes
 }

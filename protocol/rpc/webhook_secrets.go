@@ -51,7 +51,7 @@ func (w *Webhook) Origin() string {
 	return scheme + "://" + host
 }
 
-// splitURL cuts scheme://user@host/rest. It does not use net/url: see CheckWebhook.
+// splitURL splits scheme://user@host/rest. It does not use net/url: see CheckWebhook.
 func splitURL(url string) (scheme, user, host, rest string) {
 	scheme, host, _ = strings.Cut(url, "://")
 	if end := strings.IndexAny(host, "/?#"); end >= 0 {

@@ -109,7 +109,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, o DialOptions) (*ClientConn,
 	return &ClientConn{nc: ws.NetConn(), ws: ws, enc: o.Encoding}, nil
 }
 
-// dialError adds the server's answer to the error of a refused upgrade.
+// dialError adds the server's response to the error of a refused upgrade.
 func dialError(u *url.URL, res *http.Response, err error) error {
 	if res == nil {
 		return fmt.Errorf("dial %s: %w", u.Redacted(), err)

@@ -17,7 +17,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 )
 
-// quicHandshake is how long a client waits for an edge to answer over UDP. Many networks
+// quicHandshake is how long a client waits for an edge to respond over UDP. Many networks
 // drop UDP packets without any error.
 const quicHandshake = 5 * time.Second
 
@@ -49,7 +49,7 @@ func dialWebTransport(ctx context.Context, u *url.URL, o DialOptions) (*ClientCo
 	return newQUICClient(webCarrier{session, func() {}}, u)
 }
 
-// dialUDP opens a QUIC connection to the first address of a host that answers.
+// dialUDP opens a QUIC connection to the first address of a host that responds.
 // quic.DialAddr would try only one address, and could wait for the name lookup without a
 // limit.
 func dialUDP(ctx context.Context, resolve dialer.Lookup, address string, config *tls.Config) (*quic.Conn, error) {

@@ -204,7 +204,7 @@ func (c *conn) push(encoded []byte) error {
 	return nil
 }
 
-// sendPong answers a ping. During another write only the newest pong waits, as RFC 6455,
+// sendPong responds to a ping. During another write only the newest pong waits, as RFC 6455,
 // section 5.5.3, allows.
 func (c *conn) sendPong(payload []byte) {
 	pong := append(appendWSHeader(nil, opPong, len(payload)), payload...)

@@ -18,7 +18,7 @@ import (
 
 // These tests check the contract of Conn and Handler for every transport.
 
-func TestFramesArriveInOrderHoweverTheyAreCut(t *testing.T) {
+func TestFramesArriveInOrderHoweverTheyAreSplit(t *testing.T) {
 	everyTransport(t, Options{}, func(t *testing.T, r *rig) {
 		c, s := r.connect(t)
 		const n = 2000

@@ -5,9 +5,10 @@ import (
 	"syscall"
 )
 
-// Drains returns a counter that advances when everything has been read that the connection's socket held at its previous
-// advance. So the current frame has arrived after the last but one advance, and a handler that blocks can bound how long
-// it has waited. The counter wraps around. Only the Handler may call it, inside OnFrame.
+// Drains returns a counter that advances when everything has been read that the connection's socket held at
+// its previous advance. So the current frame has arrived after the last but one advance, and a handler that
+// blocks can bound how long it has waited. The counter wraps around. Only the Handler may call it, inside
+// OnFrame.
 func Drains(c Conn) uint32 {
 	own, ok := c.(*conn)
 	switch {

@@ -23,7 +23,7 @@ const (
 // ImageOverhead bounds what AppendImage adds to the frames, in bytes. It does not apply to Events.
 const ImageOverhead = 10
 
-// AppendImage appends frames in the envelope of the format: unchanged on a stream, as one
+// AppendImage appends an image, which is frames in the format's envelope, ready to write: unchanged on a stream, as one
 // message on WebSocket, converted for Events. frames is one or more frames as the appenders of package protocol
 // write them. The result can be sent to every connection with this format.
 func (f Format) AppendImage(dst, frames []byte) []byte {

@@ -24,7 +24,7 @@ const MaxHeader = 16 << 10
 func NewHTTPServer(handler http.Handler) *http.Server { return NewHTTPServerWithPost(handler) }
 
 // NewHTTPServerWithPost is NewHTTPServer, but a POST to one of postPaths may have a body. Its connection ends with the
-// answer, so there is no next request. The handler must bound the body.
+// response, so there is no next request. The handler must bound the body.
 func NewHTTPServerWithPost(handler http.Handler, postPaths ...string) *http.Server {
 	s := &http.Server{
 		Handler:           withoutBody(handler, postPaths),
@@ -40,7 +40,7 @@ func NewHTTPServerWithPost(handler http.Handler, postPaths ...string) *http.Serv
 	return s
 }
 
-// withoutBody answers requests with a body, or with contradictory lengths, with 400 and
+// withoutBody responds to requests with a body, or with contradictory lengths, with 400 and
 // closes the connection. It lets a POST to one of postPaths pass.
 func withoutBody(next http.Handler, postPaths []string) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
@@ -74,7 +74,7 @@ func CountRefused(s *http.Server, refused func(reason string)) {
 		seen := new(atomic.Bool)
 		open.Store(c, seen)
 		if tcp := tcpOf(c); tcp != nil {
-			limitUnacked(tcp) // the answer to a request may go on for hours
+			limitUnacked(tcp) // the response to a request may go on for hours
 			limitQueues(rawConn(tcp))
 		}
 		return context.WithValue(ctx, requestSeenKey{}, seen)

@@ -21,9 +21,9 @@ const (
 	// kernel closes the connection. The kernel's default is a quarter of an hour. The
 	// limit must be longer than a client may wait before it asks about a missed heartbeat.
 	unackedLimit = 90 * time.Second
-	// resendLimit bounds the pause between two retransmissions, where the kernel supports
+	// resendLimit bounds the backoff between two retransmissions, where the kernel supports
 	// it. When the network forwards packets again, the waiting data must arrive before
-	// the client gives up. By default the pauses grow to two minutes.
+	// the client gives up. By default the backoff grows to two minutes.
 	resendLimit = 3 * time.Second
 )
 

@@ -2,7 +2,7 @@ package transport
 
 import "testing"
 
-func TestAURLNamesItsTransport(t *testing.T) {
+func TestURLNamesItsTransport(t *testing.T) {
 	for _, k := range Kinds() {
 		url := k.URL("example.com:1")
 		if got := KindOf(url); got.Name != k.Name || OverUDP(url) != k.UDP || CheckURL(url) != nil {

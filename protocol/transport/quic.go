@@ -35,7 +35,7 @@ const (
 	quicMaxWindow = 4 * protocol.MaxClientFrame
 	// quicID is the length of the connection ids in each datagram from clients, in bytes.
 	// It is the maximum. With it even a ping is long enough to be answered by a stateless
-	// reset, which must be shorter than the datagram that it answers (section 10.3.3).
+	// reset, which must be shorter than the datagram that triggered it (section 10.3.3).
 	quicID = 20
 	// quicUnproven is how many connections may begin per second without address
 	// validation. Above that, clients must prove that they own their address, which costs
@@ -169,7 +169,7 @@ func (q *QUIC) visit(ctx context.Context, conn *quic.Conn) context.Context {
 	return context.WithValue(ctx, visitKey{}, visit{end})
 }
 
-// upgrade answers the request for a WebTransport session.
+// upgrade responds to the request for a WebTransport session.
 func (q *QUIC) upgrade(rw http.ResponseWriter, r *http.Request) {
 	begin := time.Now()
 	if !q.origins.allow(r, withoutPort) {

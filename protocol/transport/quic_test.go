@@ -22,7 +22,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A nat forwards one client's datagrams to a server. Its port changes when it forgets the
+// A nat forwards one client's datagrams to a server. Its port changes when it expires the
 // mapping.
 type nat struct {
 	inside *net.UDPConn
@@ -116,7 +116,7 @@ func send(t *testing.T, s *recorder, image []byte) {
 	}
 }
 
-// roundTrip sends a ping to the session and its answer to the client.
+// roundTrip sends a ping to the session and its response to the client.
 func roundTrip(t *testing.T, c *ClientConn, s *recorder, id uint64) {
 	t.Helper()
 	sendPing(t, c, id)
@@ -139,7 +139,7 @@ func (r *rig) dialHTTP3(t *testing.T) *quic.Conn {
 	return conn
 }
 
-// A NAT may forget a phone's mapping while the phone is silent. That would end a TCP
+// A NAT may expire a phone's mapping while the phone is silent. That would end a TCP
 // connection; a QUIC connection must continue without interruption.
 func TestConnectionSurvivesNewAddress(t *testing.T) {
 	need.Tier(t, need.Slow)

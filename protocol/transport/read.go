@@ -23,7 +23,7 @@ type inbound struct {
 	delay  time.Duration // how long to wait before the next frame, set by the handler
 }
 
-// A parser cuts frames out of the bytes of a connection. It stores at most the bytes
+// A parser extracts frames from the bytes of a connection. It stores at most the bytes
 // received of an incomplete frame.
 type parser interface {
 	// parse reads the frames in b, which is valid during the call only and may be modified by it. It

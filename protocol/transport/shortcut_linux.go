@@ -54,8 +54,8 @@ func (l shortcutListener) Accept() (net.Conn, error) {
 	}
 }
 
-// upgrade answers a valid handshake that has arrived whole. If it returns false, it has
-// neither read nor written. It never waits: a new socket has room for the answer.
+// upgrade responds to a valid handshake that has arrived whole. If it returns false, it has
+// neither read nor written. It never waits: a new socket has room for the response.
 func (l shortcutListener) upgrade(nc net.Conn) bool {
 	begin := time.Now()
 	h := hijackers.Get().(*hijacker)
@@ -66,12 +66,12 @@ func (l shortcutListener) upgrade(nc net.Conn) bool {
 		return false
 	}
 	upgrader := l.ws.upgrader
-	upgrader.Error = func(http.ResponseWriter, *http.Request, int, error) {} // ServeHTTP will answer
+	upgrader.Error = func(http.ResponseWriter, *http.Request, int, error) {} // ServeHTTP will respond
 	upgrader.HandshakeTimeout = 0
 	limitUnacked(socketOf(nc))
 	r.RemoteAddr = nc.RemoteAddr().String()
 	l.ws.upgrade(upgrader, h, r, begin)
-	return h.taken // if the answer could not be written, Upgrade has closed the connection
+	return h.taken // if the response could not be written, Upgrade has closed the connection
 }
 
 var hijackers = sync.Pool{New: func() any {

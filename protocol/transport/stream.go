@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 )
 
-// streamParser cuts frames from a byte stream.
+// streamParser parses frames from a byte stream.
 type streamParser struct {
 	// rest is the received part of an incomplete frame. Its capacity grows with the bytes
 	// received, not with the length that the client announced.

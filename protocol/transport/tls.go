@@ -9,7 +9,7 @@ import (
 )
 
 // maxUnsent bounds the encrypted bytes that wait for one socket. Frames add at most writeChunk and
-// the overhead of its records. The rest is for answers to key updates, which a client may ask for
+// the overhead of its records. The rest is for responses to key updates, which a client may request
 // without reading them.
 const maxUnsent = 2 * writeChunk
 
@@ -21,11 +21,11 @@ var errUnsent = errors.New("transport: the client asks for TLS key updates and d
 // A tlsSocket is the connection below TLS.
 //
 // Only crypto/tls knows whether it has buffered a record, so a connection is parked when
-// crypto/tls asks for bytes and there are none.
+// crypto/tls requests bytes and there are none.
 //
 // crypto/tls cannot continue after a short write, and holds a lock while it writes. So after the
 // handshake Write never blocks, and keeps the bytes that the socket does not accept. That includes
-// writes of the reading goroutine, such as the answer to a key update. If it does not fit, it is sent
+// writes of the reading goroutine, such as the response to a key update. If it does not fit, it is sent
 // before the next frame, as RFC 8446, section 4.6.3, requires.
 type tlsSocket struct {
 	net.Conn

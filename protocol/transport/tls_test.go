@@ -40,7 +40,7 @@ func everyTLSVersion(t *testing.T, o Options, body func(t *testing.T, client *tl
 func fill(t *testing.T, c Conn, size int) (sent []byte) {
 	t.Helper()
 	_ = tcpOf(c.(*conn).nc).SetWriteBuffer(32 << 10)
-	c.(*conn).secure.room = 1 << 30 // as if the kernel did not report its queue, so that a record is cut
+	c.(*conn).secure.room = 1 << 30 // as if the kernel did not report its queue, so that a record is split
 	random := rand.NewChaCha8([32]byte{})
 	for {
 		b := make([]byte, size)
@@ -99,7 +99,7 @@ func TestPartlyWrittenTLSRecordIsFinishedBeforeClose(t *testing.T) {
 	}
 }
 
-func TestATLSClientThatDoesNotReadIsClosed(t *testing.T) {
+func TestTLSClientThatDoesNotReadIsClosed(t *testing.T) {
 	everyTLSVersion(t, Options{WriteStall: safeLimit / 20}, func(t *testing.T, _ *tls.Conn, s *recorder) {
 		await.True(t, "the stall limit closes the connection", func() bool {
 			for {
@@ -114,7 +114,7 @@ func TestATLSClientThatDoesNotReadIsClosed(t *testing.T) {
 	})
 }
 
-func TestAnswersToKeyUpdatesAreBounded(t *testing.T) {
+func TestResponsesToKeyUpdatesAreBounded(t *testing.T) {
 	s := &tlsSocket{unblocked: true, unsent: make([]byte, writeChunk)}
 	var err error
 	for i := 0; err == nil && i < maxUnsent; i++ {
@@ -125,7 +125,7 @@ func TestAnswersToKeyUpdatesAreBounded(t *testing.T) {
 	}
 }
 
-// crypto/tls cannot ask for a key update, so the client is OpenSSL. It is behind a relay that stops
+// crypto/tls cannot request a key update, so the client is OpenSSL. It is behind a relay that stops
 // reading from the server.
 func TestKeysAreUpdatedWhileTheSocketIsFull(t *testing.T) {
 	need.Tier(t, need.Slow)

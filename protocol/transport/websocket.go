@@ -70,7 +70,7 @@ func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 // if handlers in front of w must see every request.
 func (w *WebSocket) Listener(ln net.Listener) net.Listener { return w.shortcut(ln) }
 
-// upgrade answers the handshake and starts the connection. A bad request is passed to u.Error.
+// upgrade responds to the handshake and starts the connection. A bad request is passed to u.Error.
 func (w *WebSocket) upgrade(u websocket.Upgrader, rw http.ResponseWriter, r *http.Request, begin time.Time) {
 	u.EnableCompression = w.set.opts.Compress && agreeOnDeflate(r)
 	ws, err := u.Upgrade(rw, r, nil)

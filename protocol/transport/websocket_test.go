@@ -279,7 +279,7 @@ func TestWebSocketBreaches(t *testing.T) {
 	}
 }
 
-func TestPingsAreAnsweredBetweenFragments(t *testing.T) {
+func TestPingsGetResponsesBetweenFragments(t *testing.T) {
 	r := newRig(t, "ws/json", Options{}, nil)
 	res, nc := sendHandshake(t, r, handshake("Sec-WebSocket-Protocol: barrage.v1.json\r\n"))
 	if res.status != 101 {

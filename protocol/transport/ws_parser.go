@@ -20,7 +20,7 @@ const (
 // maxWSHeader is the longest header of a frame from a client.
 const maxWSHeader = 2 + 8 + 4
 
-// wsParser cuts messages out of a WebSocket stream, and frames out of messages. The
+// wsParser parses messages from a WebSocket stream, and frames out of messages. The
 // stream may arrive in pieces of any size. It copies only frames that are split between
 // two pieces.
 type wsParser struct {
@@ -212,7 +212,7 @@ func (p *wsParser) payload(c *conn, piece []byte) error {
 	return onMessage(c, opcode, content)
 }
 
-// onMessage cuts a message into frames.
+// onMessage splits a message into frames.
 func onMessage(c *conn, opcode byte, b []byte) error {
 	if c.info.Format == WSText {
 		if opcode != opText {

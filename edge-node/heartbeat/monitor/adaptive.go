@@ -22,12 +22,12 @@ type adaptive struct {
 	tracker    heartbeat.Tracker
 	rules      *heartbeat.Rules
 	early      time.Duration  // shortens the silence before the next heartbeat only: see Monitor.phase and applyChanges; 0: no limit
-	repeat     time.Duration  // time after which an unanswered heartbeat is sent again
+	repeat     time.Duration  // time after which an unacknowledged heartbeat is sent again
 	version    uint32         // version of the class's estimate that the last plan used
 	mode       heartbeat.Mode // the mode that tracker was given last
 	foreground bool           // the application is in the foreground
-	measures   bool           // the silence before the last heartbeat was as long as planned, so its answer is a measurement
-	rests      bool           // the last heartbeat was answered, and nothing has changed since
+	measures   bool           // the silence before the last heartbeat was as long as planned, so its ack is a measurement
+	rests      bool           // the last heartbeat was acknowledged, and nothing has changed since
 
 	class   idle.Class
 	source  uint64              // hash of the user or address that the measurements come from
@@ -115,7 +115,7 @@ func (c *Conn) pushBeat(now time.Time) {
 	})
 }
 
-// await checks a heartbeat that has no answer. It returns when to check again, or zero if
+// await checks a heartbeat that has no ack. It returns when to check again, or zero if
 // there is nothing to wait for.
 func (c *Conn) await(now time.Time) time.Time {
 	a := c.adaptive
@@ -144,7 +144,7 @@ func (c *Conn) await(now time.Time) time.Time {
 	return now.Add(c.mon.timeout)
 }
 
-// firstSentAt returns when the unanswered heartbeat was first sent.
+// firstSentAt returns when the unacknowledged heartbeat was first sent.
 func (c *Conn) firstSentAt() time.Time {
 	if c.adaptive.first != 0 {
 		return steady.Time(c.adaptive.first)
@@ -152,7 +152,7 @@ func (c *Conn) firstSentAt() time.Time {
 	return steady.Time(c.sentAt)
 }
 
-// Acked handles the client's answer to a heartbeat.
+// Acked handles the client's ack of a heartbeat.
 func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 	a := c.adaptive
 	if a == nil || c.sentAt == 0 || ack.GetSeq() != a.seq {
@@ -169,7 +169,7 @@ func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 	a.rests = a.measures && !c.udp && c.mon.alarmed.Load() < steady.Nano(first)
 }
 
-// retract handles a frame that the client has sent before it answered a heartbeat. That frame may
+// retract handles a frame that the client has sent before it acknowledged a heartbeat. That frame may
 // have opened a path for the heartbeat, so nothing is proven. But the heartbeat has told the client
 // that it survived the silence, and has given it an interval to match.
 func (c *Conn) retract(now time.Time) {
@@ -194,7 +194,7 @@ func (c *Conn) Pinged(now time.Time) {
 		return
 	}
 	if now.Sub(c.firstSentAt()) < a.slack/2 {
-		return // too early to mean that: the answer is probably on its way
+		return // too early to mean that: the ack is probably on its way
 	}
 	c.sentAt, a.wake = 0, 0
 	c.failed(heartbeat.Failure{Silence: a.silence, Ping: heartbeat.Acked}, now)

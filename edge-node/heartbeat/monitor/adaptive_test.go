@@ -12,14 +12,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// A sleeper is a client in a network that drops a connection after a silence of forgets.
+// A sleeper is a client in a network that drops a connection after a silence of natTimeout.
 // The client's next frame creates the connection's state again.
 type sleeper struct {
 	edge       *edge
 	c          *conn
 	h          transport.Handler
 	natTimeout time.Duration
-	deaf       bool // it does not answer heartbeats
+	deaf       bool // it does not acknowledge heartbeats
 
 	resume   string
 	policy   *wire.HeartbeatPolicy
@@ -63,7 +63,7 @@ func (z *sleeper) join() {
 	synctest.Wait()
 }
 
-// look reads the frames that have arrived, and answers them.
+// look reads the frames that have arrived, and acknowledges them.
 func (z *sleeper) look(t *testing.T) {
 	t.Helper()
 	for _, f := range z.c.take(t) {
@@ -170,7 +170,7 @@ func TestConnectionSurvivesNATExpiry(t *testing.T) {
 }
 
 // A frame that the client happens to send opens a path for a heartbeat that would have
-// been lost. So the answer does not prove that the network had kept the connection.
+// been lost. So the ack does not prove that the network had kept the connection.
 func TestClientFrameProvesNothing(t *testing.T) {
 	skipIfShort(t, "simulates hours")
 	bubble(t, defaults(), func(t *testing.T, s *edge) {

@@ -19,7 +19,7 @@ type Owner interface {
 	Push(*wire.ServerFrame)
 	// End closes the connection.
 	End(*protocol.Error)
-	// Schedule asks for a call of Conn.Visit at this time, or sooner.
+	// Schedule requests a call of Conn.Visit at this time, or sooner.
 	Schedule(time.Time)
 	// Transport returns the connection.
 	Transport() transport.Conn
@@ -41,7 +41,7 @@ type Conn struct {
 	longer atomic.Int64 // nanoseconds beyond the fixed interval for which the client may be silent
 	before int64        // steady.Nano: when the frame before the last one arrived; owned by the reader
 
-	sentAt   int64         // when the unanswered heartbeat was sent; 0: there is none
+	sentAt   int64         // when the unacknowledged heartbeat was sent; 0: there is none
 	adaptive *adaptive     // nil: heartbeats have the fixed interval
 	probe    time.Duration // the silence that this connection tests; 0: an ordinary connection
 	queued   bool          // a heartbeat waits for the connection
@@ -70,7 +70,7 @@ func (c *Conn) HeardAt() int64 { return c.seen.Load() }
 func (c *Conn) HeardUntil() int64 { return c.seen.Load() + c.longer.Load() }
 
 // Flushed records that all queued frames were sent by a write between two times, as steady.Nano.
-// A heartbeat counts from the beginning, because its answer may be heard before the write returns.
+// A heartbeat counts from the beginning, because its ack may be heard before the write returns.
 // A silence counts from the end, so that it never seems longer than it was.
 func (c *Conn) Flushed(began, ended int64) {
 	c.Sent.Store(ended)

@@ -9,19 +9,19 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
 
-// The SDKs of 0.2.0 report a cut only after half of the interval, and never say when a probe
-// connection was cut. The edge has seen those connections end, so it fills in the report. It cannot
-// tell a cut from a client that has left, until that client comes back and continues.
+// The SDKs of 0.2.0 report a disconnect only after half of the interval, and never say when a probe
+// connection was disconnected. The edge has seen those connections end, so it fills in the report. It cannot
+// tell a disconnect from a client that has left, until that client comes back and continues.
 
 const (
-	// maxDisconnects is the number of users whose last cut is remembered. More are cut at once only when a
+	// maxDisconnects is the number of users whose last disconnect is remembered. More are disconnected at once only when a
 	// proxy restarts, and there is nothing to learn from that.
 	maxDisconnects = 4096
 	// maxDetours is how many connections to other edges a client may have lost in the meantime.
 	maxDetours = 16
 )
 
-// A cut is a connection that ended during a silence, although neither side had closed it.
+// A disconnect is a connection that ended during a silence, although neither side had closed it.
 type disconnect struct {
 	user    uint64 // hash
 	session uint64 // hash of its id; 0: a probe connection
@@ -29,7 +29,7 @@ type disconnect struct {
 	silence time.Duration
 }
 
-// disconnects remembers the last cut of each user. A new one may replace that of another user.
+// disconnects remembers the last disconnect of each user. A new one may replace that of another user.
 type disconnects struct {
 	mu   sync.Mutex // guards last
 	last [maxDisconnects]disconnect
@@ -68,7 +68,7 @@ func (c *Conn) Broke(user, session string, now time.Time) {
 	c.mon.disconnects.put(one)
 }
 
-// seenDisconnect returns the cut that this edge has seen of a client that connects again. resumes is the
+// seenDisconnect returns the disconnect that this edge has seen of a client that connects again. resumes is the
 // id of its last session.
 func (m *Monitor) seenDisconnect(user, resumes string, now time.Time) (f heartbeat.Failure, ok bool) {
 	one, ok := m.disconnects.take(m.hash(user))
@@ -79,11 +79,11 @@ func (m *Monitor) seenDisconnect(user, resumes string, now time.Time) (f heartbe
 	if one.session == m.hash(resumes) {
 		return heartbeat.Failure{Silence: one.silence, Reconnect: since}, true
 	}
-	// A load balancer has sent the client to other edges since, where it was cut in the same way.
+	// A load balancer has sent the client to other edges since, where it was disconnected in the same way.
 	return heartbeat.Failure{Silence: one.silence}, since >= one.silence*9/10 && since <= one.silence*maxDetours
 }
 
-// probeDisconnect returns after which silence the probe connection was cut that a client reports as lost
+// probeDisconnect returns the silence that ended the probe connection which a client reports as lost
 // after silence. It returns silence if this edge has not seen that.
 func (m *Monitor) probeDisconnect(user string, silence time.Duration, now time.Time) time.Duration {
 	if one, ok := m.disconnects.take(m.hash(user)); ok && one.session == 0 && now.Sub(one.at) < m.rules[0].MinDisconnectSilence() {

@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// comesBack connects again without a report of the loss, as the SDKs of 0.2.0 do after an early cut.
+// comesBack connects again without a report of the loss, as the SDKs of 0.2.0 do after an early disconnect.
 func (z *sleeper) comesBack(t *testing.T, resume string, memory *wire.HeartbeatMemory) {
 	t.Helper()
 	z.c = &conn{}

@@ -90,7 +90,7 @@ func TestClientFrameInvalidatesProof(t *testing.T) {
 				time.Sleep(probe + 200*time.Millisecond)
 				z.say(&wire.ClientFrame{Id: 2, Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
 				time.Sleep(ackAfter)
-				z.look(t) // the heartbeat, which it answers
+				z.look(t) // the heartbeat, which it acknowledges
 				z.look(t)
 				if proven := monitor.FromMS(z.policy.GetMemory().GetProvenMs()); z.beats != 1 || proven != s.cfg.adaptive.Floor || z.interval != probe {
 					t.Errorf("after %d heartbeats, the client stores %v as proven, and has the interval %v", z.beats, proven, z.interval)

@@ -1,5 +1,5 @@
 // Package monitor sends the heartbeats of an edge's connections, and ends those that do not
-// answer. It is the runtime around package heartbeat, which is pure: it adds the clock, the
+// respond. It is the runtime around package heartbeat, which is pure: it adds the clock, the
 // frames, the metrics and the exchange of measurements with other edges.
 //
 // A connection has one of three kinds of heartbeat: the fixed interval, for clients that support
@@ -36,7 +36,7 @@ type Cluster interface {
 // Options are what a Monitor needs from the rest of the edge.
 type Options struct {
 	Interval time.Duration // the fixed interval
-	Timeout  time.Duration // for the answer to a heartbeat
+	Timeout  time.Duration // for the ack of a heartbeat
 	Core     Cluster
 	Log      *slog.Logger
 	Registry prometheus.Registerer // nil: no metrics

@@ -31,7 +31,7 @@ func newNetworks(list []string) (networks, error) {
 			return n, fmt.Errorf("networks: %q: %w", entry, err)
 		}
 		prefix = prefix.Masked()
-		if other, twice := n.names[prefix]; twice && other != name {
+		if other, exists := n.names[prefix]; exists && other != name {
 			return n, fmt.Errorf("networks: %v is both %s and %s", prefix, other, name)
 		}
 		n.names[prefix], n.known[name] = name, true

@@ -25,7 +25,7 @@ type Client struct {
 	Resumes string // the id of the session that it continues; "": none
 }
 
-// Begin starts the heartbeat that the client has asked for, if Monitor.Adapts. connections is the
+// Begin starts the heartbeat that the client has requested, if Monitor.Adapts. connections is the
 // number of connections to this edge.
 func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now time.Time) {
 	hello := connect.GetHeartbeat()

@@ -78,7 +78,7 @@ func TestNeighboursKnowOfEachOther(t *testing.T) {
 	})
 }
 
-// A client that has just answered a heartbeat is left alone for a whole interval, unless an
+// A client that has just acknowledged a heartbeat is left alone for a whole interval, unless an
 // alarm comes before its session is visited again.
 func TestAlarmWakesJustAckedConnection(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
@@ -100,7 +100,7 @@ func TestAlarmWakesJustAckedConnection(t *testing.T) {
 }
 
 // When another edge raises the alarm of a client's class, the client's interval is no
-// longer valid. That must also work while the client is answering a heartbeat.
+// longer valid. That must also work while the client is acknowledging a heartbeat.
 func TestRemoteAlarmIsApplied(t *testing.T) {
 	for name, acks := range map[string]bool{"in a silence": false, "between a heartbeat and its answer": true} {
 		t.Run(name, func(t *testing.T) {

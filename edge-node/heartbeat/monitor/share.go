@@ -31,7 +31,7 @@ type sharing struct {
 	core    func(context.Context, *rpc.HeartbeatShare) (*rpc.HeartbeatShare, error)
 	alarm   func() // called if another edge's alarm concerns clients of this edge
 
-	memory, version uint64                      // from core's last answer
+	memory, version uint64                      // from core's last response
 	totals          map[idle.Class]*idle.Counts // totals of all edges, from core
 }
 

@@ -103,7 +103,7 @@ func TestMeasurementsSurviveEdgeAndCoreRestart(t *testing.T) {
 
 // Classes without new measurements must be deleted. Otherwise the table would grow with
 // every network that ever had a client.
-func TestNetworksThatNobodyHearsOfAreForgotten(t *testing.T) {
+func TestIdleNetworksExpire(t *testing.T) {
 	class := idle.Class{Transport: idle.TCP, Access: idle.Cellular, Network: "AS1"}
 	node := &coreNode{}
 	node.restart()

@@ -20,9 +20,9 @@ import (
 // Server is an in-memory service. Set its hooks before the first connection. They run
 // with the server locked and must not call it.
 type Server struct {
-	// Connect replaces the answer to connect if it returns a frame.
+	// Connect replaces the response to connect if it returns a frame.
 	Connect func(endpoint string, c *wire.Connect) *wire.ServerFrame
-	// Command replaces the answer to any other command if it returns a frame. The server
+	// Command replaces the response to any other command if it returns a frame. The server
 	// fills in the frame's id.
 	Command func(endpoint string, f *wire.ClientFrame) *wire.ServerFrame
 	// Appended is called after a publish was appended, before it is answered and
@@ -139,7 +139,7 @@ func (s *Server) Mute(endpoint string) {
 	}
 }
 
-// Delay holds back the frames that an endpoint sends, until it is called with false.
+// Delay buffers the frames that an endpoint sends, until it is called with false.
 func (s *Server) Delay(endpoint string, late bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

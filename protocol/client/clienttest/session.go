@@ -30,11 +30,11 @@ type session struct {
 	orders  map[string]order // by room
 	joined  map[string]bool
 	joins   map[string]*wire.Join // the last one of each room
-	watches map[string]bool       // rooms whose reactions it has asked for since it joined
+	watches map[string]bool       // rooms whose reactions it has requested since it joined
 	out     []byte                // to the client
 	broken  bool
 	mute    bool // nothing is sent or received
-	late    bool // frames to the client are held back
+	late    bool // frames to the client are delayed
 
 	// Owned by the reader.
 	reading []byte

@@ -1,5 +1,5 @@
 // Package cert is the command "barrage cert". It creates a cluster's certificate
-// authority, and the certificates with which its processes identify themselves to
+// CA, and the certificates with which its processes identify themselves to
 // each other.
 package cert
 
@@ -51,7 +51,7 @@ type initOptions struct {
 }
 
 func initialise(_ context.Context, c *cli.Call, o *initOptions) error {
-	// A new authority would lock out every process of the old one.
+	// A new CA would lock out every process of the old one.
 	switch _, err := os.Stat(filepath.Join(o.Dir, pki.FileCAKey)); {
 	case err == nil:
 		return fmt.Errorf("%s already has a CA; choose another --dir", o.Dir)

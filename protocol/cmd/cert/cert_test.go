@@ -61,7 +61,7 @@ func TestResultsAsJSON(t *testing.T) {
 	}
 }
 
-func TestAuthorityIsNotReplaced(t *testing.T) {
+func TestCAIsNotReplaced(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := run(t, "init", "--dir", dir); err != nil {
 		t.Fatal(err)

@@ -138,7 +138,7 @@ func TestRunbookRotatesCAWithoutDowntime(t *testing.T) {
 		await.True(t, fmt.Sprint("all have connected after step ", i+1), func() bool { return rounds.Load() > before+1 })
 	}
 
-	// Both trust the new authority, so only their own certificates differ.
+	// Both trust the new CA, so only their own certificates differ.
 	shell(t, dir, "cat pki/ca.crt >> old/ca.crt; barrage cert issue --dir pki --role operator --name new")
 	for _, node := range nodes {
 		if err := connect(ctx, load("old").ClientConfig(pki.Core), node); err == nil {

@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	// responseTimeout is longer than an edge takes for any answer.
+	// responseTimeout is longer than an edge takes for any response.
 	responseTimeout = time.Minute
-	// maxResponse is more than the longest answer in JSON, in bytes.
+	// maxResponse is more than the longest response in JSON, in bytes.
 	maxResponse = 1 << 20
-	// The pause before a retry doubles from minBackoff to maxBackoff, unless the edge asks for a longer one.
+	// The backoff before a retry doubles from minBackoff to maxBackoff, unless the edge requests a longer one.
 	minBackoff, maxBackoff = 50 * time.Millisecond, 2 * time.Second
 )
 
@@ -53,7 +53,7 @@ type client struct {
 	http *http.Client
 	path string // of the room
 
-	reached bool          // the edge has answered once, so a failure to connect may pass
+	reached bool          // the edge has responded once, so a failure to connect may pass
 	stalled time.Time     // since when there was no progress; zero: the last request has made some
 	backoff time.Duration // before the last retry
 }
@@ -90,7 +90,7 @@ func (o Connection) connect(call *cli.Call) (*client, error) {
 
 func (c *client) close() { c.http.CloseIdleConnections() }
 
-// A refusal is an error of the server API, or a failure to get an answer.
+// A refusal is an error of the server API, or a failure to get a response.
 type refusal struct {
 	Code         protocol.Code `json:"code"`
 	Message      string        `json:"message"`
@@ -173,7 +173,7 @@ func (c *client) try(ctx context.Context, path, token string, body []byte, read 
 	return r
 }
 
-// post is request with an answer in JSON.
+// post is request with a response in JSON.
 func (c *client) post(ctx context.Context, path string, body []byte, out any) error {
 	return c.request(ctx, path, body, func(res *http.Response) error {
 		text, err := io.ReadAll(io.LimitReader(res.Body, maxResponse))

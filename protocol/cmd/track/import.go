@@ -16,7 +16,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-// fullBatch is the size at which a batch gets no further comment, in bytes. With its last one it stays below the API's 1 MiB.
+// fullBatch is the size at which a batch gets no further comment, in bytes. With its last one it stays below
+// the API's 1 MiB.
 const fullBatch = 960 << 10
 
 type importOptions struct {
@@ -64,8 +65,8 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 		return fmt.Errorf("%s: %w", name, comments.ErrTooLarge)
 	}
 
-	// One batch is on its way while the next is read. With several on their way, the track would not have the file's order.
-	// Nothing waits for the reader, because a read of standard input cannot be cancelled.
+	// One batch is on its way while the next is read. With several on their way, the track would not have the
+	// file's order. Nothing waits for the reader, because a read of standard input cannot be cancelled.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)

@@ -1,4 +1,5 @@
-// Package track is the command "barrage track". It moves the comments of recorded videos in and out through an edge's server API.
+// Package track is the command "barrage track". It moves the comments of recorded videos in and out through
+// an edge's server API.
 package track
 
 import (

@@ -14,7 +14,8 @@ import (
 
 // Limits of imports.
 const (
-	// MaxFile bounds a file, in bytes, also after it is unpacked. The export of a track at the highest quota is about 1 GiB.
+	// MaxFile bounds a file, in bytes, also after it is unpacked. The export of a track at the highest quota is
+	// about 1 GiB.
 	MaxFile = 2 << 30
 	// MaxEntry bounds one element or line of a file, in bytes. Recorders add a few KiB of attributes to a comment.
 	MaxEntry = 256 << 10

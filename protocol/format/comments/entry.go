@@ -61,8 +61,8 @@ func (e *entry) change(how *reason) {
 	}
 }
 
-// repair removes a few invalid bytes. Many mean another encoding. What is left of such a text would be nonsense, and would
-// keep a later import from storing the right one.
+// repair removes a few invalid bytes. Many mean another encoding. What is left of such a text would be
+// nonsense, and would keep a later import from storing the right one.
 func (e *entry) repair(text []byte) []byte {
 	if !textfile.MostlyUTF8(text) {
 		e.skip = notUTF8

@@ -25,15 +25,15 @@ var ErrTooLarge = fmt.Errorf("the file is larger than the limit of %d GiB; split
 
 var errFormat = errors.New(`the file is neither Bilibili's XML, with <d p="…"> for each comment, nor JSON Lines, with an object in each line`)
 
-// A Reader takes the comments out of a file, in constant memory. It is used like a bufio.Scanner. A faulty entry does not
-// stop it: it is repaired or skipped, and counted. In these counts, First is a line number.
+// A Reader takes the comments out of a file, in constant memory. It is used like a bufio.Scanner. A faulty
+// entry does not stop it: it is repaired or skipped, and counted. In these counts, First is a line number.
 type Reader struct {
 	Comment Comment // the one that Scan has found; valid in a track
 	Line    uint64  // on which it begins
 
 	Skipped Causes // entries that were left out
 	Changed Causes // comments that were taken with a change
-	// Cut is set at the end if the file is not complete.
+	// Truncated is set at the end if the file is not complete.
 	Truncated bool
 
 	source   *limited
@@ -43,11 +43,12 @@ type Reader struct {
 	found    bool // the file has entries
 }
 
-// A format cuts a file into pieces, and reads them. Every byte is in a piece.
+// A format splits a file into pieces, and reads them. Every byte is in a piece.
 type format interface {
-	// cut returns the length of the first piece, or 0 if it needs more data. If final is set, there will be no more for this piece.
+	// split returns the length of the first piece, or 0 if it needs more data. If final is set, there will be no
+	// more for this piece.
 	split(data []byte, final bool) int
-	// read interprets the piece that was cut last. ok is false if it is no entry.
+	// read interprets the piece that split found last. ok is false if it is no entry.
 	read(piece []byte) (e entry, ok bool)
 	// complete reports whether the file may end here.
 	complete() bool
@@ -104,7 +105,8 @@ func unpack(file *bufio.Reader) (io.Reader, error) {
 	return file, nil
 }
 
-// limited enforces MaxFile where the size is not known in advance. A compressed file that is cut ends like any other.
+// limited enforces MaxFile where the size is not known in advance. A compressed file that is truncated ends
+// like any other.
 type limited struct {
 	from      io.Reader
 	left      int64

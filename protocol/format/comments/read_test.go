@@ -116,7 +116,7 @@ func TestPackagingDoesNotMatter(t *testing.T) {
 	}
 }
 
-func TestFilesThatAreCutOrForeign(t *testing.T) {
+func TestTruncatedAndForeignFiles(t *testing.T) {
 	const line = `{"at_ms":1,"text":"a","user":"ann"}` + "\n"
 	for file, want := range map[string]string{
 		"<i>" + plain + "a</d>":                 "1 cut <nil>",

@@ -22,8 +22,9 @@ const (
 	xmlTop    = 5
 )
 
-// AppendXML appends a comment as <d p="seconds,mode,size,color,date,pool,user,id">text</d>. The date is in Unix seconds,
-// and Name is left out. User and ID must have no comma, double quote, & or <; valid ones never do.
+// AppendXML appends a comment as <d p="seconds,mode,size,color,date,pool,user,id">text</d>. The date is in
+// Unix seconds, and Name is left out. User and ID must have no comma, double quote, & or <; valid ones never
+// do.
 //
 // The text has only the entities that ArtPlayer resolves. XML cannot hold control characters, so those other than tab
 // and line feed become spaces.
@@ -66,7 +67,8 @@ func appendXMLText(dst []byte, text string) []byte {
 	return dst
 }
 
-// notInXML reports whether a character does not survive as text of XML 1.0. Parsers turn a carriage return into a line feed.
+// notInXML reports whether a character does not survive as text of XML 1.0. Parsers turn a carriage return
+// into a line feed.
 func notInXML(r rune) bool {
 	return r < ' ' && r != '\t' && r != '\n' || r == 0xFFFE || r == 0xFFFF
 }

@@ -98,7 +98,8 @@ func elementLength(data []byte) int {
 	}
 }
 
-// readTag returns the length of the tag at the start of data, or 0 if it does not end. It reports each attribute to each, which may be nil.
+// readTag returns the length of the tag at the start of data, or 0 if it does not end. It reports each
+// attribute to each, which may be nil.
 func readTag(data []byte, each func(name, value []byte)) int {
 	for at := 0; ; {
 		next := bytes.IndexAny(data[at:], `>"'`)
@@ -221,7 +222,8 @@ func unescape(raw []byte, e *entry) string {
 	return string(text)
 }
 
-// resolve returns the character for the entity at the start of raw, and the entity's length. Otherwise it returns the &.
+// resolve returns the character for the entity at the start of raw, and the entity's length. Otherwise it
+// returns the &.
 func resolve(raw []byte, e *entry) (rune, int) {
 	m := entity.FindSubmatch(raw[:min(len(raw), 40)])
 	if m == nil {

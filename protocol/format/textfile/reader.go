@@ -46,7 +46,7 @@ func NewReader(r io.Reader) (text io.Reader, name string, err error) {
 	return text, name, err
 }
 
-// MostlyUTF8 says whether a text is UTF-8 with a few damaged characters.
+// MostlyUTF8 reports whether a text is UTF-8 with a few damaged characters.
 func MostlyUTF8(raw []byte) bool {
 	valid, invalid := 0, 0
 	for _, r := range string(raw) {

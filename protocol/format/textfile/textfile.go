@@ -120,7 +120,7 @@ func ReadAll(r io.Reader, limit int64) ([]byte, error) {
 }
 
 // ReadFile reads a file of at most limit bytes, so that a wrong path cannot fill the
-// memory. The limit also holds for a pipe, whose size is not known in advance. The bytes
+// memory. The limit also applies to a pipe, whose size is not known in advance. The bytes
 // are not decoded.
 func ReadFile(path string, limit int64) ([]byte, error) {
 	f, err := os.Open(path)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// patience is how long a page is asked for again while core does not answer. It outlasts an
+	// retryTimeout is how long a page is retried while core does not respond. It outlasts an
 	// election, and the move to another core node.
 	retryTimeout = 20 * time.Second
 	retryEvery   = 250 * time.Millisecond
@@ -117,7 +117,8 @@ func visible(m *wire.Message) bool {
 
 // onlyChat reports whether a page has messages that members can see, but no comments.
 func onlyChat(page *wire.Messages) bool {
-	return slices.ContainsFunc(page.GetMessages(), visible) && !slices.ContainsFunc(page.GetMessages(), func(m *wire.Message) bool { return m.GetDanmaku() != nil })
+	return slices.ContainsFunc(page.GetMessages(), visible) &&
+		!slices.ContainsFunc(page.GetMessages(), func(m *wire.Message) bool { return m.GetDanmaku() != nil })
 }
 
 // Write writes the messages that members can see, with one call of w for each page. If the rest

@@ -21,7 +21,7 @@ import (
 
 const noon = 1_800_000_000_000
 
-// A room has a message in each millisecond from noon on, and answers in pages of two.
+// A room has a message in each millisecond from noon on, and responds in pages of two.
 type room struct {
 	messages []*wire.Message
 	trimmed  uint64

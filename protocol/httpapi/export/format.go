@@ -33,7 +33,7 @@ type format struct {
 	extension string
 	comments  bool // messages without a position are left out
 	header    string
-	footer    string // not written if the export is cut
+	footer    string // not written if the export is truncated
 	message   func([]byte, *wire.Message) []byte
 	truncated func(out []byte, why string) []byte
 }

@@ -20,7 +20,7 @@ const (
 	stall = 30 * time.Second
 )
 
-// HeaderMissing is the header of an answer that has Export.MissingBefore.
+// HeaderMissing is the header of a response that has Export.MissingBefore.
 const HeaderMissing = "Barrage-Missing-Before"
 
 // Summary describes the route for an OpenAPI document.
@@ -73,7 +73,7 @@ func (d *Downloads) leave(user string) {
 	}
 }
 
-// A Download is an export as the answer to a request. It implements rest.Download.
+// A Download is an export as the response to a request. It implements rest.Download.
 type Download struct {
 	export *Export
 	leave  func()
@@ -85,7 +85,7 @@ func (*Download) MediaTypes() []string {
 }
 
 // Send streams the export, for as long as the reader keeps up. The status has been sent when an
-// export is cut, so Send then aborts the answer, which HTTP clients report as an error.
+// export is truncated, so Send then aborts the response, which HTTP clients report as an error.
 func (d *Download) Send(w http.ResponseWriter, r *http.Request) {
 	defer d.leave()
 	e, h := d.export, w.Header()
@@ -122,7 +122,7 @@ func (e *Export) fileName() string {
 	return "messages-" + room + "." + e.format.extension
 }
 
-// A pacedWriter gives each write its own deadline, in place of the server's for the whole answer.
+// A pacedWriter gives each write its own deadline, in place of the server's for the whole response.
 type pacedWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController

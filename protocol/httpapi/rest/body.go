@@ -30,7 +30,8 @@ func (f *fields) decodeBody(r *http.Request, in any) error {
 			return err
 		}
 	}
-	// A list that was decoded is not missing. That saves a second pass over a batch, which takes almost as long as the first.
+	// A list that was decoded is not missing. That saves a second pass over a batch, which takes almost as long
+	// as the first.
 	if !slices.ContainsFunc(f.body, func(field reflect.StructField) bool {
 		_, required := jsonName(field)
 		return required && (field.Type.Kind() != reflect.Slice || reflect.ValueOf(in).Elem().FieldByIndex(field.Index).IsNil())

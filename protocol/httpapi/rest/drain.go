@@ -11,7 +11,7 @@ import (
 const maxDrained = 8 << 20
 
 // ServeAndDrain serves a request with h, and then reads the rest of the body. Many
-// callers read the answer only after they have sent everything. net/http closes a
+// callers read the response only after they have sent everything. net/http closes a
 // connection with more than 256 KiB unread, so they would get a broken connection instead
 // of the reason for a refusal.
 func ServeAndDrain(w http.ResponseWriter, r *http.Request, h http.HandlerFunc) {

@@ -104,11 +104,11 @@ func (s *schemas) responses(r *Route) object {
 		"default": object{"description": "What went wrong, and what to do.", "content": failure},
 	}
 	for status, meaning := range r.Statuses {
-		response := object{"description": meaning, "content": failure}
+		failed := object{"description": meaning, "content": failure}
 		if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable {
-			response["headers"] = object{"Retry-After": object{"description": "seconds to wait, if known", "schema": object{"type": "integer"}}}
+			failed["headers"] = object{"Retry-After": object{"description": "seconds to wait, if known", "schema": object{"type": "integer"}}}
 		}
-		responses[strconv.Itoa(status)] = response
+		responses[strconv.Itoa(status)] = failed
 	}
 	return responses
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Problem says what is wrong with a request. It can be the body of an answer.
+// Problem says what is wrong with a request. It can be the body of a response.
 type Problem struct {
 	Code    string `json:"code" doc:"for programs, such as forbidden"`
 	Name    string `json:"name" doc:"the same as code; the server API has it under this name too"`
@@ -19,7 +19,7 @@ type Problem struct {
 
 func (p *Problem) Error() string { return p.Code + ": " + p.Message }
 
-// Write sends the problem as the answer to a request.
+// Write sends the problem as the response to a request.
 func (p *Problem) Write(w http.ResponseWriter) {
 	named := *p
 	named.Name = p.Code
@@ -60,8 +60,8 @@ func Unknown(w http.ResponseWriter, r *http.Request, mux *http.ServeMux, catchAl
 	return &Problem{Status: http.StatusMethodNotAllowed, Code: "bad_method", Message: "this path supports " + allow, Hint: "see /v1/openapi.json"}
 }
 
-// WriteJSON writes an answer as JSON. Text stays as it is: & and < are not escaped, because no
-// browser reads the answer as a page.
+// WriteJSON writes a response as JSON. Text stays as it is: & and < are not escaped, because no
+// browser reads the response as a page.
 func WriteJSON(w http.ResponseWriter, status int, out any) {
 	w.Header().Set("Content-Type", "application/json")
 	if status == http.StatusUnauthorized {

@@ -16,7 +16,7 @@ type Route struct {
 	Summary string
 	Access  string // who may call it, for the document
 	Public  bool   // anybody may call it, without a token
-	// Statuses are the statuses other than 200 that it may answer with, and what they mean.
+	// Statuses are the statuses other than 200 that it may return, and what they mean.
 	Statuses map[int]string
 	Callback *Callback // nil: it causes no requests
 	// Serve decodes a request and carries it out.
@@ -25,7 +25,7 @@ type Route struct {
 	in, out reflect.Type
 }
 
-// A Download is an answer that is not JSON, and writes itself.
+// A Download is a response that is not JSON, and writes itself.
 type Download interface {
 	Send(w http.ResponseWriter, r *http.Request)
 	MediaTypes() []string // called on a nil pointer, for the document

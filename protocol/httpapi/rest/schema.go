@@ -24,11 +24,11 @@ type schemas struct {
 	types map[string]reflect.Type // of named
 }
 
-// A use says whether a type is read from requests, or written in answers.
+// A use reports whether a type is read from requests, or written in responses.
 type use bool
 
 const (
-	// Structs of requests are described in place, because a nested member that answers always
+	// Structs of requests are described in place, because a nested member that responses always
 	// have is optional in requests.
 	inRequest  use = true
 	inResponse use = false

@@ -55,7 +55,7 @@ func (p SigningKey) PublicText() string {
 }
 
 // Sign sets the headers of a request. id must not contain a full stop, because full stops
-// separate the parts of the signed text. Every pair adds three signatures, or one if it
+// separate the parts of the signed text. Every key adds three signatures, or one if it
 // has only a secret.
 func Sign(header http.Header, id string, at time.Time, body []byte, keys ...SigningKey) {
 	seconds := strconv.FormatInt(at.Unix(), 10)

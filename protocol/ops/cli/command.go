@@ -88,7 +88,7 @@ func Serve[C any](defaults func() C, run func(context.Context, *Call, *C) error)
 	return a
 }
 
-// Refuse makes an action that answers every command line with a usage error.
+// Refuse makes an action that responds to every command line with a usage error.
 func Refuse(reason string) Action {
 	a := Do[NoFlags](nil, nil)
 	a.refusal = reason

@@ -132,7 +132,7 @@ func (s contexts) get(name string) (savedContext, error) {
 var clusterVariables = []string{"BARRAGE_CORE_SERVER", "BARRAGE_OPERATOR_TLS", "BARRAGE_ADMIN_API", "BARRAGE_ADMIN_TOKEN_FILE"}
 
 // chooseContext returns the context that a command uses, or no name. Contexts and variables are never
-// mixed, because they may name different clusters: a context that was asked for by name replaces the
+// mixed, because they may name different clusters: a context that was requested by name replaces the
 // variables, and any of them replaces the current context.
 func chooseContext(flags []config.Flag, given config.Given) (name string, saved savedContext, err error) {
 	requested := given[contextFlag.Name]

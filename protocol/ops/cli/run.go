@@ -21,7 +21,7 @@ var (
 	jsonFlag   = config.Flag{Name: "json"} // the older spelling of -o json
 )
 
-// wantsJSON finds -o json in a command line that is not parsed, because it asks for help.
+// wantsJSON finds -o json in a command line that is not parsed, because it requests help.
 var wantsJSON = regexp.MustCompile(`(^| )--?(o|output)[ =]json( |$)`)
 
 // Run runs the command that args name, below c. It returns the command's error unchanged.

@@ -1,4 +1,4 @@
-// Package durable replaces files in one step: after a crash or a power cut a file has
+// Package durable replaces files in one step: after a crash or a power failure a file has
 // its old content or its new content, and no reader ever sees a part of it.
 package durable
 

@@ -22,7 +22,7 @@ func Machine() string {
 	return fmt.Sprintf("%d × %s, %s, %s/%s", runtime.NumCPU(), model, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
-// Ticks are the processor times of this machine since it started.
+// Ticks are the CPU times of this machine since it started.
 type Ticks struct{ all, idle, stolen uint64 }
 
 // Processors reads /proc/stat. On systems without it, the result is 0.

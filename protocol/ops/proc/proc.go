@@ -55,7 +55,7 @@ func parseRollup(rollup []byte) (uint64, error) {
 	return 0, fmt.Errorf("smaps_rollup has no line Anonymous")
 }
 
-// CPUTime returns the processor time of this process since its start, or 0 if the system
+// CPUTime returns the CPU time of this process since its start, or 0 if the system
 // does not report it.
 func CPUTime() time.Duration {
 	used, err := Self()

@@ -28,7 +28,7 @@ const exportMethod = "/opentelemetry.proto.collector.trace.v1.TraceService/Expor
 
 const contentType = "application/x-protobuf"
 
-// maxResponse bounds how much of a collector's answer is read, in bytes.
+// maxResponse bounds how much of a collector's response is read, in bytes.
 const maxResponse = 64 << 10
 
 // An exporter sends spans to a collector over OTLP 1.

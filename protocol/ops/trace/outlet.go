@@ -37,9 +37,9 @@ const (
 	closeWait = time.Second
 	// retryFirst is the wait before the second attempt; it doubles.
 	retryFirst = 500 * time.Millisecond
-	// maxThrottle is the longest pause that a receiver can ask for.
+	// maxThrottle is the longest backoff that a receiver can request.
 	maxThrottle = 5 * time.Minute
-	// remarkEvery is the pause between log lines about what a receiver has rejected.
+	// remarkEvery is the time between log lines about what a receiver has rejected.
 	remarkEvery = 10 * time.Minute
 )
 

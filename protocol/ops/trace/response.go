@@ -15,9 +15,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// This file reads a collector's answers, by the sections "Partial Success", "Failures" and "Throttling" of OTLP.
+// This file reads a collector's responses, by the sections "Partial Success", "Failures" and "Throttling" of OTLP.
 
-// A remarkError is the answer of a receiver that has taken a batch, but has rejected some of its spans or warns.
+// A remarkError is the response of a receiver that has taken a batch, but has rejected some of its spans or warns.
 type remarkError struct {
 	rejected int
 	reason   string
@@ -25,7 +25,7 @@ type remarkError struct {
 
 func (e remarkError) Error() string { return fmt.Sprintf("%.300s", e.reason) }
 
-// A throttledError is the answer of a receiver that wants no request for some time.
+// A throttledError is the response of a receiver that wants no request for some time.
 type throttledError struct {
 	error
 	wait time.Duration
@@ -61,7 +61,7 @@ func field(message []byte, wanted protowire.Number) (number uint64, bytes []byte
 	return number, bytes
 }
 
-// readHTTP returns what an answer over HTTP means.
+// readHTTP returns what a response over HTTP means.
 func readHTTP(res *http.Response, body []byte) error {
 	isProto := strings.HasPrefix(res.Header.Get("Content-Type"), contentType)
 	if res.StatusCode/100 == 2 {

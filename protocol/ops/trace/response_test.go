@@ -27,7 +27,7 @@ import (
 // twoRejected is an ExportTraceServiceResponse that rejects two spans.
 const twoRejected = "\x0a\x0e\x08\x02\x12\x0aover quota"
 
-// A moodyCollector gives its first request a special answer, and accepts the others.
+// A moodyCollector gives its first request a special response, and accepts the others.
 type moodyCollector struct {
 	web  func(http.ResponseWriter)
 	grpc func(*emptypb.Empty) error

@@ -28,7 +28,7 @@ type Part struct {
 	Events     []PartEvent    `json:"events,omitempty"`
 }
 
-// A Happening is an event of a Part.
+// A PartEvent is an event of a Part.
 type PartEvent struct {
 	Name string    `json:"name"`
 	Time time.Time `json:"time"`

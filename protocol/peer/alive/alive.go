@@ -1,7 +1,7 @@
 // Package alive notices when the process at the other end of a gRPC connection hangs, or
 // its machine is down. gRPC's own keep-alive compares times of day, so it closes healthy
 // connections when a machine's clock is set back. This package uses the monotonic clock.
-// Like gRPC it sends an HTTP/2 PING, which every peer answers, including older releases
+// Like gRPC it sends an HTTP/2 PING, which every peer acknowledges, including older releases
 // and proxies.
 package alive
 
@@ -26,7 +26,7 @@ const Never = time.Duration(math.MaxInt64)
 // Limits say when the connection to a silent peer is closed.
 type Limits struct {
 	Quiet time.Duration // a PING is sent after this much silence
-	Wait  time.Duration // the connection is closed if this much more passes without an answer
+	Wait  time.Duration // the connection is closed if this much more passes without a response
 }
 
 // Credentials returns inner for clients or servers. Its connections are closed when their
@@ -133,7 +133,7 @@ func (c *conn) checkPeer() {
 	}
 	now := time.Now()
 	heard := steady.Time(c.heard.Load())
-	if !heard.Before(c.pingedAt) { // an answer may arrive within the same clock tick
+	if !heard.Before(c.pingedAt) { // a response may arrive within the same clock tick
 		c.pingedAt = time.Time{}
 		if left := c.limits.Quiet - now.Sub(heard); left > 0 {
 			c.timer.Reset(left)

@@ -1,5 +1,5 @@
 // Package clusterid lets a process name its cluster in every call to a core node. A
-// certificate is not enough: a cluster that was created again has the same authority and
+// certificate is not enough: a cluster that was created again has the same CA and
 // the same names as the old one, but other data.
 package clusterid
 

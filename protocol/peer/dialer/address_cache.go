@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// A Lookup asks the name service, as net.Resolver.LookupNetIP does.
+// A Lookup queries DNS, as net.Resolver.LookupNetIP does.
 type Lookup = func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
 // An AddressCache remembers the IP addresses that names resolved to last, as resolvers

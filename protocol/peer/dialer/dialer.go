@@ -1,6 +1,6 @@
 // Package dialer connects to other processes by name. If the name cannot be resolved or
-// does not answer, it also tries the last known IP address: an outage can take the name
-// servers down together with the machines that are looked for. The process that answers
+// does not respond, it also tries the last known IP address: an outage can take the name
+// servers down together with the machines that are looked for. The process that responds
 // at an old address must still prove its identity.
 package dialer
 

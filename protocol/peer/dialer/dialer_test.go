@@ -15,7 +15,7 @@ import (
 
 // A place is a fake listener at an address.
 type place struct {
-	after time.Duration // until it answers; negative: it never does
+	after time.Duration // until it responds; negative: it never does
 	conn  *conn         // nil: it refuses the connection
 }
 
@@ -92,7 +92,7 @@ func TestFirstConnectionWins(t *testing.T) {
 	}
 }
 
-// If the name service is down, or has lost half of its servers, a process can still be
+// If DNS is down, or has lost half of its servers, a process can still be
 // reached at its last known address.
 func TestLastKnownAddressIsUsedWhenNamesDoNotResolve(t *testing.T) {
 	t.Parallel()

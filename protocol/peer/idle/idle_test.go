@@ -174,7 +174,7 @@ func TestKnownIsWhatMostSurvive(t *testing.T) {
 	}
 }
 
-func TestForgottenEvidenceIsNoEstimate(t *testing.T) {
+func TestExpiredEvidenceIsNoEstimate(t *testing.T) {
 	var c idle.Counts
 	c.Observe(time.Minute, false, idle.Unit, now)
 	c.Fade(now.Add(idle.HalfLife))

@@ -63,8 +63,8 @@ func Check(target string) error {
 	return nil
 }
 
-// Credentials returns the credentials that the control plane asks for, or own if it asks
-// for none. It never returns plain text.
+// Credentials returns the credentials that the control plane requests, or own if it requests
+// none. It never returns plain text.
 func Credentials(own credentials.TransportCredentials) (credentials.TransportCredentials, error) {
 	if credentialsOf == nil {
 		return nil, ErrNotBuilt

@@ -6,12 +6,12 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A linkFault cuts or delays the connections to the core nodes of one other region. Each
+// A linkFault partitions or delays the connections to the core nodes of one other region. Each
 // process applies it to the connections that it has dialled, because only there the
 // other end is known.
 type linkFault struct {
 	addresses map[string]bool // of those nodes
-	delay     time.Duration   // 0: the link is cut
+	delay     time.Duration   // 0: the link is partitioned
 	over      chan struct{}   // closed at its end
 }
 

@@ -1,7 +1,7 @@
-// Package outage cuts a process off from the network for a while, as a loss of power
+// Package outage partitions a process from the network for a while, as a loss of power
 // would. Drills use it. Open connections stay open but carry nothing, new connections
 // wait, and at the end of the outage every connection that was open during it is closed.
-// It can also cut or delay only the link to one other region.
+// It can also partition or delay only the link to one other region.
 package outage
 
 import (
@@ -84,7 +84,7 @@ const maxLead = 2 * time.Second
 // A Watch returns the control state, and a channel that is ready when it may have changed.
 type Watch func() (*rpc.ControlState, <-chan struct{})
 
-// Follow cuts the process off from the network during each drill that includes it, until
+// Follow partitions the process from the network during each drill that includes it, until
 // ctx ends. now returns core's time in Unix milliseconds. The process cannot hear from
 // core during an outage, so it measures the duration with its own clock.
 func (s *Switch) Follow(ctx context.Context, region, part, name string, watch Watch, now func() int64, log *slog.Logger) {
@@ -208,7 +208,7 @@ type conn struct {
 	s       *Switch
 	earlier uint64      // number of outages before it was opened
 	to      string      // the address that was dialled; "": it was accepted
-	severed atomic.Bool // its link was cut while it was open
+	severed atomic.Bool // its link was partitioned while it was open
 	later   delay.Line
 }
 

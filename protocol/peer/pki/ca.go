@@ -21,15 +21,15 @@ import (
 
 // Files of a credentials directory.
 const (
-	FileCA    = "ca.crt" // the cluster's authorities; more than one while they are replaced
+	FileCA    = "ca.crt" // the cluster's CAs; more than one while they are replaced
 	FileCAKey = "ca.key" // needed only where certificates are issued
 	FileCert  = "tls.crt"
 	FileKey   = "tls.key"
 )
 
 const (
-	// caLifetime is how long an authority is valid. It is long because a forgotten
-	// renewal would stop the cluster. An authority can be replaced earlier without
+	// caLifetime is how long a CA is valid. It is long because a forgotten
+	// renewal would stop the cluster. A CA can be replaced earlier without
 	// downtime.
 	caLifetime = 10 * 365 * 24 * time.Hour
 	// clockSkew is how far apart the clocks of two processes may be.
@@ -41,10 +41,10 @@ type CA struct {
 	cluster string
 	cert    *x509.Certificate
 	key     *ecdsa.PrivateKey
-	others  []*x509.Certificate // further authorities in its ca.crt, which members trust too
+	others  []*x509.Certificate // further CAs in its ca.crt, which members trust too
 }
 
-// NewCA makes an authority for a cluster, valid from now on.
+// NewCA makes a CA for a cluster, valid from now on.
 func NewCA(cluster string, now time.Time) (*CA, error) {
 	if err := checkName("cluster", cluster); err != nil {
 		return nil, fmt.Errorf("new authority: %w", err)
@@ -74,7 +74,7 @@ func NewCA(cluster string, now time.Time) (*CA, error) {
 	return &CA{cluster: cluster, cert: cert, key: key}, nil
 }
 
-// LoadCA reads ca.crt and ca.key of a directory. If ca.crt holds several authorities, the
+// LoadCA reads ca.crt and ca.key of a directory. If ca.crt holds several CAs, the
 // one that belongs to the key issues, and its certificates come with all of them.
 func LoadCA(dir string) (*CA, error) {
 	certPEM, err := os.ReadFile(filepath.Join(dir, FileCA))
@@ -118,7 +118,7 @@ func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
 	return &CA{cluster: cert.URIs[0].Path[1:], cert: cert, key: key, others: slices.Delete(all, i, i+1)}, nil
 }
 
-// madeHere reports whether c is an authority like those of NewCA.
+// madeHere reports whether c is a CA like those of NewCA.
 func madeHere(c *x509.Certificate) bool {
 	return c.IsCA && len(c.URIs) == 1 && len(c.URIs[0].Path) >= 2
 }
@@ -134,7 +134,7 @@ func parseCAs(text []byte) (all []*x509.Certificate) {
 	return all
 }
 
-// bundle returns the text of a ca.crt that holds each of the authorities once.
+// bundle returns the text of a ca.crt that holds each of the CAs once.
 func bundle(all []*x509.Certificate) (text []byte) {
 	for i, cert := range all {
 		if !slices.ContainsFunc(all[:i], cert.Equal) {
@@ -144,11 +144,11 @@ func bundle(all []*x509.Certificate) (text []byte) {
 	return text
 }
 
-// Cluster is the cluster whose certificates this authority issues.
+// Cluster is the cluster whose certificates this CA issues.
 func (ca *CA) Cluster() string { return ca.cluster }
 
-// CertPEM is the authority's certificate, which every member needs, followed by the
-// other authorities of its ca.crt.
+// CertPEM is the CA's certificate, which every member needs, followed by the
+// other CAs of its ca.crt.
 func (ca *CA) CertPEM() []byte { return bundle(append([]*x509.Certificate{ca.cert}, ca.others...)) }
 
 // KeyPEM is the content of ca.key.
@@ -225,7 +225,7 @@ type Certificate struct {
 }
 
 // Write stores ca.crt, tls.crt and tls.key in dir, readable by the owner only. If the
-// ca.crt there holds several authorities, they all stay: the authority is being replaced,
+// ca.crt there holds several CAs, they all stay: the CA is being replaced,
 // and peers may still have certificates of any of them.
 func (c *Certificate) Write(dir string) error {
 	before, err := os.ReadFile(filepath.Join(dir, FileCA))

@@ -16,7 +16,7 @@ import (
 
 const day = 24 * time.Hour
 
-// testCA returns an authority that is valid for ttl. Without a parent, it is a root.
+// testCA returns a CA that is valid for ttl. Without a parent, it is a root.
 func testCA(t *testing.T, name string, parent *CA, ttl time.Duration) *CA {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -104,7 +104,7 @@ func TestEarliestExpiryOfChainIsShown(t *testing.T) {
 	}
 }
 
-func TestSeveralAuthoritiesAreKept(t *testing.T) {
+func TestSeveralCAsAreKept(t *testing.T) {
 	a, b, c := newCA(t, "c1"), newCA(t, "c1"), newCA(t, "c1")
 	write := func(dir string, cas ...*CA) {
 		t.Helper()

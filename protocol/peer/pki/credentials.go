@@ -18,7 +18,7 @@ import (
 // reloadEvery is the shortest time between two checks of the files by handshakes.
 const reloadEvery = time.Second
 
-// Credentials are this process's certificate and the authorities that it trusts. They are
+// Credentials are this process's certificate and the CAs that it trusts. They are
 // reloaded when the files change, so certificates can be replaced without a restart. If
 // the new files are invalid, the error is logged and the old certificates stay in use.
 type Credentials struct {
@@ -171,7 +171,7 @@ func parseMaterial(caPEM, certPEM, keyPEM []byte) (*material, error) {
 }
 
 // expiry returns when the last of the chains stops being valid. There are several chains
-// when an authority was renewed with the same key, and peers accept any of them.
+// when a CA was renewed with the same key, and peers accept any of them.
 func expiry(chains [][]*x509.Certificate) (last time.Time) {
 	for _, chain := range chains {
 		first := slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })

@@ -29,7 +29,7 @@ const (
 )
 
 // Public is not an identity but a certificate for host names, for browsers in trials that
-// have no other authority. No process accepts it from a peer.
+// have no other CA. No process accepts it from a peer.
 const Public Role = "public"
 
 // Identity is the URI of a certificate: spiffe://barrage/<cluster>/<role>/<name>.

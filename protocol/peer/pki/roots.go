@@ -6,7 +6,7 @@ import (
 	"os"
 )
 
-// LoadRoots reads certificates of authorities (PEM) that are trusted instead of the
+// LoadRoots reads CA certificates (PEM) that are trusted instead of the
 // system's.
 func LoadRoots(path string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(path)

@@ -10,8 +10,8 @@ import (
 // servingEvery is the shortest time between two checks of the files by handshakes.
 const servingEvery = 10 * time.Second
 
-// A ServingCertificate is the certificate that a listener sends to clients, signed by an
-// authority that they trust. It is reloaded when its files change, so it can be renewed
+// A ServingCertificate is the certificate that a listener sends to clients, signed by a
+// CA that they trust. It is reloaded when its files change, so it can be renewed
 // without a restart. If the new files are invalid, the old certificate stays in use. A
 // nil ServingCertificate means a listener without TLS.
 type ServingCertificate struct {

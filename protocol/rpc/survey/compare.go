@@ -58,7 +58,7 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 	return sums, nil
 }
 
-// collect fills in checksums. It returns whether one is missing from a node that answers.
+// collect fills in checksums. It returns whether one is missing from a node that responds.
 func collect(sums []Checksum, st *rpc.ClusterStatusResponse) (waiting bool) {
 	for i, want := range sums {
 		node := Node(st.GetNodes(), want.Node)

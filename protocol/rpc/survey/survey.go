@@ -1,4 +1,4 @@
-// Package survey judges what the core nodes report: their problems, the level, and whether
+// Package survey evaluates what the core nodes report: their problems, the level, and whether
 // replicas agree. The commands and the admin API share it, so they say the same.
 package survey
 
@@ -39,7 +39,7 @@ func Problems(st *rpc.NodeStatus) string {
 	return strings.Join(all, "; ")
 }
 
-// Node returns the answer of a node, or nil if it has not answered.
+// Node returns the response of a node, or nil if it has not responded.
 func Node(nodes []*rpc.NodeStatus, id string) *rpc.NodeStatus {
 	for _, n := range nodes {
 		if n.GetNode().GetId() == id {
@@ -57,7 +57,7 @@ func ShardName(shard uint32) string {
 	return fmt.Sprint(shard)
 }
 
-// FitForDrill returns an error if a node is down. Control's own check of the majority counts
+// FitForDrill returns an error if a node is down. Control's own check of the quorum counts
 // every member as up.
 func FitForDrill(st *rpc.ClusterStatusResponse) error {
 	if missing := st.GetUnreachable(); len(missing) > 0 {

@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// patience is the longest wait. Only a failing test reaches it, so it can be long
+	// waitTimeout is the longest wait. Only a failing test reaches it, so it can be long
 	// enough for a machine that is busy with other tests.
 	waitTimeout = 90 * time.Second
-	// The pause between two tries grows, so that a long wait neither reaches a server's
+	// The interval between two tries grows, so that a long wait neither reaches a server's
 	// rate limit nor slows down a busy machine.
 	minInterval = 5 * time.Millisecond
 	maxInterval = 50 * time.Millisecond
