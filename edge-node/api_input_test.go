@@ -129,7 +129,8 @@ func TestRefusalsOfCoreHaveTheirStatus(t *testing.T) {
 	} {
 		core.Refuse(func(*rpc.Publish) protocol.Code { return code })
 		a := b.post("/v1/rooms/"+code.Name()+"/messages", `{"text":"hi"}`)
-		if a.want(t, status, code.Name(), ""); (status == 429 || status == 503) && a.retry == "" {
+		a.want(t, status, code.Name(), "")
+		if (status == 429 || status == 503) && a.retry == "" {
 			t.Errorf("%s has no Retry-After", code.Name())
 		}
 	}

@@ -191,7 +191,8 @@ func TestLongChromiumFollowsWhatAPhoneHasLearnt(t *testing.T) {
 			t.Fatalf("the page has the interval %v", event.interval)
 		default:
 			interval = event.interval
-			if beats++; beats == 3 {
+			beats++
+			if beats == 3 {
 				time.Sleep(interval * 9 / 10) // the silence is what is tested
 				published = time.Now()
 				if f := publisher.call(publish("lobby", "key", "hello")); f.GetPublished() == nil {

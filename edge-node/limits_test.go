@@ -216,7 +216,8 @@ func TestFramesAboveTheRateWait(t *testing.T) {
 			t.Errorf("%s: 500 frames above the burst took %v at 500 per second", format, time.Since(began))
 		}
 		half := flood(5000) - 2500 // answered after five seconds
-		if other.call(ping()); len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == half })) > 0 {
+		other.call(ping())
+		if len(c.received(func(f *wire.ServerFrame) bool { return f.GetId() == half })) > 0 {
 			t.Errorf("%s: another client was answered only after half of the flood", format)
 		}
 	}

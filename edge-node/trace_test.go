@@ -82,7 +82,8 @@ func TestTracePropagatesThroughBatch(t *testing.T) {
 		}
 		outcomes, own = append(outcomes, p.Error), append(own, "00-"+id+"-"+p.Span+"-01")
 	}
-	if slices.Sort(outcomes); !slices.Equal(outcomes, []string{"", "blocked", "too_large"}) {
+	slices.Sort(outcomes)
+	if !slices.Equal(outcomes, []string{"", "blocked", "too_large"}) {
 		t.Errorf("the spans end with %q", outcomes)
 	}
 	if len(parents) < 3 {

@@ -73,7 +73,8 @@ func (c *cleaner) take(r rune, text string) {
 	case !unicode.IsPrint(r) || r == utf8.RuneError: // RuneError replaces text that was already lost
 		return
 	}
-	if c.marks = countMarks(c.marks, r); c.marks > maxMarks {
+	c.marks = countMarks(c.marks, r)
+	if c.marks > maxMarks {
 		return
 	}
 	begins := c.begins(r)

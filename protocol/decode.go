@@ -93,7 +93,8 @@ func noGroups(b []byte, levels int) bool {
 			return false
 		}
 		b = b[n:]
-		if n = protowire.ConsumeFieldValue(num, kind, b); n < 0 {
+		n = protowire.ConsumeFieldValue(num, kind, b)
+		if n < 0 {
 			return false
 		}
 		if levels > 0 && kind == protowire.BytesType {

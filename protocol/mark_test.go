@@ -79,7 +79,8 @@ func TestMarkedRecordsReadTheSameInBothEncodings(t *testing.T) {
 		}
 		n := 0
 		err := protocol.ForEachMarkedRecord(append(bytes.Clone(record), run(2)...), func(seq uint64, mark protocol.RecordMark, r []byte) bool {
-			if n++; n == 1 && (seq != m.Seq || mark != markOf(m) || !bytes.Equal(r, record)) || n == 2 && mark != (protocol.RecordMark{}) {
+			n++
+			if n == 1 && (seq != m.Seq || mark != markOf(m) || !bytes.Equal(r, record)) || n == 2 && mark != (protocol.RecordMark{}) {
 				t.Fatalf("visited %d %v", seq, mark)
 			}
 			return n < 2

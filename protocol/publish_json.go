@@ -23,7 +23,8 @@ func (p *Publish) DecodeJSON(frame []byte) bool {
 	for more := r.open(); more; more = r.next() {
 		switch name := r.name(); {
 		case string(name) == "id" && p.ID == 0:
-			if p.ID = r.integer(MaxSeq); p.ID == 0 {
+			p.ID = r.integer(MaxSeq)
+			if p.ID == 0 {
 				return false
 			}
 		case string(name) == "publish" && !body:
@@ -91,7 +92,8 @@ func (r *jsonReader) next() bool {
 
 // name reads everything before the value of a member. It does not resolve escapes.
 func (r *jsonReader) name() (name []byte) {
-	if r.space(); r.require(r.peek() == '"') {
+	r.space()
+	if r.require(r.peek() == '"') {
 		name, _ = r.str()
 	}
 	r.space()

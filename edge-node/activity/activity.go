@@ -58,7 +58,8 @@ func Run(ctx context.Context, from Sources, send func(context.Context, *rpc.Edge
 		call, cancel := context.WithTimeout(ctx, rpc.ActivityEvery)
 		err := send(call, report)
 		cancel()
-		if wait = rpc.ActivityEvery; errors.Is(err, &protocol.Error{Code: protocol.Unavailable}) {
+		wait = rpc.ActivityEvery
+		if errors.Is(err, &protocol.Error{Code: protocol.Unavailable}) {
 			wait = retryEvery
 		}
 	}

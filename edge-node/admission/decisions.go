@@ -38,7 +38,8 @@ func (c *Check) ConnectPolicy() string {
 // Known returns the decision for a command under an admission policy, if the back end need not
 // be asked.
 func (c *Check) Known(policy string, q Question) (refusal *protocol.Error, known bool) {
-	if refusal, known = c.needless(policy); known {
+	refusal, known = c.needless(policy)
+	if known {
 		return refusal, true
 	}
 	return c.decisions.find(q, time.Now())
@@ -148,7 +149,8 @@ func (d *decisions) remember(q Question, reason string, until time.Time) {
 		if len(d.latest) >= maxDecisions || now.After(x.until) {
 			delete(d.latest, key)
 		}
-		if looked++; looked == 2 {
+		looked++
+		if looked == 2 {
 			break
 		}
 	}
@@ -174,7 +176,8 @@ func (d *decisions) await(q Question) (r *request, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	key := decisionKey{subject{q.User, q.Room}, q.facts()}
-	if r = d.pending[key]; r != nil {
+	r = d.pending[key]
+	if r != nil {
 		return r, false
 	}
 	if d.pending == nil {

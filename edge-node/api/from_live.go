@@ -142,7 +142,8 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 		*first = messages[at[*first]].GetSeq()
 	}
 	c.out.Add(stored.Totals)
-	if c.out.Stopped = stored.Stopped; stored.Stopped != nil {
+	c.out.Stopped = stored.Stopped
+	if stored.Stopped != nil {
 		messages = messages[:at[stored.Done]]
 	}
 	for _, m := range messages {

@@ -63,7 +63,8 @@ func (a *API) store(ctx context.Context, room string, list []comments.Comment) (
 		case o.Duplicate:
 			out.Duplicates++
 		default:
-			if out.Imported++; o.Masked != "" {
+			out.Imported++
+			if o.Masked != "" {
 				out.Masked++
 			}
 		}

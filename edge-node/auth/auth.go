@@ -255,7 +255,8 @@ func (v *Verifier) verify(ctx context.Context, raw string) (*Claims, error) {
 	var from *issuer
 	parsed, err := v.parser.ParseWithClaims(raw, &c, func(t *jwt.Token) (any, error) {
 		// The token is not verified yet: use it only to check sizes and to select keys.
-		if from = v.issuers[c.Issuer]; from == nil {
+		from = v.issuers[c.Issuer]
+		if from == nil {
 			if c.Issuer == "" {
 				return nil, refuse("issuer", "the token names no issuer (iss)")
 			}

@@ -203,7 +203,8 @@ func TestBadTokens(t *testing.T) {
 	with := func(changes map[string]any) map[string]any {
 		m := maps.Clone(payload)
 		for k, v := range changes {
-			if m[k] = v; v == nil {
+			m[k] = v
+			if v == nil {
 				delete(m, k)
 			}
 		}

@@ -76,7 +76,8 @@ func readSecrets(path string) (secrets []signature.SigningKey, err error) {
 		return nil, fmt.Errorf("%w; make the file with: %s", err, makeSecret)
 	}
 	for line := range bytes.Lines(text) {
-		if line = bytes.TrimSpace(line); len(line) == 0 {
+		line = bytes.TrimSpace(line)
+		if len(line) == 0 {
 			continue
 		}
 		secret, err := signature.ParseSecret(string(line))

@@ -98,7 +98,8 @@ func (k *class) update(now time.Time) {
 	if !k.sure() {
 		known = time.Duration(float64(known) * unsureShare)
 	}
-	if k.outdated = k.ceiling.exceeded(known); k.outdated {
+	k.outdated = k.ceiling.exceeded(known)
+	if k.outdated {
 		known = k.ceiling.interval()
 	}
 	if known != k.interval || k.sum.Epoch != epoch {

@@ -94,7 +94,8 @@ func (t *Classes) evictOne(now time.Time) bool {
 		if k.members == 0 && k.used < used {
 			oldest, used = c, k.used
 		}
-		if looked++; looked == some {
+		looked++
+		if looked == some {
 			break
 		}
 	}

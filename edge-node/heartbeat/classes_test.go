@@ -40,7 +40,8 @@ func TestEarlyOutlierIsOutvoted(t *testing.T) {
 			at = at.Add(11 * time.Minute)
 			if _, prober := classes.Join(here, true, at, 0.5); prober {
 				found := bracket
-				if probers++; probers == 1 {
+				probers++
+				if probers == 1 {
 					found = first
 				}
 				classes.Observe(here, user, found, at)
@@ -147,7 +148,8 @@ func TestManyDeathsEndAnEstimate(t *testing.T) {
 			alarms++
 		}
 	}
-	if e = classes.Estimate(here, true, at); alarms != 1 || e.Interval != 0 || !e.Alarm || e.Since == 0 {
+	e = classes.Estimate(here, true, at)
+	if alarms != 1 || e.Interval != 0 || !e.Alarm || e.Since == 0 {
 		t.Fatalf("%d alarms, and the class says %+v", alarms, e)
 	}
 	if far := classes.Estimate(faraway, true, at); far.Since != 0 || far.Interval == 0 {

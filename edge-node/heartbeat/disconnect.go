@@ -29,7 +29,8 @@ func (t *Tracker) onDisconnect(r Rules, silence time.Duration, now time.Time) (o
 	s := inMillis(min(silence, r.Cap))
 	expected := s > t.proven && agree(s, t.dead)
 	repeated := agree(s, t.disconnect)
-	if t.disconnect, t.disconnects = s, t.disconnects+1; !expected && !repeated && t.disconnects < maxUnconfirmed {
+	t.disconnect, t.disconnects = s, t.disconnects+1
+	if !expected && !repeated && t.disconnects < maxUnconfirmed {
 		return o
 	}
 	confirmations := t.confirmations

@@ -62,7 +62,8 @@ func TestProberStartsAtClassInterval(t *testing.T) {
 
 	w = newWalk(t, heartbeat.Estimate{Interval: known280}, false)
 	w.e.Probe = true // the class needs a prober
-	if w.tracker.Plan(w.r, w.e, w.now, 1); !w.tracker.Prober() {
+	w.tracker.Plan(w.r, w.e, w.now, 1)
+	if !w.tracker.Prober() {
 		t.Error("a member that is asked to probe does not")
 	}
 	w.e.Probe = false
@@ -153,7 +154,8 @@ func TestAlarmInvalidatesMeasurements(t *testing.T) {
 	w.now = w.now.Add(time.Minute)
 	w.tracker.Sent(w.tracker.Interval())
 	w.e = heartbeat.Estimate{Since: uint32(w.now.Unix()), Alarm: true}
-	if w.tracker.Plan(w.r, w.e, w.now, 1); w.tracker.Prober() {
+	w.tracker.Plan(w.r, w.e, w.now, 1)
+	if w.tracker.Prober() {
 		t.Error("it still probes")
 	}
 	w.is("at the alarm", w.r.Floor*98/100, w.r.Floor)

@@ -50,7 +50,8 @@ func (t *Tracker) Acked(r Rules, late time.Duration, now time.Time) (o Observati
 	if !r.Search { // keep-alives have interrupted the silence
 		return Observation{}
 	}
-	if o.Lived = silence.duration(); silence < t.proven.times(shortest) {
+	o.Lived = silence.duration()
+	if silence < t.proven.times(shortest) {
 		return o
 	}
 	o.Kept = t.member()

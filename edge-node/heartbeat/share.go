@@ -70,7 +70,8 @@ func (t *Classes) Put(totals []Entry, now time.Time) (alarm bool) {
 	for _, e := range totals {
 		k := t.known[e.Class]
 		if k == nil {
-			if k = t.get(e.Class, now); k == nil {
+			k = t.get(e.Class, now)
+			if k == nil {
 				continue
 			}
 		}

@@ -50,7 +50,8 @@ func TestShareKeepsUndeliveredData(t *testing.T) {
 	if s := classes.List(1, start)[0]; s.Alive != 5 {
 		t.Errorf("%v observations are left while core is asked", s.Alive)
 	}
-	if classes.Observe(here, 77, bracket, start); classes.List(1, start)[0].Alive != 6 {
+	classes.Observe(here, 77, bracket, start)
+	if classes.List(1, start)[0].Alive != 6 {
 		t.Errorf("with one more there are %v", classes.List(1, start)[0].Alive)
 	}
 	classes.Return(entries, start)

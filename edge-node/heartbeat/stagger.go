@@ -29,7 +29,8 @@ const (
 func (r *Stagger) Phase(now time.Time, connections int) float64 {
 	window := steady.Nano(now) / int64(burstWindow)
 	if window != r.window {
-		if r.before = 0; window == r.window+1 {
+		r.before = 0
+		if window == r.window+1 {
 			r.before = r.recent
 		}
 		r.window, r.recent = window, 0

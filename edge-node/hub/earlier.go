@@ -88,7 +88,8 @@ func (h *Hub) readEarlier(ctx context.Context, r *Room) {
 			size := r.tail.bytes
 			r.tail.prepend(older)
 			r.earlier.shrunk = h.shortOfMemory()
-			if r.earlier.base = r.tail.base; older.base > max(from, max(first, 1)-1) {
+			r.earlier.base = r.tail.base
+			if older.base > max(from, max(first, 1)-1) {
 				r.earlier.base-- // readTail has trimmed it
 			}
 			r.tail.trim(r.tailLimit(size), h.cfg.TailMessages, min(base, r.flushedToAll()))

@@ -55,7 +55,8 @@ func (f *flush) encodedFor(m *Member) []byte {
 	if made {
 		return encoded
 	}
-	if encoded = f.byFormat[m.format]; key.private || encoded == nil {
+	encoded = f.byFormat[m.format]
+	if key.private || encoded == nil {
 		encoded, _ = encodeBatch(m.format, f.room.name, f.epoch, v.open(f.records, f.shadows), f.omitted)
 	}
 	if key.deflate {

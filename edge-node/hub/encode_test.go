@@ -23,7 +23,8 @@ func content(message []byte) (text string, compressed bool) {
 	if message[1] == 126 {
 		payload = message[4:]
 	}
-	if compressed = message[0]&0x40 != 0; compressed {
+	compressed = message[0]&0x40 != 0
+	if compressed {
 		payload, _ = io.ReadAll(flate.NewReader(bytes.NewReader(payload))) // the stream has no end
 	}
 	return string(payload), compressed
@@ -44,7 +45,8 @@ func TestBatchIsCompressedOnceIfWorthwhile(t *testing.T) {
 			var last, plain []byte
 			copies := map[*byte]bool{}
 			v.seat("room", test.members, guest{info: browser, onWrite: func(b []byte) {
-				if last = b; b != nil {
+				last = b
+				if b != nil {
 					copies[&b[0]] = true
 				}
 			}})

@@ -71,7 +71,8 @@ func (v *venue) seat(room string, n int, like guest) (g *guest) {
 	for i := range n {
 		g = &guest{venue: v, info: like.info, onWrite: like.onWrite}
 		g.member = NewMember(g, g, new(atomic.Int64), JoinRequest{})
-		if v.hub.Join(g.member, room); i == 0 {
+		v.hub.Join(g.member, room)
+		if i == 0 {
 			synctest.Wait() // a worker responds to the first join
 		}
 	}

@@ -137,7 +137,8 @@ func (r *Room) takeSeat() *memberGroup {
 
 // freeSeat undoes takeSeat, and removes the group if it is empty. Caller holds mu.
 func (r *Room) freeSeat(s *memberGroup) {
-	if s.seats--; s.seats == 0 {
+	s.seats--
+	if s.seats == 0 {
 		i := slices.Index(r.groups, s)
 		r.groups = slices.Concat(r.groups[:i], r.groups[i+1:]) // flushes keep the old list
 	}

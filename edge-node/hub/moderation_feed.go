@@ -25,7 +25,8 @@ func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges
 	if page == nil {
 		is = rpc.NewModerationState(whole)
 	} else {
-		if f.pages = append(f.pages, page); page.GetMore() {
+		f.pages = append(f.pages, page)
+		if page.GetMore() {
 			return true
 		}
 		var ok bool
@@ -34,7 +35,8 @@ func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges
 			return false
 		}
 	}
-	if *f = (moderationFeed{known: true}); is.Len() == 0 && is.SlowModeMs() == 0 {
+	*f = (moderationFeed{known: true})
+	if is.Len() == 0 && is.SlowModeMs() == 0 {
 		is = nil
 	}
 	r.moderation.Store(is)

@@ -25,7 +25,8 @@ func NewPolicyTable(p *rpc.Policies) *PolicyTable {
 	t.byPattern, t.spam = make(map[string]*rpc.Policy), make(map[string]*spam.Rules)
 	for _, policy := range t.policies {
 		t.effective = append(t.effective, rpc.EffectivePolicy(policy))
-		if t.byPattern[policy.GetPattern()] = policy; len(policy.GetSpam()) > 0 {
+		t.byPattern[policy.GetPattern()] = policy
+		if len(policy.GetSpam()) > 0 {
 			t.spam[policy.GetPattern()] = spam.Compile(policy.GetSpam(), nil, nil, false, nil)
 		}
 	}

@@ -51,7 +51,8 @@ func (c *chunk) purge(p purge) {
 		} else if out != nil {
 			out = append(out, record...)
 		}
-		if lo = hi; out != nil {
+		lo = hi
+		if out != nil {
 			c.ends[i] = uint32(len(out))
 		}
 	}

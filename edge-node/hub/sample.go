@@ -41,7 +41,8 @@ func (t tier) under(policy tier) tier {
 // AcceptSamples lets the member get a sample at one of protocol.DeliverRates, or with 0 at the
 // rate of the room's policy. Call it before Hub.Join.
 func (m *Member) AcceptSamples(rate uint32) {
-	if m.wish = tierOf(rate); rate == 0 {
+	m.wish = tierOf(rate)
+	if rate == 0 {
 		m.wish = byPolicy
 	}
 }

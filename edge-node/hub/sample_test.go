@@ -128,7 +128,8 @@ func (*spectator) Info() transport.Info                                  { retur
 
 func (s *spectator) Joined(m *Member, reply *wire.Joined, _ []byte) {
 	s.mu.Lock()
-	if s.at = max(s.at, reply.GetGap().GetLast()); !m.Join.Resume {
+	s.at = max(s.at, reply.GetGap().GetLast())
+	if !m.Join.Resume {
 		s.at = reply.GetHead()
 	}
 	s.mu.Unlock()
@@ -164,7 +165,8 @@ func (s *spectator) Send(image []byte) error {
 			}
 			s.at, s.got[m.GetSeq()] = m.GetSeq(), m
 		}
-		if s.images = append(s.images, &image[0]); s.at != end {
+		s.images = append(s.images, &image[0])
+		if s.at != end {
 			t.Errorf("%s: a batch ends at %d, but its counts lead to %d", s.user, s.at, end)
 		}
 	}

@@ -14,7 +14,8 @@ func TestSweepEvictsOnlyFullBuckets(t *testing.T) {
 		table.Allow(fmt.Sprint(i), now.Add(time.Duration(i%2)*time.Second))
 	}
 	now = now.Add(time.Second)
-	if table.Sweep(now); table.Len() != 500 {
+	table.Sweep(now)
+	if table.Len() != 500 {
 		t.Errorf("%d keys are left", table.Len())
 	}
 	for i := range 1000 {

@@ -126,7 +126,8 @@ func TestSlowMovesDoNotPileUp(t *testing.T) {
 		r.peakMoves, r.route = 40, direct
 		added := r.addEdges(1)[0]
 		for range 120 {
-			if r.run(1); r.requested-len(added.clients) > 300 {
+			r.run(1)
+			if r.requested-len(added.clients) > 300 {
 				r.Fatalf("%d clients are asked, and only %d have moved", r.requested, len(added.clients))
 			}
 		}

@@ -153,7 +153,8 @@ func (r *region) step(e *edge) {
 		}
 	}
 	load := e.Load()
-	if load.Capacity = e.capacity; load.State != rpc.EdgeLoad_MOVING {
+	load.Capacity = e.capacity
+	if load.State != rpc.EdgeLoad_MOVING {
 		e.calmAt = r.now
 	}
 	if r.now%5 == e.phase || load.State != e.report.GetLoad().GetState() || e.draining {
@@ -167,7 +168,8 @@ func (r *region) requestMove(c *client, target *edge) {
 	}
 	r.requested++
 	c.on.Requested(r.now)
-	if c.requestedAt, c.target = r.now, target; !c.ignores {
+	c.requestedAt, c.target = r.now, target
+	if !c.ignores {
 		c.movesAt = r.now + 1 + rebalance.Time(r.random.IntN(2))
 	}
 }

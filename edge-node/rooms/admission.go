@@ -41,7 +41,8 @@ func JoinQuestion(claims *auth.Claims, policy *rpc.Policy, room string) admissio
 // knownAdmission returns the admission check's decision about a caller, if that needs no request.
 func (s *Service) knownAdmission(c Caller, room string, policy *rpc.Policy) (refusal *protocol.Error, known bool) {
 	for _, g := range s.gates(c, room, policy) {
-		if refusal, known = s.admission.Known(g.policy, g.Question); refusal != nil || !known {
+		refusal, known = s.admission.Known(g.policy, g.Question)
+		if refusal != nil || !known {
 			return refusal, known
 		}
 	}

@@ -28,11 +28,12 @@ func (j *queuedPublish) checkAdmission() (waits bool) {
 	svc := j.from.svc
 	ctx, cancel := context.WithCancel(j.trace.Into(svc.ctx))
 	j.cancel = cancel
-	if waits = svc.start(func() {
+	waits = svc.start(func() {
 		defer cancel()
 		refusal := svc.awaitAdmission(ctx, j.from.caller, j.out.Room)
 		j.resume(func() { j.err = refusal }) //nolint:contextcheck // the next step has a context of its own
-	}); !waits {
+	})
+	if !waits {
 		cancel()
 		j.err = publishError(protocol.Unavailable, nil)
 	}

@@ -32,7 +32,8 @@ func placeComment(d *draft, p *protocol.Publish, imported bool) (refusal, _ *pro
 	case len(p.Text) > protocol.MaxComment:
 		return nil, protocol.Errorf(protocol.TooLarge, "the comment has %d bytes; the limit is %d", len(p.Text), protocol.MaxComment)
 	}
-	if d.message.Danmaku = protocol.AppendDanmaku(nil, p.Danmaku); !track {
+	d.message.Danmaku = protocol.AppendDanmaku(nil, p.Danmaku)
+	if !track {
 		return notATrack(), nil
 	}
 	return nil, nil

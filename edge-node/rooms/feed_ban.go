@@ -41,7 +41,8 @@ type FeedReader interface {
 func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 	if !s.start(func() {
 		refusal := s.fetchBan(s.ctx, c.Claims(), room)
-		if reader.Enter(refusal); refusal != nil {
+		reader.Enter(refusal)
+		if refusal != nil {
 			return
 		}
 		tick := time.NewTicker(banCheckEvery)
@@ -55,7 +56,8 @@ func (s *Service) GuardFeed(c Caller, room string, reader FeedReader) {
 			if !reader.Present() {
 				return
 			}
-			if refusal = s.fetchBan(s.ctx, c.Claims(), room); refusal != nil && refusal.Code == protocol.Banned {
+			refusal = s.fetchBan(s.ctx, c.Claims(), room)
+			if refusal != nil && refusal.Code == protocol.Banned {
 				reader.Expel(refusal)
 			}
 			if _, followed := s.settings.current(room); !followed { // no feed would say that the settings no longer name the reader

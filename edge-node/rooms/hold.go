@@ -83,7 +83,8 @@ func (j *heldPublish) queued(r *rpc.Result) {
 		j.err = protocol.Errorf(protocol.Blocked, "a moderator has denied the message")
 	default: // also if the sender has gone meanwhile
 		j.item = item.GetId()
-		if j.err = j.tellFeed(); j.err == nil {
+		j.err = j.tellFeed()
+		if j.err == nil {
 			return
 		}
 	}
@@ -108,7 +109,8 @@ func (j *heldPublish) OnResult(_ *upstream.Publish, r *rpc.Result) {
 	case code.Temporary() || code >= firstInternalCode || code == protocol.Expired:
 		err = publishError(code, r)
 	default:
-		if j.from.svc.moderationFeed.lost(code); j.item == 0 { // no moderator will see it, so it is not "held"
+		j.from.svc.moderationFeed.lost(code)
+		if j.item == 0 { // no moderator will see it, so it is not "held"
 			err = j.verdict.blocked()
 		}
 	}

@@ -55,7 +55,8 @@ func (s *Service) RightsIn(claims *auth.Claims, r *hub.Room, moderatedRoom strin
 		rights.Can &^= hub.CanReact
 	}
 	if moderatedRoom == "" && s.reached(rpc.LevelSettings) {
-		if rights.Can |= hub.CanReport; may.Policy.GetRetractOwn() {
+		rights.Can |= hub.CanReport
+		if may.Policy.GetRetractOwn() {
 			rights.Can |= hub.CanRetractOwn
 		}
 	}

@@ -133,7 +133,8 @@ func (r *posts) outcomes() []Outcome {
 	defer r.sender.mu.Unlock()
 	out := make([]Outcome, len(r.list))
 	for i := range r.list {
-		if out[i] = r.list[i].outcome; !r.list[i].settled {
+		out[i] = r.list[i].outcome
+		if !r.list[i].settled {
 			out[i].Err = publishError(protocol.Timeout, nil)
 		}
 	}
@@ -163,7 +164,8 @@ func (r *posts) store(p *post, o Outcome) {
 
 // countResponse counts an outcome, and wakes Post after the last one. Caller holds sender.mu.
 func (r *posts) countResponse() {
-	if r.open--; r.open == 0 {
+	r.open--
+	if r.open == 0 {
 		close(r.done)
 	}
 }

@@ -126,7 +126,8 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 	svc, claims := s.svc, s.to.Claims()
 	var tooSoon *protocol.Error // from rpc.LevelSlowMode on, this only predicts core's response
 	if d.refusal == nil && !claims.Service {
-		if tooSoon = svc.rates.allowSlow(d.rateKey, d.room, &d.message, d.policy, now); tooSoon != nil && !svc.reached(rpc.LevelSlowMode) {
+		tooSoon = svc.rates.allowSlow(d.rateKey, d.room, &d.message, d.policy, now)
+		if tooSoon != nil && !svc.reached(rpc.LevelSlowMode) {
 			d.refusal = tooSoon
 		}
 	}
@@ -151,7 +152,8 @@ func (s *Sender) send(p *protocol.Publish, d *draft, now time.Time) *protocol.Er
 		return err
 	}
 	var chosen bool
-	if d.trace, chosen = svc.tracer.choose(claims, d.room, p.Traceparent, now); chosen {
+	d.trace, chosen = svc.tracer.choose(claims, d.room, p.Traceparent, now)
+	if chosen {
 		out.Trace = beginTrace(d.trace, &out, d.policy)
 		out.Trace.Set(trace.AttrSize, len(p.Text)+len(p.Data))
 		d.trace = out.Trace.Context
@@ -169,7 +171,8 @@ func (s *Sender) sendToCore(out *upstream.Publish, m *upstream.Message, v *verdi
 	if out.Trace != nil {
 		traceChecked(out.Trace, v, time.Now())
 	}
-	if m.Rules = v.Rules; v.name != "" {
+	m.Rules = v.Rules
+	if v.name != "" {
 		m.Origin, m.Name, out.Sent = bodyHash(m), v.name, string(m.Text)
 	}
 	if v.Action == filter.Pass && v.Reported.Action == filter.Pass {

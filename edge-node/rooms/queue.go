@@ -156,7 +156,8 @@ func (j *queuedPublish) resume(onResult func()) {
 	if j.gone {
 		return
 	}
-	if onResult(); j.proceed() {
+	onResult()
+	if j.proceed() {
 		j.release()
 	}
 }

@@ -72,7 +72,8 @@ func (s *Sender) settleMasked(p *upstream.Publish, o Outcome) bool {
 	started := svc.start(func() {
 		defer svc.waitingPublishes.Add(-1)
 		defer s.guard()
-		if o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked); o.Masked == sent { // only the display name was masked
+		o.Masked = cmp.Or(svc.readMasked(svc.ctx, req), o.Masked)
+		if o.Masked == sent { // only the display name was masked
 			o.Masked = ""
 		}
 		s.mu.Lock()

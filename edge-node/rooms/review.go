@@ -100,7 +100,8 @@ func (s *Service) callLeader(ctx context.Context, m *rpc.Moderate) (*rpc.Result,
 		return nil, hub.Refusal(m.GetRoom(), res.GetSanction())
 	default:
 		refusal := moderateError(code, res)
-		if refusal.Message = cmp.Or(response.GetMessage(), refusal.Message); code == protocol.Decided {
+		refusal.Message = cmp.Or(response.GetMessage(), refusal.Message)
+		if code == protocol.Decided {
 			refusal.Item = res.GetItem()
 		}
 		return nil, refusal
@@ -149,7 +150,8 @@ func (s *Service) findHeld(ctx context.Context, m *rpc.Moderate) *protocol.Error
 	if err != nil {
 		return err
 	}
-	if m.Item = about.Item; m.GetItem() != 0 {
+	m.Item = about.Item
+	if m.GetItem() != 0 {
 		return nil
 	}
 	if about.Cut && m.GetAction() == protocol.Approve {

@@ -107,7 +107,8 @@ func (s *Service) Configure(c Caller, in *wire.Configure) (Read[*wire.Configured
 	}
 	may, err := s.Allowed(c, verb, room)
 	if reads && err != nil {
-		if may, _ = s.Allowed(c, token.Moderate, room); may.moderates() && c.Claims().Reaches(room) {
+		may, _ = s.Allowed(c, token.Moderate, room)
+		if may.moderates() && c.Claims().Reaches(room) {
 			err = nil
 		}
 	}

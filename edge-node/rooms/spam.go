@@ -37,7 +37,8 @@ func (s *Service) evaluate(d *draft, tooSoon bool, now time.Time) (v verdict) {
 		return v
 	}
 	v.hit = own.Words(m.Text)
-	if v.spam = own; v.hit.Action == filter.Pass && !d.backEnd {
+	v.spam = own
+	if v.hit.Action == filter.Pass && !d.backEnd {
 		v.hit = s.hub.Guard().Check(own, spam.Message{Room: d.room, User: m.User, Key: m.Key, Text: m.Text, TooSoon: tooSoon}, now)
 	}
 	if v.hit.Action > filter.Pass {

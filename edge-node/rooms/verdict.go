@@ -35,7 +35,8 @@ func (v *verdict) masked(text []byte) []byte {
 	if len(v.text) > 0 {
 		text = v.text
 	}
-	if text = v.AppendMasked(nil, text); v.hit.Action == filter.Mask {
+	text = v.AppendMasked(nil, text)
+	if v.hit.Action == filter.Mask {
 		text = v.spam.Mask(text, v.hit)
 	}
 	return text

@@ -99,7 +99,8 @@ func readKeys(paths []string) (keys []ed25519.PublicKey, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("filter.keys: %s: %w", path, err)
 		}
-		if keys = append(keys, more...); len(keys) > maxKeys {
+		keys = append(keys, more...)
+		if len(keys) > maxKeys {
 			return nil, fmt.Errorf("filter.keys: more than %d keys", maxKeys)
 		}
 	}

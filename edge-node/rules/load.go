@@ -179,7 +179,8 @@ func (s *Enforcer) finish(r loadResult) {
 			"in_force", w.force.version(), "reason", no.reason, "error", r.err)
 	default:
 		wait := min(minRetry<<min(w.tries, 10), maxRetry)
-		if w.tries++; w.tries == 1 || wait == maxRetry {
+		w.tries++
+		if w.tries == 1 || wait == maxRetry {
 			s.log.Warn("could not fetch the filter rules; retrying", "set", w.name, "version", w.stage.GetVersion(), "error", r.err)
 		}
 		s.met.fetchErrors.Inc()

@@ -21,7 +21,8 @@ const resumeNumbers = "%x.%x.%x"
 
 func parseResume(text string) (r resume) {
 	text, r.user, _ = strings.Cut(text, "/")
-	if r.session, text, _ = strings.Cut(text, "."); text != "" {
+	r.session, text, _ = strings.Cut(text, ".")
+	if text != "" {
 		_, _ = fmt.Sscanf(text, resumeNumbers, &r.edge, &r.moves, &r.moved) // what cannot be read stays 0
 	}
 	return r

@@ -272,7 +272,8 @@ func (s *Session) visit(now time.Time) (next time.Time) {
 		s.endLocked(protocol.Errorf(protocol.CloseTokenExpired, "the token has expired; connect with a new one"))
 		return now.Add(cfg.Heartbeat)
 	}
-	if next = s.beat.Visit(now); last.Before(next) {
+	next = s.beat.Visit(now)
+	if last.Before(next) {
 		return last
 	}
 	return next

@@ -111,7 +111,8 @@ func TestClientsGetMoveRequestsIfOtherEdgesMayBeServed(t *testing.T) {
 				core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Endpoints: []string{"tcp://other.example:1"}})
 				s, stop := behindFake(t, core)
 				tcp, _ := enter(t, s, "ann")
-				if core.Problems(1); c.lost {
+				core.Problems(1)
+				if c.lost {
 					stop()
 				}
 				for _, wait := range []time.Duration{5 * time.Second, repeatRequestAfter} {

@@ -46,7 +46,8 @@ func (u *users) enter(user string, s *Session, before time.Time) (gone *Session,
 			at = i
 		}
 	}
-	if gone = list[at]; gone.beat.HeardUntil() >= steady.Nano(before) {
+	gone = list[at]
+	if gone.beat.HeardUntil() >= steady.Nano(before) {
 		return nil, false
 	}
 	list[at] = s

@@ -75,7 +75,8 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*respon
 		if !begun {
 			c.fly(context.WithoutCancel(ctx), f, q, old, who) // others wait for it too; the read has its own timeout
 		}
-		if <-f.done; f.entry != nil {
+		<-f.done
+		if f.entry != nil {
 			return f.entry.response, nil
 		}
 		err = f.err

@@ -90,7 +90,8 @@ func TestUnchangedTrackIsNotReadAgain(t *testing.T) {
 			}
 		}
 		time.Sleep(keepFor + time.Second)
-		if c.sweep(time.Now()); c.bytes != 0 || len(c.entries) != 0 {
+		c.sweep(time.Now())
+		if c.bytes != 0 || len(c.entries) != 0 {
 			t.Errorf("the cache keeps %d bytes that nobody asks for", c.bytes)
 		}
 	})
@@ -131,11 +132,13 @@ func TestCacheEvictsLRU(t *testing.T) {
 		c := core.cache(10 * entryBytes)
 		for segment := 1; segment <= 50; segment++ {
 			fetch(t.Context(), c, 0, "")
-			if fetch(t.Context(), c, segment, ""); c.bytes > c.maxBytes || len(c.entries) > 10 {
+			fetch(t.Context(), c, segment, "")
+			if c.bytes > c.maxBytes || len(c.entries) > 10 {
 				t.Fatalf("%d entries with %d bytes; the limit is %d", len(c.entries), c.bytes, c.maxBytes)
 			}
 		}
-		if fetch(t.Context(), c, 1, ""); core.reads.Load() != 52 {
+		fetch(t.Context(), c, 1, "")
+		if core.reads.Load() != 52 {
 			t.Errorf("%d reads, want one for each segment and one for the dropped one", core.reads.Load())
 		}
 		tiny := core.cache(1)
@@ -169,7 +172,8 @@ func TestReadsAtTheSameTimeAreBounded(t *testing.T) {
 			for segment := range 2 * maxReads {
 				callers.Go(func() { fetch(t.Context(), c, segment, who(segment)) })
 			}
-			if callers.Wait(); core.reads.Load() != want {
+			callers.Wait()
+			if core.reads.Load() != want {
 				t.Errorf("%d reads, want %d", core.reads.Load(), want)
 			}
 			time.Sleep(time.Second)

@@ -38,7 +38,8 @@ func TestHelloIntervalDelaysOnlyNextHello(t *testing.T) {
 		go func() { _ = c.sendLanes(t.Context(), l, stream) }()
 		sent := func(hellos, proposals int32) {
 			t.Helper()
-			if synctest.Wait(); stream.hellos.Load() != hellos || stream.proposals.Load() != proposals {
+			synctest.Wait()
+			if stream.hellos.Load() != hellos || stream.proposals.Load() != proposals {
 				t.Fatalf("%d hellos and %d proposals were sent; want %d and %d", stream.hellos.Load(), stream.proposals.Load(), hellos, proposals)
 			}
 		}
@@ -73,7 +74,8 @@ func TestCommandIsPendingUntilOwnerIsNotified(t *testing.T) {
 	} {
 		during := 0
 		_ = l.push(&op{kind: opModerate, deadline: t0, done: func(*rpc.Result) { during = c.Pending() }})
-		if response(); during != 1 || c.Pending() != 0 {
+		response()
+		if during != 1 || c.Pending() != 0 {
 			t.Errorf("answered %s: %d unanswered during the delivery and %d after it, want 1 and 0", name, during, c.Pending())
 		}
 	}

@@ -55,7 +55,8 @@ func (c *Client) beginRead(room string) (end func(responded bool), _ error) {
 	return func(responded bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if w.running--; responded && w.running == 0 {
+		w.running--
+		if responded && w.running == 0 {
 			w.since = time.Time{}
 		} else if responded {
 			w.since = time.Now()

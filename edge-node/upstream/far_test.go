@@ -34,7 +34,8 @@ func TestSilentShardBlocksOnlyItsRooms(t *testing.T) {
 		if c.stuck(time.Now()) || publish("far") || read("far") || !publish("near") || !read("near") {
 			t.Error("the link must stay, and only the silent shard's rooms be refused")
 		}
-		if end(true); !read("far") {
+		end(true)
+		if !read("far") {
 			t.Error("a shard that has answered is refused")
 		}
 	})

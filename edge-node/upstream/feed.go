@@ -147,7 +147,8 @@ func (f *feeds) receive(stream grpc.BidiStreamingClient[rpc.FeedRequest, rpc.Fee
 			if err != nil {
 				return fmt.Errorf("receive feed from core: %w", err)
 			}
-			if frames = m.GetPack(); len(frames) == 0 {
+			frames = m.GetPack()
+			if len(frames) == 0 {
 				frames = append(frames, m)
 			}
 		}

@@ -116,7 +116,8 @@ func TestEdgeIsServedDuringRemotePartition(t *testing.T) {
 		}
 		f.publish()
 		for range 10 {
-			if f.isAt(time.Second, "a"); f.Service().Problem != nil {
+			f.isAt(time.Second, "a")
+			if f.Service().Problem != nil {
 				t.Fatal(f.Service().Problem)
 			}
 		}
@@ -174,7 +175,8 @@ func TestEdgeStaysAndReportsIfAllNodesAreUnhealthy(t *testing.T) {
 					}
 				}
 				f.core["a"].Problems(controlShard)
-				if f.isAt(10*time.Second, "a"); f.Service().Problem != nil || testutil.ToFloat64(f.met.unhealthy) != 0 {
+				f.isAt(10*time.Second, "a")
+				if f.Service().Problem != nil || testutil.ToFloat64(f.met.unhealthy) != 0 {
 					t.Errorf("all rooms are served, but: %v", f.Service().Problem)
 				}
 			})

@@ -341,7 +341,8 @@ func (l *lane) onResponse(o *op, res *rpc.Result, rest []*op) {
 	if l.reconfigured == nil {
 		l.reconfigured = make(map[string]bool)
 	}
-	if l.blocked[key] = left; code == protocol.SettingsChanged {
+	l.blocked[key] = left
+	if code == protocol.SettingsChanged {
 		l.reconfigured[key] = true
 	}
 }

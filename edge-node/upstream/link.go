@@ -205,7 +205,8 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 		}
 		return err
 	}
-	if l.welcome = first.GetWelcome(); l.welcome == nil {
+	l.welcome = first.GetWelcome()
+	if l.welcome == nil {
 		return errors.New("the first answer is not a welcome")
 	}
 	if err := c.accept(l.welcome.GetState()); err != nil {

@@ -124,7 +124,8 @@ func (c *Client) Rename(room, user, name string, profile []byte) {
 	if rr == nil || rr.users[user] == nil || !rr.users[user].show(name, profile) {
 		return
 	}
-	if rr.changed[user] = rr.users[user]; known {
+	rr.changed[user] = rr.users[user]
+	if known {
 		r.mark(shard, rr)
 	}
 }
@@ -155,7 +156,8 @@ func (c *Client) Exit(room, user string) {
 	u.sessions--
 	rr.sessions--
 	// What core has never heard of is dropped at once, so nothing piles up while core is away.
-	if rr.changed[user] = u; u.sessions == 0 && u.stated == 0 {
+	rr.changed[user] = u
+	if u.sessions == 0 && u.stated == 0 {
 		rr.settle(user, u)
 	}
 	if rr.sessions == 0 && rr.stated == 0 {
@@ -198,7 +200,8 @@ func (c *Client) Crowded(room string, crowded bool) {
 		return
 	}
 	rr.countsOnly = crowded
-	if rr.full = rr.full || !crowded; rr.full && known {
+	rr.full = rr.full || !crowded
+	if rr.full && known {
 		r.mark(shard, rr)
 	}
 }
@@ -269,7 +272,8 @@ func (c *Client) queueStatement(shard uint32) bool {
 		return false
 	}
 	l := c.lane(shard, time.Now())
-	if l.morePresence = l.presence >= maxPresenceBytes; l.morePresence || !l.open {
+	l.morePresence = l.presence >= maxPresenceBytes
+	if l.morePresence || !l.open {
 		return false
 	}
 	if statement := r.statement(shard, r.dirty[shard]); len(statement) > 0 {

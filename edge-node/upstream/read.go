@@ -44,7 +44,8 @@ func request[Q, A any](ctx context.Context, c *Client, what string, method func(
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	response, err := method(l.core, ctx, question)
-	if end(err == nil); err != nil {
+	end(err == nil)
+	if err != nil {
 		return nil, fmt.Errorf("request %s from core node %s: %w", what, l.node, err)
 	}
 	return response, nil
@@ -65,7 +66,8 @@ func (c *Client) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	page, err := l.core.ReadHistory(ctx, req)
-	if end(err == nil); err != nil {
+	end(err == nil)
+	if err != nil {
 		return nil, fmt.Errorf("read history from core node %s: %w", l.node, err)
 	}
 	if protocol.CRC(page.GetRecords()) != page.GetCrc() {

@@ -98,7 +98,8 @@ func TestCommandsFollowReshards(t *testing.T) {
 			core.Route()
 			core.Silence(false)
 			core.Deaf(false)
-			if core.Reset(); test.welcome {
+			core.Reset()
+			if test.welcome {
 				if err := core.Start(); err != nil {
 					t.Fatal(err)
 				}

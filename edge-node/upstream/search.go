@@ -74,7 +74,8 @@ func (c *Client) find(clientCtx, dialCtx context.Context, s *search) (*link, err
 		case d := <-results:
 			if d.err == nil {
 				var l *link
-				if l, d.err = c.open(clientCtx, d.node, d.conn, s.maxProblems); d.err == nil {
+				l, d.err = c.open(clientCtx, d.node, d.conn, s.maxProblems)
+				if d.err == nil {
 					return l, nil
 				}
 			}

@@ -56,7 +56,8 @@ func (c *Client) connectAny(endpoint string, round bool, limit int, resume strin
 		select {
 		case <-next.C:
 		case last = <-results:
-			if running--; running == 0 || last.err == nil || errors.As(last.err, new(*closedError)) {
+			running--
+			if running == 0 || last.err == nil || errors.As(last.err, new(*closedError)) {
 				return last, round
 			}
 		}
@@ -118,7 +119,8 @@ func (c *Client) handshake(l *connection, token, resume string, probe time.Durat
 	c.mu.Lock()
 	network, idle := c.network, c.helloLocked(time.Now())
 	c.mu.Unlock()
-	if l.sentBackground = idle.GetBackground(); probe > 0 {
+	l.sentBackground = idle.GetBackground()
+	if probe > 0 {
 		idle = &wire.HeartbeatHello{TrialMs: toMS(probe)}
 	}
 	hello := l.codec.append(nil, &wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{

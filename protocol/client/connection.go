@@ -134,7 +134,8 @@ func (c *Client) write(l *connection) {
 				c.drop(l, fmt.Errorf("write: %w", err))
 				return
 			}
-			if spare = frames; cap(spare) > 2*outBytes {
+			spare = frames
+			if cap(spare) > 2*outBytes {
 				spare = nil
 			}
 			c.mu.Lock()

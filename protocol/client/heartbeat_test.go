@@ -162,7 +162,8 @@ func TestBackgroundModeIsReported(t *testing.T) {
 			t.Errorf("the client reports the background modes %v", s.heard().modes)
 		}
 		requested := time.Now()
-		if settle(time.Minute); len(s.heard().pings) != 1 || s.heard().pings[0].Sub(requested) > 55*time.Second {
+		settle(time.Minute)
+		if len(s.heard().pings) != 1 || s.heard().pings[0].Sub(requested) > 55*time.Second {
 			t.Errorf("the client ignores the new policy: it sent %d pings", len(s.heard().pings))
 		}
 	})
@@ -180,7 +181,8 @@ func TestFirstReleaseEdgeGetsNoReports(t *testing.T) {
 		if len(s.heard().modes) > 0 || len(s.heard().pings) > 0 || len(s.heard().acks) != 1 || s.heard().acks[0].GetSeq() != 0 || s.heard().acks[0].GetLateMs() != 0 {
 			t.Errorf("modes %v, %d pings, answers %v", s.heard().modes, len(s.heard().pings), s.heard().acks)
 		}
-		if settle(40 * time.Second); len(s.heard().hellos) != 2 || s.heard().hellos[1].GetHeartbeat().GetLost() != nil {
+		settle(40 * time.Second)
+		if len(s.heard().hellos) != 2 || s.heard().hellos[1].GetHeartbeat().GetLost() != nil {
 			t.Errorf("the client connected %d times; it should leave a server that misses its heartbeat", len(s.heard().hellos))
 		}
 	})

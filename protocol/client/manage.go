@@ -325,7 +325,8 @@ func (c *Client) lostLocked(l *connection) {
 			r.detachLocked(l)
 		}
 		if !c.wasStableLocked(l) {
-			if c.brief++; c.brief > shortLived {
+			c.brief++
+			if c.brief > shortLived {
 				c.routes.markUnstable(l.endpoint)
 			}
 		}

@@ -310,7 +310,8 @@ func (p *player) compare(want, has any, path string) string {
 				return fmt.Sprintf("%s is %q, and %s was %q", path, text, name, value)
 			}
 		}
-		if p.values[w] = text; text == "" {
+		p.values[w] = text
+		if text == "" {
 			return path + " is empty"
 		}
 		return ""

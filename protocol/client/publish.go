@@ -112,7 +112,8 @@ func (c *Client) enqueue(room string, m Message, storeBy time.Time, callback fun
 		m.Key = randomKey()
 	}
 	p := &publish{msg: m, callback: callback, deadline: time.Now().Add(c.cfg.PublishTimeout)}
-	if p.storeBy = p.deadline; !storeBy.IsZero() && storeBy.Before(p.deadline) {
+	p.storeBy = p.deadline
+	if !storeBy.IsZero() && storeBy.Before(p.deadline) {
 		p.storeBy = storeBy
 	}
 	if callback == nil {

@@ -163,7 +163,8 @@ func (rq *roomQueue) widen() {
 	if rq.window == 0 {
 		return
 	}
-	if rq.grown++; rq.window < rq.threshold || rq.grown >= rq.window {
+	rq.grown++
+	if rq.window < rq.threshold || rq.grown >= rq.window {
 		rq.window++
 		rq.grown = 0
 	}

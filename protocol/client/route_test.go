@@ -16,7 +16,8 @@ func TestLearntEndpointsFitTheConfiguredOnes(t *testing.T) {
 		"https://a": {"wss://b", "quic://b", "https://b/v1/wt", "https://a"},
 	} {
 		r := newRoutes([]string{configured})
-		if r.prefer(learnt...); !slices.Equal(r.urls, want) {
+		r.prefer(learnt...)
+		if !slices.Equal(r.urls, want) {
 			t.Errorf("%s: %v; want %v", configured, r.urls, want)
 		}
 	}

@@ -105,7 +105,8 @@ func (r *Room) settingsLocked(s *wire.Settings) {
 	if proto.Equal(s, r.settings) { // never at the first join, when r.settings is nil
 		return
 	}
-	if r.settings = s; r.events.OnSettings != nil {
+	r.settings = s
+	if r.events.OnSettings != nil {
 		r.eventLocked(func() { r.events.OnSettings(toSettings(s)) }, proto.Size(s))
 	}
 }

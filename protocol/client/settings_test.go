@@ -103,7 +103,8 @@ func TestModeratorsFollowAndDecideTheQueue(t *testing.T) {
 			t.Fatal(err)
 		}
 		settle(0)
-		if wantSeqs(t, got, upTo(3)); got.messages[2].Retracts != 1 || mia.State().Review.Waiting != 0 {
+		wantSeqs(t, got, upTo(3))
+		if got.messages[2].Retracts != 1 || mia.State().Review.Waiting != 0 {
 			t.Errorf("delivered %+v; the queue: %+v", got.messages, mia.State().Review)
 		}
 	})

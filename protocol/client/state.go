@@ -109,7 +109,8 @@ func (r *Room) setRightsLocked(s *RoomState, role string, rights *wire.Rights) {
 		Publish: can(protocol.CanPublish), React: can(protocol.CanReact), History: can(protocol.CanHistory),
 		Members: can(protocol.CanMembers), Moderate: can(protocol.CanModerate), Report: can(protocol.CanReport), RetractOwn: can(protocol.CanRetractOwn),
 	}
-	if s.Role, s.Sanction = rights.GetRole(), toSanction(rights.GetMute()); rights.GetMute() != nil {
+	s.Role, s.Sanction = rights.GetRole(), toSanction(rights.GetMute())
+	if rights.GetMute() != nil {
 		s.Role = protocol.RoleMuted
 	}
 }
@@ -139,7 +140,8 @@ func (r *Room) guessMuteLocked(m *wire.Sanction) {
 	if r.guessed == nil {
 		return
 	}
-	if r.guessed.Mute = nil; m.GetAction() == protocol.Mute {
+	r.guessed.Mute = nil
+	if m.GetAction() == protocol.Mute {
 		r.guessed.Mute = m
 	}
 	s := r.changedStateLocked()

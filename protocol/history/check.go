@@ -90,7 +90,8 @@ func gather(report *Report, events []Event) (map[string]*room, []string) {
 		case Send:
 			report.Sends++
 			m := r.message(e.ID)
-			if m.sends++; m.send == nil {
+			m.sends++
+			if m.send == nil {
 				m.send = e
 				r.sent = append(r.sent, m)
 			}

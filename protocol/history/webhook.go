@@ -50,7 +50,8 @@ func asReceived(report *Report, events []Event) iter.Seq[*Event] {
 func checkRepetition(report *Report, first, again Event) {
 	report.Repeated++
 	both := []Event{first, again}
-	if again.At = first.At; again != first {
+	again.At = first.At
+	if again != first {
 		report.add(C2EventID, again.Room, both, "%s got two different events with the id %s", again.Client, again.EventID)
 	}
 }

@@ -124,10 +124,12 @@ func (m *ModerationState) Whole() *Moderation {
 func (m *ModerationState) Page(earlier *ModerationState, after *Sanction, limit int) (page *ModerationChanges, last *Sanction) {
 	page = &ModerationChanges{SlowModeMs: m.SlowModeMs(), Digest: m.Digest()}
 	for was, is := range m.Since(earlier, after) {
-		if page.More = len(page.Given)+len(page.Ended) == limit; page.More {
+		page.More = len(page.Given)+len(page.Ended) == limit
+		if page.More {
 			break
 		}
-		if last = cmp.Or(is, was); is != nil {
+		last = cmp.Or(is, was)
+		if is != nil {
 			page.Given = append(page.Given, is)
 		} else {
 			page.Ended = append(page.Ended, &Sanction{User: was.GetUser(), Action: was.GetAction()})

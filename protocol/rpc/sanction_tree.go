@@ -106,7 +106,8 @@ func buildTree(list []*Sanction) *sanctionTree {
 	}
 	for _, s := range list {
 		t := newLeaf(s)
-		if t.left = finish(t); len(spine) > 0 {
+		t.left = finish(t)
+		if len(spine) > 0 {
 			spine[len(spine)-1].right = t
 		}
 		spine = append(spine, t)

@@ -16,7 +16,8 @@ const (
 func Survives(regions []string) string {
 	voters, largest := map[string]int{}, 0
 	for _, region := range regions {
-		if voters[region]++; region != "" {
+		voters[region]++
+		if region != "" {
 			largest = max(largest, voters[region])
 		}
 	}

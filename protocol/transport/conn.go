@@ -257,7 +257,8 @@ func (c *conn) closeWith(encoded []byte, status uint16, cause *protocol.Error) {
 	if c.busy {
 		return
 	}
-	if c.endWrites(); c.secure.backedUp() {
+	c.endWrites()
+	if c.secure.backedUp() {
 		c.writeLater(nil)
 	}
 }

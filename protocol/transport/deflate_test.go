@@ -152,7 +152,8 @@ func TestCompressedMessagesOfAClient(t *testing.T) {
 		server := &conn{opts: Options{}.withDefaults(), info: Info{Format: WSBinary, Deflate: true}, handler: got, closed: true}
 		err := new(wsParser).parse(server, c.bytes)
 		if f, ok := errors.AsType[*fault](err); ok {
-			if status = f.status; status == 0 {
+			status = f.status
+			if status == 0 {
 				status = uint16(f.cause.Code)
 			}
 		}

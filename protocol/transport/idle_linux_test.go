@@ -34,7 +34,8 @@ func TestConnectionCanBeLeftAlone(t *testing.T) {
 			if !keepsAlive(t, end.nc) {
 				t.Errorf("%s: keep-alive was off before LetIdle, so this test proves nothing", side)
 			}
-			if end.LetIdle(); keepsAlive(t, end.nc) {
+			end.LetIdle()
+			if keepsAlive(t, end.nc) {
 				t.Errorf("%s: keep-alive is still on after LetIdle", side)
 			}
 		}

@@ -101,7 +101,8 @@ func (r *rawRead) done() {
 
 func (r *rawRead) once(fd uintptr) bool {
 	r.buf = readBuffers.Get().(*[16 << 10]byte)
-	if r.n, r.err = readSocket(fd, r.buf[:]); r.err != nil {
+	r.n, r.err = readSocket(fd, r.buf[:])
+	if r.err != nil {
 		r.done()
 	}
 	return !r.wait || !errors.Is(r.err, errNoBytes)

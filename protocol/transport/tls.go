@@ -153,7 +153,8 @@ func (s *tlsSocket) flush() (progress bool, err error) {
 	n, err := s.Conn.Write(b)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.unsent = s.unsent[n:]; len(s.unsent) == 0 {
+	s.unsent = s.unsent[n:]
+	if len(s.unsent) == 0 {
 		s.unsent = nil
 	}
 	return n > 0, err

@@ -167,7 +167,8 @@ func (p *wsParser) begin(o *Options) error {
 		if size > limit || uint64(len(p.message))+size > limit {
 			return broken(protocol.CloseTooLarge, 0, "the WebSocket message is larger than the frame limit")
 		}
-		if p.fragments++; p.fragments > o.MaxFragments {
+		p.fragments++
+		if p.fragments > o.MaxFragments {
 			return wsFault("too many fragments in one message")
 		}
 	}
@@ -253,7 +254,8 @@ func (p *wsParser) onControl(c *conn, payload []byte) error {
 	if now.Sub(p.window) > ControlWindow {
 		p.window, p.controls = now, 0
 	}
-	if p.controls++; p.controls > c.opts.MaxControl {
+	p.controls++
+	if p.controls > c.opts.MaxControl {
 		return broken(protocol.CloseFlood, 0, "too many WebSocket pings")
 	}
 	switch p.frame.opcode {

@@ -56,7 +56,8 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 		return now.Add(c.mon.timeout)
 	}
 	if c.sentAt != 0 {
-		if next = c.await(now); !next.IsZero() {
+		next = c.await(now)
+		if !next.IsZero() {
 			return next
 		}
 	}
@@ -100,7 +101,8 @@ func (c *Conn) sendBeat(silence time.Duration, e heartbeat.Estimate, now time.Ti
 	if !a.measures {
 		silence = 0
 	}
-	if a.tracker.Sent(silence); a.measures {
+	a.tracker.Sent(silence)
+	if a.measures {
 		c.plan(e, now)
 	}
 	a.early = 0

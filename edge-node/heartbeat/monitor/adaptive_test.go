@@ -120,7 +120,8 @@ func TestHeartbeatsGetAsSeldomAsTheNetworkAllows(t *testing.T) {
 		if z.interval > s.cfg.adaptive.Floor*5 {
 			t.Errorf("the first interval is %v, although nothing is known about the network", z.interval)
 		}
-		if z.live(t, time.Hour); z.interval < s.cfg.adaptive.Cap*9/10 {
+		z.live(t, time.Hour)
+		if z.interval < s.cfg.adaptive.Cap*9/10 {
 			t.Errorf("after an hour the interval is %v", z.interval)
 		}
 		z.live(t, 3*time.Hour)
@@ -162,7 +163,8 @@ func TestConnectionSurvivesNATExpiry(t *testing.T) {
 				t.Errorf("the metrics have %d %s", n, what)
 			}
 		}
-		if z.live(t, 2*time.Hour); z.pings > pings {
+		z.live(t, 2*time.Hour)
+		if z.pings > pings {
 			t.Errorf("the client sent %d more pings afterwards", z.pings-pings)
 		}
 		z.h.OnClose(nil)
@@ -227,11 +229,13 @@ func TestWhileSomebodyLooksTheIntervalIsAMinute(t *testing.T) {
 			z.say(&wire.ClientFrame{Id: 9, Command: &wire.ClientFrame_HeartbeatMode{HeartbeatMode: &wire.HeartbeatMode{Background: background}}})
 			z.look(t)
 		}
-		if mode(true); z.interval < 15*time.Minute {
+		mode(true)
+		if z.interval < 15*time.Minute {
 			t.Errorf("the interval is %v in the background, but 20 minutes are proven", z.interval)
 		}
 		z.live(t, 2*time.Minute)
-		if mode(false); z.interval > time.Minute {
+		mode(false)
+		if z.interval > time.Minute {
 			t.Errorf("the interval is %v in the foreground again", z.interval)
 		}
 		before := z.beats
@@ -262,12 +266,14 @@ func TestHeartbeatsComeWithMessages(t *testing.T) {
 		known := knows(20 * time.Minute)
 		z := sleep(t, s, "ann", known, patient)
 		z.join()
-		if z.hears(t, time.Second, 10*time.Minute); z.beats < 20 || z.beats > 25 {
+		z.hears(t, time.Second, 10*time.Minute)
+		if z.beats < 20 || z.beats > 25 {
 			t.Errorf("%d heartbeats in ten minutes with messages, want one every 25 s", z.beats)
 		}
 		z.live(t, time.Hour)
 		before := z.beats
-		if z.hears(t, time.Second, 10*time.Minute); z.beats-before < 10 {
+		z.hears(t, time.Second, 10*time.Minute)
+		if z.beats-before < 10 {
 			t.Errorf("after a silence: only %d heartbeats in ten minutes with messages", z.beats-before)
 		}
 		z.h.OnClose(nil)
@@ -283,7 +289,8 @@ func TestPassiveClientGetsHeartbeat(t *testing.T) {
 		z := sleep(t, s, "ann", known, patient)
 		z.join()
 		time.Sleep(s.cfg.Heartbeat - 5*time.Second)
-		if z.hears(t, s.cfg.Heartbeat, 10*time.Minute); z.beats < 4 {
+		z.hears(t, s.cfg.Heartbeat, 10*time.Minute)
+		if z.beats < 4 {
 			t.Errorf("%d heartbeats in ten minutes, want one every two minutes", z.beats)
 		}
 		z.h.OnClose(nil)

@@ -99,16 +99,19 @@ func TestAnotherAddressIsAnotherNetwork(t *testing.T) {
 		}
 		p.move("198.51.100.9:1000")
 		z.say(&wire.ClientFrame{Id: 5, Command: &wire.ClientFrame_Ping{Ping: &wire.Ping{}}})
-		if z.live(t, 30*time.Second); members(first) != 0 || members(second) != 1 {
+		z.live(t, 30*time.Second)
+		if members(first) != 0 || members(second) != 1 {
 			t.Errorf("%v; want one member of %s", s.Heartbeats.Classes().List(10, time.Now()), second)
 		}
-		if z.live(t, 4*time.Minute); z.interval > 220*time.Second {
+		z.live(t, 4*time.Minute)
+		if z.interval > 220*time.Second {
 			t.Errorf("the interval in the new network is %v", z.interval)
 		}
 		if n := s.Heartbeats.Losses("rebound"); n != 0 {
 			t.Errorf("a change of the network was counted as a lost connection: %v", n)
 		}
-		if z.h.OnClose(nil); members(second) != 0 {
+		z.h.OnClose(nil)
+		if members(second) != 0 {
 			t.Error("the session is still in its class after its end")
 		}
 	})
@@ -128,7 +131,8 @@ func TestWebTransportKeepAliveIsBrowserOnly(t *testing.T) {
 			bubble(t, defaults(), func(t *testing.T, s *edge) {
 				p := newPhone(test.kind, test.origin)
 				z := sleepOn(t, s, p, &p.conn, "ann", background, patient)
-				if z.live(t, 20*time.Minute); (z.interval > 2*s.cfg.adaptive.Floor) != test.searches {
+				z.live(t, 20*time.Minute)
+				if (z.interval > 2*s.cfg.adaptive.Floor) != test.searches {
 					t.Errorf("the interval is %v", z.interval)
 				}
 				z.h.OnClose(nil)

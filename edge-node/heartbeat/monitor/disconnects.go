@@ -44,7 +44,8 @@ func (c *disconnects) put(one disconnect) {
 func (c *disconnects) take(user uint64) (one disconnect, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one = c.last[user%maxDisconnects]; one.user != user {
+	one = c.last[user%maxDisconnects]
+	if one.user != user {
 		return disconnect{}, false
 	}
 	c.last[user%maxDisconnects] = disconnect{}

@@ -30,7 +30,8 @@ func (e *earlyDisconnects) add(silence time.Duration, now time.Time) bool {
 	if (silence - e.silence).Abs() > e.silence/20 {
 		e.silence, e.began, e.run = silence, now, 0
 	}
-	if e.run++; e.run < earlyRun || now.Sub(e.began) < silence || now.Sub(e.warned) < earlyEvery {
+	e.run++
+	if e.run < earlyRun || now.Sub(e.began) < silence || now.Sub(e.warned) < earlyEvery {
 		return false
 	}
 	e.warned = now

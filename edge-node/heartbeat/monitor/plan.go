@@ -92,7 +92,8 @@ func (c *Conn) SwitchMode(m *wire.HeartbeatMode, now time.Time) {
 	if a == nil {
 		return
 	}
-	if a.foreground = !m.GetBackground(); c.setMode() {
+	a.foreground = !m.GetBackground()
+	if c.setMode() {
 		c.plan(c.estimate(now), now)
 	}
 	c.Wake(now.Add(c.mon.interval))
@@ -165,7 +166,8 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 	// wake up its radio. Until then, no silence may be longer than the interval that the
 	// client knows.
 	reported := a.tracker.Interval()
-	if c.plan(e, now); a.early == 0 && a.tracker.Interval() > reported {
+	c.plan(e, now)
+	if a.early == 0 && a.tracker.Interval() > reported {
 		a.early = reported
 	}
 	return e

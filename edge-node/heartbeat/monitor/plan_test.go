@@ -25,11 +25,13 @@ func TestRoomsThatShowWhoIsThereHaveMoreHeartbeats(t *testing.T) {
 		z.join()
 		z.live(t, time.Minute) // until it has joined
 		before := z.beats
-		if z.live(t, 10*time.Minute); z.interval > time.Minute || z.beats-before < 9 {
+		z.live(t, 10*time.Minute)
+		if z.interval > time.Minute || z.beats-before < 9 {
 			t.Errorf("the interval is %v, with %d heartbeats in ten minutes, in a room that shows its members", z.interval, z.beats-before)
 		}
 		shows(false)
-		if z.live(t, 10*time.Minute); z.interval < 15*time.Minute {
+		z.live(t, 10*time.Minute)
+		if z.interval < 15*time.Minute {
 			t.Errorf("the interval is %v after the room has stopped showing its members", z.interval)
 		}
 		z.h.OnClose(nil)
@@ -92,7 +94,8 @@ func TestAlarmWakesJustAckedConnection(t *testing.T) {
 			t.Fatal("no alarm")
 		}
 		s.Heartbeats.Alarm()
-		if z.live(t, 3*time.Minute); z.beats < 5 || z.interval > s.cfg.adaptive.Floor {
+		z.live(t, 3*time.Minute)
+		if z.beats < 5 || z.interval > s.cfg.adaptive.Floor {
 			t.Errorf("%d heartbeats in the next three minutes, and an interval of %v", z.beats-1, z.interval)
 		}
 		z.h.OnClose(nil)
@@ -122,7 +125,8 @@ func TestRemoteAlarmIsApplied(t *testing.T) {
 				if acks {
 					z.say(heartbeatAck(beat.GetSeq()))
 				}
-				if z.live(t, 3*time.Minute); z.beats < 5 || z.interval > s.cfg.adaptive.Floor {
+				z.live(t, 3*time.Minute)
+				if z.beats < 5 || z.interval > s.cfg.adaptive.Floor {
 					t.Errorf("%d heartbeats in the next three minutes, and an interval of %v", z.beats, z.interval)
 				}
 				z.h.OnClose(nil)
@@ -137,7 +141,8 @@ func TestShortFloorAppliesImmediately(t *testing.T) {
 	cfg.adaptive.Floor = 2 * time.Second
 	bubble(t, cfg, func(t *testing.T, s *edge) {
 		z := sleep(t, s, "ann", &wire.HeartbeatHello{Background: true, Memory: &wire.HeartbeatMemory{ProvenMs: 2000, DeadMs: 2100, State: 1 << 31}}, patient)
-		if z.live(t, 5*time.Second); z.beats < 2 {
+		z.live(t, 5*time.Second)
+		if z.beats < 2 {
 			t.Errorf("%d heartbeats in five seconds, at an interval of %v", z.beats, z.interval)
 		}
 		z.h.OnClose(nil)

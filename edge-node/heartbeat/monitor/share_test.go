@@ -85,14 +85,16 @@ func TestMeasurementsSurviveEdgeAndCoreRestart(t *testing.T) {
 	}
 
 	second := newSharing(node) // an edge that has just started
-	if share(second); known(second) != want {
+	share(second)
+	if known(second) != want {
 		t.Errorf("the next edge's estimate is %v, want %v", known(second), want)
 	}
 	node.restart()
 	share(first)
 	share(second)
 	third := newSharing(node)
-	if share(third); known(third) != want {
+	share(third)
+	if known(third) != want {
 		t.Errorf("after a restart of core a new edge's estimate is %v, want %v", known(third), want)
 	}
 	alive, _ := node.counts[class.String()].Total()

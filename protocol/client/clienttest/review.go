@@ -147,7 +147,8 @@ func (e *session) sanctionsLocked(m *wire.Sanctions) *wire.ServerFrame {
 // pageOf returns a page of a list, and the cursor of the next one.
 func pageOf[T any](list []T, cursor string, limit uint32) ([]T, string) {
 	from, _ := strconv.Atoi(cursor) // an empty cursor is 0
-	if list = list[min(max(from, 0), len(list)):]; len(list) <= int(limit) {
+	list = list[min(max(from, 0), len(list)):]
+	if len(list) <= int(limit) {
 		return list, ""
 	}
 	return list[:limit], strconv.Itoa(from + int(limit))

@@ -108,7 +108,8 @@ func (e *session) sendLocked(f *wire.ServerFrame) {
 		return
 	}
 	if e.s.Deliver != nil {
-		if f = e.s.Deliver(f); f == nil {
+		f = e.s.Deliver(f)
+		if f == nil {
 			return
 		}
 	}
@@ -251,7 +252,8 @@ func (e *session) joinLocked(j *wire.Join) *wire.ServerFrame {
 		m.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "epoch", Epoch: r.epoch, First: j.GetSince() + 1}
 	default:
 		from = j.GetSince() + 1
-		if m.Recovered = from >= r.first; !m.Recovered {
+		m.Recovered = from >= r.first
+		if !m.Recovered {
 			m.Gap = &wire.Gap{Room: j.GetRoom(), Reason: "trimmed", Epoch: r.epoch, First: from, Last: r.first - 1}
 			from = r.first
 		}
@@ -272,7 +274,8 @@ func (e *session) historyLocked(h *wire.History) *wire.ServerFrame {
 	if h.GetTimeMs() != 0 {
 		older := uint64(sort.Search(len(r.log), func(i int) bool { return uint64(r.log[i].GetTimeMs()) >= h.GetTimeMs() }))
 		timeSeq = r.first + older
-		if low = timeSeq - min(uint64(h.GetEarlier()), older); h.GetReverse() {
+		low = timeSeq - min(uint64(h.GetEarlier()), older)
+		if h.GetReverse() {
 			high = timeSeq - 1
 		}
 	}

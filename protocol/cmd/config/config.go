@@ -64,7 +64,8 @@ func (o *options) load(root *cli.Command, call *cli.Call) (settings []config.Set
 	var servers []string
 	for _, c := range root.Commands {
 		if defaults := c.Config(); defaults != nil {
-			if servers = append(servers, c.Name); c.Name == o.For {
+			servers = append(servers, c.Name)
+			if c.Name == o.For {
 				cfg = defaults
 			}
 		}

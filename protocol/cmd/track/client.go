@@ -120,7 +120,8 @@ func (c *client) token() (string, error) {
 		}
 		token = string(text)
 	}
-	if token = strings.TrimSpace(token); token == "" || strings.ContainsAny(token, " \r\n") {
+	token = strings.TrimSpace(token)
+	if token == "" || strings.ContainsAny(token, " \r\n") {
 		return "", ops.Usagef(`a back end's token is needed: pass it with --token-file or --token; "barrage dev" prints one, and "barrage token sign" creates one`)
 	}
 	return token, nil
@@ -160,7 +161,8 @@ func (c *client) try(ctx context.Context, path, token string, body []byte, read 
 		return &refusal{Temporary: c.reached, Message: fmt.Sprintf("cannot reach %s: %v; check that it is running, or choose another edge with --server", c.Server, cmp.Or(errors.Unwrap(err), err))}
 	}
 	defer func() { _ = res.Body.Close() }()
-	if c.reached = true; res.StatusCode == http.StatusOK {
+	c.reached = true
+	if res.StatusCode == http.StatusOK {
 		return read(res)
 	}
 	r := &refusal{}

@@ -80,7 +80,8 @@ func (c *client) copy(ctx context.Context, request map[string]any, r *report) er
 			return err
 		}
 		r.Add(response.Totals)
-		if r.MissingBefore = max(r.MissingBefore, response.MissingBefore); response.Cursor == "" {
+		r.MissingBefore = max(r.MissingBefore, response.MissingBefore)
+		if response.Cursor == "" {
 			return nil
 		}
 		if response.Cursor != request["cursor"] {
@@ -88,7 +89,8 @@ func (c *client) copy(ctx context.Context, request map[string]any, r *report) er
 			c.progressed()
 		}
 		done := r.Imported + r.Duplicates + r.Skipped.Sum()
-		if r.progress(c.call, done, done+response.Left); response.Stopped != nil {
+		r.progress(c.call, done, done+response.Left)
+		if response.Stopped != nil {
 			if err := c.wait(ctx, response.Stopped); err != nil {
 				return err
 			}

@@ -173,7 +173,8 @@ func (c *client) send(ctx context.Context, b *batch, r *report) error {
 				s.First, s.Excerpt = b.lines[at], comments.Excerpt(b.objects(at, at+1))
 			}
 		}
-		if r.Add(response.Totals); response.Done > 0 {
+		r.Add(response.Totals)
+		if response.Done > 0 {
 			c.progressed()
 		}
 		if response.Stopped == nil || response.Done >= uint64(count-next) {

@@ -137,7 +137,8 @@ func (e *entry) readColor() string {
 	digits, hex := strings.CutPrefix(e.color, "#")
 	base := 10
 	if hex {
-		if base = 16; len(digits) == 3 {
+		base = 16
+		if len(digits) == 3 {
 			digits = string([]byte{digits[0], digits[0], digits[1], digits[1], digits[2], digits[2]})
 		}
 	}
@@ -146,7 +147,8 @@ func (e *entry) readColor() string {
 		e.change(badColor)
 		return ""
 	}
-	if n &= white; n == white {
+	n &= white
+	if n == white {
 		return ""
 	}
 	return fmt.Sprintf("#%06x", n)
@@ -175,7 +177,8 @@ func (e *entry) readUser() string {
 	if protocol.CheckUser(user) == nil {
 		return user
 	}
-	if e.change(badUser); user+e.name == "" {
+	e.change(badUser)
+	if user+e.name == "" {
 		return mappedUser + "unknown"
 	}
 	if user == "" {

@@ -73,7 +73,8 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	case f.midLine && len(piece) >= MaxEntry:
 		return entry{skip: hugeEntry}, true
 	case !utf8.Valid(text):
-		if text = e.repair(text); e.skip != nil {
+		text = e.repair(text)
+		if e.skip != nil {
 			return e, true
 		}
 	}

@@ -99,7 +99,8 @@ func unpack(file *bufio.Reader) (io.Reader, error) {
 	}
 	begin := make([]byte, 8)
 	_, _ = io.ReadFull(flate.NewReader(bytes.NewReader(sample)), begin) // deflate has no signature, so try it
-	if begin = bytes.TrimPrefix(begin, []byte("\ufeff")); bytes.HasPrefix(begin, []byte("<?xml")) || bytes.HasPrefix(begin, []byte("<i>")) {
+	begin = bytes.TrimPrefix(begin, []byte("\ufeff"))
+	if bytes.HasPrefix(begin, []byte("<?xml")) || bytes.HasPrefix(begin, []byte("<i>")) {
 		return flate.NewReader(file), nil
 	}
 	return file, nil
@@ -115,7 +116,8 @@ type limited struct {
 
 func (l *limited) Read(p []byte) (int, error) {
 	n, err := l.from.Read(p)
-	if l.left -= int64(n); l.left < 0 {
+	l.left -= int64(n)
+	if l.left < 0 {
 		return 0, ErrTooLarge
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
@@ -157,7 +159,8 @@ func (r *Reader) causeOf(why *reason, piece []byte) Cause {
 
 // Excerpt returns the beginning of an entry.
 func Excerpt(entry []byte) string {
-	if entry = bytes.TrimSpace(entry); len(entry) > maxExcerpt {
+	entry = bytes.TrimSpace(entry)
+	if len(entry) > maxExcerpt {
 		return strings.ToValidUTF8(string(entry[:maxExcerpt]), "") + "…"
 	}
 	return string(entry)

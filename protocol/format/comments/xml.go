@@ -31,7 +31,8 @@ type xmlFormat struct {
 func (x *xmlFormat) complete() bool { return x.closed }
 
 func (x *xmlFormat) split(data []byte, final bool) int {
-	if x.inside = x.until != ""; x.inside {
+	x.inside = x.until != ""
+	if x.inside {
 		if at := bytes.Index(data, []byte(x.until)); at >= 0 {
 			at, x.until = at+len(x.until), ""
 			return at
@@ -81,7 +82,8 @@ func elementLength(data []byte) int {
 		case begins(data[at:], endComment):
 			return at + len(endComment)
 		case begins(data[at:], beginCDATA):
-			if next = bytes.Index(data[at:], []byte(endCDATA)); next < 0 {
+			next = bytes.Index(data[at:], []byte(endCDATA))
+			if next < 0 {
 				return 0
 			}
 			at += next
@@ -107,17 +109,20 @@ func readTag(data []byte, each func(name, value []byte)) int {
 			return 0
 		}
 		before, quote := bytes.TrimRight(data[at:at+next], space), data[at+next]
-		if at += next + 1; quote == '>' {
+		at += next + 1
+		if quote == '>' {
 			return at
 		}
 		name, assigned := bytes.CutSuffix(before, []byte("="))
 		if !assigned && data[1] != '!' { // a quote in a name that was not escaped
 			continue
 		}
-		if next = bytes.IndexByte(data[at:], quote); next < 0 {
+		next = bytes.IndexByte(data[at:], quote)
+		if next < 0 {
 			return 0
 		}
-		if name = bytes.TrimRight(name, space); each != nil {
+		name = bytes.TrimRight(name, space)
+		if each != nil {
 			each(name[bytes.LastIndexAny(name, space)+1:], data[at:at+next])
 		}
 		at += next + 1
@@ -196,7 +201,8 @@ func unescape(raw []byte, e *entry) string {
 		r, n := utf8.DecodeRune(raw)
 		switch {
 		case r == '\r':
-			if r = '\n'; begins(raw, "\r\n") {
+			r = '\n'
+			if begins(raw, "\r\n") {
 				n++
 			}
 		case r == '<' && !inCDATA && begins(raw, beginCDATA):
@@ -206,14 +212,17 @@ func unescape(raw []byte, e *entry) string {
 			inCDATA, raw = false, raw[len(endCDATA):]
 			continue
 		case r == '&' && !inCDATA:
-			if r, n = resolve(raw, e); utf16.IsSurrogate(r) { // written by a program that counts in UTF-16
+			r, n = resolve(raw, e)
+			if utf16.IsSurrogate(r) { // written by a program that counts in UTF-16
 				low, more := resolve(raw[n:], e)
-				if r = utf16.DecodeRune(r, low); r != utf8.RuneError {
+				r = utf16.DecodeRune(r, low)
+				if r != utf8.RuneError {
 					n += more
 				}
 			}
 		}
-		if raw = raw[n:]; notInXML(r) && r != '\r' {
+		raw = raw[n:]
+		if notInXML(r) && r != '\r' {
 			e.change(badCharacters)
 		} else {
 			text = utf8.AppendRune(text, r)

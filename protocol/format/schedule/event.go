@@ -97,7 +97,8 @@ func (e Details) Rule() (Rule, error) {
 			end.zone = zone
 		}
 		from := start.wallIn(cmp.Or(end.zone, zone))
-		if end.wall = from.Truncate(day).Add(end.wall.Sub(firstDate)); end.wall.Before(from) {
+		end.wall = from.Truncate(day).Add(end.wall.Sub(firstDate))
+		if end.wall.Before(from) {
 			end.wall = end.wall.Add(day)
 		}
 	}

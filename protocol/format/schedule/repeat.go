@@ -119,7 +119,8 @@ func (r *repeat) addDays(text string) error {
 // dayNamed reads the name of a day, or at least two of its letters. It returns -1 for anything else.
 func dayNamed(name string) time.Weekday {
 	for d := range time.Weekday(7) {
-		if name = strings.TrimSpace(name); len(name) >= 2 && strings.HasPrefix(strings.ToLower(d.String()), name) {
+		name = strings.TrimSpace(name)
+		if len(name) >= 2 && strings.HasPrefix(strings.ToLower(d.String()), name) {
 			return d
 		}
 	}

@@ -65,7 +65,8 @@ func parseTime(key, text string) (m moment, err error) {
 	case part[5] != "":
 		m.zone = time.UTC
 	case part[6] != "":
-		if m.zone = parseOffset(part[6]); m.zone == nil {
+		m.zone = parseOffset(part[6])
+		if m.zone == nil {
 			return m, bad
 		}
 	}

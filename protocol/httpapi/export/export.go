@@ -129,7 +129,8 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 	last, done := max(page.GetFirst(), page.GetTimeSeq(), 1)-1, false
 	for e.page = nil; ; out = out[:0] {
 		for _, m := range page.GetMessages() {
-			if last = m.GetSeq(); last > head || m.GetTimeMs() >= end {
+			last = m.GetSeq()
+			if last > head || m.GetTimeMs() >= end {
 				done = true
 				break
 			}
@@ -137,7 +138,8 @@ func (e *Export) Write(ctx context.Context, w io.Writer) error {
 				out = e.format.message(out, m)
 			}
 		}
-		if done = done || last >= head; done {
+		done = done || last >= head
+		if done {
 			out = append(out, e.format.footer...)
 		}
 		if _, err := w.Write(out); err != nil || done {

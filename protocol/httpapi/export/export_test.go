@@ -109,7 +109,8 @@ func TestSpanMatchesMemberView(t *testing.T) {
 func TestExportSurvivesReplicaLag(t *testing.T) {
 	r, calls := roomOf("a", "b", "c", "d", "e"), 0
 	read := func(ctx context.Context, h *wire.History) (*wire.Messages, error) {
-		if calls++; calls == 2 {
+		calls++
+		if calls == 2 {
 			return &wire.Messages{Epoch: "7", First: 1, Head: 3, Messages: r.messages[2:3]}, nil
 		}
 		return r.read(ctx, h)

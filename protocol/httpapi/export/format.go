@@ -109,7 +109,8 @@ const formulaSigns = "=+-@＝＋－＠﹦﹢﹣﹫"
 // each semicolon, tab and line break. So a formula there gets an apostrophe too, while ";-)" and
 // a list with dashes stay as they are.
 func appendCell(out []byte, text string) []byte {
-	if out = append(out, ','); text == "" {
+	out = append(out, ',')
+	if text == "" {
 		return out
 	}
 	out = append(out, '"')

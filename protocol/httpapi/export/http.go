@@ -68,7 +68,8 @@ func (d *Downloads) leave(user string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.total--
-	if d.byUser[user]--; d.byUser[user] == 0 {
+	d.byUser[user]--
+	if d.byUser[user] == 0 {
 		delete(d.byUser, user)
 	}
 }

@@ -203,7 +203,8 @@ func (c *Command) Choices() (words []string) {
 		words = append(words, sub.Name)
 	}
 	first, _, _ := strings.Cut(c.Args, " ")
-	if first = strings.Trim(first, "[]"); first != "" && first == strings.ToLower(first) {
+	first = strings.Trim(first, "[]")
+	if first != "" && first == strings.ToLower(first) {
 		words = append(words, strings.Split(first, "|")...)
 	}
 	return words

@@ -152,7 +152,8 @@ func chooseContext(flags []config.Flag, given config.Given) (name string, saved 
 		return "", saved, nil
 	}
 	all, err := readContexts()
-	if name = cmp.Or(name, all.Current); err == nil && name != "" {
+	name = cmp.Or(name, all.Current)
+	if err == nil && name != "" {
 		saved, err = all.get(name)
 	}
 	return name, saved, err

@@ -112,7 +112,8 @@ func useContext(_ context.Context, c *Call, _ *NoFlags) error {
 func removeContext(_ context.Context, c *Call, _ *NoFlags) error {
 	return changeContexts(c, "removed %s", func(s *contexts, name string) error {
 		_, err := s.get(name)
-		if delete(s.Contexts, name); s.Current == name {
+		delete(s.Contexts, name)
+		if s.Current == name {
 			s.Current = ""
 		}
 		return err

@@ -98,7 +98,8 @@ func (c *Command) find(args []string) (p Path, rest []string, err error) {
 	for len(args) > 0 && len(p.Command().Commands) > 0 {
 		at, runs := 0, p.Command().Action.run != nil
 		if strings.HasPrefix(args[0], "-") {
-			if at = p.subcommandAmong(args); at < 0 {
+			at = p.subcommandAmong(args)
+			if at < 0 {
 				break
 			}
 		}
@@ -232,7 +233,8 @@ func (c *Command) Check(args []string) error {
 	p, args, err := c.find(args)
 	if err == nil {
 		var warnings strings.Builder
-		if _, err = p.parse(&Call{Err: &warnings, path: p}, args); warnings.Len() > 0 {
+		_, err = p.parse(&Call{Err: &warnings, path: p}, args)
+		if warnings.Len() > 0 {
 			err = errors.New(warnings.String())
 		}
 	}
@@ -269,7 +271,8 @@ func (p Path) chooseFormat(call *Call, own []config.Flag, given config.Given) er
 			}
 		}
 	}
-	if formats = slices.Compact(formats); len(formats) == 0 {
+	formats = slices.Compact(formats)
+	if len(formats) == 0 {
 		return nil
 	} else if len(formats) > 1 {
 		return fmt.Errorf("the output cannot be both %.80q and %.80q", formats[0], formats[1])

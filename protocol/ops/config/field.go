@@ -129,7 +129,8 @@ func (f field) setText(text string) error {
 	case f.list():
 		list := reflect.MakeSlice(f.value.Type(), 0, 4)
 		for part := range strings.SplitSeq(text, ",") {
-			if part = strings.TrimSpace(part); part != "" {
+			part = strings.TrimSpace(part)
+			if part != "" {
 				e := reflect.New(f.value.Type().Elem()).Elem()
 				if err := setScalar(e, part, f.signed); err != nil {
 					return err
@@ -142,7 +143,8 @@ func (f field) setText(text string) error {
 	case f.value.Kind() == reflect.Map && f.value.Type().Elem().Kind() != reflect.Struct:
 		m := reflect.MakeMap(f.value.Type())
 		for part := range strings.SplitSeq(text, ",") {
-			if part = strings.TrimSpace(part); part == "" {
+			part = strings.TrimSpace(part)
+			if part == "" {
 				continue
 			}
 			k, value, ok := strings.Cut(part, "=")

@@ -129,7 +129,8 @@ func (s *settings) keyValues(name, text string) map[string]string {
 		}
 		k, v, ok := strings.Cut(part, "=")
 		value, err := url.PathUnescape(strings.TrimSpace(v))
-		if k = strings.TrimSpace(k); !ok || k == "" || err != nil {
+		k = strings.TrimSpace(k)
+		if !ok || k == "" || err != nil {
 			s.problems = append(s.problems, name+" contains a part that is not name=value with special characters escaped by %; ignoring that part")
 			continue
 		}

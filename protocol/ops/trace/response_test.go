@@ -48,7 +48,8 @@ func (c *moodyCollector) start(t *testing.T) map[string]string {
 	t.Helper()
 	if c.web != nil {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			if w.Header().Set("Content-Type", contentType); c.first() {
+			w.Header().Set("Content-Type", contentType)
+			if c.first() {
 				c.web(w)
 			}
 		}))

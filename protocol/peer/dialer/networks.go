@@ -21,7 +21,8 @@ func ParseNetworks(list []string) (Networks, error) {
 			}
 			p = netip.PrefixFrom(a, a.BitLen())
 		}
-		if p = p.Masked(); p.Addr().Is4In6() {
+		p = p.Masked()
+		if p.Addr().Is4In6() {
 			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)
 		}
 		networks = append(networks, p)
