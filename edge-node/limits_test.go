@@ -295,7 +295,7 @@ func TestDrainRequestsMovesThenCloses(t *testing.T) {
 		defer close(done)
 		e.Drain(t.Context())
 	}()
-	all[0].wait("reconnect", requested)
+	all[0].wait("reconnect", isReconnect)
 	during := all[0].send(publish("lobby", "k2", "during the drain"))
 	await.True(t, "core has both publishes", func() bool { return len(core.Texts("lobby")) == 2 })
 	core.Silence(false)
@@ -304,7 +304,7 @@ func TestDrainRequestsMovesThenCloses(t *testing.T) {
 		t.Error("a publish during the drain was not answered")
 	}
 	for _, c := range all {
-		f := c.wait("reconnect", requested).GetReconnect()
+		f := c.wait("reconnect", isReconnect).GetReconnect()
 		if len(f.GetEndpoints()) != 1 || f.GetWaitMaxMs() == 0 {
 			t.Errorf("asked with %v", f)
 		}

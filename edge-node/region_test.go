@@ -15,7 +15,7 @@ import (
 
 func inState(name, state string) *rpc.Region { return &rpc.Region{Name: name, State: state} }
 
-func requested(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
+func isReconnect(f *wire.ServerFrame) bool { return f.GetReconnect() != nil }
 
 func TestDrainedRegionRedirectsClients(t *testing.T) {
 	need.Tier(t, need.Slow)
@@ -46,7 +46,7 @@ func TestDrainedRegionRedirectsClients(t *testing.T) {
 		t.Error("a publish during the drain was not answered")
 	}
 	for i, c := range all {
-		f := c.wait("reconnect", requested).GetReconnect()
+		f := c.wait("reconnect", isReconnect).GetReconnect()
 		if list := f.GetEndpoints(); len(list) != 1 || list[0] != "ws://us.example" {
 			t.Errorf("client %d got the endpoints %v", i, list)
 		}
@@ -81,7 +81,7 @@ func TestRestoredRegionKeepsRemainingClients(t *testing.T) {
 	first, second := enter(t, e, "tcp", "ann"), enter(t, e, "tcp", "bob")
 	core.PutRegions(inState("eu", rpc.RegionDraining))
 	await.True(t, "the edge redirects its clients", func() bool { return e.RedirectsClients() != nil })
-	promptly(t, "a client is asked to move", func() bool { return len(first.received(requested))+len(second.received(requested)) > 0 })
+	promptly(t, "a client is asked to move", func() bool { return len(first.received(isReconnect))+len(second.received(isReconnect)) > 0 })
 	core.PutRegions(inState("eu", rpc.RegionActive))
 	await.True(t, "the region is back in service", func() bool { return e.RedirectsClients() == nil })
 	for range 2 { // the second time during another drain

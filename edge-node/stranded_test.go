@@ -46,14 +46,14 @@ func TestQUICClientsMoveBeforeTheirPacketsDo(t *testing.T) {
 		}
 		return !draining
 	})
-	hint := quic.wait("reconnect", requested).GetReconnect()
+	hint := quic.wait("reconnect", isReconnect).GetReconnect()
 	if hint.GetWaitMinMs() == 0 || len(hint.GetEndpoints()) != 1 {
 		t.Errorf("asked with %v", hint)
 	}
 	if f := tcp.call(ping()); f.GetPong() == nil {
 		t.Errorf("ping over TCP: %v", f)
 	}
-	if list := tcp.received(requested); len(list) > 0 {
+	if list := tcp.received(isReconnect); len(list) > 0 {
 		t.Errorf("a client over TCP was asked to move: %v", list)
 	}
 }

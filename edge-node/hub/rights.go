@@ -91,13 +91,13 @@ func (m *Member) InitRights(rights Rights) {
 
 // SetRights stores the member's rights, and pushes them to its client if they have changed.
 // The owner may call it only after Joined.
-func (m *Member) SetRights(is Rights) {
+func (m *Member) SetRights(next Rights) {
 	m.group.mu.Lock()
 	defer m.group.mu.Unlock()
-	was := m.rights
-	m.rights = is
-	m.rank.Store(uint32(is.Rank))
-	if was.Rank == is.Rank && was.Can == is.Can && was.SameMute(is) {
+	prev := m.rights
+	m.rights = next
+	m.rank.Store(uint32(next.Rank))
+	if prev.Rank == next.Rank && prev.Can == next.Can && prev.SameMute(next) {
 		return
 	}
 	m.pushRights()
@@ -139,15 +139,15 @@ func (h *Hub) RefreshRights() {
 }
 
 // refreshAfterPolicy refreshes the rights that may differ between two policies.
-func (r *Room) refreshAfterPolicy(was, is *rpc.Policy) {
+func (r *Room) refreshAfterPolicy(prev, next *rpc.Policy) {
 	reacts := func(p *rpc.Policy) bool { return len(rpc.ReactionKinds(p)) > 0 }
-	if was.GetRole() != is.GetRole() || !slices.Equal(was.GetVerbs(), is.GetVerbs()) ||
-		reacts(was) != reacts(is) || was.GetRetractOwn() != is.GetRetractOwn() {
+	if prev.GetRole() != next.GetRole() || !slices.Equal(prev.GetVerbs(), next.GetVerbs()) ||
+		reacts(prev) != reacts(next) || prev.GetRetractOwn() != next.GetRetractOwn() {
 		r.refreshEverybody()
 		return
 	}
-	if slices.Equal(was.GetOwners(), is.GetOwners()) && slices.Equal(was.GetModerators(), is.GetModerators()) {
+	if slices.Equal(prev.GetOwners(), next.GetOwners()) && slices.Equal(prev.GetModerators(), next.GetModerators()) {
 		return
 	}
-	r.refreshUsers(slices.Concat(was.GetOwners(), was.GetModerators(), is.GetOwners(), is.GetModerators()))
+	r.refreshUsers(slices.Concat(prev.GetOwners(), prev.GetModerators(), next.GetOwners(), next.GetModerators()))
 }

@@ -23,7 +23,7 @@ func (s *Service) gates(c Caller, room string, policy *rpc.Policy) (g [2]gate) {
 	if claims.Service {
 		return g
 	}
-	if _, is := c.(request); is {
+	if _, isRequest := c.(request); isRequest {
 		g[0] = gate{s.admission.ConnectPolicy(), admission.Question{User: claims.User, Name: claims.Name, Tags: claims.Tags}}
 	}
 	if room != "" && policy.GetAdmission() != "" && !protocol.IsFeed(room) {

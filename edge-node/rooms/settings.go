@@ -77,7 +77,7 @@ func (s *Service) settingsFor(c Caller, verb, room string) *hub.Settings {
 	if verb == token.Publish || verb == token.Speak {
 		return s.settings.forPublish(room)
 	}
-	if r, is := c.(request); is && r.settings != nil {
+	if r, isRequest := c.(request); isRequest && r.settings != nil {
 		return r.settings
 	}
 	settings, _ := s.settings.current(room)

@@ -270,7 +270,7 @@ func (l *lane) take(now time.Time) (*rpc.Proposal, time.Time) {
 // shard did not know this lane. Results of an older generation, or results that do not
 // continue at base, are ignored: core sends them again or resets the lane.
 func (l *lane) results(r *rpc.ProposalResults, now time.Time) (responses []response, fresh bool) {
-	l.time.response(r, now)
+	l.time.observe(r, now)
 	if !l.open || r.GetGeneration() != l.generation || r.GetFirst() != l.base || len(r.GetResults()) > l.sent {
 		return nil, false
 	}

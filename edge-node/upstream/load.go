@@ -50,8 +50,8 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.own = own
-	sent, had, has := l.sent.GetLoad(), int(l.sent.GetSessions()), c.cfg.Sessions()
-	changed := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived() || max(has-had, had-has) > had/20
+	sent, prev, current := l.sent.GetLoad(), int(l.sent.GetSessions()), c.cfg.Sessions()
+	changed := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived() || max(current-prev, prev-current) > prev/20
 	if own.GetState() != sent.GetState() || own.GetBusy() != sent.GetBusy() || own != nil && changed && time.Since(l.sentAt) > loadAge {
 		c.sendHello()
 	}

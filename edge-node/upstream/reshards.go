@@ -43,12 +43,12 @@ func (c *Client) reroute(old, state *rpc.ControlState) {
 // newReshards returns the reshards that state has in addition to old. ok is false if its routes do not
 // continue those of old, which happens when a cluster is restored from older data, or a shard is recovered.
 func newReshards(old, state *rpc.ControlState) (reshards []*rpc.Cut, ok bool) {
-	had, has := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
-	if len(has) < len(had) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) || slices.ContainsFunc(has[len(had):], (*rpc.Cut).GetRecovery) {
+	prev, next := old.GetRoutes().GetCuts(), state.GetRoutes().GetCuts()
+	if len(next) < len(prev) || !slices.Equal(rpc.FirstShards(old), rpc.FirstShards(state)) || slices.ContainsFunc(next[len(prev):], (*rpc.Cut).GetRecovery) {
 		return nil, false
 	}
 	same := func(a, b *rpc.Cut) bool { return proto.Equal(a, b) }
-	return has[len(had):], old.GetCluster() == state.GetCluster() || slices.EqualFunc(had, has[:len(had)], same)
+	return next[len(prev):], old.GetCluster() == state.GetCluster() || slices.EqualFunc(prev, next[:len(prev)], same)
 }
 
 // follow carries out one reshard. Caller holds the locks of reroute.

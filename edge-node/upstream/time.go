@@ -43,8 +43,8 @@ func (t *shardTime) hear(ms int64, now time.Time) {
 	}
 }
 
-// response updates the estimate from the results of the shard's leader.
-func (t *shardTime) response(r *rpc.ProposalResults, now time.Time) {
+// observe updates the estimate from the results of the shard's leader.
+func (t *shardTime) observe(r *rpc.ProposalResults, now time.Time) {
 	if ms := r.GetTimeMs(); ms != 0 {
 		if t.at(now, now)-ms > maxResponseTime.Milliseconds() {
 			t.ms = 0 // the shard's time went back, because all core nodes were down for an unknown time

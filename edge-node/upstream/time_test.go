@@ -66,7 +66,7 @@ func TestDeadlinesAreByTheShardsTime(t *testing.T) {
 // Older core nodes send the time only in the results of publishes.
 func TestClockSyncsFromOldCorePublishes(t *testing.T) {
 	var s shardTime
-	s.response(&rpc.ProposalResults{Results: []*rpc.Result{{}, {TimeMs: 7000}, {TimeMs: 2000, Duplicate: true}}}, t0)
+	s.observe(&rpc.ProposalResults{Results: []*rpc.Result{{}, {TimeMs: 7000}, {TimeMs: 2000, Duplicate: true}}}, t0)
 	if got := s.at(t0.Add(time.Second), t0); got != 8000 {
 		t.Errorf("got %d, want 8000", got)
 	}
@@ -91,7 +91,7 @@ func TestFasterClockDoesNotRunAhead(t *testing.T) {
 		ms := second * 1000
 		now := t0.Add(time.Duration(ms+ms/10_000) * time.Millisecond) // 1 in 10,000 faster
 		way := 5 + second*7919%20                                     // how long the response takes
-		s.response(&rpc.ProposalResults{TimeMs: shard + ms - way}, now)
+		s.observe(&rpc.ProposalResults{TimeMs: shard + ms - way}, now)
 		if ahead := s.at(now, now) - shard - ms; ahead > 0 || ahead < -30 {
 			t.Fatalf("after %d s the estimate is %d ms ahead", second, ahead)
 		}

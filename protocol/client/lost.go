@@ -49,10 +49,10 @@ func (r *Room) shutOutLocked(l *connection, e *protocol.Error) {
 		r.loseLocked(e)
 		return
 	}
-	was, is := r.state, r.lostStateLocked(e)
-	is.Rejoining = true
-	if !errors.Is(was.Err, e) || was.Sanction != is.Sanction || was.User != is.User { // not for every attempt
-		r.stateLocked(is)
+	prev, next := r.state, r.lostStateLocked(e)
+	next.Rejoining = true
+	if !errors.Is(prev.Err, e) || prev.Sanction != next.Sanction || prev.User != next.User { // not for every attempt
+		r.stateLocked(next)
 	}
 	// The wait is shortened at random, because one policy can shut out a whole audience.
 	longest := min(rejoinMin<<min(r.shutOut, 4), rejoinMax)

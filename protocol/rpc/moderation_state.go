@@ -105,7 +105,7 @@ func (m *ModerationState) Ended(now int64) []*Sanction { return m.value().tree.a
 // after, or at the start if that is nil. If m was made from the earlier state, the cost
 // depends on the number of differences, not on the number of sanctions.
 func (m *ModerationState) Since(earlier *ModerationState, after *Sanction) iter.Seq2[*Sanction, *Sanction] {
-	return func(yield func(was, is *Sanction) bool) {
+	return func(yield func(prev, next *Sanction) bool) {
 		diffTrees(earlier.value().tree, m.value().tree, after, yield)
 	}
 }
@@ -123,16 +123,16 @@ func (m *ModerationState) Whole() *Moderation {
 // last is where the next page continues.
 func (m *ModerationState) Page(earlier *ModerationState, after *Sanction, limit int) (page *ModerationChanges, last *Sanction) {
 	page = &ModerationChanges{SlowModeMs: m.SlowModeMs(), Digest: m.Digest()}
-	for was, is := range m.Since(earlier, after) {
+	for prev, next := range m.Since(earlier, after) {
 		page.More = len(page.Given)+len(page.Ended) == limit
 		if page.More {
 			break
 		}
-		last = cmp.Or(is, was)
-		if is != nil {
-			page.Given = append(page.Given, is)
+		last = cmp.Or(next, prev)
+		if next != nil {
+			page.Given = append(page.Given, next)
 		} else {
-			page.Ended = append(page.Ended, &Sanction{User: was.GetUser(), Action: was.GetAction()})
+			page.Ended = append(page.Ended, &Sanction{User: prev.GetUser(), Action: prev.GetAction()})
 		}
 	}
 	return page, last

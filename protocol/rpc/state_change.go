@@ -20,17 +20,17 @@ func DiffStates(from, to *ControlState) *StateChange {
 		change.SanctionsVersion = version
 		change.Sanctions, change.SanctionsGone = DiffPatternSanctions(from.GetSanctions(), to.GetSanctions())
 	}
-	was, is := from.ProtoReflect(), to.ProtoReflect()
-	fields := is.Descriptor().Fields()
+	prev, next := from.ProtoReflect(), to.ProtoReflect()
+	fields := next.Descriptor().Fields()
 	for i := range fields.Len() {
 		f := fields.Get(i)
 		switch name := f.Name(); {
 		case name == "version": // always, because the receiver may not have been told the last one
-		case name == "edges", name == "sanctions" && change.SanctionsVersion != 0, sameField(was, is, f):
+		case name == "edges", name == "sanctions" && change.SanctionsVersion != 0, sameField(prev, next, f):
 			continue
 		}
 		change.Fields = append(change.Fields, uint32(f.Number()))
-		copyField(change.Values.ProtoReflect(), is, f)
+		copyField(change.Values.ProtoReflect(), next, f)
 	}
 	if len(change.Fields) == 1 && len(change.Edges)+len(change.EdgesGone) == 0 && change.SanctionsVersion == 0 {
 		return nil

@@ -13,7 +13,7 @@ import (
 
 // Confirm asks a question on the terminal, and returns nil if the answer is yes. The command must have the flag --yes.
 func (c *Call) Confirm(ctx context.Context, question string) error {
-	if f, is := c.In.(*os.File); !is || !term.IsTerminal(int(f.Fd())) {
+	if f, ok := c.In.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 		return errors.New("there is no terminal to ask on: add --yes")
 	}
 	fmt.Fprint(c.Err, question, " Type yes: ")

@@ -42,7 +42,7 @@ func fieldsOf(cfg any) []field {
 		if keys[f.key+"_file"] { // the command reads the file itself
 			f.secret = false
 		}
-		if other, twice := flags[f.flag()]; twice {
+		if other, exists := flags[f.flag()]; exists {
 			panic(fmt.Sprintf("config: %s and %s are both --%s", other, f.key, f.flag()))
 		}
 		flags[f.flag()] = f.key

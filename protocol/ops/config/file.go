@@ -131,7 +131,7 @@ func (d *decoder) eachEntry(n *yaml.Node, key string, do func(name string, k, va
 			d.problem(k, key, "a key must be a word")
 			continue
 		}
-		if line, twice := lines[k.Value]; twice {
+		if line, exists := lines[k.Value]; exists {
 			d.problem(k, join(key, k.Value), "given twice, first on line %d", line)
 			continue
 		}
