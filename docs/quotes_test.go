@@ -162,7 +162,8 @@ func words(s string) []string {
 		if strings.Contains(word, value) {
 			word = value
 		}
-		if word = strings.Trim(word, "\"'`\\.,:;?()"); word != "" {
+		word = strings.Trim(word, "\"'`\\.,:;?()")
+		if word != "" {
 			all = append(all, word)
 		}
 	}

@@ -46,7 +46,8 @@ func afterPrefix(text []byte, at int, p pattern, flags uint8) bool {
 		} else if kind != fold.Letter && kind != fold.Digit {
 			break
 		}
-		if r = fold.Fine(r); from == 0 || !arabicLetter(r) {
+		r = fold.Fine(r)
+		if from == 0 || !arabicLetter(r) {
 			return false
 		}
 		from -= 2

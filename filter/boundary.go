@@ -37,7 +37,8 @@ func endsWord(text []byte, at int, letterRuns []letterRun) bool {
 			at += size
 			continue
 		case fold.Digit:
-			if digits++; digits > maxNumber || letterRuns[len(letterRuns)-1].flags&numbered == 0 {
+			digits++
+			if digits > maxNumber || letterRuns[len(letterRuns)-1].flags&numbered == 0 {
 				return false
 			}
 			at += size

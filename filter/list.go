@@ -135,7 +135,8 @@ func (p *listParser) parseEntry(line string) {
 	}
 	o := p.fallback
 	if tab {
-		if o, problem = p.parseOptions(options); problem != "" {
+		o, problem = p.parseOptions(options)
+		if problem != "" {
 			p.fatal("%s", problem)
 			return
 		}

@@ -38,7 +38,8 @@ func parseWord(line string) (w lineWord, problem string) {
 		last, text = text[n-1], text[:n-1]
 	}
 	w.comment = strings.Contains(text, " # ")
-	if text, problem = unescape(text); problem != "" {
+	text, problem = unescape(text)
+	if problem != "" {
 		return w, problem
 	}
 	w.text = strings.TrimFunc(text, unicode.IsSpace)
@@ -78,7 +79,8 @@ func unescape(text string) (plain, problem string) {
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; c {
 		case '\\':
-			if i++; i == len(text) || strings.IndexByte(marks, text[i]) < 0 {
+			i++
+			if i == len(text) || strings.IndexByte(marks, text[i]) < 0 {
 				return "", fmt.Sprintf(`\ in %.40q: a backslash must be followed by one of %s; for a backslash write \\`, text, marks)
 			}
 		case '*', '|':

@@ -73,13 +73,15 @@ func newPattern(word string) (pattern, error) {
 			default:
 				held++
 				symbols.WriteRune(r)
-				if signs++; signs > MaxWordRunes {
+				signs++
+				if signs > MaxWordRunes {
 					return pattern{}, errLongWord
 				}
 			}
 			continue
 		}
-		if letters++; letters > MaxWordRunes {
+		letters++
+		if letters > MaxWordRunes {
 			return pattern{}, errLongWord
 		}
 		p.add(f, held, symbols.String())

@@ -281,7 +281,8 @@ func signsAt(text, word string) (end int, ok bool) {
 		at += size
 		switch {
 		case r == want && (r != utf8.RuneError || size == wanted):
-			if word, hidden = word[wanted:], 0; word == "" {
+			word, hidden = word[wanted:], 0
+			if word == "" {
 				return at, true
 			}
 		case at > size && fold.KindOf(r) == fold.Invisible && hidden < maxInvisible:
@@ -473,7 +474,8 @@ func (w *naiveWord) withoutNumber(text []byte) []byte {
 		switch fold.KindOf(r) {
 		case fold.Invisible:
 		case fold.Digit:
-			if digits++; digits > maxNumber {
+			digits++
+			if digits > maxNumber {
 				return text
 			}
 		default:

@@ -39,14 +39,16 @@ func foreign(found []byte, word string) bool {
 	own, letters := 0, 0
 	for len(found) > 0 {
 		var r rune
-		if r, found = nextRune(found); fold.Fine(r) == 0 {
+		r, found = nextRune(found)
+		if fold.Fine(r) == 0 {
 			if fold.KindOf(r) != fold.Space {
 				return false
 			}
 			continue
 		}
 		a := alphabet(r)
-		if letters++; a == 0 || own != 0 && a != own || letters > maxForeign {
+		letters++
+		if a == 0 || own != 0 && a != own || letters > maxForeign {
 			return false
 		}
 		own = a
@@ -100,7 +102,8 @@ func otherKana(text []byte, start, end int, word string, allow bool) bool {
 	emphasis := false
 	for found := text[start:end]; len(found) > 0; {
 		var r rune
-		if r, found = nextRune(found); !hiragana(r) && !katakana(r) {
+		r, found = nextRune(found)
+		if !hiragana(r) && !katakana(r) {
 			continue
 		}
 		if strings.ContainsFunc(word, func(w rune) bool { return fold.Fine(w) == fold.Fine(r) && hiragana(w) == hiragana(r) }) {

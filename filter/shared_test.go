@@ -37,7 +37,8 @@ func TestAFilterIsSharedByGoroutines(t *testing.T) {
 				var dst []filter.Span
 				for n := range texts {
 					i := (n*7 + w*100) % len(texts)
-					if dst = f.Scan(dst[:0], texts[i]); !slices.Equal(dst, want[i]) {
+					dst = f.Scan(dst[:0], texts[i])
+					if !slices.Equal(dst, want[i]) {
 						t.Errorf("%s: %q: %v, want %v as with one goroutine", engine, texts[i], dst, want[i])
 						return
 					}

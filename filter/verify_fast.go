@@ -114,7 +114,8 @@ func (rd *fastReader) readRest(b *letterRun, whole bool) (n int) {
 		if class != b.class || whole && !rd.gap.canCross(0) {
 			break // if the pattern has more class runs, the next one will fail
 		}
-		if n++; n > maxRun || !rd.acceptGap(b) || !rd.accept(b, r, size) {
+		n++
+		if n > maxRun || !rd.acceptGap(b) || !rd.accept(b, r, size) {
 			return 0
 		}
 	}
@@ -146,7 +147,8 @@ func (e *engine) verifyExact(text []byte, bmp *[1 << 16]uint16, at int, letterRu
 				return 0, false, false
 			}
 			if r != b.letter {
-				if same = false; b.flags&uniqueForm == 0 || bmp[uint16(r)] != b.class {
+				same = false
+				if b.flags&uniqueForm == 0 || bmp[uint16(r)] != b.class {
 					return 0, false, false
 				}
 			}

@@ -65,7 +65,8 @@ func slowest(words []string, r *rand.Rand) []family {
 	for _, w := range words {
 		for i := range w {
 			if utf8.RuneCountInString(w[:i]) >= 3 {
-				if counts[w[:i]]++; counts[w[:i]] == 3 {
+				counts[w[:i]]++
+				if counts[w[:i]] == 3 {
 					deep = append(deep, w[:i])
 				}
 			}

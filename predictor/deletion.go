@@ -149,7 +149,8 @@ func (d *deletion) look(ctx context.Context) {
 		return
 	}
 	d.m.errors.WithLabelValues(errorDeletion).Add(float64(len(errs)))
-	if d.bad++; d.bad&(d.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+	d.bad++
+	if d.bad&(d.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		d.log.Warn("could not update the deletion cost of some edges", "looks", d.bad, "failures", len(errs), "error", errs[0])
 	}
 }

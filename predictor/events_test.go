@@ -101,14 +101,17 @@ func TestPlanMaxBoundsWhatIsPublished(t *testing.T) {
 		}
 		pass(45 * time.Minute)
 		source.set(func() { source.load = func(time.Time) float64 { return 1e12 } })
-		if pass(2 * time.Minute); s.published() != 50000 {
+		pass(2 * time.Minute)
+		if s.published() != 50000 {
 			t.Errorf("with an absurd load: %+v", s.answer())
 		}
 		source.set(func() { source.err = errDown })
-		if pass(10 * time.Minute); s.published() > 30000 {
+		pass(10 * time.Minute)
+		if s.published() > 30000 {
 			t.Errorf("the bounded load does not fade: %+v", s.answer())
 		}
-		if stop(); strings.Count(log.String(), "above plan.max") != 2 {
+		stop()
+		if strings.Count(log.String(), "above plan.max") != 2 {
 			t.Errorf("the log has:\n%s", &log)
 		}
 	})
@@ -153,7 +156,8 @@ func TestEventsOfAServerOutliveIt(t *testing.T) {
 
 	r = run(t, cfg)
 	until(t, "an error is counted after the restart", func() bool { return r.metric(errorsOf(errorEvents)) > 1 })
-	if told(r); !math.IsInf(r.metric(age), 1) {
+	told(r)
+	if !math.IsInf(r.metric(age), 1) {
 		t.Errorf("the stored events have the age %v", r.metric(age))
 	}
 	answer.Store(`{"events": []}`)
@@ -190,7 +194,8 @@ func TestTheLogAndTheAgeShowProblemsOfEvents(t *testing.T) {
 			log.Reset()
 			writeFile(t, cfg.Events, text)
 			s.readEvents()
-			if pass(time.Minute); !strings.Contains(log.String(), says) || s.eventsAge() != age {
+			pass(time.Minute)
+			if !strings.Contains(log.String(), says) || s.eventsAge() != age {
 				t.Errorf("%s: the age is %v, and the log has %s", text, s.eventsAge(), &log)
 			}
 		}

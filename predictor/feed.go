@@ -59,7 +59,8 @@ func (f *feed) restore() {
 	if err == nil {
 		err = f.use(text, f.path())
 	}
-	if f.stored = f.inForce; err != nil && !errors.Is(err, fs.ErrNotExist) {
+	f.stored = f.inForce
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		f.m.errors.WithLabelValues(errorState).Inc()
 		f.log.Warn("could not use the stored events", "path", f.path(), "error", err)
 	}
@@ -137,7 +138,8 @@ func (f *feed) use(text []byte, from string) error {
 
 func (f *feed) failed(err error) {
 	f.m.errors.WithLabelValues(errorEvents).Inc()
-	if f.failures++; f.failures&(f.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+	f.failures++
+	if f.failures&(f.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		if f.inForce == nil {
 			f.log.Warn("could not read the events of the admin API; none of them are in force", "failures", f.failures, "error", err)
 			return

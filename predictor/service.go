@@ -79,7 +79,8 @@ func (s *service) Run(ctx context.Context) error {
 	var feeding sync.WaitGroup
 	defer feeding.Wait()
 	feeding.Go(func() { s.feed.Run(ctx) })
-	if s.askTime(ctx); !s.followClock(ctx) {
+	s.askTime(ctx)
+	if !s.followClock(ctx) {
 		s.open(ctx, s.now())
 	}
 	for {
@@ -250,7 +251,8 @@ func (s *service) recall(ctx context.Context) {
 
 func (s *service) fleetFailed(err error) {
 	s.m.errors.WithLabelValues(errorFleet).Inc()
-	if s.fleetBad++; s.fleetBad&(s.fleetBad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+	s.fleetBad++
+	if s.fleetBad&(s.fleetBad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		s.log.Warn("cannot estimate the load per pod; check plan.ready and plan.overloaded", "failures", s.fleetBad, "error", err)
 	}
 }

@@ -67,7 +67,8 @@ func decodeHistory(b []byte, source string, step time.Duration, inputs int) (*hi
 		return nil, fmt.Errorf("%w: it is incomplete", errSnapshot)
 	}
 	n := int(binary.LittleEndian.Uint16(rest))
-	if rest = rest[2:]; len(rest) < n+snapshotHead {
+	rest = rest[2:]
+	if len(rest) < n+snapshotHead {
 		return nil, fmt.Errorf("%w: it is incomplete", errSnapshot)
 	}
 	stored := string(rest[:n])

@@ -68,7 +68,8 @@ func ParsePublicKeys(text []byte) ([]ed25519.PublicKey, error) {
 	var keys []ed25519.PublicKey
 	for {
 		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
+		block, text = pem.Decode(text)
+		if block == nil {
 			break
 		}
 		if block.Type != "PUBLIC KEY" {
@@ -82,7 +83,8 @@ func ParsePublicKeys(text []byte) ([]ed25519.PublicKey, error) {
 		if !ok {
 			return nil, fmt.Errorf("public key %d is a %T; bundles are signed with Ed25519", len(keys)+1, key)
 		}
-		if keys = append(keys, public); len(keys) > MaxKeys {
+		keys = append(keys, public)
+		if len(keys) > MaxKeys {
 			return nil, fmt.Errorf("more than %d public keys", MaxKeys)
 		}
 	}

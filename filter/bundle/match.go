@@ -44,7 +44,8 @@ func restoreMatches(l *filter.List, stored []byte) bool {
 	}
 	for i := range l.Entries {
 		e := &l.Entries[i]
-		if e.Match = filter.Legacy; ok {
+		e.Match = filter.Legacy
+		if ok {
 			e.Match = filter.Match(digits[i] - '0')
 		}
 		if e.Match > filter.Legacy {

@@ -62,7 +62,8 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 		} else if utf8.RuneCount(message) < len(message) {
 			sound++
 		}
-		if tally.Add(message); tally.Messages%progressEvery == 0 {
+		tally.Add(message)
+		if tally.Messages%progressEvery == 0 {
 			c.Progressf("%d messages", tally.Messages)
 		}
 		return ctx.Err()

@@ -80,7 +80,8 @@ func TestHitsAreShownWithExamplesAndARemedy(t *testing.T) {
 	out := must(t, "check", list, "--against", chat)
 	contains(t, out, "5 of 6 messages hit (83.33 %), block 4, mask 1", "     4  zounds (", `"z0unds" in: z0unds \x1b[2J`,
 		"add match=exact for the 1 in other spellings", `"gadzooks" in: …so so`, "if innocent: add an exception")
-	if out += must(t, "check", list, "--against", chat, "-o", "json"); strings.ContainsAny(out, "\x1b\u009b\u202e") {
+	out += must(t, "check", list, "--against", chat, "-o", "json")
+	if strings.ContainsAny(out, "\x1b\u009b\u202e") {
 		t.Errorf("control characters of a user reach the terminal: %q", out)
 	}
 	contains(t, must(t, "check", list, "--against", chat, "--top", "1"), "and 1 more entry")

@@ -56,7 +56,8 @@ func evasions(ctx context.Context, f *filter.Filter, entries []filter.Entry) ([]
 			if loose.Judge([]byte(corpus.Carry(evaded, uint64(i))), filter.MinSeverity).Action != filter.Pass {
 				of.Loose++
 			}
-			if of.Tried++; found(corpus.Carry(evaded, uint64(i))) {
+			of.Tried++
+			if found(corpus.Carry(evaded, uint64(i))) {
 				of.Caught++
 			} else if of.Missed == "" {
 				of.Missed = w + " → " + evaded

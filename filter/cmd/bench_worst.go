@@ -207,7 +207,8 @@ func (t *times) summary() latencyOf {
 func (t *times) quantile(q float64) float64 {
 	rest := int(float64(t.n) * (1 - q))
 	for i := len(t.count) - 1; i >= 0; i-- {
-		if rest -= t.count[i]; rest < 0 {
+		rest -= t.count[i]
+		if rest < 0 {
 			n := max(0, i>>timeSteps-1)
 			return float64(uint64(i-n<<timeSteps)<<n) / 1e3
 		}

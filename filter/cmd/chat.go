@@ -61,7 +61,8 @@ func (c *chatReader) Read(p []byte) (int, error) {
 
 // record passes on a message, unless it is empty.
 func (c *chatReader) record(message []byte) error {
-	if c.pending = 0; len(bytes.TrimSpace(message)) == 0 {
+	c.pending = 0
+	if len(bytes.TrimSpace(message)) == 0 {
 		return nil
 	}
 	return c.each(message)
@@ -137,7 +138,8 @@ func sameWidth(lines []string, separator rune) bool {
 		if strings.TrimSpace(line) == "" {
 			continue
 		}
-		if all++; len(cells(line, separator)) == width {
+		all++
+		if len(cells(line, separator)) == width {
 			same++
 		}
 	}
@@ -179,7 +181,8 @@ func (c *chatReader) readTable(skip int, separator rune, column, width int) erro
 	if separator == '\t' { // most programs that write tabs take a quote for an ordinary character
 		n := 0
 		return c.lines(func(line []byte) error {
-			if n++; len(line) == 0 {
+			n++
+			if len(line) == 0 {
 				return nil
 			}
 			return row(n, cells(string(line), separator))

@@ -79,7 +79,8 @@ func asWritten(s string) string {
 func clip(s string, runes int) string {
 	n := 0
 	for i := range s {
-		if n++; n > runes {
+		n++
+		if n > runes {
 			return s[:i] + "…"
 		}
 	}

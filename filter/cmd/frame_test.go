@@ -19,7 +19,8 @@ func wordsOf(t *testing.T, name, body string) (words, said string) {
 		}
 		all = append(all, e.Word)
 	}
-	if said = strings.Join(s.problems, "\n"); s.fatal > 0 {
+	said = strings.Join(s.problems, "\n")
+	if s.fatal > 0 {
 		return "", said
 	}
 	return strings.Join(all, "/"), said

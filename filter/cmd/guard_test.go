@@ -41,14 +41,16 @@ func TestTheGuardSaysWhatItCannotTest(t *testing.T) {
 	list := write(t, "t.txt", "%list 1\n그리고\n나는\nและ\nest\tlanguage=fr\n")
 	const want = "no built-in ordinary messages for the entries in script Hangul (2), language fr (1), script Thai (1)"
 	out := must(t, "check", list)
-	if contains(t, out, want); strings.Contains(out, "messages hit") {
+	contains(t, out, want)
+	if strings.Contains(out, "messages hit") {
 		t.Errorf("a count that says nothing:\n%s", out)
 	}
 	contains(t, must(t, "check", list, "-o", "json"), `"script": "Hangul"`, `"languages": []`)
 
 	flags, _ := serve(t, newFakeCore())
 	_, said, err := invoke(t, "", append([]string{"push", list}, flags...)...)
-	if contains(t, said, want); err != nil {
+	contains(t, said, want)
+	if err != nil {
 		t.Error(err)
 	}
 }

@@ -102,13 +102,15 @@ func (s *set) checkOwnMatches(f *filter.Filter) {
 		}
 		if finds(e.Word, i) {
 			if inner := withoutPlainEnds(e.Word); inner != "" && !finds(inner, i) && len(spans) == 0 {
-				if reported++; reported <= maxReported {
+				reported++
+				if reported <= maxReported {
 					s.problems = append(s.problems, fmt.Sprintf("%s: warning: %q: %q alone is not found; write only the word itself", s.where(uint32(i)), clip(e.Word, 40), clip(inner, 40)))
 				}
 			}
 			continue
 		}
-		if reported++; reported > maxReported {
+		reported++
+		if reported > maxReported {
 			continue
 		}
 		remark := "it never matches, because all of its characters are skipped"

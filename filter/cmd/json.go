@@ -76,7 +76,8 @@ func readNode(text string, line int) (root *node, last, end int, err error) {
 		line, end = line+strings.Count(text[end:at], "\n"), at
 	}
 	err = walkJSON(d, func(path []string, value json.Token) error {
-		if values++; values > maxValues {
+		values++
+		if values > maxValues {
 			return fmt.Errorf("it has more than %d values", maxValues)
 		}
 		advance()
@@ -89,7 +90,8 @@ func readNode(text string, line int) (root *node, last, end int, err error) {
 		case json.Number:
 			n.text = v.String()
 		}
-		if open = append(open[:len(path)], n); len(path) == 0 {
+		open = append(open[:len(path)], n)
+		if len(path) == 0 {
 			root = n
 			return nil
 		}

@@ -100,7 +100,8 @@ func readInputs(paths []string) ([]input, error) {
 		if err != nil {
 			return nil, err
 		}
-		if total += len(data); total > filter.MaxSource {
+		total += len(data)
+		if total > filter.MaxSource {
 			return nil, fmt.Errorf("the files have more than %d bytes together: split them into several sets", filter.MaxSource)
 		}
 		all = append(all, input{path, data})

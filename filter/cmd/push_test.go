@@ -53,7 +53,8 @@ func newFakeCore() *fakeCore {
 func (f *fakeCore) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.ClusterStatusResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.looks++; f.looks%2 == 1 && len(f.state.Filters) > 0 {
+	f.looks++
+	if f.looks%2 == 1 && len(f.state.Filters) > 0 {
 		for _, e := range f.state.Edges {
 			if r := f.answer(e, f.state.Filters[0]); r != nil && !e.Draining {
 				e.Filters = []*rpc.FilterReport{r}

@@ -63,7 +63,8 @@ func show(_ context.Context, c *cli.Call, o *showOptions) error {
 		untrusted = bundle.ErrUnsigned
 	case o.Pub != "":
 		state = "valid"
-		if _, untrusted = openBundle(data, o.Pub); untrusted != nil {
+		_, untrusted = openBundle(data, o.Pub)
+		if untrusted != nil {
 			state = "untrusted"
 			if !errors.Is(untrusted, bundle.ErrUntrusted) {
 				return untrusted // the file with the keys is invalid

@@ -22,7 +22,8 @@ func newTable(w io.Writer, heads ...string) table {
 // some texts are from edges and other operators.
 func (t table) row(cells ...string) {
 	for i, c := range cells {
-		if cells[i] = operator.Printable(c); c == "" {
+		cells[i] = operator.Printable(c)
+		if c == "" {
 			cells[i] = "-"
 		}
 	}

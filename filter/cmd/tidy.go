@@ -166,7 +166,8 @@ func (s *draft) numbered(words []int) string {
 			fits = true
 			spacedOut++
 		}
-		if before = number; fits {
+		before = number
+		if fits {
 			mark = m[2]
 		}
 		return fits
@@ -251,9 +252,11 @@ func (s *draft) columned(words []int) string {
 			if s.exception(i) || s.own(i) && !parted {
 				continue
 			}
-			if rows = append(rows, i); parted {
+			rows = append(rows, i)
+			if parted {
 				width := len(cells(lines[i], separator))
-				if counts[width]++; !s.own(i) { // lines that all have options are phrases
+				counts[width]++
+				if !s.own(i) { // lines that all have options are phrases
 					model[width] = lines[i]
 				}
 			}

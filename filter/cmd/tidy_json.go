@@ -22,7 +22,8 @@ func fromJSON(text string, lines []string) (words map[int][]string, note string,
 			continue
 		}
 		whole := first && (line[0] == '[' || line[0] == '{') && json.Valid([]byte(rest)) && (len(line) <= 2 || strings.Contains(line, `"`))
-		if first = false; !whole && (line[0] != '[' && line[0] != '{' || !jsonStart.MatchString(rest[:min(len(rest), chatSample)])) {
+		first = false
+		if !whole && (line[0] != '[' && line[0] != '{' || !jsonStart.MatchString(rest[:min(len(rest), chatSample)])) {
 			continue
 		}
 		root, last, end, err := readNode(rest, i)
@@ -61,7 +62,8 @@ type jsonWords struct {
 }
 
 func (w *jsonWords) word(text string, line int) {
-	if text = strings.Join(strings.Fields(text), " "); text != "" {
+	text = strings.Join(strings.Fields(text), " ")
+	if text != "" {
 		w.byLine[line] = append(w.byLine[line], marked.Replace(text))
 		w.count++
 	}

@@ -106,7 +106,8 @@ func (s *draft) framed() string {
 			if len(r.cells) == 1 && i > header {
 				continue // an entry that was added to the table
 			}
-			if clear(lines[r.first : r.last+1]); i > header {
+			clear(lines[r.first : r.last+1])
+			if i > header {
 				lines[r.first] = asEntry(r.cell(column))
 			}
 			if options, ok := s.options[r.last]; ok {

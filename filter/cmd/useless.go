@@ -34,12 +34,14 @@ func (s *set) useless(path string, l *filter.List) {
 			odd = append(odd, e)
 		}
 		if wideOption.MatchString(e.Word) {
-			if options++; options <= maxReported {
+			options++
+			if options <= maxReported {
 				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is searched as one phrase; options need a tab before them", clip(e.Word, 40))})
 			}
 		}
 		if m := rowNumber.FindStringSubmatch(e.Word); m != nil && m[2] != "" && strings.Contains(m[0], m[2]+" ") {
-			if numbered++; numbered <= maxReported {
+			numbered++
+			if numbered <= maxReported {
 				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("%q is found only with its number; write only the word itself", clip(e.Word, 40))})
 			}
 		}
@@ -61,7 +63,8 @@ func (s *set) idleMarks(path string, l *filter.List) {
 		first, _ := utf8.DecodeRuneInString(e.Word)
 		last, _ := utf8.DecodeLastRuneInString(e.Word)
 		if e.Left && fold.KindOf(first) == fold.Ideograph || e.Right && fold.KindOf(last) == fold.Ideograph {
-			if bars++; bars == 1 { // one is enough: they are harmless, and may be meant
+			bars++
+			if bars == 1 { // one is enough: they are harmless, and may be meant
 				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("| does not keep %q from matching inside a longer word of its script; "+
 					"list the longer words as exceptions (!word)", clip(e.Word, 40))})
 			}
@@ -71,7 +74,8 @@ func (s *set) idleMarks(path string, l *filter.List) {
 			mark = last
 		}
 		if (mark == first && strings.ContainsRune("！＃％", mark) || mark == '＊' || mark == '｜') && strings.ContainsFunc(e.Word, unicode.IsLetter) {
-			if wide++; wide <= maxReported {
+			wide++
+			if wide <= maxReported {
 				s.problem(path, filter.Problem{Line: e.Line, Message: fmt.Sprintf("the full-width %c is searched as a part of %q; if it is meant as a mark, write %c",
 					mark, clip(e.Word, 40), mark-'！'+'!')})
 			}

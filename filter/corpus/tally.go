@@ -58,7 +58,8 @@ func (t *Tally) Add(message []byte) {
 	}
 	t.Hits++
 	t.Verdicts[verdict.Action]++
-	if t.spans = t.filter.Scan(t.spans[:0], message); len(t.spans) == 0 { // by sound
+	t.spans = t.filter.Scan(t.spans[:0], message)
+	if len(t.spans) == 0 { // by sound
 		t.spans = append(t.spans, filter.Span{Entry: verdict.Entry})
 	}
 	slices.SortStableFunc(t.spans, func(a, b filter.Span) int { return cmp.Compare(a.Entry, b.Entry) })

@@ -72,7 +72,8 @@ func BenchmarkRules(b *testing.B) {
 				b.ReportAllocs()
 				key, began := []byte("0123456789abcd--------"), cpuTime(b)
 				for i, at, round := 0, 0, 0; b.Loop(); i++ {
-					if at++; at == len(messages) {
+					at++
+					if at == len(messages) {
 						at, round, now = 0, round+1, now.Add(time.Second)
 					}
 					m := messages[at]

@@ -28,10 +28,12 @@ func isCheer(text []byte, s *shape) bool {
 		i += max(size, 1)
 		switch c := t.of(r); {
 		case c.inWord():
-			if r = fold.Fine(r); len(word) > 0 && word[len(word)-1] == r || len(word) == cap(word) {
+			r = fold.Fine(r)
+			if len(word) > 0 && word[len(word)-1] == r || len(word) == cap(word) {
 				continue
 			}
-			if word = append(word, r); c == classIdeograph {
+			word = append(word, r)
+			if c == classIdeograph {
 				limit = maxCheer
 			}
 			continue
@@ -40,17 +42,21 @@ func isCheer(text []byte, s *shape) bool {
 		}
 		hash, n := uint64(0), 0
 		for _, r := range word[:period(word)] {
-			if hash, n = mix(hash, uint64(r)), n+1; r >= 0x2e80 && t.of(r) == classIdeograph {
+			hash, n = mix(hash, uint64(r)), n+1
+			if r >= 0x2e80 && t.of(r) == classIdeograph {
 				n++
 			}
 		}
-		if word = word[:0]; slices.Contains(known, hash) {
+		word = word[:0]
+		if slices.Contains(known, hash) {
 			continue
 		}
-		if known = append(known, hash); len(known) > 1 {
+		known = append(known, hash)
+		if len(known) > 1 {
 			limit = maxCheer
 		}
-		if weight += n; weight > limit {
+		weight += n
+		if weight > limit {
 			return false
 		}
 	}

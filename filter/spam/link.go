@@ -31,7 +31,8 @@ func (u *rule) excessLink(text []byte) []byte {
 	n := 0
 	for l := nextLink(text, 0, u.allow); l.found(); l = nextLink(text, l.end, u.allow) {
 		if !l.allowed {
-			if n++; n > u.limit {
+			n++
+			if n > u.limit {
 				return text[l.start:l.end]
 			}
 		}
@@ -163,7 +164,8 @@ func readRest(text []byte, at int, scheme bool) (end int, honest bool) {
 		case !path && !scheme && honest && c != ':' && (c < '0' || c > '9'):
 			return end, honest
 		}
-		if at += size; path || !honest || inLabel(c) {
+		at += size
+		if path || !honest || inLabel(c) {
 			end = at
 		}
 		if c < 'a' || c > 'z' {
@@ -202,7 +204,8 @@ func isHost(host []byte, hasPath bool) bool {
 		if isOctet(label) {
 			numbers++
 		}
-		if label, rest, more = bytes.Cut(rest, []byte(".")); topLevels[string(label)] {
+		label, rest, more = bytes.Cut(rest, []byte("."))
+		if topLevels[string(label)] {
 			return true
 		}
 	}

@@ -34,7 +34,8 @@ func (r *Rules) Mask(text []byte, hit Hit) []byte {
 			limits[u.kind] = min(limits[u.kind], u.limit)
 		}
 	}
-	if text = cutExcess(text, &limits); len(bytes.TrimSpace(text)) == 0 {
+	text = cutExcess(text, &limits)
+	if len(bytes.TrimSpace(text)) == 0 {
 		return []byte("*")
 	}
 	return text
@@ -77,7 +78,8 @@ func cutExcess(text []byte, limits *[len(kinds)]int) []byte {
 			cut = true
 			continue
 		case s.mention && s.mentions > limits[mentions]:
-			if cut = true; s.mentions > before.mentions {
+			cut = true
+			if s.mentions > before.mentions {
 				out = out[:sign] // the @
 			}
 			continue

@@ -37,7 +37,8 @@ func (s *shape) measure(text []byte) {
 	for i := 0; i < len(text); {
 		if !s.pending && !s.mention {
 			letters := s.letters
-			if i, all = s.addOrdinary(t, text, i, all); s.letters > letters {
+			i, all = s.addOrdinary(t, text, i, all)
+			if s.letters > letters {
 				toLastLetter = all
 			}
 			if i == len(text) {
@@ -53,7 +54,8 @@ func (s *shape) measure(text []byte) {
 		case c.inWord():
 			all = all*textPrime + uint64(fold.Coarse(r))
 			toLastLetter = all
-			if s.letters++; c == classCapital {
+			s.letters++
+			if c == classCapital {
 				s.capitals++
 			}
 		case c == classVowel || c == classMark && r >= 0x900: // not accents, but the vowels of Indic scripts and Thai

@@ -145,7 +145,8 @@ func TestRepeatsSeeThroughDisguises(t *testing.T) {
 	if r.say("bob", "buy my stuff").Rule != "" || r.guard.Check(r.rules, elsewhere, r.now).Rule != "" {
 		t.Error("another user or room is affected")
 	}
-	if r.now = r.now.Add(30 * time.Second); r.say("ann", "buy my stuff").Rule != "" {
+	r.now = r.now.Add(30 * time.Second)
+	if r.say("ann", "buy my stuff").Rule != "" {
 		t.Error("a repeat after the window")
 	}
 }
@@ -228,7 +229,8 @@ func TestConcurrentCopiesPassOnlyUpToTheLimit(t *testing.T) {
 			}
 		})
 	}
-	if group.Wait(); passed.Load() != 2 {
+	group.Wait()
+	if passed.Load() != 2 {
 		t.Errorf("%d passed", passed.Load())
 	}
 }

@@ -223,7 +223,8 @@ func delivers(n int, fault func(*wire.Batch)) *clienttest.Server {
 		if f.GetBatch() == nil {
 			return f
 		}
-		if batches++; batches > n {
+		batches++
+		if batches > n {
 			return f
 		}
 		broken := proto.CloneOf(f)
@@ -270,7 +271,8 @@ func TestRefusalsAreAccountedFor(t *testing.T) {
 		if f.GetPublish() == nil {
 			return nil
 		}
-		if n++; n%2 != 0 {
+		n++
+		if n%2 != 0 {
 			return nil
 		}
 		return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "every other"))

@@ -196,7 +196,8 @@ func (s *session) deliver(field []byte) error {
 		}
 		batch = batch[n:]
 		if num != fieldMessages || typ != protowire.BytesType {
-			if n = protowire.ConsumeFieldValue(num, typ, batch); n < 0 {
+			n = protowire.ConsumeFieldValue(num, typ, batch)
+			if n < 0 {
 				return errBatch
 			}
 			batch = batch[n:]
@@ -223,7 +224,8 @@ func (s *session) message(m []byte) error {
 			return errBatch
 		}
 		m = m[n:]
-		if n = protowire.ConsumeFieldValue(num, typ, m); n < 0 {
+		n = protowire.ConsumeFieldValue(num, typ, m)
+		if n < 0 {
 			return errBatch
 		}
 		switch num {

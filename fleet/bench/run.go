@@ -277,7 +277,8 @@ func (r *run) showProgress(ctx context.Context) <-chan struct{} {
 func (r *run) lostConnection(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lost++; r.lost == 1 {
+	r.lost++
+	if r.lost == 1 {
 		r.why = err.Error()
 	}
 }

@@ -63,7 +63,8 @@ func TestSoakFindsABrokenPromise(t *testing.T) {
 	service := clienttest.New()
 	service.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
 		if b := f.GetBatch(); b != nil && len(b.GetMessages()) > 0 {
-			if n++; n == 8 {
+			n++
+			if n == 8 {
 				b.Messages[0].Text = "forged/1 "
 			}
 		}
@@ -84,7 +85,8 @@ func TestSoakReportsRefusals(t *testing.T) {
 		if f.GetPublish() == nil {
 			return nil
 		}
-		if n++; n != 3 {
+		n++
+		if n != 3 {
 			return nil
 		}
 		return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "once"))

@@ -247,12 +247,14 @@ func only(f *spec.Fleet, keep func(cluster string) bool) *spec.Fleet {
 	out := *f
 	out.Regions, out.Waves = nil, nil
 	for _, r := range f.Regions {
-		if r.Clusters = slices.DeleteFunc(slices.Clone(r.Clusters), func(c spec.Cluster) bool { return !keep(c.Name) }); len(r.Clusters) > 0 {
+		r.Clusters = slices.DeleteFunc(slices.Clone(r.Clusters), func(c spec.Cluster) bool { return !keep(c.Name) })
+		if len(r.Clusters) > 0 {
 			out.Regions = append(out.Regions, r)
 		}
 	}
 	for _, w := range f.Waves {
-		if w.Regions = slices.DeleteFunc(slices.Clone(w.Regions), func(r string) bool { return out.Region(r) == nil }); len(w.Regions) > 0 {
+		w.Regions = slices.DeleteFunc(slices.Clone(w.Regions), func(r string) bool { return out.Region(r) == nil })
+		if len(w.Regions) > 0 {
 			out.Waves = append(out.Waves, w)
 		}
 	}

@@ -117,12 +117,14 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 			return err
 		}
 		n.Address, n.Balanced = strings.ReplaceAll(setting(set, conf, "advertise"), "$(POD_NAME)", n.Name), own != ""
-		if n.Votes = setting(set, conf, "learner") != "true"; n.Votes {
+		n.Votes = setting(set, conf, "learner") != "true"
+		if n.Votes {
 			f.voters++
 		} else {
 			f.learners++
 		}
-		if f.nodes = append(f.nodes, n); len(f.nodes) > 1 {
+		f.nodes = append(f.nodes, n)
+		if len(f.nodes) > 1 {
 			continue
 		}
 		for _, key := range []string{"shards", "survive", "home", "bootstrap_node", "data", "region"} {
@@ -235,7 +237,8 @@ func at(v any, keys ...string) any {
 }
 
 func text(v any, keys ...string) string {
-	if v = at(v, keys...); v == nil {
+	v = at(v, keys...)
+	if v == nil {
 		return ""
 	}
 	return fmt.Sprint(v)

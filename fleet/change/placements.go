@@ -107,7 +107,8 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 			continue
 		}
 		p.Notes = append(p.Notes, fmt.Sprintf("the placement %s is not under placements, and stays as it is; barrage placement changes or removes it", other.GetName()))
-		if other = proto.CloneOf(other); other.Name == rpc.DefaultPlacement {
+		other = proto.CloneOf(other)
+		if other.Name == rpc.DefaultPlacement {
 			other.Home = c.want.home()
 		}
 		if err := plan.Check(future, other); err != nil && (c.needsCore() || c.movesHome()) {

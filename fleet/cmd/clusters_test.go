@@ -125,7 +125,8 @@ func (k *running) reconcile() (stopped []string) {
 			sets[set.Name] = set
 			for i := range *set.Spec.Replicas {
 				name := fmt.Sprint(set.Name, "-", i)
-				if wanted[name] = true; k.pods[name] == nil {
+				wanted[name] = true
+				if k.pods[name] == nil {
 					k.start(name, set, settings.Data["core.yaml"])
 				} else if !reflect.DeepEqual(k.pods[name].template, set.Spec.Template) {
 					k.t.Fatalf("%s would restart", name)

@@ -104,7 +104,8 @@ func timeline(stdout io.Writer, list []historyRow, paused string) error {
 
 // readWithReason returns the description, and the reason in the arguments after it.
 func readWithReason(c *cli.Call) (f *spec.Fleet, reason string, err error) {
-	if reason = strings.TrimSpace(strings.Join(c.Args[1:], " ")); reason == "" {
+	reason = strings.TrimSpace(strings.Join(c.Args[1:], " "))
+	if reason == "" {
 		return nil, "", ops.Usagef("REASON is empty; say why, for the commit message")
 	}
 	f, err = read(c)

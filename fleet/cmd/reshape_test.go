@@ -104,7 +104,8 @@ func (k *running) roll(text, last string) {
 		if did != before {
 			k.t.Log(did)
 		}
-		if before = did; !strings.HasPrefix(did, "waiting") {
+		before = did
+		if !strings.HasPrefix(did, "waiting") {
 			fresh.survey = r.survey // it depends only on the commit, and takes time
 			r = fresh
 		}

@@ -43,7 +43,8 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 		}
 	}
 	if r.job != nil {
-		if waits, err = r.job.Step(ctx); waits != "" {
+		waits, err = r.job.Step(ctx)
+		if waits != "" {
 			return waits, err
 		}
 	}

@@ -37,7 +37,8 @@ func Command() *cli.Command {
 		Examples: "barrage dev\n# Keep the data, and simulate three regions:\nbarrage dev --data .data --regions eu,us,ap",
 		Action: cli.Serve(Default, func(ctx context.Context, c *cli.Call, cfg *Config) error {
 			remarks := c.Out
-			if cfg.json = c.JSON; c.JSON {
+			cfg.json = c.JSON
+			if c.JSON {
 				remarks = c.Err
 			}
 			if len(cfg.Regions) < 2 {

@@ -89,7 +89,8 @@ func (i importer) says(input, line string, parts ...string) {
 	out := i.run(input, strings.Fields(line)...)
 	failed := strings.Contains(out, "error: ")
 	for _, part := range parts {
-		if failed = failed && !strings.HasPrefix(part, "error: "); !strings.Contains(out, part) {
+		failed = failed && !strings.HasPrefix(part, "error: ")
+		if !strings.Contains(out, part) {
 			i.Errorf("barrage track %s does not say %q:\n%.2000s", line, part, out)
 		}
 	}

@@ -72,7 +72,8 @@ func checkNoVideoRooms(ctx context.Context, core rpc.OperatorClient) error {
 		if len(page.GetRooms()) > 0 {
 			return errVideoRooms
 		}
-		if cursor = page.GetCursor(); cursor == "" {
+		cursor = page.GetCursor()
+		if cursor == "" {
 			return err
 		}
 	}

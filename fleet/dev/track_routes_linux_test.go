@@ -108,7 +108,8 @@ func fillTrack(v videoSite, room string, n int) {
 				text[k] = 0x4e00 + rune(characters.Uint64()*7919%20000)
 			}
 			batch[i] = comments.Comment{AtMS: random.Uint32N(7_200_000), Text: string(text), User: fmt.Sprint("u", random.IntN(200_000)), ID: fmt.Sprint(done + i)}
-			if batch[i].WrittenMS = 1_600_000_000_000 + random.Int64N(1e11); random.IntN(5) == 0 {
+			batch[i].WrittenMS = 1_600_000_000_000 + random.Int64N(1e11)
+			if random.IntN(5) == 0 {
 				batch[i].Mode, batch[i].Color = "top", fmt.Sprintf("#%06x", random.IntN(16)*0x0f1e2d)
 			}
 		}
@@ -120,7 +121,8 @@ func fillTrack(v videoSite, room string, n int) {
 				Stopped struct{ Name string }
 			}
 			v.must(json.Unmarshal([]byte(v.backEnd("/rooms/"+room+"/comments", string(body)).body), &result))
-			if batch, done = batch[result.Done:], done+result.Done; result.Stopped.Name == "room_full" {
+			batch, done = batch[result.Done:], done+result.Done
+			if result.Stopped.Name == "room_full" {
 				v.Fatalf("the track is full after %d comments", done)
 			}
 		}

@@ -327,7 +327,8 @@ func testManyViewers(v videoSite) {
 			}
 		})
 	}
-	if viewers.Wait(); v.coreReads("read") != before+1 {
+	viewers.Wait()
+	if v.coreReads("read") != before+1 {
 		v.Errorf("core was read %d times for 10,000 viewers", v.coreReads("read")-before)
 	}
 }

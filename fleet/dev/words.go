@@ -84,7 +84,8 @@ func heldList(words []string) ([]byte, error) {
 	var b strings.Builder
 	b.WriteString("%list 1\n%name " + heldSet + "\n%default severity=3\n")
 	for _, word := range words {
-		if word = strings.TrimSpace(word); word == "" || len(word) > heldBytes || strings.ContainsAny(word, "\r\n\t") {
+		word = strings.TrimSpace(word)
+		if word == "" || len(word) > heldBytes || strings.ContainsAny(word, "\r\n\t") {
 			return nil, fmt.Errorf("%q: a word has 1 to %d bytes on one line", word, heldBytes)
 		}
 		for _, letter := range word {

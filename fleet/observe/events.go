@@ -46,7 +46,8 @@ func (c *Cluster) newestEvent(ctx context.Context, namespace, selector string, w
 				newest = event{at, object, oneLine(Text(e, "message")), Text(e, "type") == corev1.EventTypeWarning}
 			}
 		}
-		if page.Continue = list.GetContinue(); page.Continue == "" {
+		page.Continue = list.GetContinue()
+		if page.Continue == "" {
 			return newest, nil
 		}
 	}

@@ -150,7 +150,8 @@ func (c *Cluster) read(ctx context.Context, s *Status) error {
 	if err != nil {
 		return err
 	}
-	if s.Services, err = c.Services(ctx); apierrors.IsForbidden(err) { // older roles lack this right, and Flux checks the edges' addresses too
+	s.Services, err = c.Services(ctx)
+	if apierrors.IsForbidden(err) { // older roles lack this right, and Flux checks the edges' addresses too
 		s.Unchecked = "the addresses of load balancers: " + oneLine(err.Error())
 	} else if err != nil {
 		return err

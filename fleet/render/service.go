@@ -25,7 +25,8 @@ type listeners []listener
 // listeners returns those that are switched on, with their ports.
 func (p *process) listeners(possible ...listener) (on listeners) {
 	for _, l := range possible {
-		if l.port, l.protocol = p.port(l.key), cmp.Or(l.protocol, corev1.ProtocolTCP); l.port > 0 {
+		l.port, l.protocol = p.port(l.key), cmp.Or(l.protocol, corev1.ProtocolTCP)
+		if l.port > 0 {
 			on = append(on, l)
 		}
 	}
@@ -60,7 +61,8 @@ func (all listeners) policyPorts() (list []networkingv1.NetworkPolicyPort) {
 // service is a Service of a part, with the user's settings. By default it selects all of the part's
 // pods, and keeps the addresses of callers from outside.
 func service(part, name string, own spec.Service, s corev1.ServiceSpec) object {
-	if s.Type = corev1.ServiceType(cmp.Or(own.Type, spec.ClusterIP)); s.Type == spec.ClusterIP {
+	s.Type = corev1.ServiceType(cmp.Or(own.Type, spec.ClusterIP))
+	if s.Type == spec.ClusterIP {
 		s.ExternalTrafficPolicy = ""
 	} else {
 		s.ExternalTrafficPolicy = cmp.Or(s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyLocal)

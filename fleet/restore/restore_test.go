@@ -96,7 +96,8 @@ func TestARestoreThatIsKilledAfterAnyChangeIsCompletedByTheNext(t *testing.T) {
 		before, serving := map[string]string{"us-1": w.fill("us-1"), "ap-1": w.fill("ap-1")}, map[string]bool{}
 		w.started = func() { serving[w.id("eu-1")+w.id("us-1")+w.id("ap-1")] = true }
 		_, err := w.restore(r, changes)
-		if done = err == nil; !done {
+		done = err == nil
+		if !done {
 			_, err = w.restore(r, -1)
 		}
 		w.check(err)

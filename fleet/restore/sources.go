@@ -57,7 +57,8 @@ func (r *Restore) chooseBackups(ctx context.Context) error {
 		return err
 	}
 	if len(r.Sources.Backups) == 0 {
-		if r.chosen = slices.DeleteFunc(files, func(f File) bool { return !f.Newest }); len(r.chosen) == 0 {
+		r.chosen = slices.DeleteFunc(files, func(f File) bool { return !f.Newest })
+		if len(r.chosen) == 0 {
 			return errors.New("no file on the volume has the name of a scheduled backup; name files with --backup")
 		}
 	}

@@ -145,7 +145,8 @@ func (c *cluster) watch(w http.ResponseWriter, r *http.Request) {
 func (c *cluster) trust(data map[string]string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.gone = data == nil; !c.gone {
+	c.gone = data == nil
+	if !c.gone {
 		c.trusted = data
 	}
 	c.version++

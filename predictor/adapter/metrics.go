@@ -34,7 +34,8 @@ func (m metrics) answer(name, query string) ([]byte, error) {
 		load = m.published.Predicted()
 	} else {
 		var known bool
-		if load, known = m.published.Load(); !known {
+		load, known = m.published.Load()
+		if !known {
 			return nil, refusal(http.StatusServiceUnavailable, metav1.StatusReasonServiceUnavailable, "the load of region %s is not known at present", m.region)
 		}
 	}

@@ -146,7 +146,8 @@ func (f *filter) advance(observed bool) {
 	f.transition(n)
 	if observed {
 		f.since++
-		if f.excess = f.largest() > small; !f.excess {
+		f.excess = f.largest() > small
+		if !f.excess {
 			f.since = len(f.delta)
 		}
 	}
@@ -298,7 +299,8 @@ func (l *likelihood) gapped() (logF float64, ok bool) {
 			if !(f.f > 0) {
 				return 0, false
 			}
-			if prod *= f.f; prod > 1e100 {
+			prod *= f.f
+			if prod > 1e100 {
 				logF += math.Log(prod)
 				prod = 1
 			}

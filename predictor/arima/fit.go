@@ -80,7 +80,8 @@ func newFit(s *series, o Order, constant bool) *fitting {
 	f.u = make([]float64, o.params())
 	f.search = newSearch(f.lik.value)
 	f.search.curve = float64(s.nobs)
-	if f.cheap = newSurrogate(f.lik, constant); f.cheap != nil {
+	f.cheap = newSurrogate(f.lik, constant)
+	if f.cheap != nil {
 		f.scout = newSearch(f.cheap.value)
 		f.scout.curve = f.search.curve
 		f.scout.tol = roughTol
@@ -164,7 +165,8 @@ func ends(s *search, starts [][]float64) []end {
 	var out []end
 	for _, u := range starts {
 		e := end{u: slices.Clone(u)}
-		if e.value = s.run(e.u); !math.IsInf(e.value, 1) {
+		e.value = s.run(e.u)
+		if !math.IsInf(e.value, 1) {
 			out = append(out, e)
 		}
 	}

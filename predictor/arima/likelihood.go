@@ -124,7 +124,8 @@ func (l *likelihood) complete() (logF float64, ok bool) {
 		if !(f > 0) {
 			return 0, false
 		}
-		if prod *= f; prod > 1e100 {
+		prod *= f
+		if prod > 1e100 {
 			logF += math.Log(prod)
 			prod = 1
 		}
@@ -290,7 +291,8 @@ func (l *likelihood) concentrate(logF float64) bool {
 			return false
 		}
 		for j := 1; j < n; j++ {
-			if l.beta[j-1] = l.gram[j*n]; j <= l.s.nmiss {
+			l.beta[j-1] = l.gram[j*n]
+			if j <= l.s.nmiss {
 				det += 2 * math.Log(l.gram[j*n+j])
 			}
 		}

@@ -73,7 +73,8 @@ func (s *search) run(u []float64) float64 {
 			d.basis = mat.NewDiagDense(len(u), slices.Repeat([]float64{1 / math.Sqrt(s.curve)}, len(u)))
 		}
 		var steps int
-		if f, steps = d.run(u, f, left); d.converged || steps == 0 && basis == nil {
+		f, steps = d.run(u, f, left)
+		if d.converged || steps == 0 && basis == nil {
 			break
 		}
 		left -= steps
@@ -135,7 +136,8 @@ func (d *descent) run(u []float64, f float64, most int) (value float64, steps in
 				return f, steps
 			}
 			copy(u, trial)
-			if f, trials, steps = at.F, 0, steps+1; steps == most || !d.gradient(slope, trial, f) {
+			f, trials, steps = at.F, 0, steps+1
+			if steps == most || !d.gradient(slope, trial, f) {
 				return f, steps
 			}
 			multiply(at.Gradient, d.basis.T(), slope)

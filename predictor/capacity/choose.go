@@ -152,7 +152,8 @@ func (c *decider) judge(t Tick) {
 	}
 	c.usual += (float64(t.Replicas) - c.usual) / usualOver
 	c.short = c.short || t.Load > float64(t.Ready)*c.perPod
-	if c.ticks++; time.Duration(c.ticks)*c.cfg.Tick < time.Minute {
+	c.ticks++
+	if time.Duration(c.ticks)*c.cfg.Tick < time.Minute {
 		return
 	}
 	short := 0.0

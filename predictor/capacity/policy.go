@@ -112,10 +112,12 @@ func (b *PolicySet) Fit(history []float64) {
 	steps := repaired(history, cfg.Step)
 	recalled := len(steps)*b.f.perStep - int(recall/cfg.Tick)
 	b.f.seed(steps, cfg.Noise, func(i int, load float64) {
-		if b.outliers.Doubts(load); i < recalled {
+		b.outliers.Doubts(load)
+		if i < recalled {
 			return
 		}
-		if b.see(); b.fresh {
+		b.see()
+		if b.fresh {
 			for _, c := range b.deciders {
 				c.try(b, load)
 			}
@@ -128,7 +130,8 @@ func (b *PolicySet) Fit(history []float64) {
 // calls of the same tick.
 func (b *PolicySet) Observe(load float64) {
 	b.doubted = usable(load) && b.outliers.Doubts(load)
-	if b.fresh = usable(load) && !b.doubted; !b.fresh {
+	b.fresh = usable(load) && !b.doubted
+	if !b.fresh {
 		b.f.miss()
 		return
 	}

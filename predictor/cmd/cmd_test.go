@@ -195,7 +195,8 @@ func TestStartDatesTheHistoryOfLines(t *testing.T) {
 	const perHour = 12
 	history := make([]int, (8*24+18)*perHour-1) // until 17:55 on the ninth day
 	for i := range history {
-		if history[i] = 1000; i/perHour%24 == 19 {
+		history[i] = 1000
+		if i/perHour%24 == 19 {
 			history[i] = 8000
 		}
 	}

@@ -153,7 +153,8 @@ func (l *lines) forecast(q lineQuestion) (any, error) {
 func values(list []*float64) []float64 {
 	out := make([]float64, len(list))
 	for i, v := range list {
-		if out[i] = math.NaN(); v != nil {
+		out[i] = math.NaN()
+		if v != nil {
 			out[i] = *v
 		}
 	}

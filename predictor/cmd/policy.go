@@ -93,7 +93,8 @@ func newReplayedPolicies(cfg capacity.Config, start time.Time, history []float64
 
 // observe begins a tick. NaN means that the metric is not known.
 func (p *replayedPolicies) observe(metric float64) {
-	if p.load = metric; !math.IsNaN(metric) {
+	p.load = metric
+	if !math.IsNaN(metric) {
 		p.load = p.ticks.next(metric)
 	}
 	if !p.begun { // the history ends with the tick before the first
@@ -101,7 +102,8 @@ func (p *replayedPolicies) observe(metric float64) {
 		return
 	}
 	p.set.Observe(p.load)
-	if p.step = append(p.step, p.load); len(p.step) == p.perStep {
+	p.step = append(p.step, p.load)
+	if len(p.step) == p.perStep {
 		p.habits.Add(stat.Mean(p.step, nil))
 		p.step, p.expected = p.step[:0], p.habits.Expected()
 	}

@@ -165,7 +165,8 @@ func fill(y []float64) (n int) {
 			continue
 		}
 		for k := last + 1; k < i; k++ {
-			if y[k] = v; last >= 0 {
+			y[k] = v
+			if last >= 0 {
 				y[k] = y[last] + (v-y[last])*float64(k-last)/float64(i-last)
 			}
 		}

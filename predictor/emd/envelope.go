@@ -27,7 +27,8 @@ type cubic struct{ a, b, c, d float64 }
 // grow allocates memory for a signal of n samples. It has at most n-2 extrema, and each
 // end may count as another one.
 func (e *envelope) grow(n int) {
-	if n += 2*pad + 4; len(e.pos) < n {
+	n += 2*pad + 4
+	if len(e.pos) < n {
 		all := make([]float64, 6*n)
 		for i, p := range []*[]float64{&e.pos, &e.val, &e.b, &e.c, &e.d, &e.inv} {
 			*p = all[i*n : (i+1)*n : (i+1)*n]

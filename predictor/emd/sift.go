@@ -108,7 +108,8 @@ func (m *cubic) subtractWatched(h []float64, y float64, half *cubic, stop *stopp
 		r := math.Abs(ra + y*(rb+y*(rc+y*rd)))
 		h[i] -= v
 		y++
-		if v = math.Abs(v); v > r {
+		v = math.Abs(v)
+		if v > r {
 			above1++
 			if v > t*r {
 				above2++

@@ -216,7 +216,8 @@ func BenchmarkForecast(b *testing.B) {
 	for b.Loop() {
 		f.Observe(y[i])
 		f.Forecast(point)
-		if i++; i == len(y) {
+		i++
+		if i == len(y) {
 			i = 3 * 1440
 		}
 	}

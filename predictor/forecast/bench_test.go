@@ -83,7 +83,8 @@ func BenchmarkUpdate(b *testing.B) {
 	done := cpu(b)
 	for b.Loop() {
 		f.Update(y[i], nil)
-		if i++; i == len(y) {
+		i++
+		if i == len(y) {
 			i = 22000
 		}
 	}

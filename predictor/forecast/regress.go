@@ -161,7 +161,8 @@ func (r *regression) learn() {
 		}
 		size := r.size[i*p:][:p]
 		for j, v := range x {
-			if v = math.Abs(v); size[j] == 0 {
+			v = math.Abs(v)
+			if size[j] == 0 {
 				size[j] = v
 			} else {
 				size[j] += sizeRate * (min(v, 5*size[j]) - size[j])
@@ -181,7 +182,8 @@ func (r *regression) learn() {
 			}
 			k += j + 1
 		}
-		if r.weight[g] *= grow; r.weight[g] > 1e6 {
+		r.weight[g] *= grow
+		if r.weight[g] > 1e6 {
 			c := 1 / r.weight[g]
 			for j := range a {
 				a[j] *= c

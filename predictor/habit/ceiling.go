@@ -25,7 +25,8 @@ type Ceiling struct {
 // Pass lets a tick pass, in which a load was seen and another one expected. It returns the highest load worth
 // providing for, which may be +Inf.
 func (c *Ceiling) Pass(tick time.Duration, load, expected float64) float64 {
-	if c.left -= tick; headroom*expected > load {
+	c.left -= tick
+	if headroom*expected > load {
 		c.left, c.expected = settling, expected
 	}
 	if c.left <= 0 || load > surprise*c.expected {

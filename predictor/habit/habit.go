@@ -73,7 +73,8 @@ func (f *Finder) Add(samples ...float64) {
 			}
 			y = f.latest[len(f.latest)-1]
 		}
-		if f.latest = append(f.latest, y); len(f.latest) < need {
+		f.latest = append(f.latest, y)
+		if len(f.latest) < need {
 			continue
 		}
 		f.latest = f.latest[len(f.latest)-need:]

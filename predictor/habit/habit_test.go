@@ -25,7 +25,8 @@ func watch(f *Finder, start time.Time, days int, begins schedule, rampMinutes in
 	at := func(minute int) time.Time { return start.Add(time.Duration(minute) * time.Minute) }
 	since := math.MaxInt32
 	for i := range days * 1440 {
-		if since++; begins(at(i)) {
+		since++
+		if begins(at(i)) {
 			since = 0
 		}
 		load := base
@@ -120,7 +121,8 @@ func TestStepsAtRandomAreNoHabit(t *testing.T) {
 		if i < until {
 			load *= 4
 		}
-		if f.Add(load); f.Expected() > 0 {
+		f.Add(load)
+		if f.Expected() > 0 {
 			expected++
 		}
 	}

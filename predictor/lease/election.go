@@ -63,7 +63,8 @@ func (e *Elector) turn(ctx context.Context) {
 		e.bad = 0
 		return
 	}
-	if e.bad++; e.bad&(e.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+	e.bad++
+	if e.bad&(e.bad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		e.log.Warn("could not read or write the Lease", "lease", e.cfg.Name, "turns", e.bad, "error", err)
 	}
 }

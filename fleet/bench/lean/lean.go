@@ -166,7 +166,8 @@ func (l *Loop) read(c *Conn, nc io.ReadCloser) {
 	err := c.deliver(nil)
 	for err == nil {
 		var n int
-		if n, err = nc.Read(buffer); n > 0 {
+		n, err = nc.Read(buffer)
+		if n > 0 {
 			if ferr := c.deliver(buffer[:n]); ferr != nil {
 				err = ferr
 			}

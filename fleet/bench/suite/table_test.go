@@ -11,7 +11,8 @@ func TestATableShowsMediansAndFailures(t *testing.T) {
 	// A rate of 0 stands for a round with a refused message.
 	rates := func(name string, values ...float64) *trial {
 		return &trial{name: name, run: func(context.Context) (r result, _ error) {
-			if r.AckedPerSecond, values = values[0], values[1:]; r.AckedPerSecond == 0 {
+			r.AckedPerSecond, values = values[0], values[1:]
+			if r.AckedPerSecond == 0 {
 				r.Refused = 1
 			}
 			return r, nil

@@ -73,7 +73,8 @@ func findComponents(ctx context.Context, g toolchain, pkg string) (self componen
 		m := modules[path]
 		c := component{name: path, version: m.Version, sum: m.Sum, module: true}
 		if r := m.Replace; r != nil {
-			if c.version, c.sum = r.Version, r.Sum; r.Version != "" { // a folder has neither a version nor a module path
+			c.version, c.sum = r.Version, r.Sum
+			if r.Version != "" { // a folder has neither a version nor a module path
 				c.name = r.Path
 			}
 		}

@@ -138,7 +138,8 @@ func (h *hookReader) record(t *testing.T, l *rig.Load, line []byte) {
 
 func (h *hookReader) reached(t *testing.T, l *rig.Load, room string, seq uint64) error {
 	t.Helper()
-	if h.read(t, l); h.heads[room] < seq {
+	h.read(t, l)
+	if h.heads[room] < seq {
 		return fmt.Errorf("the receiver is at %d of %d in %s", h.heads[room], seq, room)
 	}
 	return nil

@@ -100,7 +100,8 @@ func startProxiedSite(t *testing.T, flags ...string) *proxiedSite {
 
 // newAddress returns an unused address, IPv4 and IPv6 in turn.
 func (s *proxiedSite) newAddress() string {
-	if s.clients++; s.clients%2 == 0 {
+	s.clients++
+	if s.clients%2 == 0 {
 		return fmt.Sprintf("2001:db8:%x::1", s.clients)
 	}
 	return fmt.Sprintf("198.18.%d.%d", s.clients>>8&255, s.clients&255)
@@ -145,7 +146,8 @@ func (s *proxiedSite) limited(t *testing.T, url string, n int) bool {
 			t.Fatal(err)
 		}
 		body, _ := io.ReadAll(answer.Body)
-		if _ = answer.Body.Close(); strings.Contains(string(body), " address") {
+		_ = answer.Body.Close()
+		if strings.Contains(string(body), " address") {
 			return true
 		}
 	}

@@ -97,7 +97,8 @@ func officeWithClocks(t *testing.T, c *rig.Cluster, wrong []wrongClock) {
 			Problem string
 			Regions []struct{ Name string }
 		}
-		if ask(http.MethodGet, "/v1/regions", "", &all); all.Problem != "" || len(all.Regions) != 1 {
+		ask(http.MethodGet, "/v1/regions", "", &all)
+		if all.Problem != "" || len(all.Regions) != 1 {
 			t.Fatalf("the regions are %+v", all)
 		}
 		changes++
@@ -199,7 +200,8 @@ func predictorWithClocks(t *testing.T, p *rig.Process, wrong []wrongClock) {
 			registered := func() bool { return strings.Contains(page(t, p, "/metrics"), "barrage_predictor_sample_age_seconds") }
 			await.True(t, "its metrics are registered", registered) // a missing one would be read as 0
 			// Its listener is up a moment before it has read its history.
-			if age = metric(t, p, "barrage_predictor_sample_age_seconds"); math.IsInf(age, 1) {
+			age = metric(t, p, "barrage_predictor_sample_age_seconds")
+			if math.IsInf(age, 1) {
 				return
 			}
 			if told := metric(t, p, "barrage_predictor_published_load"); told < predictedLoad || told > 2*predictedLoad || age < -1 || age > 20 {

@@ -175,7 +175,8 @@ func TestCompose(t *testing.T) {
 			return err
 		}
 		t.Cleanup(func() { conn.Close() }) // until then the other edge has fewer
-		if edges[conn.Session().Edge] = true; len(edges) < 2 {
+		edges[conn.Session().Edge] = true
+		if len(edges) < 2 {
 			return fmt.Errorf("only to %v", edges)
 		}
 		return nil

@@ -107,7 +107,8 @@ func (p *backEndProof) sendHearts(t *testing.T) (count func()) {
 	go func() {
 		defer close(ended)
 		for n, tick := 0, time.Tick(30*time.Millisecond); ctx.Err() == nil; n++ {
-			if <-tick; rooms[n%len(rooms)].React(context.WithoutCancel(ctx), "heart", 1) == nil {
+			<-tick
+			if rooms[n%len(rooms)].React(context.WithoutCancel(ctx), "heart", 1) == nil {
 				sent[n%len(rooms)]++
 			}
 		}

@@ -302,7 +302,8 @@ func neverRead(t *testing.T, g *target, a attack) {
 			mu.Lock()
 			defer mu.Unlock()
 			for _, m := range list {
-				if heard++; m.Seq != heard {
+				heard++
+				if m.Seq != heard {
 					t.Errorf("message %d came as number %d", m.Seq, heard)
 				}
 			}

@@ -267,7 +267,8 @@ func oneKey(t *testing.T, g *target, _ attack) {
 			for range each {
 				p := c.read().GetPublished()
 				mu.Lock()
-				if seqs[p.GetSeq()]++; !p.GetDuplicate() {
+				seqs[p.GetSeq()]++
+				if !p.GetDuplicate() {
 					firsts++
 				}
 				mu.Unlock()

@@ -63,7 +63,8 @@ func TestPlacementsGuide(t *testing.T) {
 			var got service.Room
 			c.MustCall(t, "show "+name, func(ctx context.Context, op rpc.OperatorClient) error {
 				detail, err := op.ShowRoom(ctx, &rpc.HeadRequest{Room: name})
-				if got = service.OfRoom(detail); err == nil && got.Head != uint64(41+i) {
+				got = service.OfRoom(detail)
+				if err == nil && got.Head != uint64(41+i) {
 					return fmt.Errorf("the head is %d, want %d", got.Head, 41+i)
 				}
 				return err

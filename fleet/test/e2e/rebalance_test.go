@@ -144,7 +144,8 @@ func (r *balancedRegion) startLoad(t *testing.T, o rig.LoadOptions, dialer clien
 		cfg.OnState = func(s client.State) {
 			if s.Moved {
 				r.moves.Add(1)
-				if moves++; moves == 2 {
+				moves++
+				if moves == 2 {
 					r.repeats.Add(1)
 				}
 			}

@@ -43,7 +43,8 @@ func killAtStep(t *testing.T, n int, args ...string) (killed bool) {
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
-		if succeed(t, err); thread == pid && !status.Stopped() {
+		succeed(t, err)
+		if thread == pid && !status.Stopped() {
 			if status.ExitStatus() > 0 {
 				t.Fatalf("%v: exit code %d", args, status.ExitStatus())
 			}
@@ -53,7 +54,8 @@ func killAtStep(t *testing.T, n int, args ...string) (killed bool) {
 			call, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", thread))
 			first, _, _ := strings.Cut(string(call), " ")
 			if number, _ := strconv.Atoi(first); slices.Contains(steps, number) {
-				if within[thread] = !within[thread]; within[thread] {
+				within[thread] = !within[thread]
+				if within[thread] {
 					n--
 				}
 			}
@@ -83,10 +85,12 @@ func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 	for result, command := range map[string][]string{dir: restore, filepath.Join(dir, "set-aside-old"): setAside} {
 		refusals, step := 0, 1
 		for killed := true; killed; step++ {
-			if succeed(t, os.RemoveAll(dir)); result != dir {
+			succeed(t, os.RemoveAll(dir))
+			if result != dir {
 				o.RunLocal(t, restore...)
 			}
-			if killed = killAtStep(t, step, append([]string{o.Program}, command...)...); whole(result) || killed && whole(dir) {
+			killed = killAtStep(t, step, append([]string{o.Program}, command...)...)
+			if whole(result) || killed && whole(dir) {
 				continue
 			}
 			switch out, _ := o.TryLocal(t, "core", "--node", "n1", "--data", dir, "--tls", tls, "--listen", "127.0.0.1:0", "--ops-listen", "off"); {
@@ -95,11 +99,13 @@ func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 			case !strings.Contains(out, "this node has no data"):
 				t.Fatalf("%s, killed at step %d: the node says\n%s", command[1], step, out)
 			}
-			if o.RunLocal(t, command...); !whole(result) {
+			o.RunLocal(t, command...)
+			if !whole(result) {
 				t.Fatalf("%s, killed at step %d and run again: the data is not whole", command[1], step)
 			}
 		}
-		if t.Logf("%s: %d steps, after %d of which the node refused to start", command[1], step, refusals); refusals == 0 {
+		t.Logf("%s: %d steps, after %d of which the node refused to start", command[1], step, refusals)
+		if refusals == 0 {
 			t.Errorf("%s was never killed half-way", command[1])
 		}
 	}

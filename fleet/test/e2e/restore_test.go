@@ -47,7 +47,8 @@ func judgeRestored(t *testing.T, l *rig.Load, safe time.Duration) {
 			kept = append(kept, e)
 		}
 	}
-	if l.Check(t, kept); len(told) != len(l.Members) {
+	l.Check(t, kept)
+	if len(told) != len(l.Members) {
 		t.Errorf("of %d clients, only these got a gap: %v", len(l.Members), told)
 	}
 }
@@ -140,7 +141,8 @@ func TestLongEachSurvivorBringsTheClusterBack(t *testing.T) {
 			c.Cores[0].Kill() // so that its directory is the worse one
 		}
 		goesOn(t, l)
-		if l.Pause(t); len(survivors) > 1 {
+		l.Pause(t)
+		if len(survivors) > 1 {
 			safe = time.Since(l.Begin)
 		}
 		dirs, first := loseCores(t, c, survivors...), c.Cores[survivors[0]].Name

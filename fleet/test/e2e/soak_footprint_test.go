@@ -117,7 +117,8 @@ func (f *footprint) check(t *testing.T) {
 	}
 	judge := func(what string, series []int, slack int) bool {
 		floors, rising := keepsRising(series, slack)
-		if t.Logf("%s, %s: the floors of the three thirds are %v", f.Name, what, floors); rising {
+		t.Logf("%s, %s: the floors of the three thirds are %v", f.Name, what, floors)
+		if rising {
 			t.Errorf("%s, %s: it keeps rising, by more than %d in each third", f.Name, what, slack)
 		}
 		return rising

@@ -87,7 +87,8 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 		}
 		for what, of := range map[string][]trace.Part{"core": append(commit, apply...), "edges": deliver} {
 			regions := []string{of[0].Region, of[1].Region, of[2].Region}
-			if slices.Sort(regions); !slices.Equal(regions, []string{"ap", "eu", "us"}) {
+			slices.Sort(regions)
+			if !slices.Equal(regions, []string{"ap", "eu", "us"}) {
 				t.Errorf("%s of regions %v", what, regions)
 			}
 			for _, p := range of {

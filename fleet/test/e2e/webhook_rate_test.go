@@ -211,7 +211,8 @@ func (r *slowReceiver) await(t *testing.T, messages int) (at time.Time) {
 	await.Success(t, "all events arrive", func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if at = r.last; r.count != uint64(messages) {
+		at = r.last
+		if r.count != uint64(messages) {
 			return fmt.Errorf("%d of %d", r.count, messages)
 		}
 		return nil

@@ -103,7 +103,8 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	viewer.join(&wire.Join{Room: "lobby"})
 	cheap := func(what string, f func()) {
 		all, beyondIdle := e.cost(f)
-		if t.Logf("%s: %d bytes to an edge", what, all); beyondIdle > changeBytes {
+		t.Logf("%s: %d bytes to an edge", what, all)
+		if beyondIdle > changeBytes {
 			t.Errorf("%s costs an edge %d bytes, want at most %d", what, beyondIdle, changeBytes)
 		}
 	}
@@ -167,7 +168,8 @@ func manySanctions(t *testing.T, n int) {
 		moderator.publish("lobby", "mia", 1)
 		viewer.next(func(f *wire.ServerFrame) bool { return f.GetBatch() != nil })
 	})
-	if t.Logf("a join and two new links: %d bytes", all); all > 100_000 { // the list has 30 bytes for each sanction
+	t.Logf("a join and two new links: %d bytes", all)
+	if all > 100_000 { // the list has 30 bytes for each sanction
 		t.Errorf("a join and two new links have cost %d bytes", all)
 	}
 	moderator.moderate(&rpc.Moderate{Room: "lobby", Action: protocol.Mute, User: "viewer"})

@@ -40,7 +40,8 @@ func startCluster(t *testing.T, nodes int) *cluster {
 		cfg.Node, cfg.Listen, cfg.Advertise = fmt.Sprint("n", i), ln.Addr().String(), ln.Addr().String()
 		cfg.Data, cfg.Heartbeat, cfg.Storage.Cache = filepath.Join(dir, cfg.Node), 2*time.Second, 4<<20
 		opts := core.Options{Credentials: c.credentials(pki.Core, cfg.Node), Listener: ln, Log: slog.New(slog.DiscardHandler)}
-		if cfg.Bootstrap, cfg.Join = i == 0, c.addresses; i == 0 {
+		cfg.Bootstrap, cfg.Join = i == 0, c.addresses
+		if i == 0 {
 			opts.Registry = c.registry
 		}
 		node := must(core.Start(t.Context(), cfg, opts))(t)
@@ -99,7 +100,8 @@ func (c *cluster) members() (sum uint64) {
 		for _, r := range page.GetRooms() {
 			sum += r.GetMembers()
 		}
-		if cursor = page.GetCursor(); cursor == "" {
+		cursor = page.GetCursor()
+		if cursor == "" {
 			return sum
 		}
 	}

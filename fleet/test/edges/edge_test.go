@@ -74,7 +74,8 @@ func (e *lightEdge) moderate(m *rpc.Moderate) {
 // banMany bans so many users from a room.
 func (e *lightEdge) banMany(room string, n int) {
 	for i := range n {
-		if e.moderate(&rpc.Moderate{Room: room, Action: protocol.Ban, User: fmt.Sprintf("spammer-%06d", i), Reason: "spam"}); i%5000 == 0 {
+		e.moderate(&rpc.Moderate{Room: room, Action: protocol.Ban, User: fmt.Sprintf("spammer-%06d", i), Reason: "spam"})
+		if i%5000 == 0 {
 			e.pending.Wait()
 		}
 	}

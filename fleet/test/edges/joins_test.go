@@ -37,7 +37,8 @@ func TestLongJoinsToNewRoomsFarFromCore(t *testing.T) {
 	e := c.startEdge(far, func(cfg *edgenode.Config) { cfg.Tails.JoinTimeout = 15 * time.Second })
 	began := time.Now()
 	users, failed := joinMany(e, rooms, 0)
-	if t.Logf("the joins took %v", time.Since(began)); failed > 0 {
+	t.Logf("the joins took %v", time.Since(began))
+	if failed > 0 {
 		t.Fatalf("%d joins have failed", failed)
 	}
 	began = time.Now()
@@ -90,7 +91,8 @@ func TestOnlyHistoryThatWasAskedForIsRead(t *testing.T) {
 	writer.moderate(&rpc.Moderate{Room: "room-0", Action: protocol.Retract, Seq: 15})
 	users[0].next(func(f *wire.ServerFrame) bool { return f.GetBatch() != nil })
 	j := ann.join(&wire.Join{Room: "room-0", Recent: 10})
-	if expect(j, 12); j.GetMessages()[3].GetText() != "" || j.GetMessages()[4].GetText() != "text 15" {
+	expect(j, 12)
+	if j.GetMessages()[3].GetText() != "" || j.GetMessages()[4].GetText() != "text 15" {
 		t.Errorf("message 15 was retracted, and no other: %v", j)
 	}
 	costs("a later join that wants more", 1, 1)

@@ -56,11 +56,13 @@ func moreElements(text []byte, most int) bool {
 			i++
 		case quoted:
 		case c == '[' || c == '{':
-			if depth++; depth < len(counts) {
+			depth++
+			if depth < len(counts) {
 				counts[depth] = 0
 			}
 		case c == ']' || c == '}':
-			if depth = max(depth-1, 0); depth == 0 {
+			depth = max(depth-1, 0)
+			if depth == 0 {
 				counts[0]++
 			}
 		case c == ',' && depth > 0 && depth < len(counts):

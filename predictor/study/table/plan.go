@@ -284,7 +284,8 @@ func (s *sheet) stacked(p *plan, r series.Repairs) error {
 					names = nil
 					break
 				}
-				if names = append(names, cell); len(names) > 1000 {
+				names = append(names, cell)
+				if len(names) > 1000 {
 					break
 				}
 			}

@@ -35,7 +35,8 @@ var errTooLong = fmt.Errorf("the table has more than %d rows: export a shorter t
 func moreLines(text []byte, most int) bool {
 	for line := range bytes.Lines(text) {
 		if len(bytes.TrimSpace(line)) > 0 {
-			if most--; most < 0 {
+			most--
+			if most < 0 {
 				return true
 			}
 		}
@@ -83,7 +84,8 @@ func split(text []byte, separator rune, most, before int) (*sheet, error) {
 	if separator == ' ' {
 		line := before
 		for each := range bytes.Lines(text) {
-			if line++; most >= 0 && len(s.rows) == most {
+			line++
+			if most >= 0 && len(s.rows) == most {
 				break
 			}
 			if cells := strings.Fields(string(each)); len(cells) > 0 { // package csv skips empty lines too

@@ -187,14 +187,16 @@ func (m *moment) date(c *cursor, order dateOrder) bool {
 		}
 		c.skip("-/., ")
 	} else {
-		if m.month, width = c.digits(); width == 0 || width > 2 || c.one("-/.") != separator {
+		m.month, width = c.digits()
+		if width == 0 || width > 2 || c.one("-/.") != separator {
 			return false
 		}
 		if order == monthFirst && separator != '.' {
 			m.month, m.day = m.day, m.month
 		}
 	}
-	if m.year, width = c.digits(); width == 2 {
+	m.year, width = c.digits()
+	if width == 2 {
 		m.year += 2000
 	}
 	return width == 2 || width == 4
@@ -234,7 +236,8 @@ func (m *moment) clock(c *cursor) bool {
 	}
 	if c.rest[0] >= '0' && c.rest[0] <= '9' {
 		var width int
-		if m.hour, width = c.digits(); width == 4 || width == 6 { // T1400
+		m.hour, width = c.digits()
+		if width == 4 || width == 6 { // T1400
 			if width == 6 {
 				m.second, m.hour = m.hour%100, m.hour/100
 			}
@@ -251,14 +254,16 @@ func (m *moment) minutes(c *cursor) bool {
 	exact := false
 	if c.one(":h.時时") != 0 {
 		var width int
-		if m.minute, width = c.digits(); width != 2 {
+		m.minute, width = c.digits()
+		if width != 2 {
 			return false
 		}
 		exact = true
 		c.one("分")
 		seconds := c.one(":.") != 0
 		if seconds {
-			if m.second, width = c.digits(); width != 2 {
+			m.second, width = c.digits()
+			if width != 2 {
 				return false
 			}
 		}
@@ -314,7 +319,8 @@ func (m *moment) zone(c *cursor) bool {
 		if hours > 14 || minutes > 59 {
 			return false
 		}
-		if m.offset, m.zoned = hours*60+minutes, true; sign != '+' {
+		m.offset, m.zoned = hours*60+minutes, true
+		if sign != '+' {
 			m.offset = -m.offset
 		}
 	}

@@ -93,7 +93,8 @@ func (s *sheet) notation(p *plan, o Options) error {
 	}
 	switch {
 	case o.Decimal != "":
-		if p.decimal = point; o.Decimal == "comma" {
+		p.decimal = point
+		if o.Decimal == "comma" {
 			p.decimal = comma
 		}
 		return nil
@@ -151,7 +152,8 @@ func (s *sheet) points(p *plan) ([]series.Point, error) {
 			bad(row, "value %.40q: write a number", cell)
 			continue
 		}
-		if points = append(points, series.Point{At: at, Value: x}); len(points) > series.MaxSamples {
+		points = append(points, series.Point{At: at, Value: x})
+		if len(points) > series.MaxSamples {
 			return nil, fmt.Errorf("more than %d samples: leave out the oldest, or export them with a longer step", series.MaxSamples)
 		}
 	}

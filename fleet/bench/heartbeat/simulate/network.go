@@ -49,7 +49,8 @@ func ParseTimeouts(text string) (t Timeouts, err error) {
 		var err1, err2, err3 error
 		s.Share, err1 = strconv.ParseFloat(share, 64)
 		s.From, err2 = time.ParseDuration(from)
-		if s.To = s.From; ok {
+		s.To = s.From
+		if ok {
 			s.To, err3 = time.ParseDuration(to)
 		}
 		if err1 != nil || err2 != nil || err3 != nil || !(s.Share > 0) || s.From < time.Second || s.To < s.From || s.To > maxTimeout {
@@ -78,7 +79,8 @@ func (t Timeouts) String() string {
 func (t Timeouts) draw(r *rand.Rand) time.Duration {
 	at := r.Float64() * 100
 	for _, s := range t {
-		if at -= s.Share; at < 0 {
+		at -= s.Share
+		if at < 0 {
 			return spread(r, s.From, s.To)
 		}
 	}

@@ -120,7 +120,8 @@ func (s *Paths) proxy(p *path) {
 
 func (s *Paths) fall(p *path, crowded bool) {
 	all := []guest{p.join(0, false)}
-	if p.play(pathLearns / 2); crowded {
+	p.play(pathLearns / 2)
+	if crowded {
 		all = append(all, p.crowd()...)
 	}
 	p.play(pathLearns / 2)
@@ -149,7 +150,8 @@ func (s *Paths) nat(p *path) {
 	p.join(heartbeat.Foreground, false)
 	p.play(time.Minute)
 	phone := p.join(0, false)
-	if p.play(pathLearns); phone.interval < p.net.timeout*8/10 || !phone.tracker.Prober() {
+	p.play(pathLearns)
+	if phone.interval < p.net.timeout*8/10 || !phone.tracker.Prober() {
 		s.Unlearnt++
 	}
 	s.BehindNAT += p.followersLose()

@@ -104,7 +104,8 @@ func Stop(dir, name string, grace time.Duration) error {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}
-	if pid = PID(dir, name); pid != 0 {
+	pid = PID(dir, name)
+	if pid != 0 {
 		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("kill %s: %w", name, err)
 		}

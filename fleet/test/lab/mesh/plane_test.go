@@ -72,7 +72,8 @@ func TestAControlPlaneSteersAnEdge(t *testing.T) {
 		steer(sure)
 		// Once it is ejected, it gets no calls, however often the others are chosen.
 		for calls := sick.calls.Load(); ; calls = sick.calls.Load() {
-			if w.throws(20); sick.calls.Load() == calls {
+			w.throws(20)
+			if sick.calls.Load() == calls {
 				break
 			}
 			if t.Context().Err() != nil || calls > 1000 {
