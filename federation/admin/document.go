@@ -11,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/filter/bundle"
+	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 	"github.com/barrage-im/barrage/protocol/httpapi/roomjson"
@@ -46,7 +47,10 @@ func describe(routes []route) ([]byte, error) {
 			"event":    webhook.EventTypes(),
 		}),
 		Types: map[string]any{"message": (*eventMessage)(nil)},
-		Names: map[reflect.Type]string{reflect.TypeFor[roomjson.Message](): "MessageCopy"},
+		Names: map[reflect.Type]string{
+			reflect.TypeFor[roomjson.Message]():     "MessageCopy",
+			reflect.TypeFor[remote.RolloutStatus](): "Uptake", // the released name, which generated clients use
+		},
 	}, list))
 }
 

@@ -14,8 +14,8 @@ import (
 const rolloutTimeout = 10 * time.Second
 
 type filterList struct {
-	Sets  []remote.FilterSet `json:"sets"`
-	Edges []remote.Uptake    `json:"edges" doc:"one entry for each edge and set"`
+	Sets  []remote.FilterSet     `json:"sets"`
+	Edges []remote.RolloutStatus `json:"edges" doc:"one entry for each edge and set"`
 }
 
 func (a *API) listFilters(ctx context.Context, _ *nothing) (*filterList, error) {
@@ -23,7 +23,7 @@ func (a *API) listFilters(ctx context.Context, _ *nothing) (*filterList, error) 
 	if err != nil {
 		return nil, err
 	}
-	return &filterList{remote.Sets(st.GetState()), remote.Uptakes(st.GetState(), "")}, nil
+	return &filterList{remote.Sets(st.GetState()), remote.RolloutStatuses(st.GetState(), "")}, nil
 }
 
 type pushIn struct {
@@ -36,11 +36,11 @@ type pushIn struct {
 }
 
 type pushed struct {
-	Set     string          `json:"set"`
-	Version uint64          `json:"version"`
-	Mode    string          `json:"mode" enum:"mode"`
-	InForce bool            `json:"in_force" doc:"all edges of the regions apply it; false: it is stored, but see edges, and later GET /v1/filters"`
-	Edges   []remote.Uptake `json:"edges" doc:"empty: no edge is attached, or their state cannot be read"`
+	Set     string                 `json:"set"`
+	Version uint64                 `json:"version"`
+	Mode    string                 `json:"mode" enum:"mode"`
+	InForce bool                   `json:"in_force" doc:"all edges of the regions apply it; false: it is stored, but see edges, and later GET /v1/filters"`
+	Edges   []remote.RolloutStatus `json:"edges" doc:"empty: no edge is attached, or their state cannot be read"`
 }
 
 // pushFilter passes a bundle on. This process has no signing key; the edges check the signature.
@@ -57,8 +57,8 @@ func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
 		return nil, err
 	}
 	put := push.Request
-	out := &pushed{Set: in.Set, Version: put.GetStage().GetVersion(), Mode: put.GetStage().GetMode(), Edges: []remote.Uptake{}}
-	before := remote.Uptakes(st.GetState(), in.Set)
+	out := &pushed{Set: in.Set, Version: put.GetStage().GetVersion(), Mode: put.GetStage().GetMode(), Edges: []remote.RolloutStatus{}}
+	before := remote.RolloutStatuses(st.GetState(), in.Set)
 	a.await(ctx, rolloutTimeout, func(st *rpc.ClusterStatusResponse) bool {
 		edges, known := remote.Concerned(st.GetState(), put)
 		if known {
@@ -66,7 +66,7 @@ func (a *API) pushFilter(ctx context.Context, in *pushIn) (*pushed, error) {
 		}
 		return known && remote.Pending(edges, before) == 0
 	})
-	out.InForce = len(out.Edges) > 0 && !slices.ContainsFunc(out.Edges, func(e remote.Uptake) bool { return e.State != remote.InForce || e.Version != out.Version })
+	out.InForce = len(out.Edges) > 0 && !slices.ContainsFunc(out.Edges, func(e remote.RolloutStatus) bool { return e.State != remote.InForce || e.Version != out.Version })
 	return out, nil
 }
 

@@ -15,7 +15,7 @@ import (
 
 // follow waits until the edges concerned have reported whether they applied a stage, and
 // prints the result. It returns an error if the stage is not in force on one of them.
-func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []remote.Uptake, c *cli.Call) ([]remote.Uptake, error) {
+func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []remote.RolloutStatus, c *cli.Call) ([]remote.RolloutStatus, error) {
 	deadline := time.Now().Add(o.Wait)
 	tick := time.NewTicker(pollPause)
 	defer tick.Stop()
@@ -43,7 +43,7 @@ func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *r
 	}
 }
 
-func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []remote.Uptake, known bool) error {
+func (o pushOptions) conclude(stdout io.Writer, put *rpc.PutFilter, views []remote.RolloutStatus, known bool) error {
 	switch {
 	case !known:
 		return fmt.Errorf("the rules are stored, but core node %s has not received them after %s; check its connection to the other core nodes, then run barrage filter status", o.Server, o.Wait)

@@ -195,12 +195,12 @@ func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *pa
 	if !c.JSON {
 		_, err = fmt.Fprintf(c.Out, "%s version %d is stored (%s), mode %s\n", p.set, p.version, human.Size(len(p.data)), p.mode)
 	}
-	edges := []remote.Uptake{}
+	edges := []remote.RolloutStatus{}
 	if err == nil && o.Wait > 0 {
-		edges, err = o.follow(ctx, core, put, remote.Uptakes(before, p.set), c)
+		edges, err = o.follow(ctx, core, put, remote.RolloutStatuses(before, p.set), c)
 	}
 	if c.JSON {
-		err = errors.Join(err, ops.WriteJSON(c.Out, map[string]any{"set": p.set, "version": p.version, "mode": p.mode, "edges": append([]remote.Uptake{}, edges...)}))
+		err = errors.Join(err, ops.WriteJSON(c.Out, map[string]any{"set": p.set, "version": p.version, "mode": p.mode, "edges": append([]remote.RolloutStatus{}, edges...)}))
 	}
 	return err
 }

@@ -340,7 +340,7 @@ func TestStatusAndRemove(t *testing.T) {
 				SHA256  string
 			}
 		}
-		Edges []remote.Uptake
+		Edges []remote.RolloutStatus
 	}
 	if err := json.Unmarshal([]byte(show("--json")), &view); err != nil {
 		t.Fatal(err)

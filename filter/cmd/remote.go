@@ -17,7 +17,7 @@ func ask(ctx context.Context, o operator.Options, core rpc.OperatorClient) (*rpc
 	return st.GetState(), err
 }
 
-func writeEdges(w io.Writer, views []remote.Uptake) error {
+func writeEdges(w io.Writer, views []remote.RolloutStatus) error {
 	t := newTable(w, "EDGE", "REGION", "SET", "STATE", "VERSION", "MODE", "ENGINE", "WORDS", "PROBLEM")
 	for _, v := range views {
 		state := v.State

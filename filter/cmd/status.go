@@ -23,7 +23,7 @@ func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
 		if err != nil {
 			return err
 		}
-		sets, edges := remote.Sets(state), remote.Uptakes(state, "")
+		sets, edges := remote.Sets(state), remote.RolloutStatuses(state, "")
 		if c.JSON {
 			return ops.WriteJSON(c.Out, map[string]any{"sets": sets, "edges": edges})
 		}

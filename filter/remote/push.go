@@ -42,7 +42,7 @@ func Send(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, data
 
 // Concerned returns the edges that a stage is for. known says that the core node has
 // received the stage, or a newer one.
-func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []Uptake, known bool) {
+func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []RolloutStatus, known bool) {
 	set := SetOf(state, put.GetName())
 	for _, s := range set.GetStages() {
 		known = known || s.GetVersion() > put.GetStage().GetVersion() || proto.Equal(s, put.GetStage())
@@ -52,16 +52,16 @@ func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []Uptake, kno
 		if e.GetDraining() || len(regions) > 0 && !slices.Contains(regions, e.GetRegion()) {
 			continue
 		}
-		views = append(views, uptakeOf(e, put.GetName(), set))
+		views = append(views, rolloutStatusOf(e, put.GetName(), set))
 	}
 	return views, known
 }
 
 // Pending counts the edges that have not answered a push. An edge that refused the bundle
 // before the push may accept it this time, so an old refusal is no answer.
-func Pending(now, before []Uptake) (n int) {
+func Pending(now, before []RolloutStatus) (n int) {
 	for _, v := range now {
-		if v.State == waiting || v.State == Refused && slices.ContainsFunc(before, func(b Uptake) bool {
+		if v.State == waiting || v.State == Refused && slices.ContainsFunc(before, func(b RolloutStatus) bool {
 			return b.Edge == v.Edge && b.Region == v.Region && b.Refused == v.Refused && b.Problem == v.Problem
 		}) {
 			n++

@@ -62,8 +62,8 @@ const (
 	absent  = "not for this region"
 )
 
-// Uptake is the state of a set on an edge. Scripts read its JSON.
-type Uptake struct {
+// RolloutStatus is the state of a set on an edge. Scripts read its JSON.
+type RolloutStatus struct {
 	Edge     string `json:"edge"`
 	Region   string `json:"region"`
 	Draining bool   `json:"draining,omitempty"`
@@ -78,9 +78,9 @@ type Uptake struct {
 	Problem  string `json:"problem,omitempty"`
 }
 
-// uptakeOf compares the version that control wants with the one that the edge reports.
-func uptakeOf(e *rpc.Edge, name string, set *rpc.FilterSet) Uptake {
-	v := Uptake{Edge: e.GetName(), Region: e.GetRegion(), Draining: e.GetDraining(), Set: name, State: waiting}
+// rolloutStatusOf compares the version that control wants with the one that the edge reports.
+func rolloutStatusOf(e *rpc.Edge, name string, set *rpc.FilterSet) RolloutStatus {
+	v := RolloutStatus{Edge: e.GetName(), Region: e.GetRegion(), Draining: e.GetDraining(), Set: name, State: waiting}
 	for _, r := range e.GetFilters() {
 		if r.GetName() == name {
 			v.Version, v.Refused, v.Mode, v.Engine = r.GetVersion(), r.GetRefused(), r.GetMode(), r.GetEngine()
@@ -102,10 +102,10 @@ func uptakeOf(e *rpc.Edge, name string, set *rpc.FilterSet) Uptake {
 	return v
 }
 
-// Uptakes returns all sets on all edges, sorted by edge and set. If only is not empty,
+// RolloutStatuses returns all sets on all edges, sorted by edge and set. If only is not empty,
 // it returns only this set.
-func Uptakes(state *rpc.ControlState, only string) []Uptake {
-	views := []Uptake{} // an empty list is [] in JSON
+func RolloutStatuses(state *rpc.ControlState, only string) []RolloutStatus {
+	views := []RolloutStatus{} // an empty list is [] in JSON
 	for _, e := range state.GetEdges() {
 		names := map[string]bool{}
 		for _, f := range state.GetFilters() {
@@ -116,11 +116,11 @@ func Uptakes(state *rpc.ControlState, only string) []Uptake {
 		}
 		for name := range names {
 			if only == "" || name == only {
-				views = append(views, uptakeOf(e, name, SetOf(state, name)))
+				views = append(views, rolloutStatusOf(e, name, SetOf(state, name)))
 			}
 		}
 	}
-	slices.SortFunc(views, func(a, b Uptake) int {
+	slices.SortFunc(views, func(a, b RolloutStatus) int {
 		return cmp.Or(strings.Compare(a.Edge, b.Edge), strings.Compare(a.Region, b.Region), strings.Compare(a.Set, b.Set))
 	})
 	return views
