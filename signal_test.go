@@ -79,15 +79,15 @@ func TestServersTakeHangupsAsReload(t *testing.T) {
 		t.Run(c.args[0], func(t *testing.T) {
 			t.Parallel()
 			cmd, lines := begin(t, func(*exec.Cmd) {}, c.args...)
-			var said []string
+			var output []string
 			until := func(what string) {
 				for lines.Scan() {
-					said = append(said, lines.Text())
+					output = append(output, lines.Text())
 					if strings.Contains(lines.Text(), what) {
 						return
 					}
 				}
-				t.Fatalf("%v, before it said %q:\n%s", cmd.Wait(), what, strings.Join(said, "\n"))
+				t.Fatalf("%v, before it said %q:\n%s", cmd.Wait(), what, strings.Join(output, "\n"))
 			}
 			until(c.ready)
 			for range 2 { // it continues after the first one
@@ -100,10 +100,10 @@ func TestServersTakeHangupsAsReload(t *testing.T) {
 				t.Fatal(err)
 			}
 			for lines.Scan() { // to its end
-				said = append(said, lines.Text())
+				output = append(output, lines.Text())
 			}
 			if err := cmd.Wait(); err != nil {
-				t.Errorf("%v\n%s", err, strings.Join(said, "\n"))
+				t.Errorf("%v\n%s", err, strings.Join(output, "\n"))
 			}
 		})
 	}

@@ -184,7 +184,7 @@ func TestLargeTextsTakeTimeByTheirLength(t *testing.T) {
 }
 
 func largeTextsTakeTimeByTheirLength(t *testing.T) {
-	const most = 1.25 // above 1, because matches are sorted
+	const limit = 1.25 // above 1, because matches are sorted
 	small, large := largeTexts(8<<10), largeTexts(64<<10)
 	var dst []filter.Span
 	var out []byte
@@ -204,7 +204,7 @@ func largeTextsTakeTimeByTheirLength(t *testing.T) {
 		worst := 0.0
 		for what := range large {
 			few, many := perByte(small[what]), perByte(large[what])
-			if many > most*few {
+			if many > limit*few {
 				t.Errorf("%s: %s: a byte takes %.1f steps in 8 KB, but %.1f in 64 KB", name, what, few, many)
 			}
 			worst = max(worst, many/few)

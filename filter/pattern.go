@@ -62,16 +62,16 @@ func newPattern(word string) (pattern, error) {
 	}
 	var p pattern
 	var symbols strings.Builder
-	letters, signs, held := 0, 0, 0
+	letters, signs, gapSize := 0, 0, 0
 	for _, r := range word {
 		f := fold.Fine(r)
 		if f == 0 {
 			switch fold.KindOf(r) {
 			case fold.Invisible:
 			case fold.Space:
-				held++
+				gapSize++
 			default:
-				held++
+				gapSize++
 				symbols.WriteRune(r)
 				signs++
 				if signs > MaxWordRunes {
@@ -84,8 +84,8 @@ func newPattern(word string) (pattern, error) {
 		if letters > MaxWordRunes {
 			return pattern{}, errLongWord
 		}
-		p.add(f, held, symbols.String())
-		held = 0
+		p.add(f, gapSize, symbols.String())
+		gapSize = 0
 		symbols.Reset()
 	}
 	if len(p.letterRuns) == 0 {
@@ -95,7 +95,7 @@ func newPattern(word string) (pattern, error) {
 		return p, nil
 	}
 	if symbols.Len() > 0 { // trailing spaces are ignored
-		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols.String(), uint8(min(held, 255))})
+		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols.String(), uint8(min(gapSize, 255))})
 	}
 	p.allowRepeats(letters)
 	if last := &p.letterRuns[len(p.letterRuns)-1]; letters >= shortWord && last.flags&(exactCount|spacedOut) == spacedOut {
@@ -122,16 +122,16 @@ func (p *pattern) classRuns() (n int) {
 }
 
 // add appends a letter. held is the number of symbols and spaces before it.
-func (p *pattern) add(f rune, held int, symbols string) {
+func (p *pattern) add(f rune, gapSize int, symbols string) {
 	c := fold.Coarse(f)
 	last := len(p.letterRuns) - 1
 	same := last >= 0 && p.letterRuns[last].class == c
-	if !same && held > 0 && (last >= 0 || symbols != "") {
-		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols, uint8(min(held, 255))})
+	if !same && gapSize > 0 && (last >= 0 || symbols != "") {
+		p.gaps = append(p.gaps, gap{uint16(p.classRuns()), symbols, uint8(min(gapSize, 255))})
 	}
 	if same && p.letterRuns[last].letter == f {
 		p.letterRuns[last].count = min(p.letterRuns[last].count+1, maxRun)
-		if held > 0 {
+		if gapSize > 0 {
 			p.letterRuns[last].flags |= interior
 		}
 		return
@@ -139,7 +139,7 @@ func (p *pattern) add(f rune, held int, symbols string) {
 	b := letterRun{letter: f, class: c, count: 1}
 	if !same {
 		b.flags |= startsRun
-	} else if held > 0 {
+	} else if gapSize > 0 {
 		b.flags |= interior
 	}
 	switch fold.KindOf(f) {

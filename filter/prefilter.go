@@ -58,11 +58,11 @@ func newPrefilter(sequences [][]uint16, begins []bool) prefilter {
 	return p
 }
 
-func bitsFor(n, least, most int) int {
-	for 1<<least < n && least < most {
-		least++
+func bitsFor(n, minBits, maxBits int) int {
+	for 1<<minBits < n && minBits < maxBits {
+		minBits++
 	}
-	return least
+	return minBits
 }
 
 // add adds a sequence. It returns the bits for the places after its end, which must be

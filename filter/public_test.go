@@ -16,8 +16,8 @@ import (
 // The filter may hit this many more friendly messages than a plain search for the same
 // words: a share, or a few messages where there are hardly any.
 const (
-	mostFalseHits = 1.3
-	fewMoreHits   = 3
+	maxFalseHits = 1.3
+	fewMoreHits  = 3
 )
 
 const ldnoobw = "List-of-Dirty-Naughty-Obscene-and-Otherwise-Bad-Words/"
@@ -55,7 +55,7 @@ func TestFalseHitsOnPublicTexts(t *testing.T) {
 			wrong, right := hits(friendly, searches), hits(abusive, searches)
 			table += fmt.Sprintf("| %s | %s | %d | %d | %d | %d | %d | %d | %d | %d |\n",
 				c.name, name, len(friendly), wrong[0], wrong[1], wrong[2], len(abusive), right[0], right[1], right[2])
-			if len(friendly) == 0 || float64(wrong[1]) > mostFalseHits*float64(wrong[0]) && wrong[1] > wrong[0]+fewMoreHits {
+			if len(friendly) == 0 || float64(wrong[1]) > maxFalseHits*float64(wrong[0]) && wrong[1] > wrong[0]+fewMoreHits {
 				t.Errorf("%s, half %s: %d of %d friendly messages are hit, and %d by a plain search", c.name, name, wrong[1], len(friendly), wrong[0])
 			}
 			if right[1] < right[0]-fewMoreHits {

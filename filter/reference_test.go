@@ -430,7 +430,7 @@ func (w *naiveWord) reads(text []byte, letters []naiveLetter, a, end int, parts 
 	}
 	for k, part := range parts {
 		run := &w.runs[k]
-		if !cut(run.blocks, part, w.stands) {
+		if !canSplit(run.blocks, part, w.stands) {
 			return false
 		}
 		if k > 0 && !run.gap && run.spaced && w.runs[k-1].spaced {
@@ -502,9 +502,9 @@ func wordGoesOn(text []byte, decode func([]byte) (rune, int), ahead bool) bool {
 	return false
 }
 
-// cut says whether the letters can be divided so that each part matches one block, in
+// canSplit says whether the letters can be divided so that each part matches one block, in
 // order.
-func cut(blocks []naiveBlock, letters []naiveLetter, stands func(r, p rune) (bool, bool)) bool {
+func canSplit(blocks []naiveBlock, letters []naiveLetter, stands func(r, p rune) (bool, bool)) bool {
 	if len(blocks) == 0 {
 		return len(letters) == 0
 	}
@@ -514,7 +514,7 @@ func cut(blocks []naiveBlock, letters []naiveLetter, stands func(r, p rune) (boo
 			return false
 		}
 		fits := n == b.count || n > b.count && !b.exact && (b.loose || n >= 3)
-		if fits && cut(blocks[1:], letters[n:], stands) {
+		if fits && canSplit(blocks[1:], letters[n:], stands) {
 			return true
 		}
 	}

@@ -170,11 +170,11 @@ func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool)
 	if len(gaps) > 0 && gaps[0].run == 0 {
 		gaps = gaps[1:] // checked by canBeginAt, once the beginning is known
 	}
-	head := cutRun(&letterRuns)
+	head := popRun(&letterRuns)
 	rd.read(head[0].class, &m.first, true)
 	before := head[0].flags
 	for i := uint16(1); ; i++ {
-		tail := cutRun(&letterRuns)
+		tail := popRun(&letterRuns)
 		into := &m.mid
 		if len(letterRuns) == 0 {
 			into = &m.last
@@ -207,8 +207,8 @@ func (m *match) verify(text []byte, bmp *[1 << 16]uint16, at int32) (Span, bool)
 	}
 }
 
-// cutRun removes the letter runs of the next class run from the slice and returns them.
-func cutRun(letterRuns *[]letterRun) []letterRun {
+// popRun removes the letter runs of the next class run from the slice and returns them.
+func popRun(letterRuns *[]letterRun) []letterRun {
 	n := 1
 	for n < len(*letterRuns) && (*letterRuns)[n].flags&startsRun == 0 {
 		n++
@@ -222,14 +222,14 @@ func cutRun(letterRuns *[]letterRun) []letterRun {
 // the pattern.
 func (m *match) matchMiddle(own []letterRun, letters []letter) {
 	for i := range letters {
-		if i > 0 && own[0].flags&spacedOut != 0 && !(letters[i].gap.space && interiors(own)) {
+		if i > 0 && own[0].flags&spacedOut != 0 && !(letters[i].gap.space && hasInterior(own)) {
 			m.spacing.add(letters[i].gap)
 		}
 		m.genuine = m.genuine || genuine(own, letters[i].r)
 	}
 }
 
-func interiors(own []letterRun) bool {
+func hasInterior(own []letterRun) bool {
 	for i := range own {
 		if own[i].flags&interior != 0 {
 			return true

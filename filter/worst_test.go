@@ -126,9 +126,9 @@ func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 func noTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 	const (
 		most = 3.0
-		// mostOfHits is the limit for texts that consist only of listed words. Every word
+		// maxRatioWithHits is the limit for texts that consist only of listed words. Every word
 		// is verified and reported, and a text with leetspeak symbols is scanned twice.
-		mostOfHits = 6.0
+		maxRatioWithHits = 6.0
 	)
 	for _, n := range []int{1000, 10_000, 100_000} {
 		words := corpus.Words(n)
@@ -141,7 +141,7 @@ func noTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
 		for _, h := range slowest(words, rand.New(rand.NewPCG(1, 2))) {
 			limit := most
 			if h.hits {
-				limit = mostOfHits
+				limit = maxRatioWithHits
 			}
 			ratio := perByte(h.texts) / ordinary
 			t.Logf("%-55s %5.2f times as many", h.name, ratio)

@@ -16,13 +16,13 @@ type accuracy struct {
 	valid  []bool
 	n      int     // steps so far
 	rate   float64 // weight of the newest value in a running mean
-	ahead  []judged
+	ahead  []horizonStats
 	done   int       // forecasts judged one step ahead since the metrics were last updated
 	bounds [2][2]int // for each interval, the indexes of its ends in levels
 }
 
-// judged has the running means for one number of steps ahead.
-type judged struct {
+// horizonStats has the running means for one number of steps ahead.
+type horizonStats struct {
 	count    int
 	mae      float64
 	pinball  float64    // of all levels
@@ -37,7 +37,7 @@ var intervals = [2]struct {
 
 // newAccuracy returns an accuracy whose means cover about the given number of steps.
 func newAccuracy(horizon int, levels []float64, over int) *accuracy {
-	a := &accuracy{levels: levels, made: make([]forecast.Forecast, horizon), valid: make([]bool, horizon), rate: 1 / float64(over), ahead: make([]judged, horizon)}
+	a := &accuracy{levels: levels, made: make([]forecast.Forecast, horizon), valid: make([]bool, horizon), rate: 1 / float64(over), ahead: make([]horizonStats, horizon)}
 	for i, iv := range intervals {
 		a.bounds[i] = [2]int{slices.Index(levels, iv.low), slices.Index(levels, iv.high)}
 	}
@@ -50,7 +50,7 @@ func (a *accuracy) step(y float64, next *forecast.Forecast) {
 	if !math.IsNaN(y) {
 		for h := 1; h <= min(horizon, a.n); h++ {
 			if at := (a.n - h) % horizon; a.valid[at] {
-				a.judge(h-1, y, &a.made[at])
+				a.evaluate(h-1, y, &a.made[at])
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func keep(dst, src *forecast.Forecast) {
 	}
 }
 
-func (a *accuracy) judge(h int, y float64, f *forecast.Forecast) {
+func (a *accuracy) evaluate(h int, y float64, f *forecast.Forecast) {
 	j := &a.ahead[h]
 	j.count++
 	if h == 0 {

@@ -24,7 +24,7 @@ const coarse = 4
 // and returns these edges to be written. It returns at most the given number, those
 // with the largest difference first. So an edge with many clients soon no longer
 // looks empty.
-func recost(edges []edge, most int) []edge {
+func recost(edges []edge, limit int) []edge {
 	var wrong []edge
 	for _, e := range edges {
 		if e.off() > max(e.connections, e.cost)/coarse {
@@ -32,7 +32,7 @@ func recost(edges []edge, most int) []edge {
 		}
 	}
 	slices.SortStableFunc(wrong, func(a, b edge) int { return cmp.Compare(b.off(), a.off()) })
-	wrong = wrong[:min(most, len(wrong))]
+	wrong = wrong[:min(limit, len(wrong))]
 	for i := range wrong {
 		wrong[i].cost = wrong[i].connections
 	}

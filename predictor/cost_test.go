@@ -8,7 +8,7 @@ import (
 func TestCostsFollowConnectionsRoughly(t *testing.T) {
 	for name, c := range map[string]struct {
 		edges []edge
-		most  int
+		limit int
 		want  string // pod:cost
 	}{
 		"nobody":              {nil, 10, "[]"},
@@ -26,7 +26,7 @@ func TestCostsFollowConnectionsRoughly(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := []string{}
-			for _, e := range recost(c.edges, c.most) {
+			for _, e := range recost(c.edges, c.limit) {
 				got = append(got, fmt.Sprintf("%s:%d", e.pod, e.cost))
 			}
 			if fmt.Sprint(got) != c.want {

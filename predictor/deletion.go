@@ -45,8 +45,8 @@ const (
 
 // Limits of one reading.
 const (
-	askedAtOnce = 16              // edges
-	answersIn   = 2 * time.Second // a slower edge keeps its old cost
+	maxConcurrentFetches = 16              // edges
+	fetchTimeout         = 2 * time.Second // a slower edge keeps its old cost
 )
 
 // Validate returns an error if the configuration cannot work.
@@ -81,7 +81,7 @@ type deletion struct {
 	// Set by newDeletion, never changed.
 	cfg   DeletionCost
 	pods  edgePods
-	ask   func(ctx context.Context, address string) (connections float64, err error)
+	fetch func(ctx context.Context, address string) (connections float64, err error)
 	leads func() bool
 	log   *slog.Logger
 	m     *metrics
@@ -105,10 +105,10 @@ func openDeletion(cfg Config, leads func() bool, log *slog.Logger, m *metrics) (
 }
 
 func newDeletion(cfg DeletionCost, pods edgePods, leads func() bool, log *slog.Logger, m *metrics) *deletion {
-	ask := func(ctx context.Context, address string) (float64, error) {
-		return connections(ctx, address, answersIn)
+	fetch := func(ctx context.Context, address string) (float64, error) {
+		return connections(ctx, address, fetchTimeout)
 	}
-	return &deletion{cfg: cfg, pods: pods, ask: ask, leads: leads, log: log, m: m}
+	return &deletion{cfg: cfg, pods: pods, fetch: fetch, leads: leads, log: log, m: m}
 }
 
 // Run updates the costs regularly until ctx ends.
@@ -169,7 +169,7 @@ func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
 		edges []edge
 		errs  []error
 	)
-	group.SetLimit(askedAtOnce)
+	group.SetLimit(maxConcurrentFetches)
 	for _, p := range list.Items {
 		// Kubernetes removes pods that are ending or not running yet first, whatever
 		// they cost. The same is true of pods that are not ready, but these may
@@ -178,7 +178,7 @@ func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
 			continue
 		}
 		group.Go(func() error {
-			n, err := d.ask(ctx, net.JoinHostPort(p.Status.PodIP, strconv.Itoa(d.cfg.Port)))
+			n, err := d.fetch(ctx, net.JoinHostPort(p.Status.PodIP, strconv.Itoa(d.cfg.Port)))
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

@@ -127,7 +127,7 @@ func TestEdgesAreAskedWhatTheirRemovalCosts(t *testing.T) {
 		"10.0.0.3:8090":  "barrage_edge_con",
 		"10.0.0.4:8090":  "barrage_edge_connections 3\n",
 	}
-	c.ask = func(ctx context.Context, address string) (float64, error) {
+	c.fetch = func(ctx context.Context, address string) (float64, error) {
 		page, ok := pages[address]
 		if !ok {
 			t.Errorf("%s is asked", address)
@@ -160,7 +160,7 @@ func TestWritesAreBounded(t *testing.T) {
 		c := newCluster(t, leads.Load, pods...)
 		var mu sync.Mutex // guards n
 		n := 0
-		c.ask = func(context.Context, string) (float64, error) {
+		c.fetch = func(context.Context, string) (float64, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			n++
@@ -182,7 +182,7 @@ func TestWritesAreBounded(t *testing.T) {
 
 func TestWhatFailsLeavesCostsAsTheyAre(t *testing.T) {
 	c := newCluster(t, nil, pod("a", "10.0.0.1", "5"), pod("b", "10.0.0.2", "5"), pod("c", "10.0.0.3", "5"))
-	c.ask = func(context.Context, string) (float64, error) { return 100, nil }
+	c.fetch = func(context.Context, string) (float64, error) { return 100, nil }
 	for _, step := range []struct {
 		refused, want string
 		failures      float64
@@ -201,7 +201,7 @@ func TestWhatFailsLeavesCostsAsTheyAre(t *testing.T) {
 }
 
 func TestADeletionCostThatCannotWork(t *testing.T) {
-	for says, change := range map[string]func(*DeletionCost){
+	for wantText, change := range map[string]func(*DeletionCost){
 		"pods":   func(c *DeletionCost) { c.Pods = "=edge" },
 		"port":   func(c *DeletionCost) { c.Port = 0 },
 		"every":  func(c *DeletionCost) { c.Every = time.Second },
@@ -210,8 +210,8 @@ func TestADeletionCostThatCannotWork(t *testing.T) {
 		cfg := testConfig()
 		cfg.DeletionCost.Pods = "app=edge"
 		change(&cfg.DeletionCost)
-		if _, err := openDeletion(cfg, nil, nil, nil); err == nil || !strings.HasPrefix(err.Error(), says+" ") {
-			t.Errorf("%s: %v", says, err)
+		if _, err := openDeletion(cfg, nil, nil, nil); err == nil || !strings.HasPrefix(err.Error(), wantText+" ") {
+			t.Errorf("%s: %v", wantText, err)
 		}
 	}
 	cfg := testConfig()

@@ -101,13 +101,13 @@ func get(t *testing.T, client *http.Client, url string) (code int, body string, 
 	if err != nil {
 		return 0, "", err
 	}
-	answer, err := client.Do(r)
+	response, err := client.Do(r)
 	if err != nil {
 		return 0, "", err
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
-	return answer.StatusCode, string(b), err
+	defer response.Body.Close()
+	b, err := io.ReadAll(response.Body)
+	return response.StatusCode, string(b), err
 }
 
 // A running is a predictor in this process, with all listeners.
@@ -199,16 +199,16 @@ func (r *running) newest() signal.Forecast {
 func (r *running) agesToNothing(fade time.Duration, meanwhile func()) {
 	r.t.Helper()
 	begun := time.Now()
-	before, asked := r.newest(), begun
+	before, requested := r.newest(), begun
 	last := r.published()
 	for last > 0 {
-		next, asking := r.newest(), time.Now()
+		next, requestedAt := r.newest(), time.Now()
 		now := r.published()
-		answered, after := time.Now(), r.newest()
-		if fell, may := last-now, after.Load*answered.Sub(asked).Seconds()/fade.Seconds(); after.At.Equal(before.At) && fell > may*1.01+1e-6 {
-			r.t.Fatalf("from %v to %v in %v; at most %v may be lost", last, now, answered.Sub(asked), may)
+		respondedAt, after := time.Now(), r.newest()
+		if fell, may := last-now, after.Load*respondedAt.Sub(requested).Seconds()/fade.Seconds(); after.At.Equal(before.At) && fell > may*1.01+1e-6 {
+			r.t.Fatalf("from %v to %v in %v; at most %v may be lost", last, now, respondedAt.Sub(requested), may)
 		}
-		last, before, asked = now, next, asking
+		last, before, requested = now, next, requestedAt
 		if time.Since(begun) > time.Minute {
 			r.t.Fatalf("published %v after %v", now, time.Since(begun))
 		}
@@ -281,7 +281,7 @@ func (r *running) callAdapter() {
 	r.t.Helper()
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}, Timeout: 10 * time.Second}
 	defer client.CloseIdleConnections()
-	ask := func(path string) (int, string) {
+	fetch := func(path string) (int, string) {
 		code, body, err := get(r.t, client, r.adapter+path)
 		if err != nil {
 			r.t.Fatal(err)
@@ -289,15 +289,15 @@ func (r *running) callAdapter() {
 		return code, body
 	}
 	const group = "/apis/external.metrics.k8s.io/v1beta1"
-	if code, body := ask(group); code != 200 || !strings.Contains(body, "barrage_predicted_load") {
+	if code, body := fetch(group); code != 200 || !strings.Contains(body, "barrage_predicted_load") {
 		r.t.Errorf("the list: %d %s", code, body)
 	}
 	// On a busy machine the newest sample can be too old for a moment.
 	await.Success(r.t, "the adapter has both loads", func() error {
-		if code, body := ask(group + "/namespaces/live/barrage_load?labelSelector=region%3Dlocal"); code != 200 || !strings.Contains(body, `"metricName":"barrage_load"`) {
+		if code, body := fetch(group + "/namespaces/live/barrage_load?labelSelector=region%3Dlocal"); code != 200 || !strings.Contains(body, `"metricName":"barrage_load"`) {
 			return fmt.Errorf("the current load: %d %s", code, body)
 		}
-		code, body := ask(group + "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dlocal")
+		code, body := fetch(group + "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dlocal")
 		var list v1beta1.ExternalMetricValueList
 		if err := json.Unmarshal([]byte(body), &list); err != nil || code != 200 || list.Kind != "ExternalMetricValueList" || len(list.Items) != 1 {
 			r.t.Fatalf("the metric: %d %s %v", code, body, err)
@@ -308,7 +308,7 @@ func (r *running) callAdapter() {
 		return nil
 	})
 	for _, path := range []string{"/namespaces/live/other", "/namespaces/live/barrage_predicted_load?labelSelector=region%3Dus"} {
-		if code, body := ask(group + path); code != http.StatusNotFound {
+		if code, body := fetch(group + path); code != http.StatusNotFound {
 			r.t.Errorf("%s: %d %s", path, code, body)
 		}
 	}

@@ -69,13 +69,13 @@ func TestANightlyShowIsPreparedFor(t *testing.T) {
 	show := time.Date(2026, 3, 29, 20, 0, 0, 0, berlin).UTC()
 	inEveryMode(t, func(t *testing.T, cfg Config) {
 		follow(t, cfg, show.Add(-7*day-6*time.Hour), show.Add(-time.Hour), show.Add(2*time.Hour), load, func(at time.Time, wanted float64) {
-			least, most := 0.0, 1.3*80_000
+			lowest, limit := 0.0, 1.3*80_000
 			if at.Before(show.Add(-10 * time.Minute)) {
-				most = 2 * 8000
+				limit = 2 * 8000
 			} else if !at.Before(show.Add(-cfg.Plan.Lead)) {
-				least = 0.9 * 80_000
+				lowest = 0.9 * 80_000
 			}
-			if wanted < least || wanted > most {
+			if wanted < lowest || wanted > limit {
 				t.Fatalf("%v after the start, %.0f are wanted", at.Sub(show), wanted)
 			}
 		})

@@ -47,7 +47,7 @@ func TestAnAnnouncedEventIsAFloor(t *testing.T) {
 				s, stop := begin(t, cfg, source)
 				defer stop()
 				for since := time.Second; since < time.Hour; since += 29 * time.Second {
-					got, on := s.answer().load, since >= 8*time.Minute && since < 40*time.Minute
+					got, on := s.wantedLoad().load, since >= 8*time.Minute && since < 40*time.Minute
 					if on && (got < 72000 || got > 80000) || (since < 8*time.Minute || since > 55*time.Minute) && got > 20000 {
 						t.Fatalf("%v at %v", got, since)
 					}
@@ -96,19 +96,19 @@ func TestPlanMaxBoundsWhatIsPublished(t *testing.T) {
 		stop := inBackground(t, s.Run)
 		defer stop()
 		pass(15*time.Minute + time.Second)
-		if s.published() != 50000 || s.answer().cut < 22000 {
-			t.Errorf("during the event: %+v", s.answer())
+		if s.published() != 50000 || s.wantedLoad().capped < 22000 {
+			t.Errorf("during the event: %+v", s.wantedLoad())
 		}
 		pass(45 * time.Minute)
 		source.set(func() { source.load = func(time.Time) float64 { return 1e12 } })
 		pass(2 * time.Minute)
 		if s.published() != 50000 {
-			t.Errorf("with an absurd load: %+v", s.answer())
+			t.Errorf("with an absurd load: %+v", s.wantedLoad())
 		}
 		source.set(func() { source.err = errDown })
 		pass(10 * time.Minute)
 		if s.published() > 30000 {
-			t.Errorf("the bounded load does not fade: %+v", s.answer())
+			t.Errorf("the bounded load does not fade: %+v", s.wantedLoad())
 		}
 		stop()
 		if strings.Count(log.String(), "above plan.max") != 2 {
@@ -120,23 +120,23 @@ func TestPlanMaxBoundsWhatIsPublished(t *testing.T) {
 // The events of a server reach KEDA, the adapter and the metric, although no load is known. They
 // stay in force when the server fails, also after a restart. Unreadable events do not affect the others.
 func TestEventsOfAServerOutliveIt(t *testing.T) {
-	var answer atomic.Value
+	var response atomic.Value
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/events" {
 			http.NotFound(w, r)
 			return
 		}
-		fmt.Fprint(w, answer.Load())
+		fmt.Fprint(w, response.Load())
 	}))
 	defer server.Close()
 	now := time.Now()
 	times := fmt.Sprintf(`"start": %q, "end": %q`, now.Add(time.Minute).Format(time.RFC3339), now.Add(time.Hour).Format(time.RFC3339))
-	answer.Store(`{"events": [{"size": "many"}, {` + times + `, "size": 9, "repeat": "yearly"}, {` + times + `, "size": 70000, "region": "local"}, {` + times + `, "size": 5, "region": "us"}]}`)
+	response.Store(`{"events": [{"size": "many"}, {` + times + `, "size": 9, "repeat": "yearly"}, {` + times + `, "size": 70000, "region": "local"}, {` + times + `, "size": 5, "region": "us"}]}`)
 	cfg := testConfig()
 	announce(t, &cfg, times+", size: 2000")
 	cfg.Tick, cfg.Demand.Prometheus, cfg.EventsURL, cfg.State = time.Second, server.URL, server.URL+"/events", filepath.Join(t.TempDir(), "state")
 	const age = `barrage_predictor_events_age_seconds{region="local"}`
-	told := func(r *running) {
+	published := func(r *running) {
 		t.Helper()
 		_, body, err := get(t, trustingClient(t), r.adapter+"/apis/external.metrics.k8s.io/v1beta1/namespaces/live/barrage_predicted_load")
 		if metric := r.metric(`barrage_predictor_published_load{region="local"}`); err != nil || !strings.Contains(body, `"72k"`) || metric != 72000 || r.published() != 72000 {
@@ -145,22 +145,22 @@ func TestEventsOfAServerOutliveIt(t *testing.T) {
 	}
 	r := run(t, cfg)
 	until(t, "the events are read", func() bool { return !math.IsInf(r.metric(age), 1) && r.published() > 2000 })
-	told(r)
+	published(r)
 	if n := r.metric(errorsOf(errorEvents)); n != 1 {
 		t.Errorf("%v errors are counted for an answer with unreadable events", n)
 	}
-	answer.Store("{}")
+	response.Store("{}")
 	until(t, "an error is counted", func() bool { return r.metric(errorsOf(errorEvents)) > 1 })
-	told(r)
+	published(r)
 	r.stop()
 
 	r = run(t, cfg)
 	until(t, "an error is counted after the restart", func() bool { return r.metric(errorsOf(errorEvents)) > 1 })
-	told(r)
+	published(r)
 	if !math.IsInf(r.metric(age), 1) {
 		t.Errorf("the stored events have the age %v", r.metric(age))
 	}
-	answer.Store(`{"events": []}`)
+	response.Store(`{"events": []}`)
 	until(t, "the event is cancelled", func() bool { return r.published() < 72000 })
 }
 
@@ -189,13 +189,13 @@ func TestTheLogAndTheAgeShowProblemsOfEvents(t *testing.T) {
 		var log bytes.Buffer
 		s.log = slog.New(slog.NewTextHandler(&log, nil))
 		s.feed.log = s.log
-		change := func(text, says string, age float64) {
+		change := func(text, wantText string, age float64) {
 			t.Helper()
 			log.Reset()
 			writeFile(t, cfg.Events, text)
 			s.readEvents()
 			pass(time.Minute)
-			if !strings.Contains(log.String(), says) || s.eventsAge() != age {
+			if !strings.Contains(log.String(), wantText) || s.eventsAge() != age {
 				t.Errorf("%s: the age is %v, and the log has %s", text, s.eventsAge(), &log)
 			}
 		}

@@ -17,8 +17,8 @@ type fleet struct {
 	perPod            *capacity.PerPod
 }
 
-// recallMost is how much history is used, because the load per pod changes over time.
-const recallMost = week
+// maxRecall is how much history is used, because the load per pod changes over time.
+const maxRecall = week
 
 // openFleet returns nil if plan.overloaded is not set.
 func openFleet(cfg Config) (*fleet, error) {
@@ -70,7 +70,7 @@ func (f *fleet) look(ctx context.Context, at time.Time, load float64) (ready int
 
 // recall learns from the history, as far as all values are known.
 func (f *fleet) recall(ctx context.Context, h *history) (steps int, err error) {
-	n := min(len(h.load), int(recallMost/h.step))
+	n := min(len(h.load), int(maxRecall/h.step))
 	if n == 0 {
 		return 0, nil
 	}

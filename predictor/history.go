@@ -37,8 +37,8 @@ func (h *history) trim() {
 	h.known = append(h.known[:0], h.known[drop*inputs:]...)
 }
 
-// cut removes the step at the given time and all later ones.
-func (h *history) cut(until time.Time) {
+// capped removes the step at the given time and all later ones.
+func (h *history) capped(until time.Time) {
 	if !h.next.After(until) {
 		return
 	}

@@ -91,10 +91,10 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 		m.load, m.point, m.quantile, m.maximum, m.weight, m.own, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
 		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.costs,
 		live("published_load", "Load that autoscalers get; 0 has no influence on them.", s.published),
-		live("wanted_load", "Load that autoscalers would get in mode publish, reduced by the age of the forecast.", func() float64 { return s.answer().load }),
-		live("announced_load", "Floor that announced events put under the wanted load, from one lead before their start.", func() float64 { return s.answer().announced }),
-		live("cut_load", "Load that is not published because it is above plan.max.", func() float64 { return s.answer().cut }),
-		live("fresh_ratio", "Share of the forecast that still counts at its age, from 1 to 0.", func() float64 { return s.answer().fresh }),
+		live("wanted_load", "Load that autoscalers would get in mode publish, reduced by the age of the forecast.", func() float64 { return s.wantedLoad().load }),
+		live("announced_load", "Floor that announced events put under the wanted load, from one lead before their start.", func() float64 { return s.wantedLoad().announced }),
+		live("cut_load", "Load that is not published because it is above plan.max.", func() float64 { return s.wantedLoad().capped }),
+		live("fresh_ratio", "Share of the forecast that still counts at its age, from 1 to 0.", func() float64 { return s.wantedLoad().fresh }),
 		live("events_age_seconds", "Time since events_url was last read, or since the file of events became unreadable; +Inf: one of them was not read since the start.", s.eventsAge),
 		live("leader", "1: this predictor leads, or there is no election.", func() float64 {
 			if leads() {

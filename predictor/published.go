@@ -8,16 +8,16 @@ import (
 )
 
 // An answer is the load that an autoscaler should get at one time, with its parts.
-type answer struct {
+type wantedLoad struct {
 	load      float64
 	fresh     float64 // share of the forecast that still counts at its age
 	announced float64 // the floor
-	cut       float64 // by how much plan.max has lowered the load
+	capped    float64 // by how much plan.max has lowered the load
 }
 
-// answer combines the forecast, the announced events and plan.max. The floor does not wait for a
+// wantedLoad combines the forecast, the announced events and plan.max. The floor does not wait for a
 // tick, so it also holds while the history is read or the source of the load hangs.
-func (s *service) answer() (a answer) {
+func (s *service) wantedLoad() (a wantedLoad) {
 	s.mu.Lock()
 	newest, ahead, more := s.newest, s.ahead, s.more
 	s.mu.Unlock()
@@ -25,7 +25,7 @@ func (s *service) answer() (a answer) {
 	a.announced = s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead) * more
 	a.load, a.fresh = s.cfg.Ageing.Value(newest, now)
 	if limit := s.cfg.Plan.Max; limit > 0 {
-		a.cut = max(a.load, a.announced, limit) - limit
+		a.capped = max(a.load, a.announced, limit) - limit
 		a.load = min(a.load, limit*a.fresh) // what fades is the load that was published
 		a.load = max(a.load, min(a.announced, limit))
 		return a
@@ -39,17 +39,17 @@ func (s *service) published() float64 {
 	if s.cfg.Mode != Publish {
 		return 0
 	}
-	return s.answer().load
+	return s.wantedLoad().load
 }
 
-// reportCut logs when plan.max begins and ceases to lower the load.
-func (s *service) reportCut() {
-	a := s.answer()
-	switch cutting := a.cut > 0; {
+// reportCapped logs when plan.max begins and ceases to lower the load.
+func (s *service) reportCapped() {
+	a := s.wantedLoad()
+	switch cutting := a.capped > 0; {
 	case cutting == s.cutting:
 		return
 	case cutting:
-		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+a.cut, "announced", a.announced, "max", s.cfg.Plan.Max)
+		s.log.Warn("the wanted load is above plan.max, so too few pods may be started", "wanted", s.cfg.Plan.Max+a.capped, "announced", a.announced, "max", s.cfg.Plan.Max)
 	default:
 		s.log.Info("the wanted load is within plan.max again")
 	}

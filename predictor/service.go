@@ -79,7 +79,7 @@ func (s *service) Run(ctx context.Context) error {
 	var feeding sync.WaitGroup
 	defer feeding.Wait()
 	feeding.Go(func() { s.feed.Run(ctx) })
-	s.askTime(ctx)
+	s.fetchTime(ctx)
 	if !s.followClock(ctx) {
 		s.open(ctx, s.now())
 	}
@@ -94,7 +94,7 @@ func (s *service) Run(ctx context.Context) error {
 			return nil
 		case <-wait.C:
 			s.tick(ctx, next)
-			s.reportCut()
+			s.reportCapped()
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
 	begin := s.due.Add(-time.Duration(s.cfg.length()) * s.cfg.Step)
 	s.gapFrom, s.refillAt, s.retryAt, s.learnt = begin, time.Time{}, time.Time{}, false
 	if h != nil {
-		h.cut(s.due)
+		h.capped(s.due)
 	}
 	if h != nil && len(h.load) > 0 && h.next.After(begin) {
 		s.history.load, s.history.known, s.history.next = h.load, h.known, h.next
@@ -294,9 +294,9 @@ func (s *service) step(y float64) {
 	s.m.show(s.engine)
 }
 
-// longestPause limits the pause between two attempts to read the demand, so that a source
+// maxBackoff limits the pause between two attempts to read the demand, so that a source
 // that has recovered is soon used again, even if steps are long.
-const longestPause = time.Minute
+const maxBackoff = time.Minute
 
 // failed counts an error and sets the time of the next attempt. The pause doubles
 // with each failure, up to a step or a minute, and is randomised so that several
@@ -305,7 +305,7 @@ func (s *service) failed(at time.Time, err error) {
 	s.failures++
 	kind := demand.KindOf(err)
 	s.m.errors.WithLabelValues(string(kind)).Inc()
-	wait := max(min(s.cfg.Tick<<min(s.failures-1, 16), s.cfg.Step, longestPause), s.cfg.Tick)
+	wait := max(min(s.cfg.Tick<<min(s.failures-1, 16), s.cfg.Step, maxBackoff), s.cfg.Tick)
 	s.retryAt = at.Add(wait - time.Duration(rand.Int64N(int64(wait/2)+1)))
 	if s.failures&(s.failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
 		s.log.Warn("could not read the demand; the published forecast is getting older", "kind", string(kind), "failures", s.failures, "error", err)
@@ -315,10 +315,10 @@ func (s *service) failed(at time.Time, err error) {
 const (
 	// refillEvery is how often missing history is requested again, in steps.
 	refillEvery = 2
-	// learnPause limits the time spent on learning: the pause before the history is
+	// learnCooldownFactor limits the time spent on learning: the pause before the history is
 	// learnt again is this many times as long as learning took. Samples are missed
 	// while learning, and would otherwise start it again at once.
-	learnPause = 50
+	learnCooldownFactor = 50
 )
 
 // refill reads the part of the history that could not be read in time, and learns the
@@ -359,7 +359,7 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 	if !s.learnt {
 		begun := time.Now()
 		s.learn()
-		s.refillAt = now.Add(learnPause * time.Since(begun))
+		s.refillAt = now.Add(learnCooldownFactor * time.Since(begun))
 	}
 }
 

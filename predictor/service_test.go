@@ -27,14 +27,14 @@ import (
 type fake struct {
 	mu sync.Mutex // guards the fields below
 
-	load    func(at time.Time) float64
-	err     error         // of Now
-	past    error         // of History
-	ahead   time.Duration // how far its clock is ahead of steadyNow
-	asked   int
-	history int
+	load      func(at time.Time) float64
+	err       error         // of Now
+	past      error         // of History
+	ahead     time.Duration // how far its clock is ahead of steadyNow
+	requested int
+	history   int
 
-	answered bool // since Ahead was called
+	respondedAt bool // since Ahead was called
 }
 
 // set changes what the source does, from a test.
@@ -47,20 +47,20 @@ func (f *fake) set(change func()) {
 func (f *fake) Now(_ context.Context, at time.Time) (float64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked++
+	f.requested++
 	if f.err != nil {
 		return 0, f.err
 	}
-	f.answered = true
+	f.respondedAt = true
 	return f.load(at), nil
 }
 
 func (f *fake) Ahead() (time.Duration, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	answered := f.answered
-	f.answered = false
-	return f.ahead, answered
+	respondedAt := f.respondedAt
+	f.respondedAt = false
+	return f.ahead, respondedAt
 }
 
 func (f *fake) History(_ context.Context, start, end time.Time, step time.Duration) (points []series.Point, err error) {
@@ -148,8 +148,8 @@ func TestAForecastIsTold(t *testing.T) {
 		if got := s.published(); got < now || got > 1.2*now {
 			t.Errorf("published %v at a load of %v", got, now)
 		}
-		if n := testutil.ToFloat64(s.m.samples); n != 10 || source.asked != 41 || source.history != 1 {
-			t.Errorf("%v samples, asked %d times and %d times for history; want 10, 41 with the one for the time, 1", n, source.asked, source.history)
+		if n := testutil.ToFloat64(s.m.samples); n != 10 || source.requested != 41 || source.history != 1 {
+			t.Errorf("%v samples, asked %d times and %d times for history; want 10, 41 with the one for the time, 1", n, source.requested, source.history)
 		}
 		if n := testutil.ToFloat64(s.m.finished); n != 9 {
 			t.Errorf("%v forecasts were judged; want 9", n)
@@ -187,7 +187,7 @@ func TestForecastOnlyTellsNothing(t *testing.T) {
 		s, stop := begin(t, cfg, &fake{load: daily})
 		defer stop()
 		pass(5 * time.Minute)
-		if wanted := s.answer().load; s.published() != 0 || wanted < 1000 {
+		if wanted := s.wantedLoad().load; s.published() != 0 || wanted < 1000 {
 			t.Errorf("published %v, wanted %v", s.published(), wanted)
 		}
 	})
@@ -270,8 +270,8 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	now := time.Now().Truncate(cfg.Step)
 	s.open(t.Context(), now)
 	took := time.Duration(testutil.ToFloat64(s.m.fitTime) * float64(time.Second))
-	if pause := s.refillAt.Sub(now); took <= 0 || pause < learnPause*(took-time.Nanosecond) { // the gauge is rounded
-		t.Fatalf("learning took %v, and the pause after it is %v", took, pause)
+	if delay := s.refillAt.Sub(now); took <= 0 || delay < learnCooldownFactor*(took-time.Nanosecond) { // the gauge is rounded
+		t.Fatalf("learning took %v, and the pause after it is %v", took, delay)
 	}
 	s.refillAt = now.Add(time.Minute) // the same pause on every machine
 	for range 3 {
@@ -413,7 +413,7 @@ func TestAScheduleIsAnInput(t *testing.T) {
 }
 
 func TestConfigurationsThatCannotWork(t *testing.T) {
-	for says, change := range map[string]func(*Config){
+	for wantText, change := range map[string]func(*Config){
 		"region:":        func(c *Config) { c.Region = "" },
 		"mode":           func(c *Config) { c.Mode = "direct" },
 		"is a day":       func(c *Config) { c.Step = 7 * time.Minute },
@@ -434,8 +434,8 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 			t.Fatal(err)
 		}
 		change(&cfg)
-		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v", says, err)
+		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%s: %v", wantText, err)
 		}
 	}
 }
@@ -498,7 +498,7 @@ func TestWhatAPodCarriesIsLearnt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		cfg.Plan.PerPod, cfg.Plan.Overloaded, cfg.Demand.Prometheus = 100, "overloaded", "http://127.0.0.1:1"
-		told := func(overloaded func(at time.Time) float64, err error) (service *service, wanted float64) {
+		published := func(overloaded func(at time.Time) float64, err error) (service *service, wanted float64) {
 			f, open := openFleet(cfg)
 			if open != nil {
 				t.Fatal(open)
@@ -519,11 +519,11 @@ func TestWhatAPodCarriesIsLearnt(t *testing.T) {
 			}
 			return 0
 		}
-		s, without := told(never, nil)
+		s, without := published(never, nil)
 		if got := s.fleet.perPod.Load(); got != 100 {
 			t.Errorf("no pod was overloaded, and the load per pod is %.1f, want the configured 100", got)
 		}
-		s, with := told(above70, nil)
+		s, with := published(above70, nil)
 		if got := s.fleet.perPod.Load(); got < 66 || got > 72 {
 			t.Errorf("a pod carries %.1f, want about 70", got)
 		}
@@ -533,7 +533,7 @@ func TestWhatAPodCarriesIsLearnt(t *testing.T) {
 		if with < 1.25*without || math.Mod(with, 100) != 0 {
 			t.Errorf("%v is published, and %v if no pod is overloaded; want whole pods of 100, about 10/7 of the second value", with, without)
 		}
-		s, blind := told(above70, errDown)
+		s, blind := published(above70, errDown)
 		if blind != without || testutil.ToFloat64(s.m.errors.WithLabelValues(errorFleet)) < 10 {
 			t.Errorf("%v is published if the fleet cannot be read, and %v if no pod is overloaded", blind, without)
 		}

@@ -121,7 +121,7 @@ func (s *Enforcer) build(name, rooms string, stage *rpc.FilterStage, data []byte
 	s.met.build.Observe(took.Seconds())
 	made := &set{name: name, rooms: rooms, stage: stage, filter: compiled, built: took}
 	made.guard = corpus.Guard(compiled, entries)
-	made.hits = made.guard.Trials[0].Percent() / 100
+	made.hits = made.guard.Languages[0].Percent() / 100
 	return made, nil
 }
 
@@ -146,7 +146,7 @@ func (s *Enforcer) warnOfGuard(r *set) {
 		s.log.Warn("some filter entries were not tested, because there are no ordinary messages for them; use barrage filter check --against",
 			"set", r.name, "version", r.version(), "untested", gaps.String())
 	}
-	for _, t := range r.guard.Trials[1:] {
+	for _, t := range r.guard.Languages[1:] {
 		if t.Percent() > corpus.MaxPercent {
 			s.log.Warn("the filter rules match many ordinary messages of a language; use barrage filter check",
 				"set", r.name, "version", r.version(), "language", t.Language, "hits", t.Hits, "messages", t.Messages)

@@ -88,10 +88,10 @@ type reader struct {
 	bad  bool
 }
 
-func (r *reader) uint(most uint64) uint64 {
+func (r *reader) uint(limit uint64) uint64 {
 	v, n := binary.Uvarint(r.rest)
 	// Accept only the shortest form, so that the same manifest always has the same bytes.
-	if n <= 0 || v > most || n > 1 && r.rest[n-1] == 0 {
+	if n <= 0 || v > limit || n > 1 && r.rest[n-1] == 0 {
 		r.bad, r.rest = true, nil
 		return 0
 	}

@@ -66,19 +66,19 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 		return c
 	}
 	gc, heap := collection(seconds), live()
-	var hold any
+	var keepAlive any
 	var err error
 	c.BuildMS, err = quickest(engine, func() (err error) {
 		if engine == benchReference {
 			var r *reference
 			if r, err = newReference(lower); err == nil {
-				hold, c.scan, c.Bytes = r, r.scan, r.bytes()
+				keepAlive, c.scan, c.Bytes = r, r.scan, r.bytes()
 			}
 			return err
 		}
 		var f *filter.Filter
 		if f, err = filter.Compile(entries, filter.Options{Engine: engine}); err == nil {
-			hold, c.filter, c.scan, c.Bytes = f, f, f.Scan, f.MemBytes()
+			keepAlive, c.filter, c.scan, c.Bytes = f, f, f.Scan, f.MemBytes()
 		}
 		return err
 	})
@@ -88,7 +88,7 @@ func build(engine string, entries []filter.Entry, seconds float64) *contestant {
 	}
 	c.Heap = live() - heap
 	c.GCMS = milliseconds(max(0, collection(seconds)-gc))
-	runtime.KeepAlive(hold)
+	runtime.KeepAlive(keepAlive)
 	return c
 }
 

@@ -79,11 +79,11 @@ func (c *chatReader) read(r io.Reader) error {
 		return err
 	}
 	c.source = buffered
-	cut := 0
+	partial := 0
 	if len(sample) == chatSample {
-		cut = utf8.UTFMax - 1 // it may end inside a character
+		partial = utf8.UTFMax - 1 // it may end inside a character
 	}
-	c.invalid = len(sample)-len(bytes.ToValidUTF8(sample, nil)) > cut
+	c.invalid = len(sample)-len(bytes.ToValidUTF8(sample, nil)) > partial
 	err = c.parse(string(sample))
 	if encoding != string(textfile.UTF8) {
 		c.format += ", " + encoding

@@ -64,8 +64,8 @@ func viewCheck(s *set, r *report) checkView {
 	if r == nil {
 		return v
 	}
-	v.Messages, v.Hits, v.Untested = r.Trials[0].Messages, r.Trials[0].Hits, r.Gaps
-	for _, t := range r.Trials {
+	v.Messages, v.Hits, v.Untested = r.Languages[0].Messages, r.Languages[0].Hits, r.Gaps
+	for _, t := range r.Languages {
 		if t.Relevant {
 			v.Languages = append(v.Languages, languageView{t.Language, t.Messages, t.Hits})
 		}

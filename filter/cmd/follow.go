@@ -17,10 +17,10 @@ import (
 // prints the result. It returns an error if the stage is not in force on one of them.
 func (o pushOptions) follow(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, before []remote.RolloutStatus, c *cli.Call) ([]remote.RolloutStatus, error) {
 	deadline := time.Now().Add(o.Wait)
-	tick := time.NewTicker(pollPause)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		state, err := ask(ctx, o.Options, core)
+		state, err := fetchState(ctx, o.Options, core)
 		if err != nil {
 			return nil, err
 		}

@@ -6,7 +6,7 @@ import (
 )
 
 // wordsOf returns the words of a list as the commands read it, and what they say about it.
-func wordsOf(t *testing.T, name, body string) (words, said string) {
+func wordsOf(t *testing.T, name, body string) (words, output string) {
 	t.Helper()
 	s, err := load([]string{write(t, name, "%list 1\n"+body)}, "")
 	if err != nil {
@@ -19,11 +19,11 @@ func wordsOf(t *testing.T, name, body string) (words, said string) {
 		}
 		all = append(all, e.Word)
 	}
-	said = strings.Join(s.problems, "\n")
+	output = strings.Join(s.problems, "\n")
 	if s.fatal > 0 {
-		return "", said
+		return "", output
 	}
-	return strings.Join(all, "/"), said
+	return strings.Join(all, "/"), output
 }
 
 func TestFramesAndHeadersAreNoWords(t *testing.T) {
@@ -52,8 +52,8 @@ func TestFramesAndHeadersAreNoWords(t *testing.T) {
 		"numbered":            "1. zounds\n2. gadzooks\n3. egad\n",
 		"numbered, Chinese":   "1、zounds\n2、gadzooks\n3、egad\n",
 	} {
-		if words, said := wordsOf(t, "t.csv", body); words != "zounds/gadzooks/egad" || said == "" || strings.Contains(said, "warning") {
-			t.Errorf("%s: %q; %s", name, words, said)
+		if words, output := wordsOf(t, "t.csv", body); words != "zounds/gadzooks/egad" || output == "" || strings.Contains(output, "warning") {
+			t.Errorf("%s: %q; %s", name, words, output)
 		}
 	}
 }
@@ -68,8 +68,8 @@ func TestWhatOnlyLooksLikeAFrameKeepsItsMeaning(t *testing.T) {
 		"text\tseverity=3\nzounds\tseverity=1\n":      "text/zounds",
 		"word,n\nf*k,1\nz***,2\n\"a, b\",1\n!own one": "f*k/z***/a, b/!own one",
 	} {
-		if words, said := wordsOf(t, "t.txt", body); words != want {
-			t.Errorf("%q: %q; %s", body, words, said)
+		if words, output := wordsOf(t, "t.txt", body); words != want {
+			t.Errorf("%q: %q; %s", body, words, output)
 		}
 	}
 }

@@ -24,20 +24,20 @@ type report struct {
 // tooMany reports the languages in which a set matches more ordinary messages than allowed. A
 // list that matches nearly everything is a mistake, even if it is signed. remedy says how to
 // go on anyway; if it is empty, there are only warnings.
-func (s *set) tooMany(trials []corpus.Trial, limit float64, remedy string) {
+func (s *set) tooMany(trials []corpus.LanguageResult, limit float64, remedy string) {
 	for _, t := range trials {
 		if t.Percent() <= limit {
 			continue
 		}
 		worst := t.Entries()[0].Entry
-		most := fmt.Sprintf("%q (%s)", clip(s.entries[worst].Word, 40), s.where(worst))
+		worstEntry := fmt.Sprintf("%q (%s)", clip(s.entries[worst].Word, 40), s.where(worst))
 		if t.Blamed <= limit || remedy == "" {
-			s.problems = append(s.problems, fmt.Sprintf("warning: %.1f %% of ordinary messages in %s have a match; if your users write %[2]s, check %s", t.Percent(), t.Language, most))
+			s.problems = append(s.problems, fmt.Sprintf("warning: %.1f %% of ordinary messages in %s have a match; if your users write %[2]s, check %s", t.Percent(), t.Language, worstEntry))
 			continue
 		}
 		s.fatal++
 		s.problems = append(s.problems, fmt.Sprintf("%s: %.1f %% of ordinary messages have a match, more than the %g %% allowed; check the worst entries, such as %s, or %s",
-			t.Language, t.Percent(), limit, most, remedy))
+			t.Language, t.Percent(), limit, worstEntry, remedy))
 	}
 }
 
@@ -63,7 +63,7 @@ func (s *set) guardPush(refuse bool) {
 	}
 	found := corpus.Guard(f, s.entries)
 	s.onlyExceptions()
-	s.tooMany(found.Trials[1:], corpus.MaxPercent, remedy)
+	s.tooMany(found.Languages[1:], corpus.MaxPercent, remedy)
 	s.untested(found.Gaps)
 }
 
@@ -72,7 +72,7 @@ func (r *report) write(w io.Writer, s *set) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s of %s: engine %s, %s, built in %s\n", human.Count(r.filter.Len(), "entry", "entries"), human.Count(len(s.lists), "list", "lists"),
 		r.filter.Engine(), human.Size(r.filter.MemBytes()), r.built.Round(10*time.Microsecond))
-	for _, t := range r.Trials {
+	for _, t := range r.Languages {
 		if !t.Relevant {
 			continue
 		}

@@ -48,8 +48,8 @@ func TestTheGuardSaysWhatItCannotTest(t *testing.T) {
 	contains(t, must(t, "check", list, "-o", "json"), `"script": "Hangul"`, `"languages": []`)
 
 	flags, _ := serve(t, newFakeCore())
-	_, said, err := invoke(t, "", append([]string{"push", list}, flags...)...)
-	contains(t, said, want)
+	_, output, err := invoke(t, "", append([]string{"push", list}, flags...)...)
+	contains(t, output, want)
 	if err != nil {
 		t.Error(err)
 	}

@@ -36,7 +36,7 @@ func (s *set) compileSet(maxHits float64) *report {
 	s.checkOwnMatches(f)
 	s.onlyExceptions()
 	r.Findings = corpus.Guard(f, s.entries)
-	s.tooMany(r.Trials, maxHits, "raise --max-hits")
+	s.tooMany(r.Languages, maxHits, "raise --max-hits")
 	s.untested(r.Gaps)
 	return r
 }

@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	pollPause  = 100 * time.Millisecond // between two checks of the edges
-	defaultSet = "default"
+	pollInterval = 100 * time.Millisecond // between two checks of the edges
+	defaultSet   = "default"
 )
 
 type pushOptions struct {
@@ -168,7 +168,7 @@ func (o pushOptions) fromLists(inputs []input, remarks io.Writer) (*parcel, erro
 
 // deliver pushes a parcel and waits for the edges.
 func (o pushOptions) deliver(ctx context.Context, core rpc.OperatorClient, p *parcel, c *cli.Call) error {
-	before, err := ask(ctx, o.Options, core)
+	before, err := fetchState(ctx, o.Options, core)
 	if err != nil {
 		return err
 	}

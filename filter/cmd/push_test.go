@@ -31,11 +31,11 @@ type fakeCore struct {
 	rpc.UnimplementedOperatorServer
 	refuse rpc.ControlResult // answer to a push
 
-	mu     sync.Mutex // guards the fields below
-	state  *rpc.ControlState
-	pushed []byte
-	answer func(e *rpc.Edge, f *rpc.FilterSet) *rpc.FilterReport // nil: the edges report nothing
-	looks  int
+	mu       sync.Mutex // guards the fields below
+	state    *rpc.ControlState
+	pushed   []byte
+	response func(e *rpc.Edge, f *rpc.FilterSet) *rpc.FilterReport // nil: the edges report nothing
+	looks    int
 }
 
 func newFakeCore() *fakeCore {
@@ -43,7 +43,7 @@ func newFakeCore() *fakeCore {
 		state: &rpc.ControlState{Edges: []*rpc.Edge{
 			{Incarnation: 1, Name: "e1", Region: "eu"}, {Incarnation: 2, Name: "u1", Region: "us"}, {Incarnation: 3, Name: "u2", Region: "us", Draining: true},
 		}},
-		answer: func(e *rpc.Edge, f *rpc.FilterSet) *rpc.FilterReport {
+		response: func(e *rpc.Edge, f *rpc.FilterSet) *rpc.FilterReport {
 			s := rpc.StageFor(f.GetStages(), e.GetRegion())
 			return &rpc.FilterReport{Name: f.GetName(), Version: s.GetVersion(), Mode: s.GetMode(), Engine: "folded", Words: 2}
 		},
@@ -56,7 +56,7 @@ func (f *fakeCore) ClusterStatus(context.Context, *rpc.StatusRequest) (*rpc.Clus
 	f.looks++
 	if f.looks%2 == 1 && len(f.state.Filters) > 0 {
 		for _, e := range f.state.Edges {
-			if r := f.answer(e, f.state.Filters[0]); r != nil && !e.Draining {
+			if r := f.response(e, f.state.Filters[0]); r != nil && !e.Draining {
 				e.Filters = []*rpc.FilterReport{r}
 			}
 		}
@@ -205,8 +205,8 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct {
-		args []string
-		says string
+		args     []string
+		wantText string
 	}{
 		"another set":      {[]string{"--set", "adults", path}, "made for the set kids"},
 		"lists besides":    {[]string{path, text}, "not both"},
@@ -224,8 +224,8 @@ func TestABundleIsPushedAsItIs(t *testing.T) {
 		"too many sources": {strings.Split(strings.Repeat(text+"\n", bundle.MaxLists)+text, "\n"), "64 lists"},
 	} {
 		var usage *ops.UsageError
-		if err := runAgainst(t, "push", io.Discard, append(flags, c.args...)); !errors.As(err, &usage) || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v, want a usage error: …%s…", name, err, c.says)
+		if err := runAgainst(t, "push", io.Discard, append(flags, c.args...)); !errors.As(err, &usage) || !strings.Contains(err.Error(), c.wantText) {
+			t.Errorf("%s: %v, want a usage error: …%s…", name, err, c.wantText)
 		}
 	}
 }
@@ -247,7 +247,7 @@ func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
 		return &rpc.FilterReport{Name: f.GetName(), Version: f.GetStages()[0].GetVersion(), Mode: f.GetStages()[0].GetMode()}
 	}
 	f := newFakeCore()
-	f.answer = refuses
+	f.response = refuses
 	flags, _ := serve(t, f)
 	path := write(t, "rude.txt", twoWords)
 	var out bytes.Buffer
@@ -255,7 +255,7 @@ func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), `1 of 2 edges refuse default version 1: a jump\x1b of the hit rate`) || !strings.Contains(out.String(), "refused 1") {
 		t.Errorf("refused: %v\n%s", err, out.String())
 	}
-	f.answer = func(*rpc.Edge, *rpc.FilterSet) *rpc.FilterReport { return nil }
+	f.response = func(*rpc.Edge, *rpc.FilterSet) *rpc.FilterReport { return nil }
 	began := time.Now()
 	err = runAgainst(t, "push", &out, append(flags, "--wait", "300ms", path))
 	if err == nil || !strings.Contains(err.Error(), "2 of 2 edges have not put default version 2 in force") || time.Since(began) < 300*time.Millisecond {
@@ -325,7 +325,7 @@ func TestStatusAndRemove(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.state.Edges[1].Filters = []*rpc.FilterReport{{Name: "default", Refused: 1, Problem: "no key\x1b[2J"}}
-	f.answer = func(*rpc.Edge, *rpc.FilterSet) *rpc.FilterReport { return nil }
+	f.response = func(*rpc.Edge, *rpc.FilterSet) *rpc.FilterReport { return nil }
 	got := show()
 	for _, want := range []string{"SHA-256", "enforce", "all", "refused 1", `no key\x1b[2J`, "waiting 1, draining"} {
 		if !strings.Contains(got, want) {

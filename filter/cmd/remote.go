@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-// ask returns the state of the cluster.
-func ask(ctx context.Context, o operator.Options, core rpc.OperatorClient) (*rpc.ControlState, error) {
+// fetchState returns the state of the cluster.
+func fetchState(ctx context.Context, o operator.Options, core rpc.OperatorClient) (*rpc.ControlState, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})

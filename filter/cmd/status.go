@@ -19,7 +19,7 @@ import (
 // which ones the edges use.
 func status(ctx context.Context, c *cli.Call, o *operator.Options) error {
 	return o.Call(ctx, c.Err, func(ctx context.Context, core rpc.OperatorClient) error {
-		state, err := ask(ctx, *o, core)
+		state, err := fetchState(ctx, *o, core)
 		if err != nil {
 			return err
 		}

@@ -98,14 +98,14 @@ func (s *draft) allInOne(words []int) string {
 	words = slices.DeleteFunc(slices.Clone(words), func(i int) bool {
 		return s.exception(i) || s.own(i) && !strings.ContainsAny(lines[i], separators)
 	})
-	least := 3 // parts in a line; several lines may be the rows of a table, and one with options a phrase
+	minParts := 3 // parts in a line; several lines may be the rows of a table, and one with options a phrase
 	if len(words) > 1 || len(words) == 1 && s.own(words[0]) {
-		least = manyInOne
+		minParts = manyInOne
 	}
 	parted := 0
 	for _, i := range words[:min(len(words), manyInOne)] {
 		for _, separator := range separators {
-			if parts := strings.Split(lines[i], string(separator)); len(parts) >= least {
+			if parts := strings.Split(lines[i], string(separator)); len(parts) >= minParts {
 				lines[i] = strings.Join(parts, "\n")
 				parted += len(parts)
 				break

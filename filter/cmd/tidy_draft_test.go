@@ -27,8 +27,8 @@ func TestAdditionsDoNotChangeTheFrame(t *testing.T) {
 			"%default severity=1\nfie\tmatch=exact\nalack\t# old\n": "/fie/alack",
 		} {
 			body := strings.Replace(frame, "@", "\tseverity=4 action=block", 1) + added
-			if words, said := wordsOf(t, "t.txt", body); words != "zounds/gadzooks/egad"+want {
-				t.Errorf("%q: %q; %s", body, words, said)
+			if words, output := wordsOf(t, "t.txt", body); words != "zounds/gadzooks/egad"+want {
+				t.Errorf("%q: %q; %s", body, words, output)
 			}
 			contains(t, must(t, "test", write(t, "t.txt", "%list 1\n"+body), "gadzooks"), "block, severity 4")
 		}
@@ -42,8 +42,8 @@ func TestPhrasesWithOptionsAreNoRows(t *testing.T) {
 		"1. zounds\n2. egad\n2 girls\tseverity=3\n":        "zounds/egad/2 girls",
 		"zounds, gadzooks, egad\n!egad, sir, no\n":         "zounds/gadzooks/egad/!egad, sir, no",
 	} {
-		if words, said := wordsOf(t, "t.txt", body); words != want {
-			t.Errorf("%q: %q; %s", body, words, said)
+		if words, output := wordsOf(t, "t.txt", body); words != want {
+			t.Errorf("%q: %q; %s", body, words, output)
 		}
 	}
 }
@@ -62,8 +62,8 @@ func TestAShortListInACodePage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, said := wordsOf(t, "t.txt", raw)
-		contains(t, said, want)
+		_, output := wordsOf(t, "t.txt", raw)
+		contains(t, output, want)
 	}
 }
 
@@ -73,19 +73,19 @@ func TestMarksWithoutEffectAreTold(t *testing.T) {
 		"バカ\n！バカンス\n": "if it is meant as a mark, write !",
 		"zounds＊\n":   "if it is meant as a mark, write *",
 	} {
-		_, said := wordsOf(t, "t.txt", body)
-		contains(t, said, want)
+		_, output := wordsOf(t, "t.txt", body)
+		contains(t, output, want)
 	}
-	if _, said := wordsOf(t, "t.txt", "|zounds|\nバカ\n死ね！\n"); said != "" {
-		t.Error(said)
+	if _, output := wordsOf(t, "t.txt", "|zounds|\nバカ\n死ね！\n"); output != "" {
+		t.Error(output)
 	}
 	contains(t, must(t, "test", write(t, "t.txt", "%list 1\n|バカ|\n!バカンス\n"), "バカンス", "aバカ", "バカヤロー"), "pass    バカンス", "pass    aバカ", "mask    バカヤロー")
 }
 
 func TestAFileThatIsTriedAsAMessageIsTold(t *testing.T) {
 	list := write(t, "t.txt", words)
-	_, said, err := invoke(t, "", "test", list, list, "hello")
-	if err != nil || strings.Count(said, "is tried as a message") != 1 {
-		t.Errorf("%q, %v", said, err)
+	_, output, err := invoke(t, "", "test", list, list, "hello")
+	if err != nil || strings.Count(output, "is tried as a message") != 1 {
+		t.Errorf("%q, %v", output, err)
 	}
 }

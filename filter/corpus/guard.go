@@ -33,13 +33,13 @@ type language struct {
 // languages begins with the canary corpus.
 var languages = []language{
 	{"Chinese and English", []string{"zh", "en"}, []string{"Han", "Latin"}, sync.OnceValue(Canary)},
-	{"German", []string{"de"}, []string{"Latin"}, written("de")},
-	{"Japanese", []string{"ja"}, []string{"Han", "Hiragana", "Katakana"}, written("ja")},
-	{"Russian", []string{"ru"}, []string{"Cyrillic"}, written("ru")},
-	{"Arabic", []string{"ar"}, []string{"Arabic"}, written("ar")},
+	{"German", []string{"de"}, []string{"Latin"}, messagesOf("de")},
+	{"Japanese", []string{"ja"}, []string{"Han", "Hiragana", "Katakana"}, messagesOf("ja")},
+	{"Russian", []string{"ru"}, []string{"Cyrillic"}, messagesOf("ru")},
+	{"Arabic", []string{"ar"}, []string{"Arabic"}, messagesOf("ar")},
 }
 
-func written(tag string) func() [][]byte {
+func messagesOf(tag string) func() [][]byte {
 	return sync.OnceValue(func() (messages [][]byte) {
 		for _, line := range sections(languageData)[tag] {
 			for message := range strings.SplitSeq(line, " | ") {
@@ -65,12 +65,12 @@ func (l language) covers(k kind) bool {
 type Findings struct {
 	// Trials begins with the canary corpus. Another language is left out if the list has
 	// neither entries for it nor hits in it.
-	Trials []Trial
-	Gaps   Gaps
+	Languages []LanguageResult
+	Gaps      Gaps
 }
 
 // A Trial is the result for one language.
-type Trial struct {
+type LanguageResult struct {
 	*Tally
 	Language string
 	// Relevant says that the list has entries for the language, or hits in it.
@@ -117,7 +117,7 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 	}
 	found := Findings{Gaps: gapsOf(kinds)}
 	for n, l := range languages {
-		t := Trial{Tally: NewTally(f), Language: l.name}
+		t := LanguageResult{Tally: NewTally(f), Language: l.name}
 		for _, message := range l.messages() {
 			t.Add(message)
 		}
@@ -129,7 +129,7 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 			t.Blamed = l.blame(t.Tally, entries)
 		}
 		if n == 0 || t.Relevant {
-			found.Trials = append(found.Trials, t)
+			found.Languages = append(found.Languages, t)
 		}
 	}
 	return found

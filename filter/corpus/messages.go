@@ -75,7 +75,7 @@ func message(r *random) []byte {
 	if len(dst) < want {
 		dst = run(dst, r, want)
 	}
-	return cut(dst)
+	return truncate(dst)
 }
 
 var joins = []string{" ", "，", "。", ", ", "  ", "！", " "}
@@ -90,8 +90,8 @@ func length(r *random) int {
 	return n + r.below(step)
 }
 
-// cut shortens a message to the maximum length, between two characters.
-func cut(message []byte) []byte {
+// truncate shortens a message to the maximum length, between two characters.
+func truncate(message []byte) []byte {
 	for len(message) < minMessage {
 		message = append(message, '~')
 	}

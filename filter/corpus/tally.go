@@ -103,16 +103,16 @@ func sameSpelling(a, b string) bool {
 }
 
 func excerpt(message []byte, m filter.Span) Example {
-	from, cut := int(m.Start), ""
+	from, truncate := int(m.Start), ""
 	for range maxContext {
 		_, size := utf8.DecodeLastRune(message[:from])
 		from -= size
 	}
 	if from > 0 {
-		cut = "…"
+		truncate = "…"
 	}
 	match := clip(message[m.Start:m.End], maxMatch)
-	return Example{Text: cut + string(message[from:m.Start]) + match + clip(message[m.End:], maxContext), Match: match}
+	return Example{Text: truncate + string(message[from:m.Start]) + match + clip(message[m.End:], maxContext), Match: match}
 }
 
 // clip returns the first characters of a text.

@@ -7,12 +7,12 @@ import (
 )
 
 func TestStandsFor(t *testing.T) {
-	type answer struct{ ok, leet bool }
-	no, yes, leet := answer{}, answer{true, false}, answer{true, true}
+	type result struct{ ok, leet bool }
+	no, yes, leet := result{}, result{true, false}, result{true, true}
 	for _, c := range []struct {
 		text string // each of its runes
 		p    rune
-		want answer
+		want result
 	}{
 		{"iIｉіΙ𝓘lL", 'i', yes},
 		{"1!|①！", 'i', leet},
@@ -24,7 +24,7 @@ func TestStandsFor(t *testing.T) {
 		{"0０⓪", 'o', leet},
 		{"oO", '0', leet},
 		{"0０⓪", '0', yes},
-		{"l|", '1', answer{}}, // set below: l is accepted, | is not
+		{"l|", '1', result{}}, // set below: l is accepted, | is not
 		{"i", '1', no},
 		{"4@＠", 'a', leet},
 		{"3③", 'e', leet},
@@ -50,7 +50,7 @@ func TestStandsFor(t *testing.T) {
 				want = leet
 			}
 			ok, l := StandsFor(r, c.p)
-			if (answer{ok, l}) != want {
+			if (result{ok, l}) != want {
 				t.Errorf("StandsFor(%c, %c) = %v, %v, want %v", r, c.p, ok, l, want)
 			}
 		}

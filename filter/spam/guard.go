@@ -45,7 +45,7 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	var s shape
 	s.measure(m.Text)
 	if !r.CountsRepeats() {
-		return r.judge(m.Text, &s, 0)
+		return r.evaluate(m.Text, &s, 0)
 	}
 	ms := now.UnixMilli()
 	text, own := g.identify(m.Room, m.User, s.fingerprint)
@@ -62,7 +62,7 @@ func (g *Guard) Check(r *Rules, m Message, now time.Time) Hit {
 	}
 	repeated := first.count[verdict]
 	lock.Unlock()
-	return r.judge(m.Text, &s, repeated)
+	return r.evaluate(m.Text, &s, repeated)
 }
 
 // Saw counts a message that was committed, through any edge. Check uses the larger of this count and its own.

@@ -34,7 +34,7 @@ func (r *Rules) Mask(text []byte, hit Hit) []byte {
 			limits[u.kind] = min(limits[u.kind], u.limit)
 		}
 	}
-	text = cutExcess(text, &limits)
+	text = trimExcess(text, &limits)
 	if len(bytes.TrimSpace(text)) == 0 {
 		return []byte("*")
 	}
@@ -56,13 +56,13 @@ func starLinks(text []byte, allow []string) []byte {
 	return append(out, text[at:]...)
 }
 
-// cutExcess leaves out what is above the limits. A rule that the text does not break has the limit math.MaxInt.
-func cutExcess(text []byte, limits *[len(kinds)]int) []byte {
+// trimExcess leaves out what is above the limits. A rule that the text does not break has the limit math.MaxInt.
+func trimExcess(text []byte, limits *[len(kinds)]int) []byte {
 	t := classes()
 	out := make([]byte, 0, len(text))
 	var s shape
-	cut := false // the last character that takes space was left out
-	sign := 0    // where that character begins in out
+	dropped := false // the last character that takes space was left out
+	sign := 0        // where that character begins in out
 	for len(text) > 0 {
 		r, size := utf8.DecodeRune(text)
 		char, c, before := text[:size], t.of(r), s
@@ -70,29 +70,29 @@ func cutExcess(text []byte, limits *[len(kinds)]int) []byte {
 		s.add(r, c)
 		switch {
 		case c == classHidden || c == classMark:
-			if !cut && s.piled <= limits[marks] && (s.hidden == before.hidden || limits[invisible] == math.MaxInt) {
+			if !dropped && s.piled <= limits[marks] && (s.hidden == before.hidden || limits[invisible] == math.MaxInt) {
 				out = append(out, char...)
 			}
 			continue
 		case c == classEmoji && s.emoji > limits[emoji]:
-			cut = true
+			dropped = true
 			continue
 		case s.mention && s.mentions > limits[mentions]:
-			cut = true
+			dropped = true
 			if s.mentions > before.mentions {
 				out = out[:sign] // the @
 			}
 			continue
 		case c == classBreak && s.lineBreaks >= limits[lines]:
 			char, c = []byte(" "), classSpace
-			cut = true
+			dropped = true
 		case c == classCapital && limits[capitals] != math.MaxInt && utf8.RuneLen(unicode.ToLower(r)) <= size:
 			char = utf8.AppendRune(nil, unicode.ToLower(r))
 		}
-		if cut && c == classSpace && bytes.HasSuffix(out, []byte(" ")) {
+		if dropped && c == classSpace && bytes.HasSuffix(out, []byte(" ")) {
 			continue
 		}
-		cut, sign, out = false, len(out), append(out, char...)
+		dropped, sign, out = false, len(out), append(out, char...)
 	}
 	return out
 }

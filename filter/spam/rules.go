@@ -93,9 +93,9 @@ type rule struct {
 
 // Rules are the rules in force in a room. They are safe for concurrent use. A nil *Rules lets everything pass.
 type Rules struct {
-	list          []rule // by kind; in raid mode a kind may be there twice
-	words         *wordList
-	leastCapitals int // the lowest limit of a rule capitals
+	list        []rule // by kind; in raid mode a kind may be there twice
+	words       *wordList
+	minCapitals int // the lowest limit of a rule capitals
 }
 
 // Compile returns the rules of a room, or nil if none is on. A rule in own replaces the policy's rule of the same
@@ -105,7 +105,7 @@ func Compile(policy, own, raid []*wire.SpamRule, raidOn bool, words []string) *R
 	if len(raid) == 0 {
 		raid = builtInRaid
 	}
-	r := Rules{words: compileWords(words), leastCapitals: math.MaxInt}
+	r := Rules{words: compileWords(words), minCapitals: math.MaxInt}
 	for k := range kind(len(kinds)) {
 		usual := cmp.Or(named(own, k), named(policy, k))
 		r.add(k, usual, 1, nil)
@@ -147,16 +147,16 @@ func (r *Rules) add(k kind, from *wire.SpamRule, bit uint16, alsoAllow []string)
 		muteMS:   cmp.Or(int64(from.GetMuteMs()), defaultMuteMS),
 	})
 	if k == capitals {
-		r.leastCapitals = min(r.leastCapitals, limit)
+		r.minCapitals = min(r.minCapitals, limit)
 	}
 }
 
 // CountsRepeats reports whether the rule repeats or crowd is on, so that Guard.Saw has work to do.
 func (r *Rules) CountsRepeats() bool { return r != nil && len(r.list) > 0 && r.list[0].kind <= crowd }
 
-// judge returns the strongest verdict. repeated has the bits of the rules whose counts are above their limits.
-func (r *Rules) judge(text []byte, s *shape, repeated uint16) (hit Hit) {
-	if repeated == 0 && s.isPlain(r.leastCapitals) {
+// evaluate returns the strongest verdict. repeated has the bits of the rules whose counts are above their limits.
+func (r *Rules) evaluate(text []byte, s *shape, repeated uint16) (hit Hit) {
+	if repeated == 0 && s.isPlain(r.minCapitals) {
 		return Hit{}
 	}
 	for i := range r.list {

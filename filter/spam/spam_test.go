@@ -39,7 +39,7 @@ func (r *room) message(user, text string) spam.Message {
 	return spam.Message{Room: "live", User: user, Key: fmt.Append(nil, r.sent), Text: []byte(text)}
 }
 
-func (r *room) say(user, text string) spam.Hit {
+func (r *room) send(user, text string) spam.Hit {
 	return r.guard.Check(r.rules, r.message(user, text), r.now)
 }
 
@@ -63,7 +63,7 @@ func TestOrdinaryWritingPasses(t *testing.T) {
 		strings.Repeat("1\ufe0f\u20e3", 8), strings.Repeat("🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f", 3), "¯\\_(ツ)_/¯", "( ͡° ͜ʖ ͡°)",
 		"example.com", "see https://clips.EXAMPLE.com/a/b.html?x=1.", "(www.example.com), ok", "看https://example.com很好。OK", "ann@example.com", "https://example.com:443/@ann",
 	} {
-		if hit := r.say(fmt.Sprint(i), text); hit != (spam.Hit{}) {
+		if hit := r.send(fmt.Sprint(i), text); hit != (spam.Hit{}) {
 			t.Errorf("%q: %+v", text, hit)
 		}
 	}
@@ -87,10 +87,10 @@ func TestEachRuleIsNamedAndMasks(t *testing.T) {
 		{"invisible", "😀" + strings.Repeat("\U000e0041", 9), "😀"},
 		{"links", "evil.io or example.com", "******* or example.com"},
 	} {
-		if hit := blocking.say(fmt.Sprint(i), c.text); hit.Rule != c.rule || hit.Action != filter.Block {
+		if hit := blocking.send(fmt.Sprint(i), c.text); hit.Rule != c.rule || hit.Action != filter.Block {
 			t.Errorf("%q: %+v, want %s", c.text, hit, c.rule)
 		}
-		if got := masking.rules.Mask([]byte(c.text), masking.say(fmt.Sprint(i), c.text)); string(got) != c.masked {
+		if got := masking.rules.Mask([]byte(c.text), masking.send(fmt.Sprint(i), c.text)); string(got) != c.masked {
 			t.Errorf("%q is masked as %q, want %q", c.text, got, c.masked)
 		}
 	}
@@ -118,12 +118,12 @@ func TestLinks(t *testing.T) {
 		"加我ｅｖｉｌ。ｃｏｍ好":                        "ｅｖｉｌ。ｃｏｍ",
 		"192.0.2.7:8080":                     "192.0.2.7:8080",
 	} {
-		if hit := r.say("ann", text); hit.Match != want {
+		if hit := r.send("ann", text); hit.Match != want {
 			t.Errorf("%q: %+v, want %q", text, hit, want)
 		}
 	}
 	r = newRoom(&wire.SpamRule{Rule: "links", Limit: new(uint32(1))})
-	if one, two := r.say("ann", "a.com"), r.say("ann", "a.com b.com"); one.Rule != "" || two.Match != "b.com" {
+	if one, two := r.send("ann", "a.com"), r.send("ann", "a.com b.com"); one.Rule != "" || two.Match != "b.com" {
 		t.Errorf("with one link allowed: %+v, %+v", one, two)
 	}
 }
@@ -131,22 +131,22 @@ func TestLinks(t *testing.T) {
 func TestRepeatsSeeThroughDisguises(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats", Limit: new(uint32(1))})
 	for _, text := range []string{"buy my stuff", "1", "2", "😀", "😢", "buy my staff", "कि", "का"} {
-		if hit := r.say("ann", text); hit.Rule != "" {
+		if hit := r.send("ann", text); hit.Rule != "" {
 			t.Errorf("%q: %+v", text, hit)
 		}
 	}
 	for _, text := range []string{"BUY my stuff", "b u y  mystuff", "buy my\u200b stuff \U000e0000", "buy my stuff!!! (17)", "buy my stuff 😀", "buу mу ｓｔｕｆｆ", "1!", "😀 "} {
-		if hit := r.say("ann", text); hit.Rule != "repeats" {
+		if hit := r.send("ann", text); hit.Rule != "repeats" {
 			t.Errorf("%q: %+v", text, hit)
 		}
 	}
 	elsewhere := r.message("ann", "buy my stuff")
 	elsewhere.Room = "other"
-	if r.say("bob", "buy my stuff").Rule != "" || r.guard.Check(r.rules, elsewhere, r.now).Rule != "" {
+	if r.send("bob", "buy my stuff").Rule != "" || r.guard.Check(r.rules, elsewhere, r.now).Rule != "" {
 		t.Error("another user or room is affected")
 	}
 	r.now = r.now.Add(30 * time.Second)
-	if r.say("ann", "buy my stuff").Rule != "" {
+	if r.send("ann", "buy my stuff").Rule != "" {
 		t.Error("a repeat after the window")
 	}
 }
@@ -157,7 +157,7 @@ func TestARetryGetsTheSameVerdict(t *testing.T) {
 	for range 5 {
 		r.guard.Check(r.rules, first, noon)
 	}
-	if r.say("ann", advert).Rule != "" {
+	if r.send("ann", advert).Rule != "" {
 		t.Error("retries were counted")
 	}
 	third := r.message("ann", advert)
@@ -178,7 +178,7 @@ func TestACrowdMayCheerButNotAdvertise(t *testing.T) {
 		"hahahahahahahahahahahahahahahah", "LETS GOOOOOOOOOOO", "Happy birthday!", "🎉🎉🎉", "?", "ㅋㅋㅋㅋㅋㅋㅋㅋ",
 	} {
 		for user := range 50 {
-			if hit := r.say(fmt.Sprint(user), text); hit.Rule != "" {
+			if hit := r.send(fmt.Sprint(user), text); hit.Rule != "" {
 				t.Fatalf("%q: %+v", text, hit)
 			}
 		}
@@ -186,12 +186,12 @@ func TestACrowdMayCheerButNotAdvertise(t *testing.T) {
 	r = newRoom(&wire.SpamRule{Rule: "crowd"})
 	for _, text := range []string{advert, "a.com", "加微信领取免费福利视频"} {
 		for range 9 {
-			if r.say("0", text).Rule != "" {
+			if r.send("0", text).Rule != "" {
 				t.Fatal("one user is a crowd")
 			}
 		}
 		for user := range 8 {
-			if hit := r.say(fmt.Sprint(user), text); (hit.Rule == "crowd") != (user >= 5) {
+			if hit := r.send(fmt.Sprint(user), text); (hit.Rule == "crowd") != (user >= 5) {
 				t.Errorf("%q of user %d: %+v", text, user, hit)
 			}
 		}
@@ -202,17 +202,17 @@ func TestMessagesOfOtherEdgesCountOnce(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats"}, &wire.SpamRule{Rule: "crowd", Limit: new(uint32(3))})
 	saw := func(user string) { r.guard.Saw(r.rules, "live", user, []byte(advert), noon) }
 	for range 2 {
-		if r.say("ann", advert).Rule != "" {
+		if r.send("ann", advert).Rule != "" {
 			t.Error("a message of this edge is counted twice")
 		}
 		saw("ann")
 		saw("bob")
 	}
-	if hit := r.say("bob", advert); hit.Rule != "repeats" {
+	if hit := r.send("bob", advert); hit.Rule != "repeats" {
 		t.Errorf("bob, after two copies elsewhere: %+v", hit)
 	}
 	saw("cy")
-	if hit := r.say("dee", advert); hit.Rule != "crowd" {
+	if hit := r.send("dee", advert); hit.Rule != "crowd" {
 		t.Errorf("the fourth user: %+v", hit)
 	}
 }
@@ -237,12 +237,12 @@ func TestConcurrentCopiesPassOnlyUpToTheLimit(t *testing.T) {
 
 func TestAFloodDoesNotPushOutARepeater(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats"})
-	r.say("ann", advert)
-	r.say("ann", advert)
+	r.send("ann", advert)
+	r.send("ann", advert)
 	for i := range 600_000 {
 		r.guard.Saw(r.rules, "live", fmt.Sprint(i), []byte("hi"), noon)
 	}
-	if r.say("ann", advert).Rule == "" || r.say("bob", advert).Rule != "" {
+	if r.send("ann", advert).Rule == "" || r.send("bob", advert).Rule != "" {
 		t.Error("wrong verdicts in a full guard")
 	}
 }
@@ -281,7 +281,7 @@ func TestPolicyRoomAndRaidCombine(t *testing.T) {
 		{nil, list{{Rule: "lines", Action: "shadow", Limit: new(uint32(1))}}, true, "evil.io", filter.Flag},
 	} {
 		r.rules = spam.Compile(policy, c.own, c.raid, c.raidOn, nil)
-		if hit := r.say(fmt.Sprint(r.sent), c.text); hit.Action != c.want {
+		if hit := r.send(fmt.Sprint(r.sent), c.text); hit.Action != c.want {
 			t.Errorf("%+v: %+v", c, hit)
 		}
 	}
@@ -314,7 +314,7 @@ func FuzzMask(f *testing.F) {
 	}
 	r := newRoom(everyRule("mask")[2:]...)
 	f.Fuzz(func(t *testing.T, text string) {
-		got := r.rules.Mask([]byte(text), r.say("ann", text))
+		got := r.rules.Mask([]byte(text), r.send("ann", text))
 		if len(got) > len(text) || len(got) == 0 && text != "" || utf8.ValidString(text) && !utf8.Valid(got) {
 			t.Errorf("%q is masked as %q", text, got)
 		}
@@ -328,7 +328,7 @@ func TestAttemptsThatSlowModeRefusesAreNoRepeats(t *testing.T) {
 		m.TooSoon = true
 		return r.guard.Check(r.rules, m, r.now).Action
 	}
-	got := []filter.Action{tooSoon(), tooSoon(), r.say("ann", advert).Action, tooSoon()}
+	got := []filter.Action{tooSoon(), tooSoon(), r.send("ann", advert).Action, tooSoon()}
 	if want := []filter.Action{filter.Pass, filter.Pass, filter.Pass, filter.Block}; !slices.Equal(got, want) {
 		t.Errorf("verdicts %v, want %v", got, want)
 	}
@@ -337,7 +337,7 @@ func TestAttemptsThatSlowModeRefusesAreNoRepeats(t *testing.T) {
 func TestALimitOfZeroAllowsNone(t *testing.T) {
 	for rule, text := range map[string]string{"emoji": "hi 😀", "mentions": "hi @bob", "capitals": "OK", "marks": "e\u0301", "invisible": "a\u200bb"} {
 		r := newRoom(&wire.SpamRule{Rule: rule, Limit: new(uint32(0))})
-		if hit, plain := r.say("ann", text), r.say("ann", "hi"); hit.Rule != rule || plain.Action != filter.Pass {
+		if hit, plain := r.send("ann", text), r.send("ann", "hi"); hit.Rule != rule || plain.Action != filter.Pass {
 			t.Errorf("%s: %q gets %v, and a plain text %v", rule, text, hit, plain)
 		}
 	}

@@ -50,7 +50,7 @@ func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 	at, tag := t.place(hash, windowMS)
 	b, lock := &t.buckets[at], &t.locks[at%len(t.locks)]
 	lock.Lock()
-	weakest, least := 0, int64(math.MaxInt64)
+	weakest, lowest := 0, int64(math.MaxInt64)
 	for i := range b {
 		e, worth := &b[i], int64(0)
 		if e.until > ms {
@@ -59,8 +59,8 @@ func (t *table) lock(hash uint64, ms, windowMS int64) (*entry, *sync.Mutex) {
 			}
 			worth = int64(e.count.larger())<<32 + e.until - ms
 		}
-		if worth < least {
-			weakest, least = i, worth
+		if worth < lowest {
+			weakest, lowest = i, worth
 		}
 	}
 	e := &b[weakest]

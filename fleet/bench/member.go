@@ -108,11 +108,11 @@ func (s *session) await(ctx context.Context, event <-chan struct{}) error {
 	}
 }
 
-// cut ends the member's connection from this side and waits until it has ended.
-func (m *member) cut() {
+// disconnect ends the member's connection from this side and waits until it has ended.
+func (m *member) disconnect() {
 	s := m.session.Load()
 	s.expected.Store(true)
-	m.conn.Cut()
+	m.conn.Disconnect()
 	<-s.ended
 }
 

@@ -105,7 +105,7 @@ func (r *run) storm(ctx context.Context) error {
 		var all sync.WaitGroup
 		all.Go(func() { pace(loading, r.publishers, r.opt.Rate*float64(r.opt.Rooms)) })
 		if ledger.Wait(loading, r.opt.Warmup+r.opt.Duration/4) == nil {
-			failed = r.cutAndResume(ctx) // may take longer than the load
+			failed = r.disconnectAndResume(ctx) // may take longer than the load
 		}
 		all.Wait()
 	})
@@ -117,26 +117,26 @@ func (r *run) storm(ctx context.Context) error {
 
 // Recovery is the result of a storm.
 type Recovery struct {
-	Members int     `json:"members"`
-	CutMS   float64 `json:"cut_ms"`      // until all members had noticed the disconnect
-	LiveMS  float64 `json:"all_live_ms"` // from then until all had received what they missed
+	Members      int     `json:"members"`
+	DisconnectMS float64 `json:"cut_ms"`      // until all members had noticed the disconnect
+	LiveMS       float64 `json:"all_live_ms"` // from then until all had received what they missed
 }
 
-func (r *run) cutAndResume(ctx context.Context) error {
+func (r *run) disconnectAndResume(ctx context.Context) error {
 	began := time.Now()
 	var cutting sync.WaitGroup
 	for _, m := range r.members {
-		cutting.Go(m.cut)
+		cutting.Go(m.disconnect)
 	}
 	cutting.Wait()
-	cut := time.Now()
+	disconnect := time.Now()
 	fmt.Fprintf(r.stderr, "%6.1fs  %d members disconnected\n", time.Since(r.began).Seconds(), len(r.members))
 	if err := r.connectMembers(ctx, "resumed"); err != nil {
 		return fmt.Errorf("resume: %w", err)
 	}
 	r.recovery = &Recovery{
-		Members: len(r.members),
-		CutMS:   float64(cut.Sub(began).Microseconds()) / 1e3, LiveMS: float64(time.Since(cut).Microseconds()) / 1e3,
+		Members:      len(r.members),
+		DisconnectMS: float64(disconnect.Sub(began).Microseconds()) / 1e3, LiveMS: float64(time.Since(disconnect).Microseconds()) / 1e3,
 	}
 	fmt.Fprintf(r.stderr, "%6.1fs  all members caught up after %.0f ms\n", time.Since(r.began).Seconds(), r.recovery.LiveMS)
 	return nil

@@ -108,14 +108,14 @@ func (p *publisher) gap(g client.Gap) { p.track.Gap(g.Last) }
 func (p *publisher) send(due int64, done func()) {
 	n := p.run.ledger.Sent(p.id)
 	p.text = ledger.AppendMessage(p.text[:0], p.id, n, due, p.run.opt.Size)
-	answered := func(_ client.Ack, err error) {
+	onResponse := func(_ client.Ack, err error) {
 		p.record(n, due, err)
 		if done != nil {
 			done()
 		}
 	}
-	if err := p.client.PublishAsync(p.name, client.Message{Text: string(p.text)}, answered); err != nil {
-		answered(client.Ack{}, err) // PublishAsync does not call the callback after an error
+	if err := p.client.PublishAsync(p.name, client.Message{Text: string(p.text)}, onResponse); err != nil {
+		onResponse(client.Ack{}, err) // PublishAsync does not call the callback after an error
 	}
 }
 

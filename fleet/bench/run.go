@@ -207,14 +207,14 @@ func (r *run) load(ctx context.Context, send func(context.Context)) error {
 	if err != nil {
 		return err
 	}
-	return r.settle(ctx, func() bool { return r.answered() && r.ledger.Missing() == 0 })
+	return r.settle(ctx, func() bool { return r.onResponse() && r.ledger.Missing() == 0 })
 }
 
-func (r *run) answered() bool { return r.ledger.Progress().Pending() == 0 }
+func (r *run) onResponse() bool { return r.ledger.Progress().Pending() == 0 }
 
 // readBack lets one publisher of each room read its history.
 func (r *run) readBack(ctx context.Context) error {
-	if err := r.settle(ctx, r.answered); err != nil {
+	if err := r.settle(ctx, r.onResponse); err != nil {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)

@@ -98,13 +98,13 @@ func TestSoakReportsRefusals(t *testing.T) {
 }
 
 func TestSoakRefusesWhatItCannotDo(t *testing.T) {
-	for args, says := range map[string]string{
+	for args, wantText := range map[string]string{
 		"soak": "--server", "soak --server http://x": "begin with ws://", "soak --server ws://x --rate 100": "messages a second for each",
 		"soak --server ws://x --clients 1 --rooms 2": "--clients 1", "soak --server ws://x --ca none": "--ca", "soak --server ws://x --duration 3h": "--duration",
 	} {
 		err := Command().Run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
 		var usage *ops.UsageError
-		if !errors.As(err, &usage) || !strings.Contains(err.Error(), says) {
+		if !errors.As(err, &usage) || !strings.Contains(err.Error(), wantText) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}

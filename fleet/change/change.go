@@ -210,17 +210,17 @@ func (c *Change) address(cl *spec.Cluster, node string) {
 
 // Waves returns the clusters and files of the first half.
 func (c *Change) Waves() (*spec.Fleet, render.Files) {
-	f := only(c.now, c.answers)
+	f := only(c.now, c.responds)
 	return f, within(c.nowFiles, Folders(f)...)
 }
 
 // Clusters returns a description with all clusters that have to be read.
-func (c *Change) Clusters() *spec.Fleet { return only(c.all, c.answers) }
+func (c *Change) Clusters() *spec.Fleet { return only(c.all, c.responds) }
 
-func (c *Change) answers(cluster string) bool { return !slices.Contains(c.in.Lost, cluster) }
+func (c *Change) responds(cluster string) bool { return !slices.Contains(c.in.Lost, cluster) }
 
-// MayAsk reports whether a core node can speak for the cluster. One that was removed has an old state.
-func (c *Change) MayAsk(node string) bool {
+// MayQuery reports whether a core node can speak for the cluster. One that was removed has an old state.
+func (c *Change) MayQuery(node string) bool {
 	return c.want.has(node) || len(c.want.without(c.have)) == len(c.want.nodes())
 }
 

@@ -98,7 +98,7 @@ func TestEveryKeyHasARule(t *testing.T) {
 	}
 }
 
-type refusal struct{ key, old, new, says string }
+type refusal struct{ key, old, new, wantText string }
 
 func patch(op, path, value string) string {
 	return fmt.Sprintf("patches: [{target: {kind: StatefulSet, name: core-eu-1}, patch: [{op: %s, path: /spec/%s, value: %s}]}]", op, path, value)
@@ -140,7 +140,7 @@ func TestWhatCannotChangeIsRefused(t *testing.T) {
 		c := must(New(input(r.old, r.new)))
 		l := healthy(c)
 		l.Clusters["eu-1"] = Cluster{Unknown: "it is silent", Storage: &Storage{}}
-		contains(t, must(c.Plan(l)).Refused, cmp.Or(r.says, " "+r.key+": "))
+		contains(t, must(c.Plan(l)).Refused, cmp.Or(r.wantText, " "+r.key+": "))
 	}
 }
 

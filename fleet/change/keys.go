@@ -24,17 +24,17 @@ const noEffect = "no effect, because it changes no rendered object; it may need 
 // changedKeys leaves out clusters that come or go, and keys that can be refused. Steps and
 // refusals name those.
 func (c *Change) changedKeys(was *spec.Fleet) []Key {
-	before, keys, trial := map[string]reflect.Value{}, []Key{}, clone(c.in.Want)
+	before, keys, candidate := map[string]reflect.Value{}, []Key{}, clone(c.in.Want)
 	eachKey(reflect.ValueOf(*was), "", "", func(_, place string, value reflect.Value) { before[place] = value })
-	eachKey(reflect.ValueOf(trial).Elem(), "", "", func(key, place string, value reflect.Value) {
+	eachKey(reflect.ValueOf(candidate).Elem(), "", "", func(key, place string, value reflect.Value) {
 		old, had := before[place]
 		wanted := value.Interface()
-		if !had || reflect.DeepEqual(old.Interface(), wanted) || rules[key].remedy != "" || toldElsewhere(key, was, c.in.Want) {
+		if !had || reflect.DeepEqual(old.Interface(), wanted) || rules[key].remedy != "" || reportedElsewhere(key, was, c.in.Want) {
 			return
 		}
 		effect := cmp.Or(consequence(key, was, c.in.Want), rules[key].effect)
 		value.Set(old)
-		if strings.HasPrefix(effect, inWaves) && c.rendersAlike(key, trial) {
+		if strings.HasPrefix(effect, inWaves) && c.rendersAlike(key, candidate) {
 			effect = noEffect
 		}
 		value.Set(reflect.ValueOf(wanted))
@@ -44,8 +44,8 @@ func (c *Change) changedKeys(was *spec.Fleet) []Key {
 }
 
 // rendersAlike reports whether trial, which has the old value of one key, gives the wanted files.
-func (c *Change) rendersAlike(key string, trial *spec.Fleet) bool {
-	dirs := Folders(trial)
+func (c *Change) rendersAlike(key string, candidate *spec.Fleet) bool {
+	dirs := Folders(candidate)
 	alike := func(files render.Files) bool {
 		return maps.EqualFunc(within(files, dirs...), within(c.final, dirs...), bytes.Equal)
 	}
@@ -53,16 +53,16 @@ func (c *Change) rendersAlike(key string, trial *spec.Fleet) bool {
 	case "version.digest": // in every workload
 		return false
 	case "flux.registry": // in the components, which Render only copies
-		return !slices.ContainsFunc(trial.Clusters(), func(cl *spec.Cluster) bool { return !cl.Flux.Existing })
+		return !slices.ContainsFunc(candidate.Clusters(), func(cl *spec.Cluster) bool { return !cl.Flux.Existing })
 	case "flux.service_account", "predictor.autoscaler": // Render reads the clusters' copies, which are keys too
 		return alike(c.in.Files)
 	}
-	files, err := render.Render(trial, c.in.Components)
+	files, err := render.Render(candidate, c.in.Components)
 	return err == nil && alike(files)
 }
 
-// toldElsewhere reports whether a refusal or another key says what happens.
-func toldElsewhere(key string, was, is *spec.Fleet) bool {
+// reportedElsewhere reports whether a refusal or another key says what happens.
+func reportedElsewhere(key string, was, is *spec.Fleet) bool {
 	a, b := was.Backup, is.Backup
 	switch {
 	case key == "core.storage":

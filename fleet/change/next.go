@@ -54,7 +54,7 @@ func waitf(format string, args ...any) *Action {
 func (c *Change) Next(l Live) *Action {
 	phases := []func(Live) *Action{c.visible, c.disks, c.adopted, c.place, c.placed, c.shrink, c.settled}
 	if c.needsCore() {
-		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.place, c.drain, c.drop, c.placed, c.shrink, c.settled, c.forget}
+		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.place, c.drain, c.drop, c.placed, c.shrink, c.settled, c.removeRegions}
 	}
 	for _, phase := range phases {
 		if a := phase(l); a != nil {
@@ -240,8 +240,8 @@ func (c *Change) settled(l Live) *Action {
 	return nil
 }
 
-// forget deletes the records of regions that have left: core keeps none that only says "active".
-func (c *Change) forget(l Live) *Action {
+// removeRegions deletes the records of regions that have left: core keeps none that only says "active".
+func (c *Change) removeRegions(l Live) *Action {
 	for _, name := range c.leavingRegions() {
 		if l.inUse(name) {
 			return waitf("core still knows edges or nodes in region %s", name)

@@ -214,7 +214,7 @@ func (c *Change) checkCore(p *Plan, l Live) {
 			if why := l.unready(n); why != "" {
 				p.Notes = append(p.Notes, why)
 			}
-			if !c.answers(n.Cluster) && l.status(n.Name) != nil {
+			if !c.responds(n.Cluster) && l.status(n.Name) != nil {
 				p.Notes = append(p.Notes, n.Name+" answers, although --lost names its cluster")
 			}
 		}

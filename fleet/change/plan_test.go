@@ -23,7 +23,7 @@ func from(old, was, is string) *Change {
 func TestThePlanNamesTheConsequences(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const more, backup = "#more", "backup: {cluster: eu-1, storage: 5GiB}"
-	for _, x := range []struct{ old, was, is, says, never string }{
+	for _, x := range []struct{ old, was, is, wantText, never string }{
 		{more, more, "services: {core: {class: x}}", "only those of new nodes", "ClusterIP"},
 		{more, withoutService, "services: {core: {type: ClusterIP}}", "update us-1", "is refused"},
 		{"edge: {", "edge: {", "edge: {service: ClusterIP, ", "those outside eu-1 lose the edges", "notice nothing"},
@@ -45,8 +45,8 @@ func TestThePlanNamesTheConsequences(t *testing.T) {
 		if len(p.Refused) > 0 {
 			got += p.Refused.Error()
 		}
-		if !strings.Contains(got, x.says) || strings.Contains(got, x.never) {
-			t.Errorf("%s: want %q and not %q in:\n%s", x.is, x.says, x.never, got)
+		if !strings.Contains(got, x.wantText) || strings.Contains(got, x.never) {
+			t.Errorf("%s: want %q and not %q in:\n%s", x.is, x.wantText, x.never, got)
 		}
 	}
 }

@@ -211,7 +211,7 @@ func (all *Refusals) immutable(was, is *folder) {
 func (all *Refusals) keepsData(was, is *folder) {
 	exposed := func(o object) bool {
 		retention := at(o, "spec", "persistentVolumeClaimRetentionPolicy")
-		return render.HoldsData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled" ||
+		return render.StoresData(text(o, "kind")) && text(o, "metadata", "annotations", render.PruneAnnotation) != "disabled" ||
 			text(retention, "whenDeleted") == "Delete" || text(retention, "whenScaled") == "Delete"
 	}
 	for _, id := range sorted(is.objects) {

@@ -51,7 +51,7 @@ func (c *cluster) targets(ctx context.Context) (list []target, err error) {
 		if err != nil {
 			return nil, err
 		}
-		t := target{address: endpoint, host: u.Hostname(), service: "edge", dial: observe.Answers}
+		t := target{address: endpoint, host: u.Hostname(), service: "edge", dial: observe.Probe}
 		if transport.OverUDP(endpoint) {
 			t.service = "edge-quic"
 		}

@@ -33,10 +33,10 @@ func (c *cluster) connect(ctx context.Context) (version string, err error) {
 }
 
 func send(ctx context.Context, r *rest.Request) (*object, error) {
-	answer, o := r.Do(ctx), &object{}
-	body, err := answer.Raw()
+	response, o := r.Do(ctx), &object{}
+	body, err := response.Raw()
 	if err != nil {
-		return nil, answer.Error() // it has the API server's own message
+		return nil, response.Error() // it has the API server's own message
 	}
 	if err := json.Unmarshal(body, &o.Object); err != nil {
 		return nil, fmt.Errorf("read %s: %w", r.URL().Path, err)

@@ -96,8 +96,8 @@ func (c *cluster) run(ctx context.Context, files render.Files) {
 	}
 	c.version(server)
 	for _, check := range []struct {
-		name string
-		ask  func(context.Context) error
+		name  string
+		query func(context.Context) error
 	}{
 		{"flux", c.flux}, // first, because it finds out whether the fleet has started
 		{"storage", c.storage},
@@ -112,7 +112,7 @@ func (c *cluster) run(ctx context.Context, files render.Files) {
 	} {
 		c.check = check.name
 		var conflict *observe.Conflict
-		if err := check.ask(ctx); errors.As(err, &conflict) {
+		if err := check.query(ctx); errors.As(err, &conflict) {
 			c.add(Problem, conflict.Cause, conflict.Remedy)
 		} else if err != nil {
 			c.add(Unknown, err.Error(), "run the check again, as a user who may read this")

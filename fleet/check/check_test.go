@@ -23,11 +23,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// answers are an API server: JSON or an HTTP status, by path and selected name. The entry
+// responses are an API server: JSON or an HTTP status, by path and selected name. The entry
 // "deny" is a text in the access reviews that are denied.
-type answers map[string]string
+type responses map[string]string
 
-func (a answers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a responses) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	body := cmp.Or(a[r.URL.Path+strings.TrimPrefix(r.URL.Query().Get("fieldSelector"), "metadata.name")], a[r.URL.Path], a["*"], "404")
 	switch {
@@ -44,7 +44,7 @@ func (a answers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, body)
 }
 
-func (a answers) with(more answers) answers {
+func (a responses) with(more responses) responses {
 	a = maps.Clone(a)
 	maps.Copy(a, more)
 	return a
@@ -63,35 +63,35 @@ const (
 )
 
 // fresh is a suitable cluster without Flux.
-var fresh = answers{
+var fresh = responses{
 	"/version": `{"gitVersion":"v1.34.1-eks-5"}`, "/api/v1/namespaces/kube-system": `{"metadata":{"uid":"1"}}`,
 	classes:                        items(`{"metadata":{"name":"ssd","annotations":{"storageclass.kubernetes.io/is-default-class":"true"}}}`),
 	"/apis/metrics.k8s.io/v1beta1": "{}", apiServices: items(), services: items(), "/api/v1/namespaces/barrage/events": items(),
 }
 
-func controller(name, tag, arg string) answers {
-	return answers{deployment + name: items(fmt.Sprintf(`{"metadata":{"namespace":"flux-system"},"status":{"readyReplicas":1},
+func controller(name, tag, arg string) responses {
+	return responses{deployment + name: items(fmt.Sprintf(`{"metadata":{"namespace":"flux-system"},"status":{"readyReplicas":1},
 		"spec":{"template":{"spec":{"containers":[{"image":"r:5000/%s:%s","args":[%q]}]}}}}`, name, tag, arg))}
 }
 
 // applying is a Flux that applies a folder.
-func applying(folder string) answers {
+func applying(folder string) responses {
 	list := items(`{"metadata":{"name":"flux-system"},"spec":{"path":"` + folder + `"}}`)
-	return answers{
+	return responses{
 		"/api/v1/namespaces/flux-system": "{}", "/apis/kustomize.toolkit.fluxcd.io/v1/kustomizations": list,
 		"/apis/kustomize.toolkit.fluxcd.io/v1/namespaces/flux-system/kustomizations": list,
 	}.with(controller(applier, "v1.5.1", "")).with(controller("source-controller", "v1.5.0", ""))
 }
 
-func balancer(name, ingress string) answers {
-	return answers{services: items(`{"metadata":{"name":"` + name + `","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-edge"}},
+func balancer(name, ingress string) responses {
+	return responses{services: items(`{"metadata":{"name":"` + name + `","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-edge"}},
 		"spec":{"type":"LoadBalancer"},"status":{"loadBalancer":{"ingress":[` + ingress + `]}}}`)}
 }
 
 type change func(*spec.Fleet, *spec.Cluster)
 
-// ask checks the example's first region against an API server. Only 127.0.0.1 resolves.
-func ask(t *testing.T, a answers, edit change) []Finding {
+// runChecks checks the example's first region against an API server. Only 127.0.0.1 resolves.
+func runChecks(t *testing.T, a responses, edit change) []Finding {
 	t.Helper()
 	text, err := os.ReadFile("../spec/testdata/fleet.yaml")
 	if err != nil {
@@ -143,37 +143,37 @@ func TestFindings(t *testing.T) {
 		f.Secrets = spec.Secrets{Certificates: spec.ByCertManager, Issuer: "own", PublicIssuer: "public"}
 	}
 	teams, running := applying("./team"), applying("./clusters/eu/eu-1")
-	locked := teams.with(controller(applier, "v1.7.0", "--default-service-account=default")).with(answers{"deny": "flux-system:default"})
-	noDefault := answers{classes: items(`{"metadata":{"name":"gp2"}}`, `{"metadata":{"name":"gp3"}}`)}
-	kedas := answers{apiServices: items(`{"spec":{"service":{"namespace":"keda","name":"metrics"}},"status":{"conditions":[{"type":"Available","status":"True"}]}}`)}
+	locked := teams.with(controller(applier, "v1.7.0", "--default-service-account=default")).with(responses{"deny": "flux-system:default"})
+	noDefault := responses{classes: items(`{"metadata":{"name":"gp2"}}`, `{"metadata":{"name":"gp3"}}`)}
+	kedas := responses{apiServices: items(`{"spec":{"service":{"namespace":"keda","name":"metrics"}},"status":{"conditions":[{"type":"Available","status":"True"}]}}`)}
 	const ip = `{"ip":"127.0.0.1"}`
 
 	for _, c := range []struct {
-		check  string
-		result Result
-		says   string
-		api    answers
-		edit   change
+		check    string
+		result   Result
+		wantText string
+		api      responses
+		edit     change
 	}{
-		{"kubernetes", Warning, "v1.30.0-gke.1 is not supported by the Flux", answers{"/version": `{"gitVersion":"v1.30.0-gke.1"}`}, nil},
-		{"kubernetes", Problem, "1.30 or later", answers{"/version": `{"gitVersion":"v1.29.9"}`}, nil},
+		{"kubernetes", Warning, "v1.30.0-gke.1 is not supported by the Flux", responses{"/version": `{"gitVersion":"v1.30.0-gke.1"}`}, nil},
+		{"kubernetes", Problem, "1.30 or later", responses{"/version": `{"gitVersion":"v1.29.9"}`}, nil},
 		{"kubernetes", Problem, "1.35 or later", nil, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ExactScaling = true }},
-		{"kubernetes", Note, "set options.exact_scaling", answers{"/version": `{"gitVersion":"v1.35.0"}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Predictor.Mode = "publish" }},
-		{"kubernetes", Problem, "Unauthorized", answers{"/version": "401"}, nil},
+		{"kubernetes", Note, "set options.exact_scaling", responses{"/version": `{"gitVersion":"v1.35.0"}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Predictor.Mode = "publish" }},
+		{"kubernetes", Problem, "Unauthorized", responses{"/version": "401"}, nil},
 		{"identity", Problem, "eu-1 and eu-2 lead to the same", nil, func(f *spec.Fleet, c *spec.Cluster) {
 			second := *c
 			second.Name = "eu-2"
 			f.Regions[0].Clusters = append(f.Regions[0].Clusters, second)
 		}},
-		{"storage", OK, "creates the storage class own", answers{"/apis/storage.k8s.io/v1/csidrivers": items(`{"metadata":{"name":"disks"}}`)}, ownClass},
-		{"storage", Warning, "no CSI driver disks", answers{"/apis/storage.k8s.io/v1/csidrivers": items()}, ownClass},
+		{"storage", OK, "creates the storage class own", responses{"/apis/storage.k8s.io/v1/csidrivers": items(`{"metadata":{"name":"disks"}}`)}, ownClass},
+		{"storage", Warning, "no CSI driver disks", responses{"/apis/storage.k8s.io/v1/csidrivers": items()}, ownClass},
 		{"storage", OK, "ssd", nil, nil},
 		{"storage", Problem, "one of: gp2, gp3", noDefault, nil},
 		{"storage", OK, "gp3", noDefault, func(_ *spec.Fleet, c *spec.Cluster) { c.StorageClass = "gp3" }},
 		{"storage", Problem, "no storage class gp3", nil, func(_ *spec.Fleet, c *spec.Cluster) { c.StorageClass = "gp3" }},
-		{"storage", Warning, "have volumes", noDefault.with(answers{"/api/v1/persistentvolumes": items(`{"spec":{"claimRef":{"namespace":"barrage","name":"data-core-eu-1-0"}},"status":{"phase":"Bound"}}`)}), nil},
-		{"metrics-server", Warning, "never removed", answers{"/apis/metrics.k8s.io/v1beta1": "404"}, nil},
-		{"metrics-server", Warning, "does not answer", answers{"/apis/metrics.k8s.io/v1beta1": "503"}, nil},
+		{"storage", Warning, "have volumes", noDefault.with(responses{"/api/v1/persistentvolumes": items(`{"spec":{"claimRef":{"namespace":"barrage","name":"data-core-eu-1-0"}},"status":{"phase":"Bound"}}`)}), nil},
+		{"metrics-server", Warning, "never removed", responses{"/apis/metrics.k8s.io/v1beta1": "404"}, nil},
+		{"metrics-server", Warning, "does not answer", responses{"/apis/metrics.k8s.io/v1beta1": "503"}, nil},
 		{"external-metrics", OK, "free", nil, nil},
 		{"external-metrics", Problem, "keda/metrics", kedas, nil},
 		{"external-metrics", OK, "keda/metrics", kedas, keda},
@@ -190,16 +190,16 @@ func TestFindings(t *testing.T) {
 		{"flux", Problem, "set flux.service_account", locked, existing},
 		{"flux", OK, "v1.7.0", locked, func(_ *spec.Fleet, c *spec.Cluster) { c.Flux.Existing, c.Flux.ServiceAccount = true, "barrage" }},
 		{"apis", Problem, "ScaledObject of keda.sh/v1alpha1; install KEDA", nil, keda},
-		{"apis", Problem, "serve PrometheusRule of", answers{"/apis/monitoring.coreos.com/v1": `{"resources":[{"kind":"PodMonitor"}]}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ServiceMonitor = true }},
+		{"apis", Problem, "serve PrometheusRule of", responses{"/apis/monitoring.coreos.com/v1": `{"resources":[{"kind":"PodMonitor"}]}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ServiceMonitor = true }},
 		{"issuers", Problem, "no ClusterIssuer own", nil, issued},
-		{"issuers", Problem, "public is not ready", answers{issuer: "{}"}, issued},
-		{"issuers", Problem, "DNS-01", answers{issuer: `{"spec":{"acme":{"solvers":[{"http01":{}}]}},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`}, issued},
-		{"permissions", Problem, "not: get pods/portforward in barrage, create pods/portforward in barrage;", answers{"deny": `"subresource":"portforward"`}, nil},
-		{"permissions", Problem, "create customresourcedefinitions", answers{"deny": "apiextensions"}, nil},
-		{"permissions", OK, "roll out", running.with(answers{"deny": "apiextensions"}), nil},
+		{"issuers", Problem, "public is not ready", responses{issuer: "{}"}, issued},
+		{"issuers", Problem, "DNS-01", responses{issuer: `{"spec":{"acme":{"solvers":[{"http01":{}}]}},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`}, issued},
+		{"permissions", Problem, "not: get pods/portforward in barrage, create pods/portforward in barrage;", responses{"deny": `"subresource":"portforward"`}, nil},
+		{"permissions", Problem, "create customresourcedefinitions", responses{"deny": "apiextensions"}, nil},
+		{"permissions", OK, "roll out", running.with(responses{"deny": "apiextensions"}), nil},
 		{"secrets", Note, ": barrage/core-eu-1-0-tls, barrage/edge-public-tls, barrage/edge-tls, barrage/federation-tls, flux-system/fleet-signers;", nil, nil},
 		{"secrets", Problem, "missing: flux-system/fleet-signers;", running, issued},
-		{"secrets", OK, "exist", answers{"/api/v1/namespaces/flux-system/secrets/fleet-signers": "{}"}, issued},
+		{"secrets", OK, "exist", responses{"/api/v1/namespaces/flux-system/secrets/fleet-signers": "{}"}, issued},
 		{"addresses", Note, "does not resolve yet", nil, nil},
 		{"addresses", Note, "does not exist yet", nil, endpoint(edge.Listener)},
 		{"addresses", Problem, "has no address", balancer("edge", ""), nil},
@@ -208,29 +208,29 @@ func TestFindings(t *testing.T) {
 		{"addresses", OK, "answers", balancer("edge", ip), endpoint(edge.Listener)},
 		{"addresses", OK, "answers", balancer("core-eu-1-0", ip), core(other.Listener.Addr().String())},
 		{"addresses", Problem, "point core.invalid", balancer("core-eu-1-0", ip), core("core.invalid:7000")},
-		{"addresses", Unknown, "core nodes are ready", balancer("core-eu-1-0", ip).with(answers{
+		{"addresses", Unknown, "core nodes are ready", balancer("core-eu-1-0", ip).with(responses{
 			"/apis/apps/v1/namespaces/barrage/statefulsets": items(`{"metadata":{"name":"core-eu-1"},"status":{"readyReplicas":1}}`),
 		}), core("core.invalid:7000")},
 	} {
 		t.Run(c.check+" "+string(c.result), func(t *testing.T) {
 			t.Parallel()
-			for _, f := range ask(t, fresh.with(c.api), c.edit) {
+			for _, f := range runChecks(t, fresh.with(c.api), c.edit) {
 				if f.Check != c.check {
 					continue
 				}
-				if f.Result == c.result && strings.Contains(f.Message+"; "+f.Remedy, c.says) && f.Blocks == (f.Result == Problem) && (f.Remedy == "") == (f.Result == OK) {
+				if f.Result == c.result && strings.Contains(f.Message+"; "+f.Remedy, c.wantText) && f.Blocks == (f.Result == Problem) && (f.Remedy == "") == (f.Result == OK) {
 					return
 				}
 				t.Logf("%+v", f)
 			}
-			t.Errorf("no such finding says %q", c.says)
+			t.Errorf("no such finding says %q", c.wantText)
 		})
 	}
 }
 
 func TestWhatCannotBeAskedIsUnknown(t *testing.T) {
 	for _, status := range []string{"403", "500"} {
-		found := ask(t, answers{"/version": fresh["/version"], "*": status}, nil)
+		found := runChecks(t, responses{"/version": fresh["/version"], "*": status}, nil)
 		if len(found) < 10 {
 			t.Fatalf("checks are missing: %+v", found)
 		}

@@ -119,13 +119,13 @@ var controllerOf = map[string]string{
 
 // running checks the controllers that the rendered objects need.
 func (c *cluster) running(ctx context.Context) error {
-	asked := map[string]bool{"": true}
+	queried := map[string]bool{"": true}
 	for _, o := range c.rendered {
 		name := controllerOf[o.GetKind()]
-		if asked[name] || !strings.Contains(o.GetAPIVersion(), "fluxcd.io") {
+		if queried[name] || !strings.Contains(o.GetAPIVersion(), "fluxcd.io") {
 			continue
 		}
-		asked[name] = true
+		queried[name] = true
 		list, err := c.controllers(ctx, name)
 		if err != nil {
 			return err

@@ -86,13 +86,13 @@ func (c *cluster) apis(ctx context.Context) error {
 
 // issuers checks the ClusterIssuers that the rendered Certificates name.
 func (c *cluster) issuers(ctx context.Context) error {
-	asked := map[string]bool{}
+	queried := map[string]bool{}
 	for _, o := range c.rendered {
 		name := observe.Text(o, "spec", "issuerRef", "name")
-		if observe.Text(o, "spec", "issuerRef", "kind") != "ClusterIssuer" || asked[name] {
+		if observe.Text(o, "spec", "issuerRef", "kind") != "ClusterIssuer" || queried[name] {
 			continue
 		}
-		asked[name] = true
+		queried[name] = true
 		issuer, err := c.get(ctx, "/apis/cert-manager.io/v1/clusterissuers/"+name)
 		if unlessMissing(err) != nil {
 			return err

@@ -68,7 +68,7 @@ func TestBadInput(t *testing.T) {
 			before = w.head()
 		}
 	}
-	for says, c := range map[string][2]string{
+	for wantText, c := range map[string][2]string{
 		"unknown key; did you mean namespace?":               {"name: live", "name: live\nnamespac: x"},
 		"region ap has 0 clusters: name 1 to 16":             {"      - {name: ap-1, domain: ap-1.example.com, voters: 1}", "      []"},
 		`there is already a region "eu", on line`:            {"- name: us", "- name: eu"},
@@ -80,10 +80,10 @@ func TestBadInput(t *testing.T) {
 		}
 		w.save(strings.Replace(text, c[0], c[1], 1))
 		var coded interface{ ExitCode() int }
-		if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), says) || !errors.As(err, &coded) || coded.ExitCode() != 2 {
-			t.Errorf("want %s: %v", says, err)
+		if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), wantText) || !errors.As(err, &coded) || coded.ExitCode() != 2 {
+			t.Errorf("want %s: %v", wantText, err)
 		}
-		same(says)
+		same(wantText)
 	}
 	w.save(text)
 	w.edit(next, "1.5.0")
@@ -91,7 +91,7 @@ func TestBadInput(t *testing.T) {
 	if _, err := run(t, "rollout", w.desc, "--repo", w.remote+"x"); !errors.Is(err, rollout.ErrUnreachable) {
 		t.Errorf("no repository: %v", err)
 	}
-	for says, set := range map[string]func(on bool){
+	for wantText, set := range map[string]func(on bool){
 		"eu-1: barrage-edge is suspended by hand; flux resume":         func(on bool) { w.partSuspended["eu-1"] = on },
 		"eu-1 is unknown: the source flux-system is suspended by hand": func(on bool) { w.sourceSuspended["eu-1"] = on },
 		"the API server rejected the credentials of the kubeconfig":    func(on bool) { w.code["eu-1"] = map[bool]int{true: http.StatusUnauthorized}[on] },
@@ -99,10 +99,10 @@ func TestBadInput(t *testing.T) {
 		w.mu.Lock()
 		set(true)
 		w.mu.Unlock()
-		if err := w.rollUntil(says); !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: %v", says, err)
+		if err := w.rollUntil(wantText); !errors.Is(err, context.Canceled) {
+			t.Errorf("%s: %v", wantText, err)
 		}
-		same(says)
+		same(wantText)
 		w.mu.Lock()
 		set(false)
 		w.mu.Unlock()
@@ -156,9 +156,9 @@ func TestAnImageThatIsNotThere(t *testing.T) {
 	roll := func() (string, error) {
 		return run(t, "rollout", w.desc, "--repo", w.remote, "--kubeconfig", w.kubeconfig, "--every", "100ms")
 	}
-	for c, says := range map[int]string{http.StatusNotFound: "push the image first", http.StatusForbidden: "docker login"} {
+	for c, wantText := range map[int]string{http.StatusNotFound: "push the image first", http.StatusForbidden: "docker login"} {
 		code = c
-		if _, err := roll(); err == nil || !strings.Contains(err.Error(), says) || w.head() != before {
+		if _, err := roll(); err == nil || !strings.Contains(err.Error(), wantText) || w.head() != before {
 			t.Errorf("%d: %v", c, err)
 		}
 	}

@@ -72,7 +72,7 @@ func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding
 
 func (o *checkFlags) image(ctx context.Context, v spec.Version) check.Finding {
 	f := check.Finding{Check: "image", Result: check.OK, Message: "the registry has the image"}
-	if _, status, err := askRegistry(ctx, v, o.PlainHTTP); status == http.StatusNotFound {
+	if _, status, err := queryRegistry(ctx, v, o.PlainHTTP); status == http.StatusNotFound {
 		f.Result, f.Blocks, f.Message, f.Remedy = check.Problem, true, "the registry does not have "+v.Image+"@"+v.Digest, "push the image, or correct version.digest"
 	} else if err != nil {
 		f.Result, f.Message = check.Unknown, strings.Join(strings.Fields(err.Error()), " ")

@@ -200,11 +200,11 @@ func (k *running) serve(w http.ResponseWriter, r *http.Request) {
 	defer k.mu.Unlock()
 	body, _ := io.ReadAll(r.Body)
 	node := strings.TrimPrefix(name, "data-")
-	var answer any = map[string]any{"kind": "Object", "allowVolumeExpansion": true, "status": map[string]any{"artifact": map[string]any{"revision": "main@sha1:" + k.revision}}}
+	var response any = map[string]any{"kind": "Object", "allowVolumeExpansion": true, "status": map[string]any{"artifact": map[string]any{"revision": "main@sha1:" + k.revision}}}
 	switch r.Method + " " + parent {
 	case "GET gitrepositories", "GET storageclasses", "GET namespaces":
 	case "GET persistentvolumeclaims":
-		answer = k.claims[node]
+		response = k.claims[node]
 	case "PATCH persistentvolumeclaims":
 		_ = json.Unmarshal(body, k.claims[node])
 	case "PATCH persistentvolumes":
@@ -227,10 +227,10 @@ func (k *running) serve(w http.ResponseWriter, r *http.Request) {
 			delete(k.pods, name)
 		}
 	default:
-		answer = map[string]any{"apiVersion": "v1", "kind": "ObjectList", "items": k.list(cluster, name)}
+		response = map[string]any{"apiVersion": "v1", "kind": "ObjectList", "items": k.list(cluster, name)}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer)
+	_ = json.NewEncoder(w).Encode(response)
 }
 
 func (k *running) list(cluster, resource string) (items []any) {

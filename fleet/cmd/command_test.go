@@ -89,8 +89,8 @@ func TestInvalidArguments(t *testing.T) {
 	dir := t.TempDir()
 	bad := gittest.Write(t, dir, "bad.yaml", "nam: x\n")
 	for _, c := range []struct {
-		args []string
-		says string
+		args     []string
+		wantText string
 	}{
 		{[]string{"rendr"}, "did you mean render?"},
 		{[]string{"validate"}, "FILE is missing"},
@@ -101,7 +101,7 @@ func TestInvalidArguments(t *testing.T) {
 	} {
 		_, err := run(t, c.args...)
 		var coded interface{ ExitCode() int }
-		if err == nil || !strings.Contains(err.Error(), c.says) || !errors.As(err, &coded) || coded.ExitCode() != 2 {
+		if err == nil || !strings.Contains(err.Error(), c.wantText) || !errors.As(err, &coded) || coded.ExitCode() != 2 {
 			t.Errorf("%v: %v", c.args, err)
 		}
 	}

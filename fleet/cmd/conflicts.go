@@ -17,22 +17,22 @@ func conflicts(ctx context.Context, f *spec.Fleet, kubeconfig string, unchecked 
 	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 	defer cancel()
 	rows := described(f)
-	answers := make([][]error, len(rows))
+	responses := make([][]error, len(rows))
 	var group sync.WaitGroup
 	for i := range rows {
 		group.Go(func() {
 			cluster, err := open(f, kubeconfig, rows[i].Cluster)
 			if err != nil {
-				answers[i] = []error{err}
+				responses[i] = []error{err}
 				return
 			}
-			answers[i] = []error{cluster.FluxConflict(ctx), cluster.MetricsConflict(ctx)}
+			responses[i] = []error{cluster.FluxConflict(ctx), cluster.MetricsConflict(ctx)}
 		})
 	}
 	group.Wait()
 	var found []error
 	for i, r := range rows {
-		for _, err := range answers[i] {
+		for _, err := range responses[i] {
 			if errors.As(err, new(*observe.Conflict)) {
 				found = append(found, fmt.Errorf("%s: %w", r.Cluster, err))
 			} else if err != nil {

@@ -18,16 +18,16 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
 )
 
-type answeringNode struct {
+type respondingNode struct {
 	rpc.UnimplementedOperatorServer
 }
 
-func (answeringNode) GetNode(context.Context, *rpc.StatusRequest) (*rpc.NodeStatus, error) {
+func (respondingNode) GetNode(context.Context, *rpc.StatusRequest) (*rpc.NodeStatus, error) {
 	return &rpc.NodeStatus{}, nil
 }
 
 func TestConnectCarriesAnOperatorsCalls(t *testing.T) {
-	node := operatortest.Serve(t, answeringNode{})
+	node := operatortest.Serve(t, respondingNode{})
 	mux := http.NewServeMux()
 	mux.HandleFunc("/api/v1/namespaces/barrage/pods", func(w http.ResponseWriter, r *http.Request) {
 		pod := `{"metadata":{"name":"core-0"},"status":{"podIP":"127.0.0.1"}}`

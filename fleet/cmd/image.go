@@ -18,10 +18,10 @@ import (
 // imageTimeout limits the request that checks whether an image exists.
 const imageTimeout = 20 * time.Second
 
-// askRegistry asks for the image. status is the HTTP status of a refusal, if there was one.
+// queryRegistry asks for the image. status is the HTTP status of a refusal, if there was one.
 // It uses the credentials of docker login. Registries at private addresses may use plain
 // HTTP; others may only if plain is true.
-func askRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {
+func queryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {
 	var options []name.Option
 	if plain {
 		options = append(options, name.Insecure)
@@ -33,16 +33,16 @@ func askRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Dige
 	ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 	defer cancel()
 	_, err = registry.Head(ref, registry.WithContext(ctx), registry.WithAuthFromKeychain(authn.DefaultKeychain))
-	var answer *transport.Error
-	if errors.As(err, &answer) {
-		status = answer.StatusCode
+	var response *transport.Error
+	if errors.As(err, &response) {
+		status = response.StatusCode
 	}
 	return ref, status, err
 }
 
 // pullable returns an error unless the registry has the image.
 func pullable(ctx context.Context, v spec.Version, plain bool) error {
-	ref, status, err := askRegistry(ctx, v, plain)
+	ref, status, err := queryRegistry(ctx, v, plain)
 	switch {
 	case err == nil:
 		return nil

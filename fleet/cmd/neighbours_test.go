@@ -20,19 +20,19 @@ import (
 func (w *world) set(resource, items string) { w.lists.Store("eu-1/"+resource, items) }
 
 // status checks what status prints, and whether --wait is satisfied.
-func (w *world) status(settled bool, says string, more ...string) {
+func (w *world) status(settled bool, wantText string, more ...string) {
 	w.t.Helper()
 	out, err := run(w.t, append([]string{"status", w.desc, "--kubeconfig", w.kubeconfig, "--wait", "1ns"}, more...)...)
-	if (err == nil) != settled || !strings.Contains(out, says) {
-		w.t.Errorf("want %q: %v\n%s", says, err, out)
+	if (err == nil) != settled || !strings.Contains(out, wantText) {
+		w.t.Errorf("want %q: %v\n%s", wantText, err, out)
 	}
 }
 
-func (w *world) refuses(says string) {
+func (w *world) refuses(wantText string) {
 	w.t.Helper()
 	before := w.head()
-	if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), says) || w.head() != before {
-		w.t.Errorf("want %q and no commit: %v", says, err)
+	if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), wantText) || w.head() != before {
+		w.t.Errorf("want %q and no commit: %v", wantText, err)
 	}
 }
 
@@ -117,10 +117,10 @@ func TestAnAddressThatNobodyReachesIsNotReady(t *testing.T) {
 
 	w.set("services", service+"}")
 	w.set("events", `{"type":"Warning","lastTimestamp":"2026-01-02T03:04:05Z","message":"no subnet","involvedObject":{"name":"edge"}}`)
-	const says = "the load balancer of Service edge has no address: no subnet"
-	w.status(false, says)
+	const wantText = "the load balancer of Service edge has no address: no subnet"
+	w.status(false, wantText)
 	w.edit(next, "1.5.0")
-	if err := w.rollUntil(says); !errors.Is(err, context.Canceled) || w.runs("us-1") != good {
+	if err := w.rollUntil(wantText); !errors.Is(err, context.Canceled) || w.runs("us-1") != good {
 		t.Errorf("the rollout went on: %v", err)
 	}
 }
@@ -134,7 +134,7 @@ func TestCheckAsksTheRepositoryAndTheRegistry(t *testing.T) {
 		repo       string
 		status     int
 		git, image check.Result
-		says       string
+		wantText   string
 	}{
 		{full, http.StatusOK, check.OK, check.OK, "3 problems, 0 warnings, 0 unknown"},
 		{empty, http.StatusForbidden, check.Note, check.Unknown, "3 problems, 0 warnings, 1 unknown"},
@@ -151,8 +151,8 @@ func TestCheckAsksTheRepositoryAndTheRegistry(t *testing.T) {
 		t.Cleanup(registry.Close)
 		desc := gittest.Write(t, t.TempDir(), "fleet.yaml", strings.Replace(contentOf(t, example), "registry.example.com", registry.Listener.Addr().String(), 1))
 		args := []string{"check", desc, "--repo", c.repo, "--kubeconfig", kubeconfig, "--skip-endpoints"}
-		if out, err := run(t, args...); err == nil || !strings.Contains(out, c.says) || !strings.Contains(out, "kubectl --context eu-1 version") {
-			t.Errorf("want %s: %v", c.says, err)
+		if out, err := run(t, args...); err == nil || !strings.Contains(out, c.wantText) || !strings.Contains(out, "kubectl --context eu-1 version") {
+			t.Errorf("want %s: %v", c.wantText, err)
 		}
 		out, _ := run(t, append(args, "-o", "json")...)
 		var found []check.Finding

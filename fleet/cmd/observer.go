@@ -100,7 +100,7 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 		case w.disturbed:
 			*w = window{commit: w.commit}
 		}
-		group.Go(func() { gates[i] = e.judge(ctx, r.Region, r.Cluster, gate, w) })
+		group.Go(func() { gates[i] = e.evaluate(ctx, r.Region, r.Cluster, gate, w) })
 	}
 	group.Wait()
 	for i, r := range rows {
@@ -110,11 +110,11 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 	return seen
 }
 
-// judge judges a cluster by its service's metrics and by the canary, from the beginning
+// evaluate judges a cluster by its service's metrics and by the canary, from the beginning
 // of the window until now.
-func (e *observer) judge(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
+func (e *observer) evaluate(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	w.opened = cmp.Or(w.opened, time.Now())
-	g := e.judgeMetrics(ctx, cluster, gate, w)
+	g := e.evaluateMetrics(ctx, cluster, gate, w)
 	if !gate.Canary || e.canary == nil {
 		return g
 	}
@@ -123,8 +123,8 @@ func (e *observer) judge(ctx context.Context, region, cluster string, gate spec.
 	return combine(g, rollout.Gate{Known: known, Broken: broken, Figures: figures}, time.Since(since))
 }
 
-// judgeMetrics reads the counters of the edges, and moves the window.
-func (e *observer) judgeMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
+// evaluateMetrics reads the counters of the edges, and moves the window.
+func (e *observer) evaluateMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	now := counted{at: time.Now()}
 	bounds := rollout.Bounds{Errors: gate.Errors, Latency: gate.Latency, Reconnects: gate.Reconnects}
 	if bounds != (rollout.Bounds{}) {
@@ -139,7 +139,7 @@ func (e *observer) judgeMetrics(ctx context.Context, cluster string, gate spec.G
 	case now.at.Sub(w.between.at) > windowSpan:
 		w.from, w.between = w.between, now
 	}
-	return rollout.Judge(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
+	return rollout.Evaluate(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
 }
 
 // canaryWait is how long a bound that the metrics have broken waits for the canary's

@@ -49,7 +49,7 @@ func TestTheCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
 	e := &observer{f: f, kubeconfig: filepath.Join(t.TempDir(), "missing"), canary: c}
 	w, began := &window{}, time.Now()
 	for range 2 {
-		if g := e.judge(t.Context(), "eu", "eu-1", spec.Gate{Errors: 1, Canary: true}, w); !g.Known || len(g.Broken) != 1 {
+		if g := e.evaluate(t.Context(), "eu", "eu-1", spec.Gate{Errors: 1, Canary: true}, w); !g.Known || len(g.Broken) != 1 {
 			t.Fatalf("the gate is %+v", g)
 		}
 	}

@@ -189,7 +189,7 @@ func (s *survey) volumes(cluster string) (*volumes.Cluster, error) {
 // withCore connects anew for each call, because pods come and go.
 func (s *survey) withCore(ctx context.Context, call func(context.Context, rpc.OperatorClient) error) error {
 	core := reach.Fleet(s.Clusters(), s.o.Kubeconfig)
-	core.Only = s.MayAsk
+	core.Only = s.MayQuery
 	conn, err := core.Dial(s.o.Operator.TLS, io.Discard)
 	if err != nil {
 		return err

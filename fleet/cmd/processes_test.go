@@ -49,7 +49,7 @@ func TestEveryCloudGivesAValidDescription(t *testing.T) {
 
 func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 	const top, edge, cluster = "\n\n", "\nedge:\n", "context: us-1\n"
-	for _, c := range []struct{ after, line, says string }{
+	for _, c := range []struct{ after, line, wantText string }{
 		{edge, "  config: {limits: {per_usr: 1}}", "edge.config.limits.per_usr: unknown key; did you mean per_user?"},
 		{edge, "  config: {lease: 1ms}", "edge.config.lease: 1ms: use"},
 		{edge, "  config: {region: mars}", "edge.config.region: the fleet sets this key"},
@@ -93,8 +93,8 @@ func TestMistakesAreFoundBeforeAClusterSeesThem(t *testing.T) {
 		{top, "objects: [{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {a: b}}]", "could read this Secret"},
 	} {
 		_, err := validated(t, strings.Replace(beginning, c.after, c.after+c.line+"\n", 1))
-		if err == nil || strings.Count(err.Error(), c.says) != 1 {
-			t.Errorf("%s:\n%v\nwant once: %s", c.line, err, c.says)
+		if err == nil || strings.Count(err.Error(), c.wantText) != 1 {
+			t.Errorf("%s:\n%v\nwant once: %s", c.line, err, c.wantText)
 		}
 	}
 }

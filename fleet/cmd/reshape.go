@@ -179,7 +179,7 @@ func (o *rollbackFlags) reshapeBack(ctx context.Context, c *cli.Call, repo *roll
 	}
 	for _, text := range texts {
 		if f, err := spec.Parse(rollout.Description, text); err == nil && (resumed || before.Fits(f)) {
-			r := &runner{o: rolloutFlags{Plan: o.Plan}, repo: repo, f: f, text: text, undoes: why, say: say(c)}
+			r := &runner{o: rolloutFlags{Plan: o.Plan}, repo: repo, f: f, text: text, undoes: why, logf: logf(c)}
 			defer r.close()
 			return true, rollout.Repeat(ctx, o.Every, r.step)
 		}

@@ -92,7 +92,7 @@ func (k *running) roll(text, last string) {
 	k.check(err)
 	repo, err := rollout.Clone(k.t.Context(), k.remote, "main", k.t.TempDir(), "")
 	k.check(err)
-	fresh := runner{repo: repo, f: f, text: []byte(text), dir: k.t.TempDir(), say: func(string, ...any) {}}
+	fresh := runner{repo: repo, f: f, text: []byte(text), dir: k.t.TempDir(), logf: func(string, ...any) {}}
 	fresh.o.Plan = planFlags{Kubeconfig: k.kubeconfig, Operator: reach.Certificate{TLS: k.operator}}
 	r, before := fresh, ""
 	k.until("the rollout", func() bool {

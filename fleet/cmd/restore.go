@@ -48,7 +48,7 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 	case o.Timeout < time.Second:
 		return ops.Usagef("--timeout %s: use 1s or more", o.Timeout)
 	}
-	r := &restore.Restore{DryRun: o.DryRun, Patience: o.Timeout, Out: call.Out, Confirm: func(question string) error {
+	r := &restore.Restore{DryRun: o.DryRun, Timeout: o.Timeout, Out: call.Out, Confirm: func(question string) error {
 		if o.Yes {
 			return nil
 		}

@@ -114,15 +114,15 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 		if o.Watch {
 			return o.watch(ctx, repo, c)
 		}
-		r := &runner{o: *o, repo: repo, f: f, text: text, dir: filepath.Dir(c.Args[0]), say: say(c)}
+		r := &runner{o: *o, repo: repo, f: f, text: text, dir: filepath.Dir(c.Args[0]), logf: logf(c)}
 		defer r.close()
 		return rollout.Repeat(ctx, o.Every, r.step)
 	})
 }
 
-// say returns a function that prints a line with the current time. A rollout continues even if
+// logf returns a function that prints a line with the current time. A rollout continues even if
 // its output cannot be written.
-func say(c *cli.Call) func(format string, args ...any) {
+func logf(c *cli.Call) func(format string, args ...any) {
 	return func(format string, args ...any) {
 		now, message := time.Now(), fmt.Sprintf(format, args...)
 		if c.JSON {
@@ -134,12 +134,12 @@ func say(c *cli.Call) func(format string, args ...any) {
 }
 
 // job returns the waves that bring the rendered files to the observer's clusters.
-func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, say func(string, ...any)) *rollout.Job {
+func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, logf func(string, ...any)) *rollout.Job {
 	f := e.f
 	j := &rollout.Job{
 		Repo: repo, Timeout: settles(f), Files: made, Version: sum(made), Title: f.Version.Tag,
-		Holds: render.Holds(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way"),
-		Again: o.Again, Observe: e.look, Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Plan.Kubeconfig) }, Logf: say, Every: o.Every, Now: time.Now,
+		LevelPins: render.LevelPins(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way"),
+		Again:     o.Again, Observe: e.look, Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Plan.Kubeconfig) }, Logf: logf, Every: o.Every, Now: time.Now,
 		Folders: func(cluster string) string {
 			r, c := f.Cluster(cluster)
 			return render.Dir(r.Name, c.Name)
@@ -149,7 +149,7 @@ func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, sa
 	j.Ready = func(ctx context.Context) error {
 		err := conflicts(ctx, f, o.Plan.Kubeconfig, func(cluster string, err error) {
 			if !warned[cluster] {
-				say("%s is not checked for conflicts: %v", cluster, err)
+				logf("%s is not checked for conflicts: %v", cluster, err)
 			}
 			warned[cluster] = true
 		})

@@ -31,9 +31,9 @@ func TestRollout(t *testing.T) {
 	if w.show("fleet/fleet.yaml") != strings.TrimSpace(w.text()) {
 		t.Error("the repository has another description")
 	}
-	for _, says := range []string{"wave 1: eu-1: moved to 1.5.0 by ", "wave 1 is healthy; soaking for another 50ms", "every wave runs it and is healthy"} {
-		if !strings.Contains(out, says) {
-			t.Errorf("without %q:\n%s", says, out)
+	for _, wantText := range []string{"wave 1: eu-1: moved to 1.5.0 by ", "wave 1 is healthy; soaking for another 50ms", "every wave runs it and is healthy"} {
+		if !strings.Contains(out, wantText) {
+			t.Errorf("without %q:\n%s", wantText, out)
 		}
 	}
 }

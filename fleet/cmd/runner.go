@@ -21,7 +21,7 @@ type runner struct {
 	dir    string // of the description's file
 	pushed bool   // the description comes from the repository
 	undoes string // reason of a rollback
-	say    func(format string, args ...any)
+	logf   func(format string, args ...any)
 
 	survey   *survey
 	plan     *change.Plan // nil: a new one is needed
@@ -30,7 +30,7 @@ type runner struct {
 	job      *rollout.Job // nil: no waves are left
 
 	begun    bool      // the repository has the reshaping towards this description
-	said     string    // the last line of the reshaping
+	lastLine string    // the last line of the reshaping
 	did      string    // its last action
 	progress time.Time // when that was done first
 }
@@ -74,7 +74,7 @@ func (r *runner) prepare(ctx context.Context) error {
 	if steps := fmt.Sprint(plan.Steps); steps != r.shown {
 		r.shown = steps
 		for _, line := range plan.Lines() {
-			r.say("%s", line)
+			r.logf("%s", line)
 		}
 	}
 	switch {
@@ -92,7 +92,7 @@ func (r *runner) prepare(ctx context.Context) error {
 		if r.observer, err = r.o.observer(ctx, f); err != nil {
 			return err
 		}
-		r.job = r.o.job(r.repo, r.observer, made, r.say)
+		r.job = r.o.job(r.repo, r.observer, made, r.logf)
 		if !r.pushed {
 			r.job.Text, r.job.Dir = r.text, r.dir
 		}
@@ -112,10 +112,10 @@ func (r *runner) refresh(ctx context.Context) error {
 
 // note prints a line unless it was the last one, and returns it.
 func (r *runner) note(line string) string {
-	if line != r.said {
-		r.say("%s", strings.TrimSpace(line))
+	if line != r.lastLine {
+		r.logf("%s", strings.TrimSpace(line))
 	}
-	r.said = line
+	r.lastLine = line
 	return line
 }
 

@@ -72,8 +72,8 @@ func anyUnsettled(rows []row) bool {
 	return slices.ContainsFunc(rows, func(r row) bool { return r.unsettled() })
 }
 
-// waitPause is the time between two checks with --wait.
-const waitPause = 2 * time.Second
+// waitInterval is the time between two checks with --wait.
+const waitInterval = 2 * time.Second
 
 type statusFlags struct {
 	Kubeconfig string        `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; empty: the default one"`
@@ -93,7 +93,7 @@ func (o *statusFlags) read(ctx context.Context, f *spec.Fleet) []row {
 		}
 		group.Go(func() {
 			for _, endpoint := range f.Region(r.Region).Endpoints {
-				if err := observe.Answers(ctx, endpoint); err != nil {
+				if err := observe.Probe(ctx, endpoint); err != nil {
 					r.Unreachable = append(r.Unreachable, err.Error())
 				}
 			}
@@ -113,7 +113,7 @@ func status(ctx context.Context, c *cli.Call, o *statusFlags) error {
 		c.Progressf("waiting for %s", rows[slices.IndexFunc(rows, func(r row) bool { return r.unsettled() })].Cluster)
 		select {
 		case <-ctx.Done():
-		case <-time.After(waitPause):
+		case <-time.After(waitInterval):
 		}
 		rows = o.read(ctx, f)
 	}

@@ -16,12 +16,12 @@ import (
 type watcher struct {
 	o       rolloutFlags
 	repo    *rollout.Repo
-	say     func(format string, args ...any)
+	logf    func(format string, args ...any)
 	metrics *metrics
 
 	runner  *runner // of the current description
 	settled string  // head at which there was nothing left to do
-	said    string  // the last error, so that it is logged only once
+	lastErr string  // the last error, so that it is logged only once
 }
 
 // watch runs until ctx ends. It logs errors and retries.
@@ -36,20 +36,20 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call
 		return err
 	}
 	defer func() { _ = status.Close() }() // a scrape may be running
-	w := &watcher{o: o, repo: repo, say: say(c), metrics: &metrics{}}
+	w := &watcher{o: o, repo: repo, logf: logf(c), metrics: &metrics{}}
 	status.Registry().MustRegister(w.metrics)
 	status.SetReady("rollout", nil)
 	defer w.closeRunner()
 	for ctx.Err() == nil {
 		err := w.step(ctx)
-		said := ""
+		lastErr := ""
 		if err != nil && ctx.Err() == nil {
-			said = err.Error()
+			lastErr = err.Error()
 		}
-		if said != "" && said != w.said {
-			w.say("%s", said)
+		if lastErr != "" && lastErr != w.lastErr {
+			w.logf("%s", lastErr)
 		}
-		w.said = said
+		w.lastErr = lastErr
 		select {
 		case <-ctx.Done():
 		case <-time.After(o.Every):
@@ -112,6 +112,6 @@ func (w *watcher) load(ctx context.Context) error {
 		return err
 	}
 	w.closeRunner()
-	w.runner, w.settled = &runner{o: w.o, repo: w.repo, f: f, text: text, say: w.say, pushed: true}, ""
+	w.runner, w.settled = &runner{o: w.o, repo: w.repo, f: f, text: text, logf: w.logf, pushed: true}, ""
 	return nil
 }

@@ -24,10 +24,10 @@ func TestWatch(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	heard := make(chan string, 10)
-	tell := func(what string) func() { return func() { heard <- what } }
+	notify := func(what string) func() { return func() { heard <- what } }
 	out := &listener{t: t, on: map[string]func(){}}
 	for _, what := range []string{"every cluster's folder is as described already", "every wave runs it and is healthy", "rolled back by", "try again with --again"} {
-		out.on[what] = tell(what)
+		out.on[what] = notify(what)
 	}
 	ended := make(chan error, 1)
 	go func() {
@@ -73,12 +73,12 @@ func TestWatch(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}

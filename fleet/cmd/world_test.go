@@ -199,10 +199,10 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 		defer w.mu.Lock()
 		observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
 	}
-	var answer any
+	var response any
 	switch {
 	case strings.HasSuffix(path, namespace+"/gitrepositories/"+source):
-		answer = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.sourceSuspended[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
+		response = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.sourceSuspended[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
 	case strings.HasSuffix(path, namespace+"/kustomizations"), strings.HasSuffix(path, "v1/kustomizations"):
 		items := []object{part("barrage-core"), part("barrage-edge")}
 		if w.existing {
@@ -210,23 +210,23 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 				items = append(items, object{"metadata": object{"name": name}, "spec": object{"path": "./team/" + name, "suspend": true, "sourceRef": object{"name": "flux-system"}}})
 			}
 		}
-		answer = list("Kustomization", "kustomize.toolkit.fluxcd.io/v1", items...)
+		response = list("Kustomization", "kustomize.toolkit.fluxcd.io/v1", items...)
 	case strings.Contains(path, "fluxcd.io"):
 		out.WriteHeader(http.StatusNotFound)
 		return
 	case strings.HasSuffix(path, "deployments"):
-		answer = list("Deployment", "apps/v1", workload("edge"))
+		response = list("Deployment", "apps/v1", workload("edge"))
 	case strings.HasSuffix(path, "statefulsets"):
-		answer = list("StatefulSet", "apps/v1", workload("core-"+cluster))
+		response = list("StatefulSet", "apps/v1", workload("core-"+cluster))
 	case strings.HasSuffix(path, "namespaces/"+namespace):
-		answer = object{"apiVersion": "v1", "kind": "Namespace", "metadata": object{"name": "flux-system", "uid": cluster}}
+		response = object{"apiVersion": "v1", "kind": "Namespace", "metadata": object{"name": "flux-system", "uid": cluster}}
 	case strings.HasSuffix(path, "services"): // and apiservices
-		answer = list("Service", "v1")
+		response = list("Service", "v1")
 	case strings.HasSuffix(path, "events"):
-		answer = list("Event", "v1")
+		response = list("Event", "v1")
 	case strings.HasSuffix(path, "namespaces/barrage/pods"):
 		app := strings.TrimPrefix(r.URL.Query().Get("labelSelector"), "app.kubernetes.io/name=")
-		answer = list("Pod", "v1", object{"metadata": object{"name": app + "-1", "uid": cluster + runs}, "status": object{"podIP": "10.0.0.1"}})
+		response = list("Pod", "v1", object{"metadata": object{"name": app + "-1", "uid": cluster + runs}, "status": object{"podIP": "10.0.0.1"}})
 	case strings.HasSuffix(path, "pods/core-1/portforward"):
 		page := "# TYPE barrage_core_edges gauge\nbarrage_core_edges 1\n"
 		if w.level > 0 {
@@ -241,5 +241,5 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	default:
 		w.t.Errorf("asked for %s", r.URL.Path)
 	}
-	_ = json.NewEncoder(out).Encode(answer)
+	_ = json.NewEncoder(out).Encode(response)
 }

@@ -31,15 +31,15 @@ type application struct {
 	shop string // the back end's token
 }
 
-// An apiAnswer has the fields of the server API's responses that these tests look at.
-type apiAnswer struct {
+// An apiResponse has the fields of the server API's responses that these tests look at.
+type apiResponse struct {
 	Name, Text string
 	Seq        uint64
 	TimeSeq    uint64 `json:"time_seq"`
 	TimeMS     int64  `json:"time_ms"`
 	UntilMS    int64  `json:"until_ms"`
 	Duplicate  bool
-	Results    []apiAnswer
+	Results    []apiResponse
 }
 
 func (a application) sign(user string, service bool, grants ...token.Grant) string {
@@ -58,33 +58,33 @@ func (a application) user(name, role string) string {
 }
 
 // once calls the server API of a region.
-func (a application) once(region int, raw, method, path, body string) (answer apiAnswer) {
+func (a application) once(region int, raw, method, path, body string) (response apiResponse) {
 	a.Helper()
 	_, _, text := send(a.T, method, "http://"+a.dev.hosts()[region]+"/v1"+path, body, "Authorization", "Bearer "+raw)
-	if err := json.Unmarshal([]byte(text), &answer); err != nil {
+	if err := json.Unmarshal([]byte(text), &response); err != nil {
 		a.Fatalf("%s: %v in %s", path, err, text)
 	}
-	return answer
+	return response
 }
 
 // call is once, but repeats what a busy machine refuses temporarily.
-func (a application) call(region int, raw, method, path, body string) (answer apiAnswer) {
+func (a application) call(region int, raw, method, path, body string) (response apiResponse) {
 	a.Helper()
 	await.True(a, path+" is answered", func() bool {
-		answer = a.once(region, raw, method, path, body)
-		return answer.Name != "unavailable" && answer.Name != "timeout" && answer.Name != "rate_limited"
+		response = a.once(region, raw, method, path, body)
+		return response.Name != "unavailable" && response.Name != "timeout" && response.Name != "rate_limited"
 	})
-	return answer
+	return response
 }
 
 // post fails unless the answer has an error with this name, or none.
-func (a application) post(region int, raw, path, body, name string) apiAnswer {
+func (a application) post(region int, raw, path, body, name string) apiResponse {
 	a.Helper()
-	answer := a.call(region, raw, http.MethodPost, path, body)
-	if answer.Name != name {
-		a.Errorf("%s %s: %+v, want %q", path, body, answer, name)
+	response := a.call(region, raw, http.MethodPost, path, body)
+	if response.Name != name {
+		a.Errorf("%s %s: %+v, want %q", path, body, response, name)
 	}
-	return answer
+	return response
 }
 
 func (a application) operate(c *cli.Command, args ...string) string {

@@ -36,20 +36,20 @@ func testComments(a application) {
 	if m := <-got; m.Danmaku == nil || *m.Danmaku != place {
 		a.Errorf("the other region has got %+v", m)
 	}
-	a.asks(1, ann, post, `{"text":"hi","key":"k","danmaku":{"at_ms":1500,"mode":"top","color":"#FF0000","size":36}}`, 200, `"duplicate":true`)
-	a.asks(1, ann, post, `{"text":"hi","key":"k","danmaku":{"at_ms":1501,"mode":"top","color":"#FF0000","size":36}}`, 409, "key_conflict")
-	a.asks(0, ann, post, `{"text":"hi"}`, 400, "needs danmaku")
-	a.asks(0, ann, post, `{"text":"hi","danmaku":{"at_ms":1,"color":"red"}}`, 400, "#rrggbb")
-	a.asks(0, a.shop, post, `{"text":"hi","danmaku":{"at_ms":1,"id":"7"}}`, 400, "only an import")
-	a.asks(0, ann, post, `{"text":"`+strings.Repeat("x", protocol.MaxComment+1)+`","danmaku":{"at_ms":1}}`, 413, "1000")
-	a.asks(0, ann, "POST /rooms/chat/messages", `{"text":"hi","danmaku":{"at_ms":1}}`, 400, "not a track")
+	a.expectAPI(1, ann, post, `{"text":"hi","key":"k","danmaku":{"at_ms":1500,"mode":"top","color":"#FF0000","size":36}}`, 200, `"duplicate":true`)
+	a.expectAPI(1, ann, post, `{"text":"hi","key":"k","danmaku":{"at_ms":1501,"mode":"top","color":"#FF0000","size":36}}`, 409, "key_conflict")
+	a.expectAPI(0, ann, post, `{"text":"hi"}`, 400, "needs danmaku")
+	a.expectAPI(0, ann, post, `{"text":"hi","danmaku":{"at_ms":1,"color":"red"}}`, 400, "#rrggbb")
+	a.expectAPI(0, a.shop, post, `{"text":"hi","danmaku":{"at_ms":1,"id":"7"}}`, 400, "only an import")
+	a.expectAPI(0, ann, post, `{"text":"`+strings.Repeat("x", protocol.MaxComment+1)+`","danmaku":{"at_ms":1}}`, 413, "1000")
+	a.expectAPI(0, ann, "POST /rooms/chat/messages", `{"text":"hi","danmaku":{"at_ms":1}}`, 400, "not a track")
 
 	rules := []client.SpamRule{{Rule: protocol.RuleLinks, Action: "hold"}, {Rule: protocol.RuleCapitals, Action: "mask", Limit: new(uint32(3))}}
 	if _, err := mia.Configure(a.Context(), client.SettingsChange{Spam: &rules}); err != nil {
 		a.Fatal(err)
 	}
-	a.asks(0, ann, post, `{"text":"HELLO","danmaku":{"at_ms":0}}`, 200, `"text":"hello"`)
-	a.asks(0, ann, post, `{"text":"see evil.io","danmaku":{"at_ms":9000}}`, 202, `"held"`)
+	a.expectAPI(0, ann, post, `{"text":"HELLO","danmaku":{"at_ms":0}}`, 200, `"text":"hello"`)
+	a.expectAPI(0, ann, post, `{"text":"see evil.io","danmaku":{"at_ms":9000}}`, 202, `"held"`)
 	var page client.ReviewPage
 	await.True(a, "mia sees the held comment", func() bool {
 		page, _ = mia.Review(a.Context(), client.ReviewOptions{})
@@ -60,5 +60,5 @@ func testComments(a application) {
 	}
 	<-got
 	<-got
-	a.asks(1, a.shop, history, "", 200, `"text":"hello","danmaku":{"at_ms":0}`, `"text":"see evil.io","danmaku":{"at_ms":9000}`)
+	a.expectAPI(1, a.shop, history, "", 200, `"text":"hello","danmaku":{"at_ms":0}`, `"text":"see evil.io","danmaku":{"at_ms":9000}`)
 }

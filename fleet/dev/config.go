@@ -59,7 +59,7 @@ func Default() Config {
 	}
 }
 
-var accessToken = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9._-]{%d,%d}$`, accessLeast, accessLongest))
+var accessToken = regexp.MustCompile(fmt.Sprintf(`^[A-Za-z0-9._-]{%d,%d}$`, minAccessLen, maxAccessLen))
 
 var regionName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,30}$`)
 
@@ -82,7 +82,7 @@ func (c Config) Validate() error {
 			"use loopback addresses, such as --http 127.0.0.1:8080 (in a container: with docker run --network host)"))
 	}
 	if access := c.Access.Reveal(); access != "" && !accessToken.MatchString(access) {
-		errs = append(errs, fmt.Errorf("--access-token: use %d to %d letters, digits, dots, dashes and underscores: it becomes part of a URL", accessLeast, accessLongest))
+		errs = append(errs, fmt.Errorf("--access-token: use %d to %d letters, digits, dots, dashes and underscores: it becomes part of a URL", minAccessLen, maxAccessLen))
 	}
 	if len(c.Regions) > maxRegions {
 		errs = append(errs, fmt.Errorf("--regions: at most %d", maxRegions))

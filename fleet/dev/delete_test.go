@@ -39,7 +39,7 @@ func (i importer) viewer(user, name string, options client.JoinOptions) func() [
 
 func testDeleteTrack(i importer) {
 	const name, request = "video:gone", "DELETE /rooms/video:gone"
-	i.says(numbered(300), "import "+name+" -", "imported 300 comments\n")
+	i.wantText(numbered(300), "import "+name+" -", "imported 300 comments\n")
 	present := i.viewer("ann", name, client.JoinOptions{Recent: 50})
 	reader := i.user("dan", protocol.RoleMember)
 	served := func(path string) bool {
@@ -48,23 +48,23 @@ func testDeleteTrack(i importer) {
 	}
 	deleter := i.sign("cms", false, token.Grant{Pattern: "video:*", Verbs: []string{token.DeleteRoom}})
 	allElse := i.sign("boss", true, token.Grant{Pattern: "*", Role: protocol.RoleOwner, Verbs: slices.Concat(token.Verbs(), token.ServerVerbs(), []string{"*"})})
-	i.asks(0, allElse, request, "", http.StatusForbidden, "delete_room")
-	i.asks(0, allElse, "POST /rooms/video:gone/moderation", `{"action":"delete_room"}`, http.StatusBadRequest)
-	i.asks(0, allElse, "POST /rooms/video:gone/moderation", `{"action":"purge","user":"*"}`, http.StatusBadRequest)
-	i.asks(0, deleter, "DELETE /rooms/lobby", "", http.StatusForbidden)
-	i.asks(0, deleter, "DELETE /rooms/video:*", "", http.StatusBadRequest)
-	i.asks(0, deleter, request+"?dry_run=true", "", http.StatusBadRequest)
-	i.asks(0, deleter, "DELETE /rooms/video:typo", "", http.StatusOK, `"found":false`)
+	i.expectAPI(0, allElse, request, "", http.StatusForbidden, "delete_room")
+	i.expectAPI(0, allElse, "POST /rooms/video:gone/moderation", `{"action":"delete_room"}`, http.StatusBadRequest)
+	i.expectAPI(0, allElse, "POST /rooms/video:gone/moderation", `{"action":"purge","user":"*"}`, http.StatusBadRequest)
+	i.expectAPI(0, deleter, "DELETE /rooms/lobby", "", http.StatusForbidden)
+	i.expectAPI(0, deleter, "DELETE /rooms/video:*", "", http.StatusBadRequest)
+	i.expectAPI(0, deleter, request+"?dry_run=true", "", http.StatusBadRequest)
+	i.expectAPI(0, deleter, "DELETE /rooms/video:typo", "", http.StatusOK, `"found":false`)
 	for args, want := range map[string]string{name: "--yes", "video:* --yes": "exact name", "video:typo --yes": "nothing is stored"} {
 		err := room.Command().Run(i.Context(), append(strings.Fields("delete "+args), i.dev.shell(i.T).flags...), io.Discard, io.Discard)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			i.Errorf("room delete %s: %v, want %q", args, err, want)
 		}
 	}
-	i.asks(0, reader, "GET /tracks/video:gone/comments", "", http.StatusOK, "no. ") // fills the cache
+	i.expectAPI(0, reader, "GET /tracks/video:gone/comments", "", http.StatusOK, "no. ") // fills the cache
 
-	i.asks(0, deleter, request+"?reason=withdrawn", "", http.StatusOK, `"found":true`, `"messages":300`)
-	i.asks(0, deleter, request, "", http.StatusOK, `"found":true`, `"messages":0`)
+	i.expectAPI(0, deleter, request+"?reason=withdrawn", "", http.StatusOK, `"found":true`, `"messages":300`)
+	i.expectAPI(0, deleter, request, "", http.StatusOK, `"found":true`, `"messages":0`)
 	first := present()[0]
 	if got := i.viewer("bob", name, client.JoinOptions{Recent: 50})(); len(got) != 1 || got[0].Text != "withdrawn" {
 		i.Errorf("a new viewer gets %v", got)

@@ -88,7 +88,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		return fmt.Errorf("--data: %w", err)
 	}
 	defer lock.Close()
-	ca, err := authority(filepath.Join(cfg.Data, folderAuthority))
+	ca, err := loadCA(filepath.Join(cfg.Data, folderCA))
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)
 	}
@@ -134,8 +134,8 @@ func lockData(dir string) (io.Closer, error) {
 	return f, nil
 }
 
-// authority loads the certificate authority from a data directory, or creates it.
-func authority(dir string) (*pki.CA, error) {
+// loadCA loads the certificate authority from a data directory, or creates it.
+func loadCA(dir string) (*pki.CA, error) {
 	ca, err := pki.LoadCA(dir)
 	if !errors.Is(err, os.ErrNotExist) {
 		return ca, err

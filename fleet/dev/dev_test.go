@@ -41,7 +41,7 @@ func (r *running) Write(p []byte) (int, error) {
 	return r.out.Write(p)
 }
 
-func (r *running) said() string {
+func (r *running) output() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.out.String()
@@ -73,15 +73,15 @@ func launchWith(t *testing.T, args []string) *running {
 	})
 	t.Cleanup(r.stop)
 	deadline := time.Now().Add(readyTimeout)
-	for !strings.Contains(r.said(), "Ctrl-C") {
+	for !strings.Contains(r.output(), "Ctrl-C") {
 		select {
 		case err := <-ended:
 			ended <- nil // for stop, which waits for it
-			t.Fatalf("barrage dev: %v\n%s", err, r.said())
+			t.Fatalf("barrage dev: %v\n%s", err, r.output())
 		case <-time.After(10 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("not up in %s: %s", readyTimeout, r.said())
+			t.Fatalf("not up in %s: %s", readyTimeout, r.output())
 		}
 	}
 	return r
@@ -90,7 +90,7 @@ func launchWith(t *testing.T, args []string) *running {
 var pageURL = regexp.MustCompile(`(?m)http://([0-9.:]+)/(?:\s|$)`)
 
 func (r *running) hosts() (list []string) {
-	for _, m := range pageURL.FindAllStringSubmatch(r.said(), -1) {
+	for _, m := range pageURL.FindAllStringSubmatch(r.output(), -1) {
 		list = append(list, m[1])
 	}
 	return list
@@ -104,9 +104,9 @@ var (
 // printed returns the groups of a pattern that the greeting must match.
 func (r *running) printed(t *testing.T, pattern *regexp.Regexp) []string {
 	t.Helper()
-	found := pattern.FindStringSubmatch(r.said())
+	found := pattern.FindStringSubmatch(r.output())
 	if found == nil {
-		t.Fatalf("the greeting has no %s:\n%s", pattern, r.said())
+		t.Fatalf("the greeting has no %s:\n%s", pattern, r.output())
 	}
 	return found[1:]
 }
@@ -147,7 +147,7 @@ func TestTheOperatorsDirectoryIsReadyToUse(t *testing.T) {
 	var first []byte
 	for round := range 2 {
 		dev := launch(t, "--data", dir)
-		if !strings.Contains(dev.said(), operator) {
+		if !strings.Contains(dev.output(), operator) {
 			t.Errorf("the greeting does not name %s", operator)
 		}
 		creds, err := pki.Load(operator, nil)
@@ -185,7 +185,7 @@ func TestRegionsHearEachOther(t *testing.T) {
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", delay.String())
 	hosts := dev.hosts()
 	if len(hosts) != 3 {
-		t.Fatalf("pages %v; want three:\n%s", hosts, dev.said())
+		t.Fatalf("pages %v; want three:\n%s", hosts, dev.output())
 	}
 	heard := make(chan client.Message, 10)
 	far := dial(t, hosts[2], "Far")
@@ -306,8 +306,8 @@ func TestBusyDefaultPortsAreAvoided(t *testing.T) {
 	}
 	dev := launchWith(t, nil)
 	host := dev.hosts()[0]
-	if host == Default().HTTP || !strings.Contains(dev.said(), "--http "+Default().HTTP+"; using "+host) {
-		t.Fatalf("it does not say that the page has moved:\n%s", dev.said())
+	if host == Default().HTTP || !strings.Contains(dev.output(), "--http "+Default().HTTP+"; using "+host) {
+		t.Fatalf("it does not say that the page has moved:\n%s", dev.output())
 	}
 	c := dial(t, host, "Ann")
 	defer c.Close()
@@ -325,8 +325,8 @@ func TestDataIsForOneServerAndOutlivesItsPort(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Chdir(t.TempDir())
 	first := launch(t, "--data", "my data")
-	if _, err := os.Stat(filepath.Join(strings.Trim(first.printed(t, printedServer)[1], "'"), "tls.crt")); err != nil || !strings.Contains(first.said(), "TLS='/") {
-		t.Errorf("the greeting has no quoted, absolute path of the operator's directory: %v\n%s", err, first.said())
+	if _, err := os.Stat(filepath.Join(strings.Trim(first.printed(t, printedServer)[1], "'"), "tls.crt")); err != nil || !strings.Contains(first.output(), "TLS='/") {
+		t.Errorf("the greeting has no quoted, absolute path of the operator's directory: %v\n%s", err, first.output())
 	}
 	err := Command().Run(t.Context(), []string{"--data", "my data", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0"}, io.Discard, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "another dev server uses") {

@@ -79,8 +79,8 @@ func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
 		await.True(t, "core knows the edge of "+region, func() bool { return len(operator.show(region).Edges) > 0 })
 	}
 	for _, k := range []struct {
-		args      []string
-		leastWait float64 // in milliseconds
+		args    []string
+		minWait float64 // in milliseconds
 	}{
 		{[]string{"slow", "eu", "us", "--delay", "400ms", "--for", "2s"}, 400},
 		{[]string{"partition", "us", "eu", "--for", "5s"}, 1000},
@@ -91,8 +91,8 @@ func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
 		var r struct {
 			Recovery float64 `json:"recovery_ms"`
 		}
-		if err := errors.Join(err, json.Unmarshal(out.Bytes(), &r)); err != nil || r.Recovery < k.leastWait {
-			t.Errorf("%v: %v; the longest wait should be %.0f ms or more\n%s", k.args, err, k.leastWait, &out)
+		if err := errors.Join(err, json.Unmarshal(out.Bytes(), &r)); err != nil || r.Recovery < k.minWait {
+			t.Errorf("%v: %v; the longest wait should be %.0f ms or more\n%s", k.args, err, k.minWait, &out)
 		}
 		t.Logf("%v: the longest wait was %.0f ms", k.args, r.Recovery)
 	}

@@ -20,17 +20,17 @@ import (
 
 // Files in the directory of a gate, and limits of its tokens.
 const (
-	fileTokenKey  = "token.key"     // signs the tokens of visitors
-	fileTokenPub  = "token.pub"     // edges verify the tokens with it
-	fileAccess    = "access-token"  // access token of visitors, if they need one
-	fileOwnToken  = "owner.token"   // token for commands, with all rights
-	ownUser       = "you"           // user of that token
-	serverUser    = "server"        // user of the token for the server API
-	serverLife    = 24 * time.Hour  // of that token: a day of trying things out
-	visitorLife   = time.Hour       // of a visitor's token; the page requests a new one in time
-	accessHeader  = "Authorization" // "Bearer" and the access token
-	accessLeast   = 8               // shortest access token, in characters
-	accessLongest = 128
+	fileTokenKey = "token.key"     // signs the tokens of visitors
+	fileTokenPub = "token.pub"     // edges verify the tokens with it
+	fileAccess   = "access-token"  // access token of visitors, if they need one
+	fileOwnToken = "owner.token"   // token for commands, with all rights
+	ownUser      = "you"           // user of that token
+	serverUser   = "server"        // user of the token for the server API
+	serverLife   = 24 * time.Hour  // of that token: a day of trying things out
+	visitorLife  = time.Hour       // of a visitor's token; the page requests a new one in time
+	accessHeader = "Authorization" // "Bearer" and the access token
+	minAccessLen = 8               // shortest access token, in characters
+	maxAccessLen = 128
 )
 
 // A gate issues the tokens of the page's visitors. In production the application's
@@ -130,12 +130,12 @@ func (g *gate) guard(next http.HandlerFunc) http.HandlerFunc {
 // serveToken returns a token for the user, name, role, tags and profile in the query.
 func (g *gate) serveToken(w http.ResponseWriter, r *http.Request) {
 	query, role := r.URL.Query(), protocol.RoleMember
-	switch asked := query.Get("role"); asked {
+	switch requested := query.Get("role"); requested {
 	case "", protocol.RoleMember:
 	case protocol.RoleModerator:
-		role = asked
+		role = requested
 	default:
-		http.Error(w, fmt.Sprintf("role %q: use %s or %s", asked, protocol.RoleMember, protocol.RoleModerator), http.StatusBadRequest)
+		http.Error(w, fmt.Sprintf("role %q: use %s or %s", requested, protocol.RoleMember, protocol.RoleModerator), http.StatusBadRequest)
 		return
 	}
 	if query.Get("user") == "" {

@@ -81,18 +81,18 @@ var accessInAddress = regexp.MustCompile(`http://([0-9.:]+)/#token=(\S+)`)
 func TestOnlyWhoHasTheAddressComesIn(t *testing.T) {
 	const access = "open-sesame-42"
 	dev := launch(t, "--access-token-file", written(t, access))
-	found := accessInAddress.FindStringSubmatch(dev.said())
-	if found == nil || found[2] != access || strings.Contains(dev.said(), "Anybody") {
-		t.Fatalf("the greeting:\n%s", dev.said())
+	found := accessInAddress.FindStringSubmatch(dev.output())
+	if found == nil || found[2] != access || strings.Contains(dev.output(), "Anybody") {
+		t.Fatalf("the greeting:\n%s", dev.output())
 	}
 	host := found[1]
-	ask := "http://" + host + "/dev/token?user=ada&name=Ada+L"
+	tokenURL := "http://" + host + "/dev/token?user=ada&name=Ada+L"
 	for _, brought := range []string{"", "Bearer wrong", "Bearer ", access} {
-		if status, body := request(t, http.MethodGet, ask, "Authorization", brought); status != http.StatusUnauthorized || !strings.Contains(body, "printed") {
+		if status, body := request(t, http.MethodGet, tokenURL, "Authorization", brought); status != http.StatusUnauthorized || !strings.Contains(body, "printed") {
 			t.Errorf("with %q: %d %s", brought, status, body)
 		}
 	}
-	status, token := request(t, http.MethodGet, ask, "Authorization", "Bearer "+access)
+	status, token := request(t, http.MethodGet, tokenURL, "Authorization", "Bearer "+access)
 	if status != http.StatusOK {
 		t.Fatalf("%d %s", status, token)
 	}
@@ -156,13 +156,13 @@ func TestWhoMustBringAToken(t *testing.T) {
 func TestThePageLearnsWhereItIs(t *testing.T) {
 	host := launch(t).hosts()[0]
 	_, port, _ := strings.Cut(host, ":")
-	for asked, want := range map[string]string{
+	for requested, want := range map[string]string{
 		host: "//" + host + "/", "localhost:9000": "//localhost:" + port + "/", "chat.example": "//chat.example:" + port + "/", "[::1]": "//[::1]:" + port + "/",
 	} {
-		_, body := request(t, http.MethodGet, "http://"+host+"/dev/info", "Host", asked)
+		_, body := request(t, http.MethodGet, "http://"+host+"/dev/info", "Host", requested)
 		var got info
 		if err := json.Unmarshal([]byte(body), &got); err != nil || got.Region != "local" || len(got.Regions) != 1 || got.Regions[0].URL != want || got.Closed {
-			t.Errorf("asked at %s: %s %v", asked, body, err)
+			t.Errorf("asked at %s: %s %v", requested, body, err)
 		}
 	}
 	for query, want := range map[string]string{
@@ -263,8 +263,8 @@ func TestADevelopersOwnChecksCanBeTried(t *testing.T) {
 	host := dev.hosts()[0]
 	publish := func(user string) string {
 		_, token := request(t, http.MethodGet, "http://"+host+"/dev/token?user="+user)
-		_, _, answer := send(t, http.MethodPost, "http://"+host+"/v1/rooms/lobby/messages", `{"text":"hi"}`, "Authorization", "Bearer "+token)
-		return answer
+		_, _, response := send(t, http.MethodPost, "http://"+host+"/v1/rooms/lobby/messages", `{"text":"hi"}`, "Authorization", "Bearer "+token)
+		return response
 	}
 	await.True(t, "the admission service to refuse eve", func() bool { return strings.Contains(publish("eve"), "buy a ticket") })
 	set := append([]string{"policy", "set", written(t, `policies: [{pattern: "*", hook: open}]`)}, dev.shell(t).flags...)

@@ -58,14 +58,14 @@ func TestRoomsHaveTheHomeOfTheirPrefix(t *testing.T) {
 	}
 	for name, home := range map[string]string{"ap-lobby": "ap", "lobby": "eu"} {
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+dev.hosts()[1]+"/dev/home?room="+name, nil)
-		answer, err := http.DefaultClient.Do(request)
+		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			t.Fatal(err)
 		}
 		var got struct{ Home string }
-		if err := json.NewDecoder(answer.Body).Decode(&got); err != nil || got.Home != home {
+		if err := json.NewDecoder(response.Body).Decode(&got); err != nil || got.Home != home {
 			t.Errorf("the page shows the home %q for %s: %v", got.Home, name, err)
 		}
-		_ = answer.Body.Close()
+		_ = response.Body.Close()
 	}
 }

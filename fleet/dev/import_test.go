@@ -83,8 +83,8 @@ func (i importer) run(input string, args ...string) string {
 	return out.String()
 }
 
-// says fails unless the command prints all parts. It must fail exactly if one of them begins with "error: ".
-func (i importer) says(input, line string, parts ...string) {
+// wantText fails unless the command prints all parts. It must fail exactly if one of them begins with "error: ".
+func (i importer) wantText(input, line string, parts ...string) {
 	i.Helper()
 	out := i.run(input, strings.Fields(line)...)
 	failed := strings.Contains(out, "error: ")
@@ -114,17 +114,17 @@ func testRoundTrip(i importer) {
 		i.post(0, i.shop, "/rooms/video:a/messages", fmt.Sprintf(`{"text":%s,"as":"o'neil","name":"Pat","danmaku":{"at_ms":%d,"mode":"top","color":"#00FF00","size":36}}`, quoted, 9001-at), "")
 	}
 	i.post(0, i.shop, "/rooms/video:a/moderation", `{"action":"retract","seq":1}`, "")
-	i.says(numbered(1500), "import video:a -", "imported 1500 comments\n")
+	i.wantText(numbered(1500), "import video:a -", "imported 1500 comments\n")
 	for _, format := range []string{"jsonl", "xml"} {
 		first := i.run("", "export", "video:a", "--format", format)
-		i.says(first, "import video:"+format+" -", "imported 1504 comments\n")
+		i.wantText(first, "import video:"+format+" -", "imported 1504 comments\n")
 		if second := i.run("", "export", "video:"+format, "--format", format); second != first || strings.Contains(first, "regretted") || strings.Contains(first, "parsnip") {
 			i.Errorf("the first export is\n%.900s\nand the second\n%.900s", first, second)
 		}
-		i.says(first, "import video:"+format+" -", "imported 0 comments; the track already had 1504\n")
+		i.wantText(first, "import video:"+format+" -", "imported 0 comments; the track already had 1504\n")
 	}
-	i.says("", "export video:a", `{"at_ms":8999,"text":"  two\nlines\r\n","mode":"top","color":"#00ff00","size":36,"user":"o'neil","name":"Pat","written_ms":`, numbered(1500))
-	i.says("", "export video:a --format xml", `<d p="9.000,5,36,65280,`, `,0,o'neil,2">&lt;b&gt;"bold"`, `<d p="7.919,1,25,16777215,1600000000,0,u1,c1">no. 1</d>`, "</i>\n")
+	i.wantText("", "export video:a", `{"at_ms":8999,"text":"  two\nlines\r\n","mode":"top","color":"#00ff00","size":36,"user":"o'neil","name":"Pat","written_ms":`, numbered(1500))
+	i.wantText("", "export video:a --format xml", `<d p="9.000,5,36,65280,`, `,0,o'neil,2">&lt;b&gt;"bold"`, `<d p="7.919,1,25,16777215,1600000000,0,u1,c1">no. 1</d>`, "</i>\n")
 	if csv := i.operate(room.Command(), "export", "video:a", "--format", "csv"); !strings.Contains(csv, ",7919,scroll,#ffffff,25,2020-09-13T12:26:40.000Z\r\n") {
 		i.Errorf("the CSV has no position:\n%.900s", csv)
 	}
@@ -138,21 +138,21 @@ func testImportCauses(i importer) {
 <d p="5,1,25,255,1600000000,0,eve,0">hello</d>
 `
 	i.post(0, i.shop, "/rooms/video:b/moderation", `{"action":"ban","user":"old:eve"}`, "")
-	i.says(file, "import video:b - --user-prefix old:", "its end is missing", "imported 2 comments, 1 of them masked by the filter\n",
+	i.wantText(file, "import video:b - --user-prefix old:", "its end is missing", "imported 2 comments, 1 of them masked by the filter\n",
 		"skipped 1 (special_mode)", `first at line 3: <d p="2,7,`, "skipped 1 (blocked)", `first at line 4: {"at_ms":3000,`, "skipped 1 (banned)",
 		"changed 1 (bad_characters)", `turnip\x1b</d>`)
 	i.post(0, i.shop, "/rooms/video:b/moderation", `{"action":"purge","user":"old:ann"}`, "")
-	i.says(file, "import video:b - --user-prefix old: -o json", `"imported": 0`, `"duplicates": 2`, `"cause": "blocked"`, `"file_cut": true`)
+	i.wantText(file, "import video:b - --user-prefix old: -o json", `"imported": 0`, `"duplicates": 2`, `"cause": "blocked"`, `"file_cut": true`)
 	if left := i.run("", "export", "video:b"); left != "" {
 		i.Errorf("after a purge the track has %s", left)
 	}
 }
 
 func testImportQuota(i importer) {
-	i.says(numbered(1200), "import small -", "imported 3 comments\n", "error: stopped at line 4: room_full", "quota_messages", "run the command again")
+	i.wantText(numbered(1200), "import small -", "imported 3 comments\n", "error: stopped at line 4: room_full", "quota_messages", "run the command again")
 	i.quota(2000)
 	await.True(i, "the quota is raised", func() bool { return !strings.Contains(i.run(numbered(4), "import", "small", "-"), "room_full") })
-	i.says(numbered(1200), "import small -", "imported 1196 comments; the track already had 4\n")
+	i.wantText(numbered(1200), "import small -", "imported 1196 comments; the track already had 4\n")
 }
 
 // A proxy loses the answer to one request, and refuses another. The track still has the file's order.
@@ -173,7 +173,7 @@ func testImportFaults(i importer) {
 	}))
 	defer proxy.Close()
 	i.server = proxy.URL
-	i.says(numbered(2500), "import video:c -", "imported 1500 comments; the track already had 1000\n")
+	i.wantText(numbered(2500), "import video:c -", "imported 1500 comments; the track already had 1000\n")
 	if i.run("", "export", "video:c") != numbered(2500) {
 		i.Error("the export differs from the file")
 	}
@@ -184,54 +184,54 @@ func testImportRefusals(i importer) {
 	if err := os.Truncate(huge, comments.MaxFile+1); err != nil {
 		i.Fatal(err)
 	}
-	i.says("", "import video:d "+huge, "error: ", "limit of 2 GiB")
-	i.says("a,b", "import video:d -", "error: ", "neither")
-	i.says(`{"time":1}`, "import video:d -", "error: all entries were skipped")
-	i.says(numbered(1), "import lobby -", "error: bad_argument", "not a track")
+	i.wantText("", "import video:d "+huge, "error: ", "limit of 2 GiB")
+	i.wantText("a,b", "import video:d -", "error: ", "neither")
+	i.wantText(`{"time":1}`, "import video:d -", "error: all entries were skipped")
+	i.wantText(numbered(1), "import lobby -", "error: bad_argument", "not a track")
 	i.post(0, i.shop, "/rooms/lobby/messages", `{"text":"hello"}`, "")
-	i.says("", "export lobby", "error: bad_argument", "not a track")
-	i.says("", "from-live video:d lobby --zero 2h", "error: --zero")
-	i.says("", "from-live video:d mod:lobby --zero 2020-01-01", "error: ", "moderation feed")
-	i.says("", "from-live video:d nowhere --zero 2020-01-01", "error: not_found: read nowhere")
+	i.wantText("", "export lobby", "error: bad_argument", "not a track")
+	i.wantText("", "from-live video:d lobby --zero 2h", "error: --zero")
+	i.wantText("", "from-live video:d mod:lobby --zero 2020-01-01", "error: ", "moderation feed")
+	i.wantText("", "from-live video:d nowhere --zero 2020-01-01", "error: not_found: read nowhere")
 
 	const post = "POST /rooms/video:d/comments"
-	i.asks(0, i.shop, post, `{"comments":[{"at_ms":1,"text":"a","user":"ann"},{"at_ms":1,"text":"a","user":"ann","id":"0"},{"at_ms":1,"text":"a","user":"a b"}]}`, 200,
+	i.expectAPI(0, i.shop, post, `{"comments":[{"at_ms":1,"text":"a","user":"ann"},{"at_ms":1,"text":"a","user":"ann","id":"0"},{"at_ms":1,"text":"a","user":"a b"}]}`, 200,
 		`"imported":1,"duplicates":1`, `"cause":"bad_argument","count":1,"first":2`, `"done":3`)
-	i.asks(0, i.shop, post, `{"comments":[{"at_ms":1,"text":"a","user":"ann","written_ms":1600000000}]}`, 400, "not seconds")
-	i.asks(0, i.shop, post, `{"comments":[`+strings.Repeat("{},", comments.MaxBatch)+`{}]}`, 413)
-	i.asks(0, i.user("ann", protocol.RoleOwner), post, `{"comments":[]}`, 403, "speak")
-	i.asks(0, i.shop, post+"/from-live", `{"source":"lobby","zero_ms":1600000000000,"cursor":"x"}`, 400, "cursor")
+	i.expectAPI(0, i.shop, post, `{"comments":[{"at_ms":1,"text":"a","user":"ann","written_ms":1600000000}]}`, 400, "not seconds")
+	i.expectAPI(0, i.shop, post, `{"comments":[`+strings.Repeat("{},", comments.MaxBatch)+`{}]}`, 413)
+	i.expectAPI(0, i.user("ann", protocol.RoleOwner), post, `{"comments":[]}`, 403, "speak")
+	i.expectAPI(0, i.shop, post+"/from-live", `{"source":"lobby","zero_ms":1600000000000,"cursor":"x"}`, 400, "cursor")
 	i.shop = i.sign("shop", false, token.Grant{Pattern: "video:*", Verbs: []string{token.Speak, token.History}})
-	i.says("", "from-live video:d lobby --zero 2020-01-01", "error: forbidden: read lobby")
+	i.wantText("", "from-live video:d lobby --zero 2020-01-01", "error: forbidden: read lobby")
 }
 
 func testFromLive(i importer) {
-	say := func(room, body string) int64 {
+	publish := func(room, body string) int64 {
 		at := i.post(0, i.shop, "/rooms/"+room+"/messages", body, "").TimeMS
 		await.True(i, "the next message has a later time", func() bool { return time.Now().UnixMilli() > at+1 })
 		return at
 	}
-	early := say("live:a", `{"text":"early"}`)
-	hello := say("live:a", `{"text":"hello","as":"ann","name":"Ann"}`)
+	early := publish("live:a", `{"text":"early"}`)
+	hello := publish("live:a", `{"text":"hello","as":"ann","name":"Ann"}`)
 	for _, body := range []string{`{"text":"regretted"}`, `{"text":"spam","as":"eve"}`, `{"text":"parsnip"}`, `{"kind":"gift","text":"rose"}`, `{"text":"` + strings.Repeat("x", 1001) + `"}`} {
-		say("live:a", body)
+		publish("live:a", body)
 	}
 	i.post(0, i.shop, "/rooms/live:a/moderation", `{"action":"retract","seq":3}`, "")
 	i.post(0, i.shop, "/rooms/live:a/moderation", `{"action":"purge","user":"eve"}`, "")
-	late := say("live:a", `{"text":"late"}`)
+	late := publish("live:a", `{"text":"late"}`)
 
 	line := fmt.Sprintf("from-live video:e live:a --zero %d --from %d", early+1, early)
-	i.says("", fmt.Sprint(line, " --to ", late), "imported 1 comment\n", "skipped 1 (bad_position)", "skipped 2 (retracted)", "skipped 1 (withheld)", "skipped 1 (not_text)",
+	i.wantText("", fmt.Sprint(line, " --to ", late), "imported 1 comment\n", "skipped 1 (bad_position)", "skipped 2 (retracted)", "skipped 1 (withheld)", "skipped 1 (not_text)",
 		"skipped 1 (too_large)", "first at message 7\n")
 	want := fmt.Sprintf(`{"at_ms":%d,"text":"hello","user":"ann","name":"Ann","written_ms":%d,"id":"`, hello-early-1, hello)
 	if got := i.run("", "export", "video:e"); !strings.HasPrefix(got, want) || strings.Count(got, "\n") != 1 {
 		i.Errorf("the track has %s, want %s…", got, want)
 	}
-	i.says("", line, "imported 1 comment; the track already had 1\n")
-	i.says("", fmt.Sprint("from-live video:e live:a --zero ", late+1000), "no messages in this span")
+	i.wantText("", line, "imported 1 comment; the track already had 1\n")
+	i.wantText("", fmt.Sprint("from-live video:e live:a --zero ", late+1000), "no messages in this span")
 
 	for range 3 {
-		say("live:short", `{"text":"hello"}`)
+		publish("live:short", `{"text":"hello"}`)
 	}
 	request := fmt.Sprintf(`{"source":"live:short","zero_ms":%d,"limit":1`, early)
 	_, _, text := send(i.T, http.MethodPost, "http://"+i.dev.hosts()[0]+"/v1/rooms/video:f/comments/from-live", request+"}", "Authorization", "Bearer "+i.shop)
@@ -239,10 +239,10 @@ func testFromLive(i importer) {
 	if err := json.Unmarshal([]byte(text), &first); err != nil || !strings.Contains(text, `"imported":1,"duplicates":0,"missing_before":2,"left":1`) {
 		i.Fatal(text, err)
 	}
-	say("live:short", `{"text":"hello"}`)
-	say("live:short", `{"text":"hello"}`)
-	i.asks(0, i.shop, "POST /rooms/video:f/comments/from-live", request+`,"cursor":"`+first.Cursor+`"}`, 200, `"cause":"trimmed","count":1,"first":3`, `"missing_before":4}`)
-	i.says("", fmt.Sprint("from-live video:f live:short --zero ", early), "the messages before 4 have left the history", "imported 2 comments\n")
+	publish("live:short", `{"text":"hello"}`)
+	publish("live:short", `{"text":"hello"}`)
+	i.expectAPI(0, i.shop, "POST /rooms/video:f/comments/from-live", request+`,"cursor":"`+first.Cursor+`"}`, 200, `"cause":"trimmed","count":1,"first":3`, `"missing_before":4}`)
+	i.wantText("", fmt.Sprint("from-live video:f live:short --zero ", early), "the messages before 4 have left the history", "imported 2 comments\n")
 }
 
 // The command follows the cursor, and erasure reaches the copy.
@@ -251,7 +251,7 @@ func testLongStream(i importer) {
 	for range 6 {
 		i.post(0, i.shop, "/messages", `{"messages":[`+strings.Repeat(`{"room":"live:long","text":"go","as":"fan"},`, 999)+`{"room":"live:long","kind":"like"}]}`, "")
 	}
-	i.says("", "from-live video:g live:long --zero "+zero, "imported 5994 comments\nskipped 6 (not_text)", "first at message 1000\n")
+	i.wantText("", "from-live video:g live:long --zero "+zero, "imported 5994 comments\nskipped 6 (not_text)", "first at message 1000\n")
 	i.operate(room.Command(), "erase", "fan")
 	if left := i.run("", "export", "video:g"); left != "" {
 		i.Errorf("after erasure the copy has %.200s", left)

@@ -12,9 +12,9 @@ import (
 
 // Folders in the data directory of "barrage dev", and in that of "barrage dev keys".
 const (
-	folderAuthority = "ca"
-	folderOperator  = "operator"
-	folderVisitors  = "visitors"
+	folderCA       = "ca"
+	folderOperator = "operator"
+	folderVisitors = "visitors"
 )
 
 type keysConfig struct {
@@ -32,7 +32,7 @@ func (c keysConfig) Validate() error {
 }
 
 func makeKeys(_ context.Context, c *cli.Call, cfg *keysConfig) error {
-	ca, err := authority(filepath.Join(cfg.Dir, folderAuthority))
+	ca, err := loadCA(filepath.Join(cfg.Dir, folderCA))
 	if err != nil {
 		return err
 	}

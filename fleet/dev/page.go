@@ -89,10 +89,10 @@ func (p *page) serveInfo(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		host = strings.Trim(r.Host, "[]")
 	}
-	answer := info{Region: p.region, Regions: []regionLink{}, Closed: p.gate.access != "", Words: p.words != nil}
+	response := info{Region: p.region, Regions: []regionLink{}, Closed: p.gate.access != "", Words: p.words != nil}
 	for _, at := range p.ports() {
-		answer.Regions = append(answer.Regions, regionLink{at.name, "//" + net.JoinHostPort(host, at.port) + "/"})
+		response.Regions = append(response.Regions, regionLink{at.name, "//" + net.JoinHostPort(host, at.port) + "/"})
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(answer) // the browser may have disconnected
+	_ = json.NewEncoder(w).Encode(response) // the browser may have disconnected
 }

@@ -37,7 +37,7 @@ func (f *federation) setPolicies(ctx context.Context) error {
 
 // setVideoPolicy is for a page that runs by itself. Its cluster may still be starting, so it tries until ctx ends.
 func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) {
-	const pause, usualStart = time.Second, 30 * time.Second
+	const interval, usualStart = time.Second, 30 * time.Second
 	began, warned := time.Now(), false
 	for {
 		err := setFirstPolicies(ctx, cluster, func(core rpc.OperatorClient) ([]*rpc.Policy, error) {
@@ -53,7 +53,7 @@ func setVideoPolicy(ctx context.Context, c *cli.Call, cluster operator.Options) 
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(pause):
+		case <-time.After(interval):
 		}
 		if !warned && time.Since(began) > usualStart {
 			c.Warnf("the rooms video:* are not tracks yet; retrying: %s", rpc.Detail(err))

@@ -112,14 +112,14 @@ func testBannedModerators(a application) {
 	a.joins(a.user("ann", protocol.RoleMember), "busy")
 	for _, room := range []string{"busy", "empty"} {
 		feed, c := protocol.FeedRoom(room), a.connects(0, mia)
-		var told atomic.Bool
+		var notified atomic.Bool
 		if _, err := c.Join(a.Context(), feed, client.JoinOptions{}, client.Events{
-			OnSanction: func(s client.Sanction) { told.Store(s.Action == protocol.Ban && s.Reason == "rude") },
+			OnSanction: func(s client.Sanction) { notified.Store(s.Action == protocol.Ban && s.Reason == "rude") },
 		}); err != nil {
 			a.Fatal(err)
 		}
 		a.post(0, a.shop, "/rooms/"+room+"/moderation", `{"action":"ban","user":"mia","reason":"rude"}`, "")
-		await.True(a, "mia is removed from "+feed, told.Load)
+		await.True(a, "mia is removed from "+feed, notified.Load)
 
 		c = a.connects(0, mia)
 		_, join := c.Join(a.Context(), feed, client.JoinOptions{}, client.Events{})

@@ -24,7 +24,7 @@ func TestEveryRegionFindsALateRepetition(t *testing.T) {
 		Name      string
 	}
 	refusals := 0 // temporary ones
-	post := func(host, text string) (status int, answer published) {
+	post := func(host, text string) (status int, response published) {
 		t.Helper()
 		body := fmt.Sprintf(`{"text":%q,"key":"job-1","sent_ms":%d}`, text, made)
 		var reply string
@@ -35,10 +35,10 @@ func TestEveryRegionFindsALateRepetition(t *testing.T) {
 			}
 			return status != http.StatusServiceUnavailable
 		})
-		if err := json.Unmarshal([]byte(reply), &answer); err != nil {
+		if err := json.Unmarshal([]byte(reply), &response); err != nil {
 			t.Fatal(err)
 		}
-		return status, answer
+		return status, response
 	}
 	for i, host := range dev.hosts() {
 		status, a := post(host, "once")

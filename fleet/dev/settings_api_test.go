@@ -14,8 +14,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
-// asks calls the server API, and fails unless the answer has this status and contains all parts.
-func (a application) asks(region int, raw, request, body string, status int, parts ...string) {
+// expectAPI calls the server API, and fails unless the answer has this status and contains all parts.
+func (a application) expectAPI(region int, raw, request, body string, status int, parts ...string) {
 	a.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	var got int
@@ -33,27 +33,27 @@ func testSettingsOverHTTP(a application) {
 	const get, patch, post = "GET /rooms/studio/settings", "PATCH /rooms/studio/settings", "POST /rooms/studio/messages"
 	const signed = `"back_end":true,"profile":{"badges":["gold"]}`
 	ann := a.user("ann", protocol.RoleMember)
-	a.asks(0, a.shop, get, "", 200, `"version":0,"writers":"everybody","tags":[]`)
-	a.asks(0, a.shop, post, `{"text":"paid","as":"bob","profile":{"badges":["gold"]}}`, 200)
-	a.asks(0, a.shop, post, `{"text":"paid","as":"bob","profile":{"color":"red"}}`, 400, "#rrggbb")
-	a.asks(0, ann, post, `{"text":"forged","profile":{"badges":["gold"]}}`, 400, "needs as")
-	a.asks(0, a.shop, "GET /rooms/studio/messages", "", 200, signed)
+	a.expectAPI(0, a.shop, get, "", 200, `"version":0,"writers":"everybody","tags":[]`)
+	a.expectAPI(0, a.shop, post, `{"text":"paid","as":"bob","profile":{"badges":["gold"]}}`, 200)
+	a.expectAPI(0, a.shop, post, `{"text":"paid","as":"bob","profile":{"color":"red"}}`, 400, "#rrggbb")
+	a.expectAPI(0, ann, post, `{"text":"forged","profile":{"badges":["gold"]}}`, 400, "needs as")
+	a.expectAPI(0, a.shop, "GET /rooms/studio/messages", "", 200, signed)
 
-	a.asks(0, a.shop, patch, `{"writers":"tags","tags":["sub"],"pinned":1,"data":"e30=","slow_mode_ms":1000.0,"words":["spoiler"],"if_version":0}`, 200,
+	a.expectAPI(0, a.shop, patch, `{"writers":"tags","tags":["sub"],"pinned":1,"data":"e30=","slow_mode_ms":1000.0,"words":["spoiler"],"if_version":0}`, 200,
 		`"slow_mode_ms":1000`, signed, `"data":"e30="`)
-	a.asks(1, ann, post, `{"text":"hi"}`, 403, `"muted"`, "writers")
-	a.asks(0, ann, get, "", 200, `"tags":["sub"]`, `"words":[]`)
-	a.asks(0, ann, patch, `{"writers":null}`, 403, `"forbidden"`)
-	a.asks(1, a.shop, patch, `{"raid":true,"if_version":0}`, 409, "settings_conflict")
-	a.asks(0, a.shop, patch, `{}`, 400, "changes nothing")
-	a.asks(0, a.shop, patch, `{"spam":[{"rule":"links","alow":[]}]}`, 400, `alow\" in spam[0]`)
-	a.asks(0, a.shop, patch, `{"pinned":99}`, 404, "future")
+	a.expectAPI(1, ann, post, `{"text":"hi"}`, 403, `"muted"`, "writers")
+	a.expectAPI(0, ann, get, "", 200, `"tags":["sub"]`, `"words":[]`)
+	a.expectAPI(0, ann, patch, `{"writers":null}`, 403, `"forbidden"`)
+	a.expectAPI(1, a.shop, patch, `{"raid":true,"if_version":0}`, 409, "settings_conflict")
+	a.expectAPI(0, a.shop, patch, `{}`, 400, "changes nothing")
+	a.expectAPI(0, a.shop, patch, `{"spam":[{"rule":"links","alow":[]}]}`, 400, `alow\" in spam[0]`)
+	a.expectAPI(0, a.shop, patch, `{"pinned":99}`, 404, "future")
 	a.eventsHave(ann, "studio", `"settings":{`, `"badges":["gold"]`, `"back_end":true`, `data: {"seq":1`)
 
-	a.asks(1, a.shop, patch, `{"writers":null,"tags":[],"pinned":null,"data":"","slow_mode_ms":0,"spam":[{"rule":"capitals","action":"mask","limit":3}]}`, 200,
+	a.expectAPI(1, a.shop, patch, `{"writers":null,"tags":[],"pinned":null,"data":"","slow_mode_ms":0,"spam":[{"rule":"capitals","action":"mask","limit":3}]}`, 200,
 		`"writers":"everybody","tags":[],"slow_mode_ms":0,"raid":false`, `"words":["spoiler"]`)
-	a.asks(1, ann, post, `{"text":"a sp0iler"}`, 422, `"rule":"words"`)
-	a.asks(1, ann, post, `{"text":"HELLO"}`, 200, `"text":"hello","rule":"capitals"`)
+	a.expectAPI(1, ann, post, `{"text":"a sp0iler"}`, 422, `"rule":"words"`)
+	a.expectAPI(1, ann, post, `{"text":"HELLO"}`, 200, `"text":"hello","rule":"capitals"`)
 }
 
 // eventsHave reads a room as Server-Sent Events until all parts have come.
@@ -62,12 +62,12 @@ func (a application) eventsHave(raw, room string, parts ...string) {
 	ctx, cancel := context.WithTimeout(a.Context(), 20*time.Second)
 	defer cancel()
 	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+a.dev.hosts()[0]+"/v1/rooms/"+room+"/events?token="+raw, nil)
-	answer, err := http.DefaultClient.Do(r)
+	response, err := http.DefaultClient.Do(r)
 	if err != nil {
 		a.Fatal(err)
 	}
-	defer answer.Body.Close()
-	for lines := bufio.NewScanner(answer.Body); len(parts) > 0; {
+	defer response.Body.Close()
+	for lines := bufio.NewScanner(response.Body); len(parts) > 0; {
 		if !lines.Scan() {
 			a.Fatalf("the events lack %q", parts)
 		}
@@ -95,7 +95,7 @@ func testReviewOverHTTP(a application) {
 	if _, err := author.Publish(a.Context(), "desk", client.Message{Text: "see evil.io"}); refusalIn(err).Rule != protocol.RuleLinks {
 		a.Fatal(err)
 	}
-	a.asks(0, ann, act, `{"action":"report","seq":1,"reason":"insult"}`, 200)
+	a.expectAPI(0, ann, act, `{"action":"report","seq":1,"reason":"insult"}`, 200)
 	var page client.ReviewPage
 	await.True(a, "mia sees two items and eve's profile", func() bool {
 		page, _ = mia.Review(a.Context(), client.ReviewOptions{})
@@ -104,29 +104,29 @@ func testReviewOverHTTP(a application) {
 			slices.ContainsFunc(members.Members, func(m client.Member) bool { return m.Profile != nil })
 	})
 	held, reported := page.Items[0].ID, page.Items[1].ID
-	a.asks(1, a.shop, "GET /rooms/desk/members", "", 200, `"profile":{"badges":["new"]}`)
-	a.asks(1, ann, review, "", 403, "forbidden")
-	a.asks(1, ann, act, fmt.Sprintf(`{"action":"approve","item":%d}`, held), 403, "forbidden")
-	a.asks(1, mod, review, "", 200, `"rule":"links","match":"evil.io"`, `"reporters":["ann"]`, `"waiting":2`)
-	a.asks(1, mod, review+"?state=open", "", 400, "state")
+	a.expectAPI(1, a.shop, "GET /rooms/desk/members", "", 200, `"profile":{"badges":["new"]}`)
+	a.expectAPI(1, ann, review, "", 403, "forbidden")
+	a.expectAPI(1, ann, act, fmt.Sprintf(`{"action":"approve","item":%d}`, held), 403, "forbidden")
+	a.expectAPI(1, mod, review, "", 200, `"rule":"links","match":"evil.io"`, `"reporters":["ann"]`, `"waiting":2`)
+	a.expectAPI(1, mod, review+"?state=open", "", 400, "state")
 
-	a.asks(1, mod, act, fmt.Sprintf(`{"action":"approve","item":%d}`, held), 200, `"seq":2`, `"state":"approved"`)
+	a.expectAPI(1, mod, act, fmt.Sprintf(`{"action":"approve","item":%d}`, held), 200, `"seq":2`, `"state":"approved"`)
 	if item, err := mia.DenyItem(a.Context(), held, ""); refusalIn(err).Code != protocol.Decided || item.DecidedBy != "max" {
 		a.Errorf("denied too late: %+v, %v", item, err)
 	}
 	if _, err := mia.DenyItem(a.Context(), reported, "be kind"); err != nil {
 		a.Fatal(err)
 	}
-	a.asks(1, a.shop, act, fmt.Sprintf(`{"action":"approve","item":%d}`, reported), 409, `"decided"`, `"decided_by":"mia"`)
-	a.asks(1, a.shop, review+"?state=decided&limit=1", "", 200, `"decision_reason":"be kind"`, `"cursor"`)
+	a.expectAPI(1, a.shop, act, fmt.Sprintf(`{"action":"approve","item":%d}`, reported), 409, `"decided"`, `"decided_by":"mia"`)
+	a.expectAPI(1, a.shop, review+"?state=decided&limit=1", "", 200, `"decision_reason":"be kind"`, `"cursor"`)
 
-	a.asks(1, mod, act, `{"action":"mute","user":"eve","reason":"links"}`, 200)
-	a.asks(1, a.shop, "GET /rooms/desk/sanctions", "", 200, `{"user":"eve","action":"mute","reason":"links","by":"max","role":"moderator"}`)
+	a.expectAPI(1, mod, act, `{"action":"mute","user":"eve","reason":"links"}`, 200)
+	a.expectAPI(1, a.shop, "GET /rooms/desk/sanctions", "", 200, `{"user":"eve","action":"mute","reason":"links","by":"max","role":"moderator"}`)
 	if list, err := mia.Sanctions(a.Context(), "", 0); err != nil || len(list.Sanctions) != 1 || list.Sanctions[0].By != "max" {
 		a.Errorf("%+v, %v", list, err)
 	}
 	for i := range 10 {
-		a.asks(0, ann, post, fmt.Sprintf(`{"text":"a%d.com"}`, i), 202, `"rule":"links"`)
+		a.expectAPI(0, ann, post, fmt.Sprintf(`{"text":"a%d.com"}`, i), 202, `"rule":"links"`)
 	}
-	a.asks(0, ann, post, `{"text":"b.com"}`, 409, "queue_full")
+	a.expectAPI(0, ann, post, `{"text":"b.com"}`, 409, "queue_full")
 }

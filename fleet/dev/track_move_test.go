@@ -27,16 +27,16 @@ func TestATrackMovesToAnotherRegionWithItsComments(t *testing.T) {
 	i.shop = i.sign("shop", false, token.Grant{Pattern: "*", Verbs: token.ServerVerbs()})
 	read := func(edge int) string {
 		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+dev.hosts()[edge]+"/v1/tracks/video:a/comments?max=100", nil)
-		answer, err := http.DefaultClient.Do(request)
+		response, err := http.DefaultClient.Do(request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer answer.Body.Close()
-		body, _ := io.ReadAll(answer.Body)
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
 		return string(body)
 	}
 	await.True(t, "the edge has the dev server's policies", func() bool { return strings.Contains(read(0), `"total":0`) })
-	i.says(numbered(1200), "import video:a -", "imported 1200 comments")
+	i.wantText(numbered(1200), "import video:a -", "imported 1200 comments")
 	var before string
 	await.True(t, "the edge shows the comments", func() bool {
 		before = read(0)
@@ -55,5 +55,5 @@ func TestATrackMovesToAnotherRegionWithItsComments(t *testing.T) {
 		t.Fatalf("the track has not moved:\n%s", shown)
 	}
 	await.True(t, "an edge without a cached answer shows the same comments", func() bool { return read(2) == before })
-	i.says(numbered(1201), "import video:a -", "imported 1 comment; the track already had 1200")
+	i.wantText(numbered(1201), "import video:a -", "imported 1 comment; the track already had 1200")
 }

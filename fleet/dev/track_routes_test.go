@@ -105,13 +105,13 @@ func (v videoSite) token(user, pattern string) string {
 	return raw
 }
 
-type siteAnswer struct {
+type siteResponse struct {
 	*http.Response
 	body string
 }
 
 // do sends a request. header has names and values in turn.
-func (v videoSite) do(method, address, body string, header ...string) siteAnswer {
+func (v videoSite) do(method, address, body string, header ...string) siteResponse {
 	v.Helper()
 	r, err := http.NewRequestWithContext(v.Context(), method, address, strings.NewReader(body))
 	v.must(err)
@@ -123,21 +123,21 @@ func (v videoSite) do(method, address, body string, header ...string) siteAnswer
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
 	v.must(err)
-	return siteAnswer{res, string(text)}
+	return siteResponse{res, string(text)}
 }
 
-func (v videoSite) get(path string, header ...string) siteAnswer {
+func (v videoSite) get(path string, header ...string) siteResponse {
 	v.Helper()
 	return v.do(http.MethodGet, v.edge+"/v1/tracks/"+path, "", header...)
 }
 
-func (v videoSite) sendDPlayer(body string, header ...string) siteAnswer {
+func (v videoSite) sendDPlayer(body string, header ...string) siteResponse {
 	v.Helper()
 	return v.do(http.MethodPost, v.edge+"/v1/tracks/dplayer/v3/", body, header...)
 }
 
 // backEnd calls the server API.
-func (v videoSite) backEnd(path, body string) siteAnswer {
+func (v videoSite) backEnd(path, body string) siteResponse {
 	v.Helper()
 	a := v.do(http.MethodPost, "http://"+v.f.sites[0].http+"/v1"+path, body, "Authorization", "Bearer "+v.f.serverToken)
 	if a.StatusCode != http.StatusOK {
@@ -147,7 +147,7 @@ func (v videoSite) backEnd(path, body string) siteAnswer {
 }
 
 // want checks the status, and that a page can read the answer. Each part is in the body, or is a line of the header.
-func (v videoSite) want(a siteAnswer, status int, parts ...string) {
+func (v videoSite) want(a siteResponse, status int, parts ...string) {
 	v.Helper()
 	var all strings.Builder
 	v.must(a.Header.Write(&all))
@@ -334,7 +334,7 @@ func testManyViewers(v videoSite) {
 }
 
 func testOddQueries(v videoSite) {
-	var a siteAnswer
+	var a siteResponse
 	for i := 0; i < 1000 && (i == 0 || a.StatusCode == 200); i++ {
 		a = v.get(fmt.Sprintf("film:odd/comments?from_ms=%d", i), "X-Forwarded-For", "192.0.2.2")
 	}

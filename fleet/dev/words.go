@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	heldSet   = "held-by-page" // filter set that the page creates
-	heldMost  = 50             // largest number of words in it
-	heldBytes = 64             // longest word, in bytes
+	heldSet      = "held-by-page" // filter set that the page creates
+	maxHeldWords = 50             // largest number of words in it
+	maxHeldBytes = 64             // longest word, in bytes
 )
 
 // words manages the word list that visitors edit on the page. Messages with these words are
@@ -78,15 +78,15 @@ func (h *words) hold(ctx context.Context, words []string) error {
 
 // heldList writes the words as a word list in which every character is literal.
 func heldList(words []string) ([]byte, error) {
-	if len(words) > heldMost {
-		return nil, fmt.Errorf("%d words: the page holds messages for %d at most; longer lists are for barrage filter push", len(words), heldMost)
+	if len(words) > maxHeldWords {
+		return nil, fmt.Errorf("%d words: the page holds messages for %d at most; longer lists are for barrage filter push", len(words), maxHeldWords)
 	}
 	var b strings.Builder
 	b.WriteString("%list 1\n%name " + heldSet + "\n%default severity=3\n")
 	for _, word := range words {
 		word = strings.TrimSpace(word)
-		if word == "" || len(word) > heldBytes || strings.ContainsAny(word, "\r\n\t") {
-			return nil, fmt.Errorf("%q: a word has 1 to %d bytes on one line", word, heldBytes)
+		if word == "" || len(word) > maxHeldBytes || strings.ContainsAny(word, "\r\n\t") {
+			return nil, fmt.Errorf("%q: a word has 1 to %d bytes on one line", word, maxHeldBytes)
 		}
 		for _, letter := range word {
 			if strings.ContainsRune(`#%!*|=\`, letter) {

@@ -97,8 +97,8 @@ func TestAProgramKnowsItsVersion(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		return // only Linux can run the program
 	}
-	if said := say(t, filesOf(t, image)["barrage"]); said != "1.2.3" {
-		t.Errorf("the program reports version %q", said)
+	if output := outputOf(t, filesOf(t, image)["barrage"]); output != "1.2.3" {
+		t.Errorf("the program reports version %q", output)
 	}
 }
 
@@ -144,7 +144,7 @@ func TestWhatAnImageHolds(t *testing.T) {
 			t.Error("the program is not static: it needs a loader, and the image has none")
 		}
 		if runtime.GOOS == "linux" && d.Platform.Architecture == runtime.GOARCH {
-			say(t, files["barrage"])
+			outputOf(t, files["barrage"])
 		}
 	}
 	if !slices.Equal(platforms, []string{"linux/amd64", "linux/arm64"}) {
@@ -307,7 +307,7 @@ func filesOf(t *testing.T, image v1.Image) map[string][]byte {
 	}
 }
 
-func say(t *testing.T, program []byte) string {
+func outputOf(t *testing.T, program []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "barrage")
 	if err := os.WriteFile(path, program, 0o755); err != nil {

@@ -115,13 +115,13 @@ func registry(t *testing.T, password string) (host string) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	said := make(chan string, 1)
+	output := make(chan string, 1)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for lines := bufio.NewScanner(log); lines.Scan(); {
 			if m := listening.FindStringSubmatch(lines.Text()); m != nil {
-				said <- m[1]
+				output <- m[1]
 			}
 		}
 	}()
@@ -131,7 +131,7 @@ func registry(t *testing.T, password string) (host string) {
 		_ = cmd.Wait()
 	})
 	select {
-	case host = <-said:
+	case host = <-output:
 	case <-done:
 		t.Fatal("docker-registry ended before it listened")
 	}

@@ -45,7 +45,7 @@ func (c *container) Write(p []byte) (int, error) {
 	return c.out.Write(p)
 }
 
-func (c *container) said() string {
+func (c *container) output() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.out.String()
@@ -207,19 +207,19 @@ func TestTheImageRunsTheDevServer(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- server.Wait() }()
-	for deadline := time.Now().Add(90 * time.Second); !strings.Contains(c.said(), "Ctrl-C"); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(90 * time.Second); !strings.Contains(c.output(), "Ctrl-C"); time.Sleep(50 * time.Millisecond) {
 		select {
 		case err := <-ended:
-			t.Fatalf("%v\n%s", err, c.said())
+			t.Fatalf("%v\n%s", err, c.output())
 		default:
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("no greeting in the output:\n%s", c.said())
+			t.Fatalf("no greeting in the output:\n%s", c.output())
 		}
 	}
-	access := printed.FindStringSubmatch(c.said())
+	access := printed.FindStringSubmatch(c.output())
 	if access == nil {
-		t.Fatalf("no address to open:\n%s", c.said())
+		t.Fatalf("no address to open:\n%s", c.output())
 	}
 	// The engine may publish another port, and clients may use another host name.
 	const host = "box.example:9000"
@@ -241,14 +241,14 @@ func TestTheImageRunsTheDevServer(t *testing.T) {
 		t.Errorf("WebSocket: %d", status)
 	}
 	// Run the command that the output suggests, as with "docker exec".
-	talk := regexp.MustCompile(`chat +\S+ (chat .*)\n`).FindStringSubmatch(c.said())
+	talk := regexp.MustCompile(`chat +\S+ (chat .*)\n`).FindStringSubmatch(c.output())
 	if talk == nil {
-		t.Fatalf("the output does not say how to chat:\n%s", c.said())
+		t.Fatalf("the output does not say how to chat:\n%s", c.output())
 	}
 	chat := c.run(t.Context(), strings.Fields(talk[1])...)
 	chat.Stdin = strings.NewReader("hello from inside\n")
 	if err := chat.Run(); err != nil {
-		t.Errorf("%v\n%s", err, c.said())
+		t.Errorf("%v\n%s", err, c.output())
 	}
 	stop()
 	if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {

@@ -53,9 +53,9 @@ func address(service *unstructured.Unstructured) string {
 	return ""
 }
 
-// Answers opens a connection to an endpoint as a client does, and closes it. It sends no
+// Probe opens a connection to an endpoint as a client does, and closes it. It sends no
 // token and accepts any certificate, because this machine may not have the clients' CA.
-func Answers(ctx context.Context, endpoint string) error {
+func Probe(ctx context.Context, endpoint string) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	conn, err := transport.Dial(ctx, endpoint, transport.DialOptions{TLS: &tls.Config{InsecureSkipVerify: true}})

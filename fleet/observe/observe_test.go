@@ -29,11 +29,11 @@ func served(t *testing.T, serve http.HandlerFunc) *Cluster {
 
 // api answers as an API server does, by path. Unknown paths return 404. The tests of
 // fleet/test/lab use a real API server.
-func api(t *testing.T, answers map[string]string, code int) *Cluster {
+func api(t *testing.T, responses map[string]string, code int) *Cluster {
 	t.Helper()
 	return served(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		body, is := answers[r.URL.Path]
+		body, is := responses[r.URL.Path]
 		switch {
 		case code != 0:
 			w.WriteHeader(code)
@@ -51,7 +51,7 @@ const (
 	repo = "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/gitrepositories/flux-system"
 )
 
-func answers() map[string]string {
+func responses() map[string]string {
 	kustomization := func(name, ready, reason, message string, observed int) string {
 		return `{"apiVersion":"kustomize.toolkit.fluxcd.io/v1","kind":"Kustomization","metadata":{"name":"` + name + `","generation":2},"spec":{"path":"./clusters/eu/eu-1/` + strings.TrimPrefix(name, "barrage-") + `","suspend":` + strconv.FormatBool(name == "barrage-base") + `},
 			"status":{"lastAppliedRevision":"main@sha1:a","lastAttemptedRevision":"main@sha1:b","observedGeneration":` + strconv.Itoa(observed) + `,"conditions":[{"type":"Healthy","status":"True"},{"type":"Ready","status":"` + ready + `","reason":"` + reason + `","message":"` + message + `"}]}}`
@@ -74,7 +74,7 @@ func answers() map[string]string {
 }
 
 func TestAClusterIsRead(t *testing.T) {
-	s := api(t, answers(), 0).Status(t.Context())
+	s := api(t, responses(), 0).Status(t.Context())
 	if !s.Known || s.Fetched != "main@sha1:b" || s.Source != "" || len(s.Parts) != 4 {
 		t.Fatalf("%+v", s)
 	}
@@ -94,7 +94,7 @@ func TestAClusterIsRead(t *testing.T) {
 	if p := s.Replicas["edge"]; p != (Pods{3, 2, "r/b@sha256:1"}) {
 		t.Errorf("%+v", p)
 	}
-	gone := answers()
+	gone := responses()
 	gone[flux] = strings.Replace(gone[flux], "HealthCheckFailed", "ArtifactFailed", 1)
 	if edge := api(t, gone, 0).Status(t.Context()).Parts[2]; edge.Failed || edge.Ready {
 		t.Errorf("the repository's files are gone: %+v", edge)
@@ -106,21 +106,21 @@ func TestAClusterIsRead(t *testing.T) {
 
 // If any part of a cluster cannot be read, its status is unknown and has the reason.
 func TestAClusterThatCannotBeRead(t *testing.T) {
-	part := answers()
+	part := responses()
 	delete(part, "/apis/apps/v1/namespaces/barrage/statefulsets")
 	down, err := New(&rest.Config{Host: "http://127.0.0.1:1"}, place)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for says, c := range map[string]*Cluster{
-		"expired":            api(t, answers(), 401),
-		"access denied":      api(t, answers(), 403),
+	for wantText, c := range map[string]*Cluster{
+		"expired":            api(t, responses(), 401),
+		"access denied":      api(t, responses(), 403),
 		"Flux is not set up": api(t, nil, 0),
 		"not found":          api(t, part, 0),
 		"does not answer":    down,
 	} {
-		if s := c.Status(t.Context()); s.Known || !strings.Contains(s.Why, says) || len(s.Parts) > 0 {
-			t.Errorf("%s: %+v", says, s)
+		if s := c.Status(t.Context()); s.Known || !strings.Contains(s.Why, wantText) || len(s.Parts) > 0 {
+			t.Errorf("%s: %+v", wantText, s)
 		}
 	}
 	if _, err := Open("/none/kubeconfig", "eu-1", place); err == nil || !strings.Contains(err.Error(), "eu-1") {
@@ -132,7 +132,7 @@ func TestAClusterThatCannotBeRead(t *testing.T) {
 // detected.
 func TestAContextThatLeadsElsewhere(t *testing.T) {
 	for _, there := range []string{"clusters/us/us-1", "clusters/eu/eu-10"} {
-		other := answers()
+		other := responses()
 		other[flux] = strings.ReplaceAll(other[flux], "clusters/eu/eu-1", there)
 		c := api(t, other, 0)
 		if s := c.Status(t.Context()); s.Known || len(s.Parts) > 0 || !strings.Contains(s.Why, "another cluster: Flux applies "+there+" there, not clusters/eu/eu-1; correct") {
@@ -146,7 +146,7 @@ func TestAContextThatLeadsElsewhere(t *testing.T) {
 
 func TestHeldNamesTheCommandThatResumes(t *testing.T) {
 	const workload = "/apis/apps/v1/namespaces/barrage/deployments"
-	for says, change := range map[string]func(map[string]string){
+	for wantText, change := range map[string]func(map[string]string){
 		"flux resume source git flux-system": func(a map[string]string) {
 			a[repo] = strings.Replace(a[repo], `"status"`, `"spec":{"suspend":true},"status"`, 1)
 		},
@@ -160,13 +160,13 @@ func TestHeldNamesTheCommandThatResumes(t *testing.T) {
 			a[workload] = strings.Replace(a[workload], `"name":"edge"}`, `"name":"edge","namespace":"barrage","annotations":{"kustomize.toolkit.fluxcd.io/reconcile":"disabled"}}`, 1)
 		},
 	} {
-		a := answers()
+		a := responses()
 		change(a)
-		if s := api(t, a, 0).Status(t.Context()); !s.Known || !strings.HasSuffix(s.Held, "; "+says) {
-			t.Errorf("%+v, want %s", s, says)
+		if s := api(t, a, 0).Status(t.Context()); !s.Known || !strings.HasSuffix(s.Held, "; "+wantText) {
+			t.Errorf("%+v, want %s", s, wantText)
 		}
 	}
-	if s := api(t, answers(), 0).Status(t.Context()); s.Held != "" {
+	if s := api(t, responses(), 0).Status(t.Context()); s.Held != "" {
 		t.Errorf("nothing is suspended: %q", s.Held)
 	}
 }
@@ -206,7 +206,7 @@ func edge(t *testing.T, page func(io.Writer)) *Cluster {
 
 func TestTheNewestEventIsOnALaterPage(t *testing.T) {
 	c := served(t, func(w http.ResponseWriter, r *http.Request) {
-		body := answers()[r.URL.Path]
+		body := responses()[r.URL.Path]
 		switch {
 		case r.URL.Query().Get("continue") == "more":
 			body = `{"apiVersion":"v1","kind":"EventList","items":[{"eventTime":"2026-01-02T03:04:06.500000Z","message":"newest","involvedObject":{"name":"z"}}]}`
@@ -226,7 +226,7 @@ func TestTheNewestEventIsOnALaterPage(t *testing.T) {
 
 func TestAFailedApplyMayPass(t *testing.T) {
 	for reason, want := range map[string]bool{"ReconciliationFailed": true, "HealthCheckFailed": false} {
-		a := answers()
+		a := responses()
 		a[flux] = strings.Replace(a[flux], "HealthCheckFailed", reason, 1)
 		if edge := api(t, a, 0).Status(t.Context()).Parts[2]; !edge.Failed || edge.MayPass != want {
 			t.Errorf("%s: %+v", reason, edge)
@@ -235,7 +235,7 @@ func TestAFailedApplyMayPass(t *testing.T) {
 }
 
 func TestEncryptedSecretsAreNoSignOfAnotherCluster(t *testing.T) {
-	a := answers()
+	a := responses()
 	a[flux] = strings.NewReplacer("barrage-base", "barrage-secrets", "./clusters/eu/eu-1/base", "./secrets/eu-1").Replace(a[flux])
 	if s := api(t, a, 0).Status(t.Context()); !s.Known || len(s.Parts) != 4 {
 		t.Errorf("%+v", s)
@@ -243,7 +243,7 @@ func TestEncryptedSecretsAreNoSignOfAnotherCluster(t *testing.T) {
 }
 
 func TestTheUsersOwnImagesAreNotTheVersion(t *testing.T) {
-	a := answers()
+	a := responses()
 	a["/apis/apps/v1/namespaces/barrage/deployments"] = `{"apiVersion":"apps/v1","kind":"DeploymentList","items":[
 		{"metadata":{"name":"edge"},"spec":{"template":{"spec":{"containers":[{"name":"agent","image":"a"},{"name":"edge","image":"b"}]}}}},
 		{"metadata":{"name":"bot","labels":{"kustomize.toolkit.fluxcd.io/name":"barrage-extra"}}}]}`

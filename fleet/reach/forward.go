@@ -34,7 +34,7 @@ func (c *Core) Serve(ctx context.Context, l net.Listener, report func(pod string
 	l = netutil.LimitListener(l, maxConnections)
 	context.AfterFunc(ctx, func() { _ = l.Close() })
 	var mu sync.Mutex
-	tell := func(pod string, err error) {
+	notify := func(pod string, err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		report(pod, err)
@@ -48,9 +48,9 @@ func (c *Core) Serve(ctx context.Context, l net.Listener, report func(pod string
 			return err
 		}
 		group.Go(func() {
-			err := c.forward(ctx, client, func(pod string) { tell(pod, nil) })
+			err := c.forward(ctx, client, func(pod string) { notify(pod, nil) })
 			if err != nil && ctx.Err() == nil && !errors.Is(err, io.EOF) { // EOF: a script has tested the port
-				tell("", err)
+				notify("", err)
 			}
 		})
 	}
@@ -76,7 +76,7 @@ func (c *Core) forward(ctx context.Context, client net.Conn, found func(pod stri
 		_, _ = io.Copy(to, from) // the client reports a broken connection
 	}
 	go carry(l, client)
-	go carry(client, io.MultiReader(bytes.NewReader(l.answer), l))
+	go carry(client, io.MultiReader(bytes.NewReader(l.response), l))
 	<-ctx.Done()
 	return nil
 }

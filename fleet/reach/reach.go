@@ -28,7 +28,7 @@ const (
 	// searchTimeout limits the search for a pod that answers.
 	searchTimeout = 20 * time.Second
 	// patience is how long a pod or a cluster may be silent before the next one is tried as well.
-	patience = 1500 * time.Millisecond
+	hedgeDelay = 1500 * time.Millisecond
 	// pingEvery is how soon a connection that has gone silent is tested. gRPC allows no less.
 	pingEvery = 10 * time.Second
 	// retryEvery is the pause after a search that found no pod.
@@ -47,13 +47,13 @@ type Core struct {
 	// Only limits the pods, if it is set. A pod has the name of its node.
 	Only func(pod string) bool
 
-	clusters []cluster
-	patience time.Duration
+	clusters   []cluster
+	hedgeDelay time.Duration
 }
 
 // Fleet returns the core of a fleet. An empty kubeconfig is the one that kubectl uses.
 func Fleet(f *spec.Fleet, kubeconfig string) *Core {
-	core := &Core{patience: patience}
+	core := &Core{hedgeDelay: hedgeDelay}
 	for _, r := range f.Regions {
 		for _, c := range r.Clusters {
 			if c.Voters > 0 || c.Learner > 0 {
@@ -67,7 +67,7 @@ func Fleet(f *spec.Fleet, kubeconfig string) *Core {
 // Release returns the core of a Helm release. The other arguments may be empty, and then
 // have the defaults of kubectl.
 func Release(name, kubeconfig, kubeContext, namespace string) *Core {
-	return &Core{patience: patience, clusters: []cluster{
+	return &Core{hedgeDelay: hedgeDelay, clusters: []cluster{
 		{"release " + name, kubeconfig, kubeContext, namespace, coreSelector + ",app.kubernetes.io/instance=" + name},
 	}}
 }
@@ -77,7 +77,7 @@ func (c *Core) In(name string) (*Core, error) {
 	var names []string
 	for _, one := range c.clusters {
 		if one.name == name {
-			return &Core{c.Only, []cluster{one}, c.patience}, nil
+			return &Core{c.Only, []cluster{one}, c.hedgeDelay}, nil
 		}
 		names = append(names, one.name)
 	}

@@ -44,7 +44,7 @@ type world struct {
 func newWorld(t *testing.T, clusters ...string) *world {
 	flags := operatortest.Serve(t, node{})
 	life, kill := context.WithCancel(t.Context())
-	w := &world{Core: &Core{patience: time.Hour}, server: flags[1], tls: flags[3], kill: kill}
+	w := &world{Core: &Core{hedgeDelay: time.Hour}, server: flags[1], tls: flags[3], kill: kill}
 	misbehaves := func(rw http.ResponseWriter, name string) bool {
 		rw.Header().Set("Content-Type", "application/json")
 		switch name {
@@ -104,7 +104,7 @@ func (w *world) dial(t *testing.T) *grpc.ClientConn {
 	return conn
 }
 
-func ask(ctx context.Context, core rpc.OperatorClient) error {
+func request(ctx context.Context, core rpc.OperatorClient) error {
 	_, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	return err
 }
@@ -122,7 +122,7 @@ func TestACommandReachesTheBestPodThatAnswers(t *testing.T) {
 			w := newWorld(t, strings.Split(clusters, "|")...)
 			w.Only = func(pod string) bool { return pod != "excluded" }
 			if strings.Contains(clusters, "silent") {
-				w.patience = 10 * time.Millisecond
+				w.hedgeDelay = 10 * time.Millisecond
 			}
 			l, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
@@ -131,7 +131,7 @@ func TestACommandReachesTheBestPodThatAnswers(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			got, served := "", make(chan error)
 			go func() { served <- w.Serve(ctx, l, func(pod string, _ error) { got = pod }) }()
-			err = operator.Options{Server: l.Addr().String(), TLS: w.tls}.Call(ctx, io.Discard, ask)
+			err = operator.Options{Server: l.Addr().String(), TLS: w.tls}.Call(ctx, io.Discard, request)
 			stop()
 			if end := <-served; err != nil || end != nil || got != want {
 				t.Errorf("reached %q, want %q; the call: %v; Serve: %v", got, want, err, end)
@@ -144,13 +144,13 @@ func TestAConnectionMovesToAnotherClusterWhenItsPodEnds(t *testing.T) {
 	w := newWorld(t, "mortal", "unready")
 	core := rpc.NewOperatorClient(w.dial(t))
 	moved := func() bool { _, is := w.forwarded.Load("unready"); return is }
-	if err := ask(t.Context(), core); err != nil || moved() {
+	if err := request(t.Context(), core); err != nil || moved() {
 		t.Fatalf("the first call: %v; moved: %v", err, moved())
 	}
 	w.kill()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for err := ask(ctx, core); err != nil || !moved(); err = ask(ctx, core) {
+	for err := request(ctx, core); err != nil || !moved(); err = request(ctx, core) {
 		if err != nil && status.Code(err) != codes.Unavailable {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func TestAConnectionMovesToAnotherClusterWhenItsPodEnds(t *testing.T) {
 
 func TestTheErrorHasTheReasonOfEachClusterAndPod(t *testing.T) {
 	w := newWorld(t, "forbidden", "", "forbidden crashed")
-	got := fmt.Sprint(Explain(ask(t.Context(), rpc.NewOperatorClient(w.dial(t)))))
+	got := fmt.Sprint(Explain(request(t.Context(), rpc.NewOperatorClient(w.dial(t)))))
 	for _, want := range []string{
 		"Kubernetes API: no core pod answers: k0: the kubeconfig's user needs list on pods in the namespace live", "k1: no matching pod",
 		"pod forbidden: the kubeconfig's user needs get and create on pods/portforward", "connection refused",
@@ -173,7 +173,7 @@ func TestTheErrorHasTheReasonOfEachClusterAndPod(t *testing.T) {
 func TestTheCoreOfAnotherFleetIsRefused(t *testing.T) {
 	w := newWorld(t, "good")
 	w.tls = newWorld(t).tls
-	if err := Explain(ask(t.Context(), rpc.NewOperatorClient(w.dial(t)))); !strings.Contains(fmt.Sprint(err), "this fleet's authority") {
+	if err := Explain(request(t.Context(), rpc.NewOperatorClient(w.dial(t)))); !strings.Contains(fmt.Sprint(err), "this fleet's authority") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -18,8 +18,8 @@ var errNoPod = errors.New("no core pod answers")
 // A link is a connection to a pod that has begun to answer.
 type link struct {
 	*Port
-	pod    string
-	answer []byte // what has been read already
+	pod      string
+	response []byte // what has been read already
 }
 
 // A finding is the result of listing a cluster's pods, or of trying one pod.
@@ -66,7 +66,7 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 	var waiting []pod
 	seen := map[string]bool{}
 	newest := "" // the source of the newest attempt
-	tick, end := time.NewTicker(c.patience), time.After(searchTimeout)
+	tick, end := time.NewTicker(c.hedgeDelay), time.After(searchTimeout)
 	defer tick.Stop()
 	for len(running) > 0 {
 		overdue := false
@@ -99,7 +99,7 @@ func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
 		if p := waiting[at]; overdue || len(running) == 0 || p.ready && running[newest] == nil {
 			waiting, newest = slices.Delete(waiting, at, at+1), "pod "+p.name
 			start(newest, func(ctx context.Context) finding { return p.greet(ctx, hello) })
-			tick.Reset(c.patience)
+			tick.Reset(c.hedgeDelay)
 		}
 	}
 	return nil, noPod(problems)
@@ -122,8 +122,8 @@ func (p pod) greet(ctx context.Context, hello []byte) finding {
 	l := &link{Port: port, pod: p.name}
 	if hello != nil {
 		_, _ = port.Write(hello) // if this fails, so does reading, with the better reason
-		l.answer = make([]byte, 1)
-		if _, err := io.ReadFull(port, l.answer); err != nil {
+		l.response = make([]byte, 1)
+		if _, err := io.ReadFull(port, l.response); err != nil {
 			defer port.Close()
 			return finding{err: port.Cause(err)}
 		}

@@ -46,7 +46,7 @@ func (c *cluster) nodes() []spec.Node {
 // core has a StatefulSet of the cluster's voters, and one of its learners.
 func (c *cluster) core() (part, error) {
 	process := c.coreProcess()
-	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{holdFile: hold(c.f.Namespace, "")}}
+	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{levelPinFile: levelPin(c.f.Namespace, "")}}
 	for _, n := range c.nodes() {
 		if n.Balanced {
 			p.objects = append(p.objects, c.nodeService(n))

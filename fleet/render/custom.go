@@ -56,8 +56,8 @@ func (c *cluster) extra() (part, error) {
 // PruneAnnotation keeps Flux from deleting an object, if it is "disabled".
 const PruneAnnotation = "kustomize.toolkit.fluxcd.io/prune"
 
-// HoldsData reports whether deleting an object of this kind can delete stored data.
-func HoldsData(kind string) bool {
+// StoresData reports whether deleting an object of this kind can delete stored data.
+func StoresData(kind string) bool {
 	return slices.Contains([]string{"Namespace", "PersistentVolumeClaim", "PersistentVolume", "VolumeSnapshot", "VolumeSnapshotContent"}, kind)
 }
 
@@ -79,7 +79,7 @@ func (c *cluster) own(o object) (object, error) {
 		return nil, fmt.Errorf("there is already a %s %s: choose another name, or change that one with a patch", id.Kind, id.Name)
 	}
 	c.ids = append(c.ids, id)
-	if HoldsData(id.Kind) {
+	if StoresData(id.Kind) {
 		o = spec.Merge(object{"metadata": object{"annotations": object{PruneAnnotation: "disabled"}}}, o)
 	}
 	return o, checkFields(parsed)

@@ -61,7 +61,7 @@ func TestPredictorsGetEventsAndALimit(t *testing.T) {
 
 // The predictor publishes an event one lead before its start, so all its pods must be created then.
 func TestTheAutoscalerReachesAnAnnouncedSizeInOneStep(t *testing.T) {
-	const least, most = 3, 60
+	const lowest, highest = 3, 60
 	for _, autoscaler := range []string{spec.Adapter, spec.KEDA} {
 		var scaler struct {
 			Spec struct {
@@ -80,10 +80,10 @@ func TestTheAutoscalerReachesAnAnnouncedSizeInOneStep(t *testing.T) {
 		})
 		up := cmp.Or(scaler.Spec.Behavior, scaler.Spec.Advanced.HorizontalPodAutoscalerConfig.Behavior).ScaleUp
 		enough := func(p autoscalingv2.HPAScalingPolicy) bool {
-			return p.Type == autoscalingv2.PodsScalingPolicy && least+p.Value >= most
+			return p.Type == autoscalingv2.PodsScalingPolicy && lowest+p.Value >= highest
 		}
 		if *up.StabilizationWindowSeconds != 0 || *up.SelectPolicy != autoscalingv2.MaxChangePolicySelect || !slices.ContainsFunc(up.Policies, enough) {
-			t.Errorf("%s: %d pods cannot become %d in one step: %v", autoscaler, least, most, up)
+			t.Errorf("%s: %d pods cannot become %d in one step: %v", autoscaler, lowest, highest, up)
 		}
 	}
 }

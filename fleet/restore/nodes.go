@@ -186,7 +186,7 @@ func (r *Restore) awaitClients(ctx context.Context) error {
 			}
 			err := c.inside.serves(ctx, p.Name)
 			served[p.UID] = err == nil
-			if err != nil && strings.Contains(err.Error(), clusterid.ErrOther.Error()) && time.Since(began) >= min(followTime, r.Patience/2) {
+			if err != nil && strings.Contains(err.Error(), clusterid.ErrOther.Error()) && time.Since(began) >= min(followTime, r.Timeout/2) {
 				r.sayf("Restarting %s, which belongs to another cluster.", p.Name)
 				return errors.Join(err, c.remove(ctx, pods, p.Name))
 			}

@@ -17,7 +17,7 @@ type Restore struct {
 	Clusters []*Cluster
 	Sources  Sources
 	DryRun   bool
-	Patience time.Duration               // for pods to start, to stop, or to serve
+	Timeout  time.Duration               // for pods to start, to stop, or to serve
 	Out      io.Writer                   // gets the steps, and what will be missing
 	Confirm  func(question string) error // returns nil if the operator agrees
 
@@ -211,7 +211,7 @@ const pollEvery = 500 * time.Millisecond
 
 // await calls check until it returns nil. When the patience ends, it returns the last error.
 func (r *Restore) await(ctx context.Context, check func() error) error {
-	for end := time.After(r.Patience); ; {
+	for end := time.After(r.Timeout); ; {
 		err := check()
 		if err == nil || errors.Is(err, errEnded) {
 			return err
@@ -219,7 +219,7 @@ func (r *Restore) await(ctx context.Context, check func() error) error {
 		select {
 		case <-time.After(pollEvery):
 		case <-end:
-			return fmt.Errorf("after %s: %w", r.Patience, err)
+			return fmt.Errorf("after %s: %w", r.Timeout, err)
 		case <-ctx.Done():
 			return fmt.Errorf("interrupted: %w", err)
 		}

@@ -126,9 +126,9 @@ func TestWhatIsRefusedChangesNothing(t *testing.T) {
 	before := w.fill("us-1")
 	w.schedule(newer, w.file(wholeBackup)[:900])
 	for _, c := range []struct {
-		r     Restore
-		says  string
-		stops bool
+		r        Restore
+		wantText string
+		stops    bool
 	}{
 		{Restore{Sources: local, DryRun: true}, "", false},
 		{Restore{Sources: local, Confirm: noTo("aside")}, "no to aside", false},
@@ -143,8 +143,8 @@ func TestWhatIsRefusedChangesNothing(t *testing.T) {
 		stopped := false
 		w.started = func() { stopped = true }
 		_, err := w.restore(c.r, -1)
-		if (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) || stopped != c.stops || w.id("us-1") != before {
-			t.Errorf("want %q and the same data: %v, stopped %t", c.says, err, stopped)
+		if (err == nil) != (c.wantText == "") || err != nil && !strings.Contains(err.Error(), c.wantText) || stopped != c.stops || w.id("us-1") != before {
+			t.Errorf("want %q and the same data: %v, stopped %t", c.wantText, err, stopped)
 		}
 		w.runs()
 	}

@@ -19,7 +19,7 @@ func VolumeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "volume", Summary: "Work on a volume inside a pod; barrage fleet restore runs these",
 		Commands: []*cli.Command{
-			{Name: "hold", Summary: "Wait for a signal, so that the pod keeps its volume", Action: cli.Do(nil, hold), Examples: "barrage fleet volume hold"},
+			{Name: "hold", Summary: "Wait for a signal, so that the pod keeps its volume", Action: cli.Do(nil, waitForSignal), Examples: "barrage fleet volume hold"},
 			{Name: "list", Args: "DIR", Summary: "List the backups in a directory", Action: cli.Do(nil, listBackups), Examples: "barrage fleet volume list /backups"},
 			{Name: "read", Args: "FILE", Summary: "Copy a file to standard output", Action: cli.Do(nil, readFile), Examples: "barrage fleet volume read all.backup"},
 			{Name: "write", Args: "FILE", Summary: "Copy standard input to a new file", Action: cli.Do(nil, writeFile), Examples: "barrage fleet volume write key.txt"},
@@ -27,7 +27,7 @@ func VolumeCommand() *cli.Command {
 	}
 }
 
-func hold(ctx context.Context, _ *cli.Call, _ *cli.NoFlags) error {
+func waitForSignal(ctx context.Context, _ *cli.Call, _ *cli.NoFlags) error {
 	<-ctx.Done()
 	return nil
 }

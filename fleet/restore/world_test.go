@@ -137,8 +137,8 @@ func (w *world) react(a k8stesting.Action) (bool, runtime.Object, error) {
 	_, o, err := k8stesting.ObjectReaction(w.store)(a)
 	if c := a.GetNamespace(); a.Matches("patch", "statefulsets") {
 		set, pod := w.set(c), "core-"+c+"-0"
-		held := set.Annotations["kustomize.toolkit.fluxcd.io/reconcile"] == "disabled" // otherwise Flux starts it again
-		if *set.Spec.Replicas == 0 && held {
+		suspended := set.Annotations["kustomize.toolkit.fluxcd.io/reconcile"] == "disabled" // otherwise Flux starts it again
+		if *set.Spec.Replicas == 0 && suspended {
 			_ = w.store.Delete(pods, c, pod)
 		} else if !w.has(pods, c, pod) {
 			w.addPod(c, "core", pod)
@@ -173,9 +173,9 @@ func (w *world) runs() {
 		helpers, err := list[corev1.Pod](w.t.Context(), c, pods, helperPart)
 		w.check(err)
 		set := w.set(c.Name)
-		held := set.Annotations[observe.StoppedForRestore] + set.Annotations["kustomize.toolkit.fluxcd.io/reconcile"]
-		if journal := w.has(configMaps, c.Name, "restore"); *set.Spec.Replicas != 1 || held != "" || len(helpers) > 0 || journal {
-			w.t.Errorf("%s: %d replicas, held %q, %d helpers, journal %t", c.Name, *set.Spec.Replicas, held, len(helpers), journal)
+		suspended := set.Annotations[observe.StoppedForRestore] + set.Annotations["kustomize.toolkit.fluxcd.io/reconcile"]
+		if journal := w.has(configMaps, c.Name, "restore"); *set.Spec.Replicas != 1 || suspended != "" || len(helpers) > 0 || journal {
+			w.t.Errorf("%s: %d replicas, held %q, %d helpers, journal %t", c.Name, *set.Spec.Replicas, suspended, len(helpers), journal)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func (w *world) restore(r Restore, changes int) (output string, _ error) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	defer cancel()
 	var out strings.Builder
-	w.left, w.cancel, r.Clusters, r.Patience, r.Out = changes, cancel, w.clusters(), time.Minute, &out
+	w.left, w.cancel, r.Clusters, r.Timeout, r.Out = changes, cancel, w.clusters(), time.Minute, &out
 	if r.Confirm == nil {
 		r.Confirm = func(string) error { return nil }
 	}

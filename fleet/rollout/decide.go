@@ -183,7 +183,7 @@ func failures(cluster string, m Moved, o Observation, timeout time.Duration, now
 	for _, p := range o.Parts {
 		switch here := slices.Contains(m.Revisions, p.Attempted); {
 		case p.Suspended:
-		case here && p.Failed && p.Observed == p.Generation && (!p.MayPass || p.failingFor(from, now) >= applyPatience):
+		case here && p.Failed && p.Observed == p.Generation && (!p.MayPass || p.failingFor(from, now) >= applyTimeout):
 			out = append(out, fmt.Sprintf("%s: %s failed at %s: %s", cluster, p.Name, p.Attempted, p.Message))
 		case p.NoAddress && p.failingFor(from, now) > timeout:
 			out = append(out, fmt.Sprintf("%s: %s is not ready after %s: %s", cluster, p.Name, timeout, p.Message))

@@ -48,13 +48,13 @@ func TestDecide(t *testing.T) {
 	good := at("main@sha1:a")
 	again := change(good, func(o *Observation) { o.Parts[1].Ready, o.Parts[1].Message = false, "in progress" })
 	for name, c := range map[string]struct {
-		moved []Moved
-		seen  map[string]Observation
-		well  time.Duration // when the wave became healthy, after the start; negative: it is not
-		now   time.Duration
-		want  Kind
-		wave  int
-		says  string
+		moved    []Moved
+		seen     map[string]Observation
+		well     time.Duration // when the wave became healthy, after the start; negative: it is not
+		now      time.Duration
+		want     Kind
+		wave     int
+		wantText string
 	}{
 		"nothing has been moved":                  {nil, all(at("main@sha1:old")), -1, 0, Move, 0, "eu-1"},
 		"the canary is not seen":                  {nil, with("eu-1", Observation{Why: "no route"}), -1, 0, Wait, 0, "unknown: no route"},
@@ -97,8 +97,8 @@ func TestDecide(t *testing.T) {
 			well = start.Add(c.well)
 		}
 		got := Decide(plan, c.moved, c.seen, well, start.Add(c.now))
-		if got.Kind != c.want || got.Wave != c.wave || !strings.Contains(got.Reason, c.says) {
-			t.Errorf("%s: %s wave %d: %s; want %s wave %d: …%s…", name, got.Kind, got.Wave, got.Reason, c.want, c.wave, c.says)
+		if got.Kind != c.want || got.Wave != c.wave || !strings.Contains(got.Reason, c.wantText) {
+			t.Errorf("%s: %s wave %d: %s; want %s wave %d: …%s…", name, got.Kind, got.Wave, got.Reason, c.want, c.wave, c.wantText)
 		}
 		if (got.Kind == Revert) != (len(got.Evidence) > 0) {
 			t.Errorf("%s: evidence %q", name, got.Evidence)

@@ -41,11 +41,11 @@ func (r *Repo) Descriptions(ctx context.Context, commit string) (texts [][]byte,
 
 // blobs reads the files prefix+name+suffix with one git command. It skips missing ones.
 func (r *Repo) blobs(ctx context.Context, prefix string, names []string, suffix string, found func(name string, content []byte)) error {
-	var ask bytes.Buffer
+	var request bytes.Buffer
 	for _, name := range names {
-		fmt.Fprintln(&ask, prefix+name+suffix)
+		fmt.Fprintln(&request, prefix+name+suffix)
 	}
-	out, err := run(ctx, r.dir, &ask, "cat-file", "--batch=%(objectsize) %(objecttype)")
+	out, err := run(ctx, r.dir, &request, "cat-file", "--batch=%(objectsize) %(objecttype)")
 	if err != nil {
 		return err
 	}

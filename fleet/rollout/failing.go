@@ -2,9 +2,9 @@ package rollout
 
 import "time"
 
-// applyPatience is how long Flux may fail to apply a part before a rollout is rolled
+// applyTimeout is how long Flux may fail to apply a part before a rollout is rolled
 // back. It allows four retries, which outlast the restart of an admission webhook.
-const applyPatience = 2 * time.Minute
+const applyTimeout = 2 * time.Minute
 
 // An attempt is a part on its way from the revision that it has applied to a newer one.
 type attempt struct{ cluster, part, applied string }

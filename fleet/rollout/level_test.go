@@ -8,9 +8,9 @@ import (
 
 func TestReturnable(t *testing.T) {
 	for _, c := range []struct {
-		before int // level; 0: not recorded
-		used   int
-		says   string
+		before   int // level; 0: not recorded
+		used     int
+		wantText string
 	}{
 		{0, 0, ""}, // no core node has answered
 		{0, 1, ""},
@@ -20,7 +20,7 @@ func TestReturnable(t *testing.T) {
 		{0, 2, "it is not recorded whether the version before v2 understands it"},
 	} {
 		err := (&Record{Title: "v2", Level: c.before}).Returnable(Levels{Used: c.used, Understood: c.used})
-		if c.says == "" && err == nil || c.says != "" && errors.Is(err, ErrLevel) && strings.Contains(err.Error(), c.says) {
+		if c.wantText == "" && err == nil || c.wantText != "" && errors.Is(err, ErrLevel) && strings.Contains(err.Error(), c.wantText) {
 			continue
 		}
 		t.Errorf("%+v: %v", c, err)

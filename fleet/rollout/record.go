@@ -126,13 +126,13 @@ func (r *Repo) Revisions(ctx context.Context, commit string, folders []string) (
 		return nil, err
 	}
 	commits := append([]string{commit}, strings.Fields(out)...)
-	var ask bytes.Buffer
+	var request bytes.Buffer
 	for _, c := range commits {
 		for _, f := range folders {
-			fmt.Fprintf(&ask, "%s:%s\n", c, f)
+			fmt.Fprintf(&request, "%s:%s\n", c, f)
 		}
 	}
-	trees, err := run(ctx, r.dir, &ask, "cat-file", "--batch-check=%(objectname)")
+	trees, err := run(ctx, r.dir, &request, "cat-file", "--batch-check=%(objectname)")
 	if err != nil {
 		return nil, err
 	}

@@ -183,8 +183,8 @@ func (r *Repo) Commit(ctx context.Context, c Change) (commit string, err error) 
 	return r.commit(ctx, c)
 }
 
-// Holds reports whether folders contain exactly these files in the work tree.
-func (r *Repo) Holds(folders []string, files map[string][]byte) (bool, error) {
+// Matches reports whether folders contain exactly these files in the work tree.
+func (r *Repo) Matches(folders []string, files map[string][]byte) (bool, error) {
 	n := 0
 	for _, folder := range folders {
 		err := filepath.WalkDir(filepath.Join(r.dir, filepath.FromSlash(folder)), func(name string, d fs.DirEntry, err error) error {
@@ -197,12 +197,12 @@ func (r *Repo) Holds(folders []string, files map[string][]byte) (bool, error) {
 			}
 			b, err := os.ReadFile(name)
 			if want, is := files[filepath.ToSlash(rel)]; err == nil && (!is || !bytes.Equal(b, want)) {
-				return errOther
+				return errDiffers
 			}
 			n++
 			return err
 		})
-		if errors.Is(err, errOther) || errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, errDiffers) || errors.Is(err, fs.ErrNotExist) {
 			return false, nil
 		}
 		if err != nil {
@@ -212,8 +212,8 @@ func (r *Repo) Holds(folders []string, files map[string][]byte) (bool, error) {
 	return n == len(files), nil
 }
 
-// errOther ends the walk of Holds at the first file that differs.
-var errOther = errors.New("another file")
+// errDiffers ends the walk of Matches at the first file that differs.
+var errDiffers = errors.New("another file")
 
 // inside reports whether name is one of the folders, or is below one.
 func inside(folders []string, name string) bool {

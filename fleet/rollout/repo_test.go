@@ -192,8 +192,8 @@ func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
 	url := remote(t)
 	r := clone(t, url, key)
 	tagged := func(before, after []byte) bool {
-		cut := func(b []byte) string { s, _, _ := strings.Cut(string(b), "tag:"); return s }
-		return cut(before) == cut(after)
+		beforeTag := func(b []byte) string { s, _, _ := strings.Cut(string(b), "tag:"); return s }
+		return beforeTag(before) == beforeTag(after)
 	}
 	if err := r.RequireSignatures(key+".pub", tagged); err != nil {
 		t.Fatal(err)
@@ -253,9 +253,9 @@ func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
 		t.Errorf("after a signer has approved it: %v", err)
 	}
 
-	for text, says := range map[string]string{"": "no public SSH key", "# one\n-----BEGIN OPENSSH PRIVATE KEY-----\n": ":2: this is not a public SSH key"} {
+	for text, wantText := range map[string]string{"": "no public SSH key", "# one\n-----BEGIN OPENSSH PRIVATE KEY-----\n": ":2: this is not a public SSH key"} {
 		bad := gittest.Write(t, t.TempDir(), "bad", text)
-		if err := r.RequireSignatures(bad, tagged); err == nil || !strings.Contains(err.Error(), says) {
+		if err := r.RequireSignatures(bad, tagged); err == nil || !strings.Contains(err.Error(), wantText) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

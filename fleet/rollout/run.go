@@ -24,12 +24,12 @@ type Job struct {
 	Waves   []Wave
 	Timeout time.Duration
 	Files   map[string][]byte // of all clusters, in their new state
-	// Holds replace some of Files until the rollout has ended. They keep the core
+	// LevelPins replace some of Files until the rollout has ended. They keep the core
 	// nodes' data readable for the previous version.
-	Holds   map[string][]byte
-	Folders func(cluster string) string
-	Version string // hash of Files
-	Title   string // for people, such as an image's tag
+	LevelPins map[string][]byte
+	Folders   func(cluster string) string
+	Version   string // hash of Files
+	Title     string // for people, such as an image's tag
 	// Text is the description that Files are made from. If the repository does not
 	// have it yet, the first wave adds it.
 	Text  []byte
@@ -112,7 +112,7 @@ func (j *Job) step(ctx context.Context) (waits string, err error) {
 		if err := j.Repo.CheckUpToDate(ctx, j.Text, j.Dir); err != nil {
 			return "", err
 		}
-		same, err := j.Repo.Holds(j.all(), j.Files)
+		same, err := j.Repo.Matches(j.all(), j.Files)
 		if err != nil {
 			return "", err
 		}
@@ -160,8 +160,8 @@ func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[str
 		j.unsuspended = map[string]time.Time{}
 	}
 	for c, o := range seen {
-		held := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
-		if _, is := j.unsuspended[c]; held || !is {
+		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
+		if _, is := j.unsuspended[c]; blocked || !is {
 			j.unsuspended[c] = now
 		}
 		o.UnsuspendedSince = j.unsuspended[c]
@@ -278,7 +278,7 @@ func (j *Job) keep(ctx context.Context, rec *Record, why error) error {
 func (j *Job) end(ctx context.Context, rec *Record, subject, body string) (commit string, err error) {
 	c := Change{Subject: subject, Body: body, Empty: true, Rollout: rec.ID, Title: rec.Title, Version: rec.Version, End: endDone, Files: map[string][]byte{}}
 	for _, m := range rec.Moved {
-		for name := range j.Holds {
+		for name := range j.LevelPins {
 			if inside(j.folders(m.Wave), name) {
 				c.Folders, c.Files[name] = append(c.Folders, name), j.Files[name]
 			}
@@ -319,7 +319,7 @@ func (j *Job) within(wave int) map[string][]byte {
 			files[name] = b
 		}
 	}
-	for name, b := range j.Holds {
+	for name, b := range j.LevelPins {
 		if _, is := files[name]; is {
 			files[name] = b
 		}

@@ -17,10 +17,10 @@ import (
 // A world is a set of clusters that do what the repository says, as Flux would.
 // broken says in which of them a version fails.
 type world struct {
-	t      *testing.T
-	repo   *Repo // a clone of its own
-	broken map[string]bool
-	cut    map[string]bool
+	t         *testing.T
+	repo      *Repo // a clone of its own
+	broken    map[string]bool
+	beforeTag map[string]bool
 
 	mayPass bool // Part.MayPass of the failures
 }
@@ -43,7 +43,7 @@ func (w *world) look(ctx context.Context, _ []Moved) map[string]Observation {
 			p.MayPass = w.mayPass
 		}
 		seen[c] = Observation{Known: true, Parts: []Part{p}, Gate: Gate{Known: true}}
-		if w.cut[c] {
+		if w.beforeTag[c] {
 			seen[c] = Observation{Why: "no route to host"}
 		}
 	}
@@ -152,7 +152,7 @@ func TestABadVersionIsRolledBack(t *testing.T) {
 func TestAnotherProcessContinues(t *testing.T) {
 	need.Tier(t, need.Slow)
 	url := remote(t)
-	w := &world{cut: map[string]bool{"us-1": true}}
+	w := &world{beforeTag: map[string]bool{"us-1": true}}
 	j := job(t, url, "v2", w)
 	if err := j.Run(until(t, j, "us-1 is unknown")); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "run the same command again") {
 		t.Fatal(err)
@@ -184,11 +184,11 @@ func TestSuspendedTimeDoesNotCount(t *testing.T) {
 	for _, c := range []struct {
 		later     time.Duration
 		suspended bool
-		says      string
+		wantText  string
 	}{{0, false, "moved to v2"}, {time.Hour, true, "flux resume"}, {j.Timeout, false, "has applied main@sha1:before"}} {
 		now, part.Suspended = now.Add(c.later), c.suspended
-		if waits, err := j.Step(t.Context()); err != nil || !strings.Contains(waits, c.says) {
-			t.Fatalf("want %s: %q %v", c.says, waits, err)
+		if waits, err := j.Step(t.Context()); err != nil || !strings.Contains(waits, c.wantText) {
+			t.Fatalf("want %s: %q %v", c.wantText, waits, err)
 		}
 	}
 	now = now.Add(time.Second)
@@ -263,13 +263,13 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 	url := remote(t)
 	began := func(version string, w *world) *Job {
 		j := job(t, url, version, w)
-		j.Holds = map[string][]byte{}
+		j.LevelPins = map[string][]byte{}
 		for _, c := range []string{"eu-1", "us-1", "ap-1"} {
-			j.Files[folder(c)+"/hold"], j.Holds[folder(c)+"/hold"] = []byte("\n"), []byte(version+" is under way\n")
+			j.Files[folder(c)+"/hold"], j.LevelPins[folder(c)+"/hold"] = []byte("\n"), []byte(version+" is under way\n")
 		}
 		return j
 	}
-	holds := func(cluster string) string {
+	levelPin := func(cluster string) string {
 		t.Helper()
 		out, err := git(t.Context(), url, "show", "main:"+folder(cluster)+"/hold")
 		if err != nil {
@@ -277,11 +277,11 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 		}
 		return out
 	}
-	j := began("v2", &world{cut: map[string]bool{"us-1": true}})
+	j := began("v2", &world{beforeTag: map[string]bool{"us-1": true}})
 	if err := j.Run(until(t, j, "us-1 is unknown")); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	if eu, us := holds("eu-1"), holds("us-1"); eu != "v2 is under way" || us != "no file" {
+	if eu, us := levelPin("eu-1"), levelPin("us-1"); eu != "v2 is under way" || us != "no file" {
 		t.Errorf("in wave 1 eu-1 has %q, us-1 %q", eu, us)
 	}
 	j = began("v2", &world{})
@@ -290,7 +290,7 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
-		if got := holds(c); got != "v2 is under way" {
+		if got := levelPin(c); got != "v2 is under way" {
 			t.Errorf("while the last wave soaks %s has %q", c, got)
 		}
 	}
@@ -298,7 +298,7 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
-		if got := holds(c); got != "" {
+		if got := levelPin(c); got != "" {
 			t.Errorf("at the end %s has %q", c, got)
 		}
 	}
@@ -309,7 +309,7 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 	if err := began("v2 with a fault", &world{broken: map[string]bool{"eu-1": true}}).Run(t.Context()); !errors.Is(err, ErrReverted) {
 		t.Fatal(err)
 	}
-	if got := holds("eu-1"); got != "" {
+	if got := levelPin("eu-1"); got != "" {
 		t.Errorf("after the rollback eu-1 has %q", got)
 	}
 }

@@ -42,22 +42,22 @@ func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time
 			return nil, err
 		}
 	}
-	authority, err := store.Get(ctx, r.Name+"-ca")
+	certAuthority, err := store.Get(ctx, r.Name+"-ca")
 	if err != nil {
 		return nil, err
 	}
-	if authority == nil {
+	if certAuthority == nil {
 		if i := slices.IndexFunc(holders, func(h holder) bool { return h.secret != nil }); i >= 0 {
 			return nil, fmt.Errorf("the Secret %s-ca is missing, but %s exists, and a new authority would split the cluster; restore it, or delete the certificates' Secrets too and restart all pods", r.Name, holders[i].secret.Name)
 		}
-		if authority, err = r.newAuthority(now); err != nil {
+		if certAuthority, err = r.newCA(now); err != nil {
 			return nil, err
 		}
-		due = append(due, authority)
+		due = append(due, certAuthority)
 	}
-	ca, err := pki.ParseCA(authority.Data[pki.FileCA], authority.Data[pki.FileCAKey])
+	ca, err := pki.ParseCA(certAuthority.Data[pki.FileCA], certAuthority.Data[pki.FileCAKey])
 	if err != nil {
-		return nil, fmt.Errorf("the Secret %s: %w; restore it from a backup", authority.Name, err)
+		return nil, fmt.Errorf("the Secret %s: %w; restore it from a backup", certAuthority.Name, err)
 	}
 	for _, h := range holders {
 		s, err := r.renewed(h, ca, now)
@@ -71,7 +71,7 @@ func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time
 	return due, nil
 }
 
-func (r Release) newAuthority(now time.Time) (*corev1.Secret, error) {
+func (r Release) newCA(now time.Time) (*corev1.Secret, error) {
 	ca, err := pki.NewCA(r.Name, now)
 	if err != nil {
 		return nil, err
@@ -105,8 +105,8 @@ func (r Release) renewed(h holder, ca *pki.CA, now time.Time) (*corev1.Secret, e
 }
 
 // trusted reports whether a process with these authorities accepts the certificate.
-func trusted(c pki.Certificate, authorities []byte) bool {
-	c.CA = authorities
+func trusted(c pki.Certificate, caCerts []byte) bool {
+	c.CA = caCerts
 	_, err := c.Credentials()
 	return err == nil
 }

@@ -35,7 +35,7 @@ func TestAFleetIsRead(t *testing.T) {
 
 // Each mistake is reported with its line and what to do.
 func TestMistakesInAFleet(t *testing.T) {
-	for name, c := range map[string]struct{ old, new, says string }{
+	for name, c := range map[string]struct{ old, new, wantText string }{
 		"unknown key":        {"signers:", "signer:", "fleet.yaml:8: git.signer: unknown key; did you mean signers?"},
 		"two of one name":    {"- name: us", "- name: eu", `fleet.yaml:25: regions[1].name: there is already a region "eu", on line 21`},
 		"no cluster":         {"    clusters:\n      - {name: us-1, domain: us-1.example.com, voters: 1}\n", "", "regions[1]: region us has 0 clusters"},
@@ -76,8 +76,8 @@ func TestMistakesInAFleet(t *testing.T) {
 			t.Fatalf("%s: %q is not there", name, c.old)
 		}
 		_, err := Parse("fleet.yaml", []byte(text))
-		if err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s:\n%v\nwant %s", name, err, c.says)
+		if err == nil || !strings.Contains(err.Error(), c.wantText) {
+			t.Errorf("%s:\n%v\nwant %s", name, err, c.wantText)
 		}
 	}
 }

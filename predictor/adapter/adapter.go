@@ -35,7 +35,7 @@ const (
 	maxLoad     = 1e15
 
 	headerWithin  = 10 * time.Second // TLS and a request's headers
-	requestWithin = 30 * time.Second // the whole request; Kubernetes is asked at most twice, for up to askWithin each time
+	requestWithin = 30 * time.Second // the whole request; Kubernetes is asked at most twice, for up to requestTimeout each time
 	idleWithin    = 2 * time.Minute  // longer than the API server keeps a connection, so that the API server closes it
 	closeWithin   = 5 * time.Second
 )

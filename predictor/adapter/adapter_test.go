@@ -25,7 +25,7 @@ func TestRoutes(t *testing.T) {
 	for _, test := range []struct {
 		method, path string
 		code         int
-		says         string
+		wantText     string
 	}{
 		{"GET", "/healthz", 200, "ok"},
 		{"GET", "/livez", 200, "ok"},
@@ -58,8 +58,8 @@ func TestRoutes(t *testing.T) {
 		{"DELETE", load, 405, `"reason":"MethodNotAllowed"`},
 		{"PUT", "/healthz", 405, `"reason":"MethodNotAllowed"`},
 	} {
-		if code, body := s.ask(nil, test.method, test.path); code != test.code || !strings.Contains(body, test.says) {
-			t.Errorf("%s %.80s: %d %.300s, want %d %s", test.method, test.path, code, body, test.code, test.says)
+		if code, body := s.request(nil, test.method, test.path); code != test.code || !strings.Contains(body, test.wantText) {
+			t.Errorf("%s %.80s: %d %.300s, want %d %s", test.method, test.path, code, body, test.code, test.wantText)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func TestOnlyPlainJSONIsServed(t *testing.T) {
 		"application/vnd.kubernetes.protobuf, */*":  200,
 		"text/html, application/*;q=0.5, ;;broken;": 200,
 	} {
-		if got, body := s.ask(nil, "GET", "/apis", "Accept", accept); got != code {
+		if got, body := s.request(nil, "GET", "/apis", "Accept", accept); got != code {
 			t.Errorf("%s: %d %s, want %d", accept, got, body, code)
 		}
 	}
@@ -114,24 +114,24 @@ func TestRequestsAreBounded(t *testing.T) {
 				t.Error(err)
 				return
 			}
-			answer, err := one.Do(r)
+			response, err := one.Do(r)
 			if err != nil {
 				t.Error(err)
 				return
 			}
-			defer answer.Body.Close()
-			if _, err := io.Copy(io.Discard, answer.Body); err != nil || answer.StatusCode != http.StatusOK {
-				t.Errorf("%d %v", answer.StatusCode, err)
+			defer response.Body.Close()
+			if _, err := io.Copy(io.Discard, response.Body); err != nil || response.StatusCode != http.StatusOK {
+				t.Errorf("%d %v", response.StatusCode, err)
 			}
 		})
 	}
 	for range maxRequests {
 		<-inside
 	}
-	if code, body := s.ask(nil, "GET", load); code != http.StatusTooManyRequests || !strings.Contains(body, `"reason":"TooManyRequests"`) {
+	if code, body := s.request(nil, "GET", load); code != http.StatusTooManyRequests || !strings.Contains(body, `"reason":"TooManyRequests"`) {
 		t.Errorf("one more: %d %s", code, body)
 	}
-	if code, _ := s.ask(nil, "GET", "/readyz"); code != 200 {
+	if code, _ := s.request(nil, "GET", "/readyz"); code != 200 {
 		t.Errorf("health: %d", code)
 	}
 	// Serve waits for running requests when it stops.
@@ -144,19 +144,19 @@ func TestRequestsAreBounded(t *testing.T) {
 
 func TestLargeHeadersAndHTTP2AreRefused(t *testing.T) {
 	s := serve(t, Config{Open: true}, steady)
-	if code, _ := s.ask(nil, "GET", "/healthz", "X-Remote-Group", strings.Repeat("g", 2*maxHeader)); code != http.StatusRequestHeaderFieldsTooLarge {
+	if code, _ := s.request(nil, "GET", "/healthz", "X-Remote-Group", strings.Repeat("g", 2*maxHeader)); code != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("%d", code)
 	}
-	answer, _ := s.do(nil, "GET", "/healthz") // the client offers HTTP/1.1 and HTTP/2
-	if answer.ProtoMajor != 1 || answer.TLS.NegotiatedProtocol != "http/1.1" {
-		t.Errorf("%s, %s", answer.Proto, answer.TLS.NegotiatedProtocol)
+	response, _ := s.do(nil, "GET", "/healthz") // the client offers HTTP/1.1 and HTTP/2
+	if response.ProtoMajor != 1 || response.TLS.NegotiatedProtocol != "http/1.1" {
+		t.Errorf("%s, %s", response.Proto, response.TLS.NegotiatedProtocol)
 	}
 }
 
 func TestTheCertificateIsRenewed(t *testing.T) {
 	dir := t.TempDir()
 	cfg := Config{Open: true, Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}
-	a := newAuthority(t)
+	a := newCA(t)
 	install := func(name string) {
 		c := a.of(name)
 		key, err := x509.MarshalPKCS8PrivateKey(c.PrivateKey)
@@ -172,8 +172,8 @@ func TestTheCertificateIsRenewed(t *testing.T) {
 	install("first")
 	s := serve(t, cfg, steady)
 	shown := func() string {
-		answer, _ := s.do(nil, "GET", "/healthz")
-		return answer.TLS.PeerCertificates[0].Subject.CommonName
+		response, _ := s.do(nil, "GET", "/healthz")
+		return response.TLS.PeerCertificates[0].Subject.CommonName
 	}
 	if name := shown(); name != "first" {
 		t.Errorf("%s is shown", name)
@@ -195,13 +195,13 @@ func TestTheCertificateIsRenewed(t *testing.T) {
 }
 
 func TestListenersThatAreRefused(t *testing.T) {
-	for says, cfg := range map[string]Config{
+	for wantText, cfg := range map[string]Config{
 		"set both":           {Cert: "a"},
 		"want host:port":     {Listen: "6443"},
 		"is not on loopback": {Listen: ":6443", Open: true},
 	} {
-		if _, err := Listen(t.Context(), cfg, "eu", steady, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%+v: %v, want %s", cfg, err, says)
+		if _, err := Listen(t.Context(), cfg, "eu", steady, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%+v: %v, want %s", cfg, err, wantText)
 		}
 	}
 }

@@ -25,21 +25,21 @@ func TestClientsOfKubernetes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := func(name, region string) (string, error) {
+	request := func(name, region string) (string, error) {
 		list, err := scaler.NamespacedMetrics("live").List(name, labels.SelectorFromSet(labels.Set{RegionLabel: region}))
 		if err != nil {
 			return "", err
 		}
 		return list.Items[0].Value.String(), nil
 	}
-	if v, err := ask(MetricName, "eu"); err != nil || v != "1500500m" {
+	if v, err := request(MetricName, "eu"); err != nil || v != "1500500m" {
 		t.Errorf("the forecast is %s, %v", v, err)
 	}
-	if _, err := ask(MetricName, "us"); !apierrors.IsNotFound(err) {
+	if _, err := request(MetricName, "us"); !apierrors.IsNotFound(err) {
 		t.Errorf("of another region: %v", err)
 	}
 	known = false
-	if _, err := ask(LoadName, "eu"); !apierrors.IsServiceUnavailable(err) {
+	if _, err := request(LoadName, "eu"); !apierrors.IsServiceUnavailable(err) {
 		t.Errorf("a load that is not known: %v", err)
 	}
 	kubectl, err := discovery.NewDiscoveryClientForConfig(cfg)

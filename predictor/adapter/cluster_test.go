@@ -40,19 +40,19 @@ type cluster struct {
 	tokens map[string]user
 	may    func(authorisation.SubjectAccessReviewSpec) bool
 
-	mu      sync.Mutex // guards the fields below
-	trusted map[string]string
-	gone    bool // the ConfigMap has been deleted
-	version int
-	changed chan struct{} // closed by the next change
-	tokened int           // number of token reviews
-	broken  int           // number of permission reviews after which the connection breaks
-	asked   []authorisation.SubjectAccessReviewSpec
+	mu        sync.Mutex // guards the fields below
+	trusted   map[string]string
+	gone      bool // the ConfigMap has been deleted
+	version   int
+	changed   chan struct{} // closed by the next change
+	tokened   int           // number of token reviews
+	broken    int           // number of permission reviews after which the connection breaks
+	requested []authorisation.SubjectAccessReviewSpec
 }
 
 // newCluster trusts proxies of one authority, with the name "front-proxy", and users
 // of another one.
-func newCluster(t *testing.T, proxies, users *authority) *cluster {
+func newCluster(t *testing.T, proxies, users *testCA) *cluster {
 	c := &cluster{t: t, trusted: map[string]string{
 		"client-ca-file": users.pem, "requestheader-client-ca-file": proxies.pem, "requestheader-allowed-names": `["front-proxy"]`,
 		"requestheader-username-headers": `["X-Remote-User"]`, "requestheader-uid-headers": `["X-Remote-Uid"]`,
@@ -72,7 +72,7 @@ func newCluster(t *testing.T, proxies, users *authority) *cluster {
 		var q authorisation.SubjectAccessReview
 		c.read(r, &q)
 		c.mu.Lock()
-		c.asked = append(c.asked, q.Spec)
+		c.requested = append(c.requested, q.Spec)
 		c.broken--
 		breaks := c.broken >= 0
 		c.mu.Unlock()
@@ -172,9 +172,9 @@ func (c *cluster) write(w http.ResponseWriter, v any) {
 func (c *cluster) questions() ([]authorisation.SubjectAccessReviewSpec, int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	asked, tokened := c.asked, c.tokened
-	c.asked, c.tokened = nil, 0
-	return asked, tokened
+	requested, tokened := c.requested, c.tokened
+	c.requested, c.tokened = nil, 0
+	return requested, tokened
 }
 
 // kubeconfig returns a file for connecting to the cluster.
@@ -188,15 +188,15 @@ func (c *cluster) kubeconfig() string {
 }
 
 // An authority signs certificates.
-type authority struct {
+type testCA struct {
 	t    *testing.T
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pem  string
 }
 
-func newAuthority(t *testing.T) *authority {
-	a := &authority{t: t}
+func newCA(t *testing.T) *testCA {
+	a := &testCA{t: t}
 	own := a.issue(func(c *x509.Certificate) {
 		c.Subject.CommonName, c.IsCA, c.BasicConstraintsValid, c.KeyUsage, c.ExtKeyUsage = "authority", true, true, x509.KeyUsageCertSign, nil
 	})
@@ -206,7 +206,7 @@ func newAuthority(t *testing.T) *authority {
 }
 
 // issue creates a client certificate, after change has modified it.
-func (a *authority) issue(change func(*x509.Certificate)) *tls.Certificate {
+func (a *testCA) issue(change func(*x509.Certificate)) *tls.Certificate {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -233,7 +233,7 @@ func (a *authority) issue(change func(*x509.Certificate)) *tls.Certificate {
 }
 
 // of creates a client certificate for a user.
-func (a *authority) of(name string, groups ...string) *tls.Certificate {
+func (a *testCA) of(name string, groups ...string) *tls.Certificate {
 	return a.issue(func(c *x509.Certificate) { c.Subject = pkix.Name{CommonName: name, Organization: groups} })
 }
 
@@ -277,11 +277,11 @@ func client(t *testing.T, cert *tls.Certificate) *http.Client {
 	return &http.Client{Transport: transport, Timeout: 30 * time.Second}
 }
 
-// ask is like do, but returns the status code instead of the whole answer.
-func (s *served) ask(cert *tls.Certificate, method, path string, headers ...string) (int, string) {
+// request is like do, but returns the status code instead of the whole answer.
+func (s *served) request(cert *tls.Certificate, method, path string, headers ...string) (int, string) {
 	s.t.Helper()
-	answer, body := s.do(cert, method, path, headers...)
-	return answer.StatusCode, body
+	response, body := s.do(cert, method, path, headers...)
+	return response.StatusCode, body
 }
 
 // do sends one request on a new connection, and returns the answer and its body. headers
@@ -295,14 +295,14 @@ func (s *served) do(cert *tls.Certificate, method, path string, headers ...strin
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Add(headers[i], headers[i+1])
 	}
-	answer, err := client(s.t, cert).Do(r)
+	response, err := client(s.t, cert).Do(r)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	body, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return *answer, string(body)
+	return *response, string(body)
 }

@@ -27,7 +27,7 @@ func onlyScaler(q authorisation.SubjectAccessReviewSpec) bool {
 }
 
 func TestWhoMayAsk(t *testing.T) {
-	proxies, users, strangers := newAuthority(t), newAuthority(t), newAuthority(t)
+	proxies, users, strangers := newCA(t), newCA(t), newCA(t)
 	c := newCluster(t, proxies, users)
 	c.may = onlyScaler
 	c.tokens = map[string]user{"good": {Username: scale}, "other": {Username: "bob"}}
@@ -67,7 +67,7 @@ func TestWhoMayAsk(t *testing.T) {
 		"one who may, as somebody else": {proxy, append([]string{"Impersonate-User", "root"}, named...), 400},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if code, body := s.ask(test.cert, "GET", load, test.headers...); code != test.code || code != 200 && !strings.Contains(body, `"kind":"Status"`) {
+			if code, body := s.request(test.cert, "GET", load, test.headers...); code != test.code || code != 200 && !strings.Contains(body, `"kind":"Status"`) {
 				t.Errorf("%d %s, want %d", code, body, test.code)
 			}
 		})
@@ -77,10 +77,10 @@ func TestWhoMayAsk(t *testing.T) {
 // The cluster's decision must be based on everything that the proxy says about the
 // user, and on the requested metric.
 func TestTheClusterIsAskedAboutTheUser(t *testing.T) {
-	proxies := newAuthority(t)
+	proxies := newCA(t)
 	c := newCluster(t, proxies, proxies)
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
-	said := []string{
+	messages := []string{
 		"X-Remote-User", "ann", "X-Remote-Uid", "7", "X-Remote-Group", "one", "X-Remote-Group", "two", "X-Remote-Extra-Example.org%2fScope", "all",
 	}
 	ann := authorisation.SubjectAccessReviewSpec{
@@ -91,25 +91,25 @@ func TestTheClusterIsAskedAboutTheUser(t *testing.T) {
 	ofPath.NonResourceAttributes = &authorisation.NonResourceAttributes{Path: groupPath, Verb: "get"}
 	for path, want := range map[string]authorisation.SubjectAccessReviewSpec{load: ofMetric, groupPath: ofPath} {
 		for range 2 { // the second time the answer is in the cache
-			if code, body := s.ask(proxies.of("front-proxy"), "GET", path, said...); code != 403 {
+			if code, body := s.request(proxies.of("front-proxy"), "GET", path, messages...); code != 403 {
 				t.Errorf("%s: %d %s", path, code, body)
 			}
 		}
-		if asked, _ := c.questions(); len(asked) != 1 || !reflect.DeepEqual(asked[0], want) {
-			t.Errorf("%s: the cluster is asked %+v, want %+v", path, asked, want)
+		if requested, _ := c.questions(); len(requested) != 1 || !reflect.DeepEqual(requested[0], want) {
+			t.Errorf("%s: the cluster is asked %+v, want %+v", path, requested, want)
 		}
 	}
 	anonymous := authorisation.SubjectAccessReviewSpec{
 		User: "system:anonymous", Groups: []string{"system:unauthenticated"}, NonResourceAttributes: &authorisation.NonResourceAttributes{Path: "/version", Verb: "get"},
 	}
-	if code, body := s.ask(nil, "GET", "/version"); code != 403 {
+	if code, body := s.request(nil, "GET", "/version"); code != 403 {
 		t.Errorf("%d %s", code, body)
 	}
-	if asked, _ := c.questions(); len(asked) != 1 || !reflect.DeepEqual(asked[0], anonymous) {
-		t.Errorf("the cluster is asked %+v, want %+v", asked, anonymous)
+	if requested, _ := c.questions(); len(requested) != 1 || !reflect.DeepEqual(requested[0], anonymous) {
+		t.Errorf("the cluster is asked %+v, want %+v", requested, anonymous)
 	}
 	for range 2 {
-		if code, body := s.ask(nil, "GET", load, "Authorization", "Bearer unknown"); code != 401 {
+		if code, body := s.request(nil, "GET", load, "Authorization", "Bearer unknown"); code != 401 {
 			t.Errorf("%d %s", code, body)
 		}
 	}
@@ -119,12 +119,12 @@ func TestTheClusterIsAskedAboutTheUser(t *testing.T) {
 }
 
 func TestASilentClusterLetsNobodyIn(t *testing.T) {
-	proxies, users := newAuthority(t), newAuthority(t)
+	proxies, users := newCA(t), newCA(t)
 	c := newCluster(t, proxies, users)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
 	kubeconfig := c.kubeconfig()
 	s := serve(t, Config{Kubeconfig: kubeconfig}, steady)
-	if code, body := s.ask(nil, "GET", "/version"); code != 200 {
+	if code, body := s.request(nil, "GET", "/version"); code != 200 {
 		t.Fatalf("%d %s", code, body)
 	}
 	c.stop()
@@ -138,11 +138,11 @@ func TestASilentClusterLetsNobodyIn(t *testing.T) {
 		"nobody":                {nil, nil, 503},
 		"the API server itself": {proxies.of("front-proxy"), []string{"X-Remote-User", "a", "X-Remote-Group", "system:masters"}, 200},
 	} {
-		if code, body := s.ask(test.cert, "GET", load, test.headers...); code != test.code {
+		if code, body := s.request(test.cert, "GET", load, test.headers...); code != test.code {
 			t.Errorf("%s: %d %s, want %d", name, code, body, test.code)
 		}
 	}
-	if code, _ := s.ask(nil, "GET", "/healthz"); code != 200 {
+	if code, _ := s.request(nil, "GET", "/healthz"); code != 200 {
 		t.Errorf("health: %d", code)
 	}
 	for name, cfg := range map[string]Config{"a silent cluster": {Kubeconfig: kubeconfig}, "no cluster": {}} {
@@ -155,7 +155,7 @@ func TestASilentClusterLetsNobodyIn(t *testing.T) {
 
 // While an API server is being updated, each connection breaks once.
 func TestABrokenConnectionIsNoRefusal(t *testing.T) {
-	a := newAuthority(t)
+	a := newCA(t)
 	c := newCluster(t, a, a)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
@@ -166,7 +166,7 @@ func TestABrokenConnectionIsNoRefusal(t *testing.T) {
 			c.broken = 2
 		}
 		c.mu.Unlock()
-		if code, body := s.ask(nil, "GET", path); code != want {
+		if code, body := s.request(nil, "GET", path); code != want {
 			t.Errorf("%s: %d %s, want %d", path, code, body, want)
 		}
 	}
@@ -202,20 +202,20 @@ func TestOddAnswersOfTheClusterAllowNothing(t *testing.T) {
 }
 
 func TestTrustFollowsTheCluster(t *testing.T) {
-	old, users, next := newAuthority(t), newAuthority(t), newAuthority(t)
+	old, users, next := newCA(t), newCA(t), newCA(t)
 	c := newCluster(t, old, users)
 	c.may = onlyScaler
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
-	ask := func(a *authority, header string) int {
-		code, _ := s.ask(a.of("front-proxy"), "GET", load, header, scale)
+	request := func(a *testCA, header string) int {
+		code, _ := s.request(a.of("front-proxy"), "GET", load, header, scale)
 		return code
 	}
-	until := func(what string, a *authority, header string, want int) {
+	until := func(what string, a *testCA, header string, want int) {
 		t.Helper()
-		await.True(t, what, func() bool { return ask(a, header) == want })
+		await.True(t, what, func() bool { return request(a, header) == want })
 	}
 	const header = "X-Remote-User"
-	if a, b := ask(old, header), ask(next, header); a != 200 || b != 401 {
+	if a, b := request(old, header), request(next, header); a != 200 || b != 401 {
 		t.Fatalf("before: %d and %d, want 200 and 401", a, b)
 	}
 	data := maps.Clone(c.trusted)
@@ -226,14 +226,14 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 	}
 	c.trust(with("requestheader-client-ca-file", old.pem+next.pem))
 	until("both authorities count", next, header, 200)
-	if code := ask(old, header); code != 200 {
+	if code := request(old, header); code != 200 {
 		t.Errorf("the old one beside the new one: %d", code)
 	}
 	c.trust(with("requestheader-client-ca-file", next.pem))
 	until("the old authority counts no more", old, header, 401)
 	c.trust(with("requestheader-username-headers", `["X-Name"]`))
 	until("another header names users", next, "X-Name", 200)
-	if code := ask(next, header); code != 401 {
+	if code := request(next, header); code != 401 {
 		t.Errorf("by the old header: %d", code)
 	}
 	c.trust(nil)
@@ -241,7 +241,7 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 }
 
 func TestWhatTheMapSays(t *testing.T) {
-	a := newAuthority(t)
+	a := newCA(t)
 	for name, test := range map[string]struct {
 		data map[string]string
 		bad  string
@@ -270,13 +270,13 @@ func TestWhatTheMapSays(t *testing.T) {
 
 func TestAnswersAreForgotten(t *testing.T) {
 	c, now := newCache[int](), time.Now()
-	for i := range 3 * rememberMost {
+	for i := range 3 * maxCacheEntries {
 		c.put([]byte{byte(i), byte(i >> 8)}, i, now)
 	}
-	if n := len(c.answers); n != rememberMost {
-		t.Errorf("%d answers are remembered, at most %d may be", n, rememberMost)
+	if n := len(c.responses); n != maxCacheEntries {
+		t.Errorf("%d answers are remembered, at most %d may be", n, maxCacheEntries)
 	}
-	last := 3*rememberMost - 1
+	last := 3*maxCacheEntries - 1
 	key := []byte{byte(last), byte(last >> 8)}
 	if v, ok := c.get(key, now.Add(rememberFor-1)); !ok || v != last {
 		t.Errorf("the newest is %v, %v", v, ok)
@@ -285,7 +285,7 @@ func TestAnswersAreForgotten(t *testing.T) {
 		t.Error("it is remembered for longer than it may be")
 	}
 	c.put([]byte("new"), 1, now.Add(rememberFor))
-	if n := len(c.answers); n != 1 {
+	if n := len(c.responses); n != 1 {
 		t.Errorf("%d answers are left, want the new one", n)
 	}
 }

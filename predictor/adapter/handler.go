@@ -50,20 +50,20 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(w, refusal(http.StatusTooManyRequests, metav1.StatusReasonTooManyRequests, "%d requests are being answered; try again in a second", maxRequests))
 		return
 	}
-	answer, err := h.answer(r)
+	response, err := h.respond(r)
 	if err != nil {
 		refuse(w, err)
 		return
 	}
-	write(w, http.StatusOK, answer)
+	write(w, http.StatusOK, response)
 }
 
-// answer returns the requested document or metric as JSON, if the client may read it.
-func (h *handler) answer(r *http.Request) ([]byte, error) {
+// respond returns the requested document or metric as JSON, if the client may read it.
+func (h *handler) respond(r *http.Request) ([]byte, error) {
 	if len(r.RequestURI) > maxURL {
 		return nil, refusal(http.StatusRequestURITooLong, metav1.StatusReasonBadRequest, "the URL has %d bytes; at most %d", len(r.RequestURI), maxURL)
 	}
-	namespace, metric, isMetric := asksFor(r.URL.Path)
+	namespace, metric, isMetric := parseMetricPath(r.URL.Path)
 	if h.guard != nil {
 		if err := h.guard.admit(r, namespace, metric); err != nil {
 			return nil, err
@@ -73,7 +73,7 @@ func (h *handler) answer(r *http.Request) ([]byte, error) {
 		return nil, refusal(http.StatusNotAcceptable, metav1.StatusReasonNotAcceptable, "only application/json is served")
 	}
 	if isMetric {
-		return h.metrics.answer(metric, r.URL.RawQuery)
+		return h.metrics.respond(metric, r.URL.RawQuery)
 	}
 	if document, ok := h.documents[strings.TrimSuffix(r.URL.Path, "/")]; ok {
 		return document, nil
@@ -81,8 +81,8 @@ func (h *handler) answer(r *http.Request) ([]byte, error) {
 	return nil, refusal(http.StatusNotFound, metav1.StatusReasonNotFound, "there is nothing at this path; metrics are at %s/namespaces/NAMESPACE/METRIC", groupPath)
 }
 
-// asksFor splits the path of a metric.
-func asksFor(path string) (namespace, metric string, ok bool) {
+// parseMetricPath splits the path of a metric.
+func parseMetricPath(path string) (namespace, metric string, ok bool) {
 	rest, ok := strings.CutPrefix(path, groupPath+"/namespaces/")
 	namespace, metric, _ = strings.Cut(strings.TrimSuffix(rest, "/"), "/")
 	if !ok || namespace == "" || metric == "" || strings.Contains(metric, "/") {

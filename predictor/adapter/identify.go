@@ -114,15 +114,15 @@ func (t *trust) identify(shown []*x509.Certificate, h http.Header) (user, error)
 }
 
 // verify returns nil if a certificate is from the authority, otherwise the reason.
-func verify(shown []*x509.Certificate, authority *x509.CertPool) error {
-	if authority == nil { // without this check, Verify would use the machine's own authorities
+func verify(shown []*x509.Certificate, testCA *x509.CertPool) error {
+	if testCA == nil { // without this check, Verify would use the machine's own authorities
 		return errors.New("the cluster names no authority")
 	}
 	between := x509.NewCertPool()
 	for _, c := range shown[1:] {
 		between.AddCert(c)
 	}
-	_, err := shown[0].Verify(x509.VerifyOptions{Roots: authority, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	_, err := shown[0].Verify(x509.VerifyOptions{Roots: testCA, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	return err
 }
 

@@ -20,9 +20,9 @@ import (
 // Limits of the requests to the Kubernetes API. Unauthenticated clients can cause
 // such requests.
 const (
-	askWithin = 10 * time.Second
-	askRate   = 100 // per second, for each kind of request
-	askBurst  = 200
+	requestTimeout = 10 * time.Second
+	requestRate    = 100 // per second, for each kind of request
+	requestBurst   = 200
 )
 
 // kubernetes asks the Kubernetes API for the user of a token, for permissions, and
@@ -49,7 +49,7 @@ func dial(kubeconfig string) (*kubernetes, error) {
 		return nil, err
 	}
 	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
-	cfg.QPS, cfg.Burst = askRate, askBurst
+	cfg.QPS, cfg.Burst = requestRate, requestBurst
 	client := func(path string, version schema.GroupVersion) rest.Interface {
 		one := rest.CopyConfig(cfg)
 		one.APIPath, one.GroupVersion = path, &version
@@ -68,13 +68,13 @@ func dial(kubeconfig string) (*kubernetes, error) {
 // request changes nothing there, so it is repeated once if the connection breaks.
 // That happens whenever an API server is updated.
 func review(ctx context.Context, client rest.Interface, resource string, question runtime.Object) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	ask := func() error { return client.Post().Resource(resource).Body(question).Do(ctx).Into(question) }
-	err := ask()
-	var answered apierrors.APIStatus
-	if err != nil && !errors.As(err, &answered) && ctx.Err() == nil {
-		err = ask()
+	request := func() error { return client.Post().Resource(resource).Body(question).Do(ctx).Into(question) }
+	err := request()
+	var apiStatus apierrors.APIStatus
+	if err != nil && !errors.As(err, &apiStatus) && ctx.Err() == nil {
+		err = request()
 	}
 	return err
 }

@@ -17,9 +17,9 @@ type metrics struct {
 	published Published
 }
 
-// answer returns one of the metrics. For the predicted load, 0 means that there is no
+// respond returns one of the metrics. For the predicted load, 0 means that there is no
 // forecast, so the autoscaler's other metrics decide.
-func (m metrics) answer(name, query string) ([]byte, error) {
+func (m metrics) respond(name, query string) ([]byte, error) {
 	selector, err := selectorOf(query)
 	if err != nil {
 		return nil, err

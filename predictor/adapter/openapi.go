@@ -46,7 +46,7 @@ func kind() object {
 
 // paths describes the paths of the two metrics. The two forms differ in where a
 // schema is defined, and in how answers and parameters refer to it.
-func paths(definitions string, answer func(schema object) object, text object) object {
+func paths(definitions string, response func(schema object) object, text object) object {
 	parameter := func(name, in, is string) object {
 		p := object{"name": name, "in": in, "description": is, "required": in == "path"}
 		maps.Copy(p, text)
@@ -57,7 +57,7 @@ func paths(definitions string, answer func(schema object) object, text object) o
 		MetricName: "the load for which capacity is needed; 0: there is no forecast",
 		LoadName:   "the current load",
 	} {
-		ok := answer(object{"$ref": definitions + schemaName})
+		ok := response(object{"$ref": definitions + schemaName})
 		ok["description"] = "OK"
 		all[groupPath+"/namespaces/{namespace}/"+name] = object{"get": object{
 			"description": is, "operationId": "list_" + name, "responses": object{"200": ok},

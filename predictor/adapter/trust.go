@@ -65,7 +65,7 @@ func readTrust(data map[string]string) (*trust, error) {
 
 // readMap reads the map, and returns the version from which changes must be watched.
 func (g *guard) readMap(ctx context.Context) (version string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var list core.ConfigMapList
 	switch err := g.api.maps.Get().Namespace(trustNamespace).Resource("configmaps").VersionedParams(selectMap(""), metav1.ParameterCodec).Do(ctx).Into(&list); {

@@ -128,14 +128,14 @@ func (a *auto) search() *candidate {
 
 // sweep tries all orders with at most five parameters, if this is cheap.
 func (a *auto) sweep(constants []bool) {
-	const most = 5
+	const limit = 5
 	l := a.limit
-	largest := a.with(min(l.P, most), min(l.Q, most)).states()
+	largest := a.with(min(l.P, limit), min(l.Q, limit)).states()
 	if a.s.nobs*largest > cheapSweep {
 		return
 	}
-	for p := range min(l.P, most) + 1 {
-		for q := range min(l.Q, most-p) + 1 {
+	for p := range min(l.P, limit) + 1 {
+		for q := range min(l.Q, limit-p) + 1 {
 			for _, c := range constants {
 				a.try(a.with(p, q), c, nil)
 			}

@@ -123,7 +123,7 @@ func (f *filter) advance(observed bool) {
 			f.excess = true
 		}
 		if f.since >= len(f.delta) {
-			f.forgetLevels()
+			f.clearLevels()
 		}
 		f.since = 0
 	}
@@ -153,9 +153,9 @@ func (f *filter) advance(observed bool) {
 	}
 }
 
-// forgetLevels clears the covariance of levels that are known exactly. Rounding or an
+// clearLevels clears the covariance of levels that are known exactly. Rounding or an
 // earlier gap can leave small values there.
-func (f *filter) forgetLevels() {
+func (f *filter) clearLevels() {
 	size := len(f.gain)
 	for i := range f.r {
 		clear(f.d[i*size+f.r : (i+1)*size])

@@ -214,9 +214,9 @@ func (l *likelihood) steady(x, e, a []float64, t0 int) {
 // lags must be available. Short lags stay in registers, so a step costs the time of one
 // multiplication and one subtraction, whatever the order.
 func arma(e, x []float64, t0 int, ar, ma lagPoly) {
-	short := func(p lagPoly, most int) bool {
+	short := func(p lagPoly, limit int) bool {
 		q := len(p.lag)
-		return q == 0 || q <= most && p.lag[q-1] == q
+		return q == 0 || q <= limit && p.lag[q-1] == q
 	}
 	dst, src := e[t0:], x[t0:]
 	src = src[:len(dst)]

@@ -114,7 +114,7 @@ func (d *descent) stepAlong(at *optimize.Location, direction []float64) float64 
 }
 
 // run takes at most so many steps from u, whose value is f. It updates u, and returns its value.
-func (d *descent) run(u []float64, f float64, most int) (value float64, steps int) {
+func (d *descent) run(u []float64, f float64, limit int) (value float64, steps int) {
 	n := len(u)
 	at := &optimize.Location{X: make([]float64, n), F: f, Gradient: make([]float64, n)}
 	trial, slope := slices.Clone(u), make([]float64, n)
@@ -137,7 +137,7 @@ func (d *descent) run(u []float64, f float64, most int) (value float64, steps in
 			}
 			copy(u, trial)
 			f, trials, steps = at.F, 0, steps+1
-			if steps == most || !d.gradient(slope, trial, f) {
+			if steps == limit || !d.gradient(slope, trial, f) {
 				return f, steps
 			}
 			multiply(at.Gradient, d.basis.T(), slope)

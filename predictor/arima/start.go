@@ -15,8 +15,8 @@ func longAR(n int) int {
 
 // laggedProducts returns the sums of w_t w_{t-k} for the lags k from 0 to most, which must
 // not be above len(w).
-func laggedProducts(w []float64, most int) []float64 {
-	c := make([]float64, most+1)
+func laggedProducts(w []float64, limit int) []float64 {
+	c := make([]float64, limit+1)
 	for k := range c {
 		c[k] = weighted(w[k:], w[:len(w)-k], nil)
 	}
@@ -70,13 +70,13 @@ func (s *series) hannanRissanen(o Order, constant bool) ([]float64, bool) {
 		return nil, false
 	}
 	var lagged [][]float64
-	cut := func(x []float64, count int) {
+	addLags := func(x []float64, count int) {
 		for j := 1; j <= count; j++ {
 			lagged = append(lagged, x[from-j:n-j])
 		}
 	}
-	cut(w, o.P)
-	cut(e, o.Q)
+	addLags(w, o.P)
+	addLags(e, o.Q)
 
 	gram, rhs := mat.NewSymDense(k, nil), make([]float64, k)
 	for a := range k {

@@ -39,15 +39,15 @@ type decider struct {
 	last      Decision
 	undoubted int // replicas before the load came into doubt; 0: it is not in doubt
 
-	ceiling     habit.Ceiling
-	least, most int // pods for what is announced, and the most that are worth it
+	ceiling          habit.Ceiling
+	minPods, maxPods int // pods for what is announced, and the most that are worth it
 
 	manner      manner // the one in use
 	simulations [manners]*simulation
 }
 
 func newDecider(cfg Config) *decider {
-	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice), most: maxReplicas}
+	c := &decider{cfg: cfg, perPod: cfg.PerPod, price: cmp.Or(cfg.ShortageCost, firstPrice), maxPods: maxReplicas}
 	for i := range c.simulations {
 		c.simulations[i] = newSimulation(cfg.ticks(cfg.Startup), cfg.ticks(cfg.Drain))
 	}
@@ -58,14 +58,14 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 	c.bound(b, t.Announced)
 	switch {
 	case !usable(t.Load):
-		return c.hold(t.Replicas)
+		return c.keepPods(t.Replicas)
 	case b.doubted:
 		c.undoubted = cmp.Or(c.undoubted, t.Replicas)
-		return c.hold(max(t.Replicas, c.whole(t.Load)))
+		return c.keepPods(max(t.Replicas, c.whole(t.Load)))
 	case c.undoubted > 0: // if the load was wrong, its pods go at once
 		t.Replicas, c.undoubted = min(t.Replicas, max(c.undoubted, c.whole(t.Load))), 0
 	}
-	c.judge(t)
+	c.evaluate(t)
 	need := c.need(b)
 	d := Decision{Peak: t.Load, Fresh: b.fresh}
 	if d.Fresh {
@@ -87,17 +87,17 @@ func (c *decider) decide(b *PolicySet, t Tick) Decision {
 // bound sets the limits that follow from an announced load. For a while after it has come, the forecasts are too high
 // or too low.
 func (c *decider) bound(b *PolicySet, announced float64) {
-	most := c.ceiling.Pass(c.cfg.Tick, b.highest, announced)
-	if !math.IsInf(most, 1) {
+	maxPods := c.ceiling.Pass(c.cfg.Tick, b.highest, announced)
+	if !math.IsInf(maxPods, 1) {
 		announced = max(announced, settlingHeadroom*b.highest)
 	}
-	c.least, c.most = c.whole(announced), c.whole(most)
+	c.minPods, c.maxPods = c.whole(announced), c.whole(maxPods)
 }
 
-// hold is the decision without a load to learn from: no pod is removed.
-func (c *decider) hold(replicas int) Decision {
+// keepPods is the decision without a load to learn from: no pod is removed.
+func (c *decider) keepPods(replicas int) Decision {
 	c.last.Fresh = false
-	c.last.Replicas = max(c.last.Replicas, replicas, c.least)
+	c.last.Replicas = max(c.last.Replicas, replicas, c.minPods)
 	c.last.High = float64(c.last.Replicas) * c.perPod
 	return c.last
 }
@@ -111,7 +111,7 @@ func (c *decider) try(b *PolicySet, load float64) {
 			t.scale(need)
 			continue
 		}
-		t.judge(load/c.perPod, c.price, keep)
+		t.evaluate(load/c.perPod, c.price, keep)
 		t.scale(c.choose(b, manner(i), t.replicas, need, &t.allowance))
 	}
 	limit := c.simulations[forecasting].cost()
@@ -125,7 +125,7 @@ func (c *decider) try(b *PolicySet, load float64) {
 }
 
 // need is the number of pods for the load of the last minute, or for what is announced.
-func (c *decider) need(b *PolicySet) int { return max(c.least, c.whole(b.recent)) }
+func (c *decider) need(b *PolicySet) int { return max(c.minPods, c.whole(b.recent)) }
 
 // whole is the number of pods for a load, within the limits.
 func (c *decider) whole(load float64) int {
@@ -141,9 +141,9 @@ func (c *decider) zoned(n int) int {
 	return min(max(n, c.cfg.MinReplicas), maxReplicas)
 }
 
-// judge adjusts the price after each minute, depending on whether it had too few
+// evaluate adjusts the price after each minute, depending on whether it had too few
 // pods.
-func (c *decider) judge(t Tick) {
+func (c *decider) evaluate(t Tick) {
 	if c.cfg.ShortageCost != 0 || t.Ready < 1 {
 		return
 	}

@@ -29,7 +29,7 @@ const (
 	// HorizontalPodAutoscaler uses the same period before it removes pods.
 	usualWindow = 5 * time.Minute
 	// Beyond its reserve, the reactive manner provides for between these multiples of the load.
-	leastHeadroom, mostHeadroom = 1.1, 1.3
+	minHeadroom, maxHeadroom = 1.1, 1.3
 	// reserveMargin keeps the reserve steady. A pod joins it if it saves this multiple of its cost, and leaves it if it
 	// costs this multiple of what it saves.
 	reserveMargin = 1.2
@@ -38,21 +38,21 @@ const (
 // choose returns how many pods a fleet should have, if it has "have" pods now and
 // needs at least "need".
 func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *float64) int {
-	most := c.most
+	maxPods := c.maxPods
 	if m == reactive {
-		need = max(need, min(most, max(c.reserve(b, have), c.whole(leastHeadroom*b.highest))))
-		most = min(most, c.whole(mostHeadroom*b.usual))
+		need = max(need, min(maxPods, max(c.reserve(b, have), c.whole(minHeadroom*b.highest))))
+		maxPods = min(maxPods, c.whole(maxHeadroom*b.usual))
 	}
 	want := need
-	if want < most {
-		want = max(want, min(most, c.zoned(c.cheapest(&b.up, 1))))
+	if want < maxPods {
+		want = max(want, min(maxPods, c.zoned(c.cheapest(&b.up, 1))))
 	}
 	// If fewer pods are enough, keep those that are still worth their cost until a new
 	// pod would begin to serve. Also keep those that would soon be started again.
-	if want < min(have, most) {
-		want = max(want, min(have, most, c.zoned(c.cheapest(&b.hold, 1))))
+	if want < min(have, maxPods) {
+		want = max(want, min(have, maxPods, c.zoned(c.cheapest(&b.keepPods, 1))))
 	}
-	for n := min(have, c.most); n > want; n-- {
+	for n := min(have, c.maxPods); n > want; n-- {
 		if b.again.exceeds(float64(n-1)*c.perPod) >= bridge {
 			want = n
 		}

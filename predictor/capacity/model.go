@@ -46,11 +46,11 @@ func (m *model) learn(f *forecaster) {
 		return
 	}
 	q.valid = false
-	most := 0.0
+	highest := 0.0
 	for d := m.window.from; d <= m.window.to; d++ {
-		most = max(most, f.at(m.window.to-d+1))
+		highest = max(highest, f.at(m.window.to-d+1))
 	}
-	y := most/q.level - 1
+	y := highest/q.level - 1
 	e := y - q.mean
 	z := e / q.size
 	m.errors[q.phase].add(z, keepErrors)

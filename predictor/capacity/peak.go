@@ -170,11 +170,11 @@ func (f *forecaster) recent(ticks int) float64 { return f.mean([2]int{1, max(1, 
 
 // highest is the highest load of the last ticks, or of all if there were fewer.
 func (f *forecaster) highest(ticks int) float64 {
-	most := 0.0
+	peak := 0.0
 	for i := 1; i <= min(ticks, f.n, ringTicks); i++ {
-		most = max(most, f.at(i))
+		peak = max(peak, f.at(i))
 	}
-	return most
+	return peak
 }
 
 // look updates the inputs that all windows share.

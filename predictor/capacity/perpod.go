@@ -77,12 +77,12 @@ func (p *PerPod) Load() float64 {
 	for _, w := range p.fine {
 		wrong += w
 	}
-	least, at := math.Inf(1), podBins/2
+	lowest, at := math.Inf(1), podBins/2
 	for i := range podBins {
 		wrong += overWeight*p.over[i] - p.fine[i]
 		// If several bins are equally good, use the nearest to the configured load.
-		if wrong < least || wrong == least && i <= podBins/2 {
-			least, at = wrong, i
+		if wrong < lowest || wrong == lowest && i <= podBins/2 {
+			lowest, at = wrong, i
 		}
 	}
 	return p.configured * math.Pow(podRatio, float64(at-podBins/2))

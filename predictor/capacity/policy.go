@@ -74,8 +74,8 @@ type PolicySet struct {
 	f *forecaster
 	// The three windows of the package comment: the tick in which a new pod begins to
 	// serve, the ticks before it, and the ticks until a removed pod could be replaced.
-	up, hold, again tail
-	reserve         tail
+	up, keepPods, again tail
+	reserve             tail
 	// Loads that all deciders need: the mean and the highest of the last minute, the one that a reactive autoscaler
 	// would provide for, and the median of again.
 	recent, highest, usual, peak float64
@@ -143,7 +143,7 @@ func (b *PolicySet) Observe(load float64) {
 func (b *PolicySet) see() {
 	cfg := &b.deciders[0].cfg
 	b.recent, b.highest = b.f.recent(cfg.ticks(time.Minute)), b.f.highest(cfg.ticks(time.Minute))
-	b.fresh = b.f.models[0].tail(&b.up) && b.f.models[1].tail(&b.hold) && b.f.models[2].tail(&b.again)
+	b.fresh = b.f.models[0].tail(&b.up) && b.f.models[1].tail(&b.keepPods) && b.f.models[2].tail(&b.again)
 	if b.fresh {
 		b.f.reserve.tail(&b.reserve)
 		b.usual, b.peak = max(b.f.highest(cfg.ticks(usualWindow)), b.up.quantile(0.5)), b.again.quantile(0.5)

@@ -23,8 +23,8 @@ func newSimulation(startup, drain int) *simulation {
 	return &simulation{wanted: make([]int, startup+1), removed: make([]int, max(1, drain))}
 }
 
-// judge adds the load of the tick that has ended, in pods. A shortage costs up to twice the price, by its depth.
-func (t *simulation) judge(load, price, keep float64) {
+// evaluate adds the load of the tick that has ended, in pods. A shortage costs up to twice the price, by its depth.
+func (t *simulation) evaluate(load, price, keep float64) {
 	t.paid = keep*t.paid + float64(t.replicas)
 	for _, n := range t.removed {
 		t.paid += float64(n)

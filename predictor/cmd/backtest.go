@@ -60,7 +60,7 @@ func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
 	}
 	var reports []backtestReport
 	for _, name := range names {
-		r, err := o.judge(ctx, c, name)
+		r, err := o.evaluate(ctx, c, name)
 		c.Progressf("")
 		if err != nil {
 			return err
@@ -81,7 +81,7 @@ func backtestTool(ctx context.Context, c *cli.Call, o *backtestOptions) error {
 	return ops.WriteJSON(c.Out, reports)
 }
 
-func (o *backtestOptions) judge(ctx context.Context, c *cli.Call, name string) (report backtestReport, err error) {
+func (o *backtestOptions) evaluate(ctx context.Context, c *cli.Call, name string) (report backtestReport, err error) {
 	y, err := o.Source.read(ctx, c, name, &o.Events)
 	if err != nil {
 		return report, err

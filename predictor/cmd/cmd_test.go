@@ -173,21 +173,21 @@ func TestAnythingElseIsTheServices(t *testing.T) {
 	}
 }
 
-func lineAnswers(t *testing.T, in string) []map[string]any {
+func lineResponses(t *testing.T, in string) []map[string]any {
 	t.Helper()
 	out, _, err := call(t, in, "serve-lines")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var answers []map[string]any
+	var responses []map[string]any
 	for line := range strings.Lines(out) {
 		var a map[string]any
 		if err := json.Unmarshal([]byte(line), &a); err != nil {
 			t.Fatalf("%q: %v", line, err)
 		}
-		answers = append(answers, a)
+		responses = append(responses, a)
 	}
-	return answers
+	return responses
 }
 
 // A nightly show starts an hour earlier once Europe has summer time. Only start tells that it has begun.
@@ -205,18 +205,18 @@ func TestStartDatesTheHistoryOfLines(t *testing.T) {
 		return fmt.Sprintf(`{"trace":"x","tick_s":15,"step_s":300,"capacity":100,"startup_s":300,"drain_s":120,"min":2,%s"history":%s}`+"\n", start, loads)
 	}
 	for start, show := range map[string]bool{`"start":"2026-03-21T00:00:00Z",`: true, `"start":"2026-06-21T00:00:00Z",`: false, "": false} {
-		a := lineAnswers(t, opening(start)+`{"t":0,"metric":1000,"replicas":12,"ready":12}`)
+		a := lineResponses(t, opening(start)+`{"t":0,"metric":1000,"replicas":12,"ready":12}`)
 		if desired, ok := a[1]["desired"].(float64); !ok || (desired >= 80) != show {
 			t.Errorf("with %s: %v", start, a)
 		}
 	}
-	if a := lineAnswers(t, opening(`"start":"March",`)); a[0]["error"] == nil {
+	if a := lineResponses(t, opening(`"start":"March",`)); a[0]["error"] == nil {
 		t.Errorf("a start that is no time: %v", a)
 	}
 }
 
 func TestAnInvalidOpeningChangesNothing(t *testing.T) {
-	a := lineAnswers(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.5]}
+	a := lineResponses(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.5]}
 {"trace":"x","capacity":-1}
 {"origin":12,"y":[1,2,3,4,1,2,3,4,1,2,3,4]}
 `)
@@ -226,7 +226,7 @@ func TestAnInvalidOpeningChangesNothing(t *testing.T) {
 }
 
 func TestLines(t *testing.T) {
-	a := lineAnswers(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.1,0.5,0.9]}
+	a := lineResponses(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.1,0.5,0.9]}
 {"origin":12,"y":[1,2,3,4,1,2,3,4,1,2,null,4]}
 {"origin":14,"y":[1,2]}
 
@@ -257,7 +257,7 @@ func TestLines(t *testing.T) {
 // An invalid line is answered with an error, and the next line continues from the
 // previous state.
 func TestLinesThatCannotBeUsed(t *testing.T) {
-	a := lineAnswers(t, `{"origin":1,"y":[1]}
+	a := lineResponses(t, `{"origin":1,"y":[1]}
 not JSON
 {"series":"x","h":0,"quantiles":[0.5]}
 {"series":"x","h":2,"quantiles":[0.5,0.1]}
@@ -305,9 +305,9 @@ func FuzzLines(f *testing.F) {
 		}
 		var l lines
 		for line := range strings.Lines(in) {
-			answer, err := l.answer([]byte(line))
+			response, err := l.respond([]byte(line))
 			if err == nil {
-				if _, err := json.Marshal(answer); err != nil {
+				if _, err := json.Marshal(response); err != nil {
 					t.Fatalf("%q: %v", line, err)
 				}
 			}

@@ -61,11 +61,11 @@ func linesTool(ctx context.Context, c *cli.Call, _ *cli.NoFlags) error {
 		if len(bytes.TrimSpace(in.Bytes())) == 0 {
 			continue
 		}
-		answer, err := l.answer(in.Bytes())
+		response, err := l.respond(in.Bytes())
 		if err != nil {
-			answer = map[string]string{"error": err.Error()}
+			response = map[string]string{"error": err.Error()}
 		}
-		if err := out.Encode(answer); err != nil {
+		if err := out.Encode(response); err != nil {
 			return err
 		}
 	}
@@ -85,7 +85,7 @@ type lines struct {
 
 var errOpening = errors.New(`the first line is {"series": …, "step_s": 60, "seasons": [1440, 10080], "h": 15, "quantiles": […]} or {"trace": …, "capacity": …, "startup_s": 90, …}`)
 
-func (l *lines) answer(line []byte) (any, error) {
+func (l *lines) respond(line []byte) (any, error) {
 	var opening lineOpening
 	if err := decode(line, &opening); err == nil && (opening.Series != nil || opening.Trace != nil) {
 		return map[string]bool{"ok": true}, l.open(opening)
@@ -100,7 +100,7 @@ func (l *lines) answer(line []byte) (any, error) {
 	case q.Origin != nil && l.forecaster != nil:
 		return l.forecast(q)
 	case q.T != nil && l.policy != nil:
-		return l.policy.answer(q)
+		return l.policy.respond(q)
 	}
 	return nil, errOpening
 }

@@ -23,9 +23,9 @@ type ticksOf struct {
 	n    int
 }
 
-// forgetTicks is the share by which each tick is moved towards the mean, so that errors
+// tickDecay is the share by which each tick is moved towards the mean, so that errors
 // decrease.
-const forgetTicks = 0.05
+const tickDecay = 0.05
 
 // afresh is the factor by which the metric must fall for the ticks to be assumed anew. The errors from such a high
 // load would be larger than the load that is left.
@@ -40,7 +40,7 @@ func (o *ticksOf) next(metric float64) float64 {
 	}
 	i := o.n % metricTicks
 	v := max(0, o.four[i]+metricTicks*(metric-o.last))
-	v += forgetTicks * (metric - v)
+	v += tickDecay * (metric - v)
 	o.four[i], o.last = v, metric
 	o.n++
 	return v
@@ -146,7 +146,7 @@ func newLinePolicy(o lineOpening) (*linePolicy, error) {
 	return &linePolicy{p}, err
 }
 
-func (l *linePolicy) answer(q lineQuestion) (any, error) {
+func (l *linePolicy) respond(q lineQuestion) (any, error) {
 	l.observe(values([]*float64{q.Metric})[0])
 	d := l.decide(0, q.Replicas, q.Ready)
 	return struct {

@@ -50,10 +50,10 @@ func TestPodsAreReadyForEveryShow(t *testing.T) {
 					continue
 				}
 				shows++
-				atStart, most := slices.Max(need[i:i+2*minute]), slices.Max(need[i:i+150*minute])
+				atStart, highest := slices.Max(need[i:i+2*minute]), slices.Max(need[i:i+150*minute])
 				peak := slices.Max(ready[i-10*minute : i+150*minute])
-				t.Logf("show %d: %d of %.0f pods are ready; up to %d run for a need of %.0f", shows, ready[i-1], atStart, peak, most)
-				if float64(ready[i-1]) < 0.9*atStart || float64(peak) > 1.3*most {
+				t.Logf("show %d: %d of %.0f pods are ready; up to %d run for a need of %.0f", shows, ready[i-1], atStart, peak, highest)
+				if float64(ready[i-1]) < 0.9*atStart || float64(peak) > 1.3*highest {
 					t.Error("that is too few, or too many")
 				}
 				i += 150 * minute

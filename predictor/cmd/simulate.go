@@ -212,12 +212,12 @@ const bar = 0.5
 // compared returns the requested levels, and the lowest level that the HPA reaches if it
 // does not reach the bar.
 func compared(levels []float64, hpa sim.Frontier) []float64 {
-	least := math.Inf(1)
+	lowest := math.Inf(1)
 	for _, r := range hpa {
-		least = min(least, r.ViolationPct)
+		lowest = min(lowest, r.ViolationPct)
 	}
-	if least > bar && !slices.Contains(levels, least) {
-		levels = append(slices.Clone(levels), least)
+	if lowest > bar && !slices.Contains(levels, lowest) {
+		levels = append(slices.Clone(levels), lowest)
 	}
 	return levels
 }

@@ -76,10 +76,10 @@ func printOverheads(w io.Writer, all []*simulation) error {
 // reaches.
 func (r *simulation) headline() *float64 {
 	var best *float64
-	least := math.Inf(1)
+	lowest := math.Inf(1)
 	for _, l := range r.Levels {
-		if l.Overhead != nil && l.Violated >= bar && l.Violated < least {
-			best, least = l.Overhead, l.Violated
+		if l.Overhead != nil && l.Violated >= bar && l.Violated < lowest {
+			best, lowest = l.Overhead, l.Violated
 		}
 	}
 	return best

@@ -84,7 +84,7 @@ func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string, even
 		return makeLoad(made)
 	}
 	if o.Prometheus != "" {
-		y, repairs, err = ask(ctx, o)
+		y, repairs, err = fetchRange(ctx, o)
 	} else {
 		y, repairs, notes, err = o.readFile(c, name)
 	}

@@ -24,13 +24,13 @@ type clocks struct {
 }
 
 // add records the Date header of a response. Without one, it uses this machine's clock.
-func (c *clocks) add(date string, asked, answered time.Time) {
-	from, to := steady.Nano(asked), steady.Nano(answered)
-	said, count := answered, time.Unix(0, to)
+func (c *clocks) add(date string, requested, responded time.Time) {
+	from, to := steady.Nano(requested), steady.Nano(responded)
+	reported, count := responded, time.Unix(0, to)
 	if at, err := http.ParseTime(date); err == nil {
-		said, count = at.Add(time.Second/2), time.Unix(0, from+(to-from)/2) // a Date has whole seconds
+		reported, count = at.Add(time.Second/2), time.Unix(0, from+(to-from)/2) // a Date has whole seconds
 	}
-	ahead := said.Round(0).Sub(count)
+	ahead := reported.Round(0).Sub(count)
 	if ahead.Abs() > maxAhead {
 		return
 	}

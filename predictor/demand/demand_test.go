@@ -43,8 +43,8 @@ func serving(t *testing.T, serve http.HandlerFunc) *httptest.Server {
 	return server
 }
 
-// answering is a Prometheus that gives the same answer to every request.
-func answering(t *testing.T, code int, body string) Source {
+// responding is a Prometheus that gives the same answer to every request.
+func responding(t *testing.T, code int, body string) Source {
 	t.Helper()
 	server := serving(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -70,11 +70,11 @@ const (
 
 func TestAPrometheusGivesOneNumberOrAnError(t *testing.T) {
 	for name, c := range map[string]struct {
-		code int
-		body string
-		want float64
-		kind Kind
-		says string
+		code     int
+		body     string
+		want     float64
+		kind     Kind
+		wantText string
 	}{
 		"a number":      {200, one, 42, "", ""},
 		"a scalar":      {200, scalar, 7, "", ""},
@@ -96,18 +96,18 @@ func TestAPrometheusGivesOneNumberOrAnError(t *testing.T) {
 		"a login page":  {401, "who are you", 0, Refused, "token_file"},
 		"elsewhere":     {302, "", 0, Garbage, "302"},
 		"broken":        {500, "oops", 0, Refused, ""},
-		"too large":     {200, `{"status":"success","data":"` + strings.Repeat("x", maxAnswer), 0, TooLarge, "aggregate"},
+		"too large":     {200, `{"status":"success","data":"` + strings.Repeat("x", maxResponse), 0, TooLarge, "aggregate"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := answering(t, c.code, c.body).Now(t.Context(), noon)
+			got, err := responding(t, c.code, c.body).Now(t.Context(), noon)
 			if c.kind == "" {
 				if err != nil || got != c.want {
 					t.Fatalf("%v, %v; want %v", got, err, c.want)
 				}
 				return
 			}
-			if err == nil || KindOf(err) != c.kind || !strings.Contains(err.Error(), c.says) {
-				t.Fatalf("%v, error %q of kind %s; want kind %s and %q", got, err, KindOf(err), c.kind, c.says)
+			if err == nil || KindOf(err) != c.kind || !strings.Contains(err.Error(), c.wantText) {
+				t.Fatalf("%v, error %q of kind %s; want kind %s and %q", got, err, KindOf(err), c.kind, c.wantText)
 			}
 		})
 	}
@@ -200,7 +200,7 @@ func TestAHistoryThatIsNoneSaysSo(t *testing.T) {
 		`{"status":"success","data":{"resultType":"matrix","result":[null]}}`:                                                              Garbage,
 		`{"status":"success","data":{"resultType":"matrix","result":[{"metric":{"a":"1"},"values":[]},{"metric":{"a":"2"},"values":[]}]}}`: Several,
 	} {
-		if _, err := answering(t, 200, body).History(t.Context(), noon, noon.Add(time.Hour), time.Minute); KindOf(err) != kind {
+		if _, err := responding(t, 200, body).History(t.Context(), noon, noon.Add(time.Hour), time.Minute); KindOf(err) != kind {
 			t.Errorf("%s: %v of kind %s; want %s", body, err, KindOf(err), kind)
 		}
 	}
@@ -278,7 +278,7 @@ func TestEdgesAreAllOrNothing(t *testing.T) {
 		"barrage_edge_connections -1\n":  Garbage,
 		"<html>":                         Garbage,
 		"barrage_edge_connections{a=\"1\"} -1\nbarrage_edge_connections{a=\"2\"} 5\n": Garbage,
-		strings.Repeat("# long\n", maxAnswer/7+1):                                     TooLarge,
+		strings.Repeat("# long\n", maxResponse/7+1):                                   TooLarge,
 	} {
 		s := open(t, Config{Edges: []string{a.URL, edge(t, page).URL}})
 		if n, err := s.Now(t.Context(), noon); err == nil || KindOf(err) != kind {
@@ -306,7 +306,7 @@ func TestEdgesOfAName(t *testing.T) {
 }
 
 func TestConfigurationsThatCannotWork(t *testing.T) {
-	for says, c := range map[string]Config{
+	for wantText, c := range map[string]Config{
 		"give one of":  {},
 		"give one":     {Prometheus: "http://a", Query: "q", DNS: "a:1"},
 		"want a URL":   {Prometheus: "prometheus:9090", Query: "q"},
@@ -322,8 +322,8 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 		if c.Timeout == 0 {
 			c.Timeout = time.Second
 		}
-		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: error %v", says, err)
+		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), wantText) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: error %v", wantText, err)
 		}
 	}
 }
@@ -347,7 +347,7 @@ func TestStoresOfSeveralTenantsAndPasswords(t *testing.T) {
 	if _, err := open(t, cfg).Now(t.Context(), noon); KindOf(err) != Refused || !strings.Contains(err.Error(), "tenant") {
 		t.Errorf("%v", err)
 	}
-	for says, change := range map[string]func(*Config){
+	for wantText, change := range map[string]func(*Config){
 		"set user with password_file": func(c *Config) { c.PasswordFile = "" },
 		"or only token_file":          func(c *Config) { c.TokenFile = "t" },
 		"would go unencrypted":        func(c *Config) { c.Prometheus = "http://prometheus.example:9090" },
@@ -357,8 +357,8 @@ func TestStoresOfSeveralTenantsAndPasswords(t *testing.T) {
 		bad := cfg
 		bad.Timeout = time.Second
 		change(&bad)
-		if err := bad.Validate(); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%v, want %s", err, says)
+		if err := bad.Validate(); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%v, want %s", err, wantText)
 		}
 	}
 }

@@ -105,16 +105,16 @@ func (e *edges) scrape(ctx context.Context, page string) (float64, error) {
 		return 0, errorf(Garbage, "%s: %w", page, err)
 	}
 	r.Header.Set("Accept", "text/plain;version=0.0.4")
-	answer, err := e.client().Do(r)
+	response, err := e.client().Do(r)
 	if err != nil {
 		return 0, requestError(ctx, err, "edge "+page)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return 0, errorf(Refused, "edge %s answers %s; check that this is the URL of its metrics", page, answer.Status)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return 0, errorf(Refused, "edge %s answers %s; check that this is the URL of its metrics", page, response.Status)
 	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(answer.Body)
+	families, err := parser.TextToMetricFamilies(response.Body)
 	if err != nil {
 		if KindOf(err) == TooLarge || ctx.Err() != nil {
 			return 0, requestError(ctx, err, "edge "+page)

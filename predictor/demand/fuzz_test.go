@@ -89,12 +89,12 @@ func FuzzInstant(f *testing.F) {
 	f.Add(uint16(0), []byte(`{"status":"success","data":{"resultType":"vector","result":[{"metric":{},"histogram":[1,{"count":"3","sum":"1","buckets":[[0,"1","2","3"]]}]}]}}`))
 	f.Add(uint16(0), []byte(`{"status":"success","data":{"resultType":"vector","result":[null]}}`))
 	p, c := cannedPrometheus(f, Config{})
-	whole, asked := cannedPrometheus(f, Config{Complete: "c"})
+	whole, requested := cannedPrometheus(f, Config{Complete: "c"})
 	f.Fuzz(func(t *testing.T, code uint16, body []byte) {
 		c.code, c.body = status(code), body
 		v, err := p.Now(t.Context(), noon)
 		sample(t, v, err)
-		*asked = *c
+		*requested = *c
 		w, err := whole.Now(t.Context(), noon)
 		sample(t, w, err)
 		if err == nil && (w != v || w < 1) {
@@ -120,10 +120,10 @@ func FuzzRange(f *testing.F) {
 		f.Add(uint16(200), []byte(body))
 	}
 	p, c := cannedPrometheus(f, Config{})
-	whole, asked := cannedPrometheus(f, Config{Complete: "c"})
+	whole, requested := cannedPrometheus(f, Config{Complete: "c"})
 	f.Fuzz(func(t *testing.T, code uint16, body []byte) {
 		c.code, c.body = status(code), body
-		*asked = *c
+		*requested = *c
 		const n = 60
 		for _, s := range []Source{p, whole} {
 			points, err := s.History(t.Context(), noon, noon.Add((n-1)*time.Minute), time.Minute)

@@ -36,19 +36,19 @@ func newPrometheus(cfg Config) (*prometheus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prometheus: %w", err)
 	}
-	return &prometheus{transport, v1.NewAPI(wholeAnswers{client})}, nil
+	return &prometheus{transport, v1.NewAPI(completeResponses{client})}, nil
 }
 
-// wholeAnswers refuses answers with "isPartial", which a VictoriaMetrics cluster sets instead of a
+// completeResponses refuses answers with "isPartial", which a VictoriaMetrics cluster sets instead of a
 // warning. The Prometheus client would drop this field.
-type wholeAnswers struct{ api.Client }
+type completeResponses struct{ api.Client }
 
-func (c wholeAnswers) Do(ctx context.Context, r *http.Request) (*http.Response, []byte, error) {
+func (c completeResponses) Do(ctx context.Context, r *http.Request) (*http.Response, []byte, error) {
 	response, body, err := c.Client.Do(ctx, r)
-	var answer struct {
+	var queryResult struct {
 		Partial bool `json:"isPartial"`
 	}
-	if err == nil && json.Unmarshal(body, &answer) == nil && answer.Partial {
+	if err == nil && json.Unmarshal(body, &queryResult) == nil && queryResult.Partial {
 		err = errorf(Partial, "the answer is incomplete (isPartial); check that every vmstorage node is up")
 	}
 	return response, body, err

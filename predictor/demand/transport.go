@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	maxAnswer  = 8 << 20  // bytes; 11,000 samples of one series take 400 KB
-	maxToken   = 64 << 10 // bytes
-	maxHeaders = 64 << 10
-	maxError   = 300 // bytes of another program's error text that are included
+	maxResponse = 8 << 20  // bytes; 11,000 samples of one series take 400 KB
+	maxToken    = 64 << 10 // bytes
+	maxHeaders  = 64 << 10
+	maxError    = 300 // bytes of another program's error text that are included
 )
 
 // transport sends requests with the configured credentials, and limits the size of the
@@ -78,14 +78,14 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set("X-Scope-OrgID", t.cfg.Tenant) // Mimir, Cortex
 		r.Header.Set("THANOS-TENANT", t.cfg.Tenant)
 	}
-	asked := time.Now()
-	answer, err := t.inner.RoundTrip(r)
+	requested := time.Now()
+	response, err := t.inner.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
-	t.add(answer.Header.Get("Date"), asked, time.Now())
-	answer.Body = &limited{answer.Body, maxAnswer}
-	return answer, nil
+	t.add(response.Header.Get("Date"), requested, time.Now())
+	response.Body = &limited{response.Body, maxResponse}
+	return response, nil
 }
 
 func readSecret(path string) (string, error) {
@@ -106,7 +106,7 @@ type limited struct {
 	left int
 }
 
-var errTooLarge = &Error{TooLarge, fmt.Errorf("the answer has more than %d bytes: aggregate in the query, such as sum(…)", maxAnswer)}
+var errTooLarge = &Error{TooLarge, fmt.Errorf("the answer has more than %d bytes: aggregate in the query, such as sum(…)", maxResponse)}
 
 func (l *limited) Read(p []byte) (int, error) {
 	if l.left <= 0 {

@@ -130,7 +130,7 @@ func (x *extension) spline(v []float64) {
 func (x *extension) predict(w, f []float64) {
 	best := 0
 	if size := len(w); size >= 4*holdOut {
-		least := math.Inf(1)
+		lowest := math.Inf(1)
 		k := min(holdOut, len(f))
 		for i, lambda := range forgetting {
 			x.fit(w[:size-k], lambda, f[:k])
@@ -139,8 +139,8 @@ func (x *extension) predict(w, f []float64) {
 				d := v - w[size-k+j]
 				sum += d * d
 			}
-			if sum < least {
-				least, best = sum, i
+			if sum < lowest {
+				lowest, best = sum, i
 			}
 		}
 	}

@@ -33,8 +33,8 @@ func better(t *testing.T, s signal, of []peer) {
 		if f.interior > of[i].Interior {
 			t.Errorf("part %d: interior error %.5f, PyEMD's %.5f", i+1, f.interior, of[i].Interior)
 		}
-		if most := max(of[i].End/2, knownShortfalls[s.name]); f.end > most {
-			t.Errorf("part %d: error in the last 5 %% %.5f, want %.5f", i+1, f.end, most)
+		if limit := max(of[i].End/2, knownShortfalls[s.name]); f.end > limit {
+			t.Errorf("part %d: error in the last 5 %% %.5f, want %.5f", i+1, f.end, limit)
 		}
 	}
 }

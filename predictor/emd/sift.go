@@ -20,7 +20,7 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 		stop := stopping{
 			may:    o.Sifts <= 0 && left > 0 && -1 <= extrema-crossings && extrema-crossings <= 1,
 			theta1: o.Theta1, theta2: o.Theta2,
-			most: o.Alpha * float64(to-from),
+			highest: o.Alpha * float64(to-from),
 		}
 		e.subtractMean(h, from, to, &stop)
 		if stop.may {
@@ -34,14 +34,14 @@ func (e *envelope) sift(h []float64, from, to int, o Options) {
 type stopping struct {
 	may            bool // the criterion can still be met
 	theta1, theta2 float64
-	most           float64 // limit for above
+	highest        float64 // limit for above
 	above          uint64  // samples with a mean above theta1 times the amplitude
 }
 
 // add adds the counts of samples with a mean above theta1 and theta2 times the amplitude.
 func (s *stopping) add(above1, above2 uint64) {
 	s.above += above1
-	s.may = above2 == 0 && float64(s.above) < s.most
+	s.may = above2 == 0 && float64(s.above) < s.highest
 }
 
 // If there are more than dense extrema per sample, the envelopes are evaluated sample by

@@ -78,8 +78,8 @@ func (*Forecaster) Name() string { return "emd-arima" }
 
 // Observe adds the next sample, which must be a finite number.
 func (f *Forecaster) Observe(y float64) {
-	if most := Window * f.mean; len(f.y) >= 2*most {
-		f.y = append(f.y[:0], f.y[len(f.y)-most:]...)
+	if limit := Window * f.mean; len(f.y) >= 2*limit {
+		f.y = append(f.y[:0], f.y[len(f.y)-limit:]...)
 	}
 	f.y = append(f.y, y)
 	if f.since >= 0 {

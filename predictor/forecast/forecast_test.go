@@ -216,15 +216,15 @@ func TestKnownInputsAreUsed(t *testing.T) {
 	for i := range y {
 		y[i] = 100 + 200*known[i] + 5*random.NormFloat64()
 	}
-	told, not := newForecaster(t, h, 1), newForecaster(t, h, 0)
+	informed, not := newForecaster(t, h, 1), newForecaster(t, h, 0)
 	var with, without float64
 	for i, v := range y {
 		if i > n/2 {
-			a, b := get(t, told), get(t, not)
+			a, b := get(t, informed), get(t, not)
 			with += math.Abs(v - a.Point[0])
 			without += math.Abs(v - b.Point[0])
 		}
-		told.Update(v, known[i:i+h+1])
+		informed.Update(v, known[i:i+h+1])
 		not.Update(v, nil)
 	}
 	if with > 0.6*without {
@@ -241,15 +241,15 @@ func TestQuantilesAreCalibrated(t *testing.T) {
 	var in, below, all float64
 	for o := 2000; o+h <= len(y); o++ {
 		fc := get(t, f)
-		most := 0.0
+		highest := 0.0
 		for k := range h {
 			v := y[o+k]
-			most = max(most, v)
+			highest = max(highest, v)
 			if v >= fc.Quantiles[k][1] && v <= fc.Quantiles[k][3] {
 				in++
 			}
 		}
-		if most <= fc.Maximum[h-1][4] {
+		if highest <= fc.Maximum[h-1][4] {
 			below++
 		}
 		all++

@@ -98,11 +98,11 @@ func (g *guest) skip(t int) { fill(g.own[t%g.ring*g.horizon:][:g.horizon], math.
 
 // join adds the guest's share to the forecast from origin t. If ask is false, the
 // guest makes no forecast.
-func (g *guest) join(t int, center []float64, ask bool) {
+func (g *guest) join(t int, center []float64, query bool) {
 	s := t % g.ring * g.horizon
 	own := g.own[s:][:g.horizon]
 	copy(g.others[s:], center)
-	if !ask || !g.expert.Forecast(g.ahead) {
+	if !query || !g.expert.Forecast(g.ahead) {
 		g.skip(t)
 		return
 	}

@@ -21,10 +21,10 @@ func secret(n int) []float64 {
 
 // An initiate knows the series, and returns it with a constant error.
 type initiate struct {
-	y     []float64
-	off   float64
-	seen  int
-	asked int
+	y       []float64
+	off     float64
+	seen    int
+	queries int
 }
 
 func (*initiate) Name() string { return "initiate" }
@@ -32,16 +32,16 @@ func (*initiate) Name() string { return "initiate" }
 func (e *initiate) Observe(float64) { e.seen++ }
 
 func (e *initiate) Forecast(dst []float64) bool {
-	e.asked++
+	e.queries++
 	for h := range dst {
 		dst[h] = e.y[min(e.seen+h, len(e.y)-1)] + e.off
 	}
 	return true
 }
 
-// judged returns the mean error one step ahead over the last samples, with the given
+// evaluateGuest returns the mean error one step ahead over the last samples, with the given
 // expert.
-func judged(t *testing.T, y []float64, alone bool, guest forecast.Expert) (float64, *forecast.Forecaster) {
+func evaluateGuest(t *testing.T, y []float64, alone bool, guest forecast.Expert) (float64, *forecast.Forecaster) {
 	t.Helper()
 	f, err := forecast.New(forecast.Config{Horizon: 5, Quantiles: few, Guest: guest, Alone: alone})
 	if err != nil {
@@ -70,16 +70,16 @@ func weightOf(f *forecast.Forecaster, name string) forecast.Weight {
 // influence.
 func TestAGuestEarnsItsPart(t *testing.T) {
 	y := secret(4000)
-	without, _ := judged(t, y, false, nil)
+	without, _ := evaluateGuest(t, y, false, nil)
 	good := &initiate{y: y, off: 2}
-	with, f := judged(t, y, false, good)
+	with, f := evaluateGuest(t, y, false, good)
 	if w := weightOf(f, "initiate"); with > 0.5*without || w.Share[0] < 0.7 || math.Abs(w.Error[0]-2) > 0.1 {
 		t.Errorf("an expert that knows: %.1f instead of %.1f, %+v", with, without, w)
 	}
-	if good.seen != len(y) || good.asked > 1000+500 {
-		t.Errorf("it saw %d of %d samples, and was asked %d times", good.seen, len(y), good.asked)
+	if good.seen != len(y) || good.queries > 1000+500 {
+		t.Errorf("it saw %d of %d samples, and was asked %d times", good.seen, len(y), good.queries)
 	}
-	with, f = judged(t, y, false, &initiate{y: y, off: 500})
+	with, f = evaluateGuest(t, y, false, &initiate{y: y, off: 500})
 	if w := weightOf(f, "initiate"); with > 1.001*without || w.Share[0] > 0.001 {
 		t.Errorf("an expert that misleads: %.1f instead of %.1f, %+v", with, without, w)
 	}
@@ -89,7 +89,7 @@ func TestAGuestEarnsItsPart(t *testing.T) {
 // The quantiles are calibrated with its errors.
 func TestAGuestAlone(t *testing.T) {
 	y := secret(4000)
-	got, f := judged(t, y, true, &initiate{y: y, off: 80})
+	got, f := evaluateGuest(t, y, true, &initiate{y: y, off: 80})
 	if w := weightOf(f, "initiate"); w.Share[0] != 1 {
 		t.Errorf("it has %v of the forecast", w.Share)
 	}

@@ -22,7 +22,7 @@ func heap() uint64 {
 // store three smoothers. Each of these has 10,080 numbers for a week of minutes. The
 // test keeps the measured value from growing.
 func TestAForecasterStaysAsSmallAsItIs(t *testing.T) {
-	const aim, most = 256 << 20 / 1000, 2_200_000
+	const aim, limit = 256 << 20 / 1000, 2_200_000
 	y := week(10080, 1)
 	kept := make([]*forecast.Forecaster, 4)
 	before := heap()
@@ -34,7 +34,7 @@ func TestAForecasterStaysAsSmallAsItIs(t *testing.T) {
 	runtime.KeepAlive(kept)
 	runtime.KeepAlive(y)
 	t.Logf("%d bytes a forecaster, %d MiB a thousand; the aim is %d bytes", each, each*1000>>20, aim)
-	if each > most {
-		t.Errorf("%d bytes a forecaster; want %d at most", each, most)
+	if each > limit {
+		t.Errorf("%d bytes a forecaster; want %d at most", each, limit)
 	}
 }

@@ -3,12 +3,12 @@ package forecast
 import "math"
 
 const (
-	mixHalf   = 200  // samples after which the weight of a loss has halved
-	mixEta    = 10   // how strongly a high average relative regret lowers an expert's weight
-	mixShare  = 0.01 // share of the weight that is distributed equally, so that an expert can recover
-	mixWorst  = 5    // the largest relative regret that counts
-	mixForget = 0.3  // share of the past regrets that remains after a change of regime
-	lossRate  = 0.005
+	mixHalf  = 200  // samples after which the weight of a loss has halved
+	mixEta   = 10   // how strongly a high average relative regret lowers an expert's weight
+	mixShare = 0.01 // share of the weight that is distributed equally, so that an expert can recover
+	mixWorst = 5    // the largest relative regret that counts
+	mixDecay = 0.3  // share of the past regrets that remains after a change of regime
+	lossRate = 0.005
 )
 
 // A mixer weights experts for each block of horizons. It uses exponential weights on
@@ -113,10 +113,10 @@ func (m *mixer) enter(i int) {
 	m.weigh()
 }
 
-// forget reduces the past regrets after a change of regime.
-func (m *mixer) forget() {
+// decay reduces the past regrets after a change of regime.
+func (m *mixer) decay() {
 	for i := range m.regret {
-		m.regret[i] *= mixForget
+		m.regret[i] *= mixDecay
 	}
 	m.weigh()
 }

@@ -31,7 +31,7 @@ func (f *Forecaster) learn(y float64) {
 	f.spread.renew()
 	f.peaks.learn(t, y)
 	if changed {
-		f.mix.forget()
+		f.mix.decay()
 		for _, v := range f.views {
 			v.sinceN = 0
 		}

@@ -30,9 +30,9 @@ const (
 
 // A period is how often a habit comes, and how many of its dates are looked at.
 type period struct {
-	length time.Duration
-	dates  int
-	least  int // dates on which it must have come
+	length   time.Duration
+	dates    int
+	minDates int // dates on which it must have come
 }
 
 var periods = [...]period{{day, 7, 3}, {week, 4, 2}}
@@ -139,10 +139,10 @@ func (f *Finder) expectedAt(sample int, p period, moved time.Duration) float64 {
 
 // regular reports whether it is no coincidence that steps to these loads came at the same time, each on another date.
 func (f *Finder) regular(loads []float64, p period) bool {
-	if len(loads) < p.least {
+	if len(loads) < p.minDates {
 		return false
 	}
-	seen, small := min(f.n, f.samples(kept)), slices.Min(loads)/leastRise
+	seen, small := min(f.n, f.samples(kept)), slices.Min(loads)/minRise
 	rate := 0.0 // of steps that are about as high, by sample
 	for _, s := range f.from(f.n - seen) {
 		if s.load >= small {

@@ -57,7 +57,7 @@ func TestShowsAreExpected(t *testing.T) {
 		ramp        int
 		undated     bool
 		missed      int // shows
-		mostInVain  int // minutes
+		maxWasted   int // minutes
 	}{
 		"every night":                 {"UTC", "2026-01-05", 10, nightly, 1, false, 3, 0},
 		"the crowd takes 5 minutes":   {"UTC", "2026-01-05", 10, nightly, 5, false, 3, 0},
@@ -89,7 +89,7 @@ func TestShowsAreExpected(t *testing.T) {
 				missed++
 			}
 		}
-		if missed != c.missed || inVain > c.mostInVain {
+		if missed != c.missed || inVain > c.maxWasted {
 			t.Errorf("%s: prepared %v, and for %d minutes in vain", name, prepared, inVain)
 		}
 	}

@@ -19,8 +19,8 @@ const (
 	riseWithin = 10 * time.Minute
 	// halfWithin is how long the first half of a step may take.
 	halfWithin = 3 * time.Minute
-	// leastRise is the smallest step, as a multiple of the load before it.
-	leastRise = 1.4
+	// minRise is the smallest step, as a multiple of the load before it.
+	minRise = 1.4
 )
 
 // stepIn reports whether a step begins after the first third of the samples, and is half done within a number of them.
@@ -31,7 +31,7 @@ func stepIn(samples []float64, half int) (s step, ok bool) {
 	base, load := slices.Max(before), slices.Max(during)
 	rise := load - base
 	roseBefore := stat.Mean(before[n/2:], nil) - stat.Mean(before[:n/2], nil)
-	if !(load > leastRise*base) || roseBefore > rise/8 || slices.Max(after)-load > rise {
+	if !(load > minRise*base) || roseBefore > rise/8 || slices.Max(after)-load > rise {
 		return step{}, false
 	}
 	reaches := func(share float64) int {

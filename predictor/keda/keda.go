@@ -179,13 +179,13 @@ func (s *Server) StreamIsActive(ref *ScaledObjectRef, out grpc.ServerStreamingSe
 	}
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	for said, active := false, false; ; {
+	for sent, active := false, false; ; {
 		load, unknown := s.value(t)
-		if now := load > 0; unknown == nil && (!said || now != active) {
+		if now := load > 0; unknown == nil && (!sent || now != active) {
 			if err := out.Send(&IsActiveResponse{Result: now}); err != nil {
 				return err
 			}
-			said, active = true, now
+			sent, active = true, now
 		}
 		select {
 		case <-out.Context().Done():
@@ -213,8 +213,8 @@ func (s *Server) GetMetrics(_ context.Context, r *GetMetricsRequest) (*GetMetric
 	if err != nil {
 		return nil, err
 	}
-	if asked := r.GetMetricName(); asked != "" && asked != t.name {
-		return nil, status.Errorf(codes.InvalidArgument, "metric %q: this trigger has %q; set metricName in its metadata to have another name", asked, t.name)
+	if requested := r.GetMetricName(); requested != "" && requested != t.name {
+		return nil, status.Errorf(codes.InvalidArgument, "metric %q: this trigger has %q; set metricName in its metadata to have another name", requested, t.name)
 	}
 	load, err := s.value(t)
 	if err != nil {
@@ -285,9 +285,9 @@ func (s *Server) target(ref *ScaledObjectRef) (target, error) {
 }
 
 func (s *Server) count(ctx context.Context, r any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
-	answer, err := handle(ctx, r)
+	response, err := handle(ctx, r)
 	s.counted(info.FullMethod, err)
-	return answer, err
+	return response, err
 }
 
 func (s *Server) countStream(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {

@@ -77,7 +77,7 @@ func TestAScalerTellsItsSpecAndItsLoad(t *testing.T) {
 	if m := spec.GetMetricSpecs()[0]; m.GetMetricName() != MetricName || m.GetTargetSize() != 1501 || m.GetTargetSizeFloat() != 1500.5 {
 		t.Errorf("spec %v", m)
 	}
-	ask := func() *MetricValue {
+	fetch := func() *MetricValue {
 		t.Helper()
 		got, err := c.GetMetrics(t.Context(), &GetMetricsRequest{ScaledObjectRef: ref("targetSize", "2000", "metricName", "ahead", "region", "eu"), MetricName: "ahead"})
 		if err != nil || len(got.GetMetricValues()) != 1 {
@@ -85,11 +85,11 @@ func TestAScalerTellsItsSpecAndItsLoad(t *testing.T) {
 		}
 		return got.GetMetricValues()[0]
 	}
-	if m := ask(); m.GetMetricName() != "ahead" || m.GetMetricValue() != 0 || m.GetMetricValueFloat() != 0 {
+	if m := fetch(); m.GetMetricName() != "ahead" || m.GetMetricValue() != 0 || m.GetMetricValueFloat() != 0 {
 		t.Errorf("without a forecast: %v", m)
 	}
 	load.Store(12_345_600)
-	if m := ask(); m.GetMetricValue() != 12_346 || m.GetMetricValueFloat() != 12_345.6 {
+	if m := fetch(); m.GetMetricValue() != 12_346 || m.GetMetricValueFloat() != 12_345.6 {
 		t.Errorf("with one: %v", m)
 	}
 }
@@ -146,7 +146,7 @@ func TestActivityIsStreamed(t *testing.T) {
 func TestMetadataThatCannotBeUsedSaysWhatToDo(t *testing.T) {
 	var load atomic.Int64
 	c, _ := serving(t, Config{}, &load, insecure.NewCredentials())
-	for says, r := range map[string]*ScaledObjectRef{
+	for wantText, r := range map[string]*ScaledObjectRef{
 		"targetSize is missing": ref(),
 		"above 0":               ref("targetSize", "0"),
 		`targetSize "NaN"`:      ref("targetSize", "NaN"),
@@ -164,8 +164,8 @@ func TestMetadataThatCannotBeUsedSaysWhatToDo(t *testing.T) {
 		}
 		_, streamed := stream.Recv()
 		for _, err := range []error{spec, active, metrics, streamed} {
-			if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), says) || !strings.Contains(err.Error(), "live/edge") {
-				t.Errorf("%s: %v", says, err)
+			if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), wantText) || !strings.Contains(err.Error(), "live/edge") {
+				t.Errorf("%s: %v", wantText, err)
 			}
 		}
 	}
@@ -235,13 +235,13 @@ func TestTLSWithAndWithoutAClientsCertificate(t *testing.T) {
 }
 
 func TestConfigurationsThatCannotWork(t *testing.T) {
-	for says, c := range map[string]Config{
+	for wantText, c := range map[string]Config{
 		"host:port": {Listen: "6000"},
 		"both":      {Listen: ":1", Cert: "a"},
 		"needs TLS": {Listen: ":1", ClientCA: "a"},
 	} {
-		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v", says, err)
+		if err := c.Validate(); err == nil || !strings.Contains(err.Error(), wantText) {
+			t.Errorf("%s: %v", wantText, err)
 		}
 	}
 	if _, err := Listen(t.Context(), Config{Listen: "127.0.0.1:0", Cert: "/nowhere", Key: "/nowhere"}, "eu", Published{}, slog.New(slog.DiscardHandler), prometheus.NewRegistry()); err == nil || !strings.Contains(err.Error(), "cert and key") {

@@ -49,8 +49,8 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(code)
 		_ = json.NewEncoder(w).Encode(metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Failure", Code: int32(code), Reason: reason})
 	}
-	asked := r.Method + " " + r.URL.Path
-	if asked == "GET "+all+"/predictor" {
+	request := r.Method + " " + r.URL.Path
+	if request == "GET "+all+"/predictor" {
 		if s.lease == nil {
 			refuse(http.StatusNotFound, metav1.StatusReasonNotFound)
 			return
@@ -61,17 +61,17 @@ func (s *store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	var written coordination.Lease
 	if err := json.NewDecoder(r.Body).Decode(&written); err != nil || written.Name != "predictor" {
-		s.t.Errorf("%s: %q, %v", asked, written.Name, err)
+		s.t.Errorf("%s: %q, %v", request, written.Name, err)
 	}
 	switch {
-	case asked == "POST "+all && s.lease != nil:
+	case request == "POST "+all && s.lease != nil:
 		refuse(http.StatusConflict, metav1.StatusReasonAlreadyExists)
 		return
-	case asked == "PUT "+all+"/predictor" && (s.lease == nil || written.ResourceVersion != s.lease.ResourceVersion):
+	case request == "PUT "+all+"/predictor" && (s.lease == nil || written.ResourceVersion != s.lease.ResourceVersion):
 		refuse(http.StatusConflict, metav1.StatusReasonConflict)
 		return
-	case asked != "POST "+all && asked != "PUT "+all+"/predictor":
-		s.t.Errorf("%s is asked for", asked)
+	case request != "POST "+all && request != "PUT "+all+"/predictor":
+		s.t.Errorf("%s is asked for", request)
 	}
 	s.put(&written)
 	w.Header().Set("Content-Type", "application/json")
@@ -118,13 +118,13 @@ func kubeconfig(t *testing.T, url string) string {
 // bubble. On a busy machine with a real clock, a leader may miss its renewals.
 type candidate struct {
 	*Elector
-	store *store
-	cut   atomic.Bool // its requests fail
-	stop  func()
+	store       *store
+	partitioned atomic.Bool // its requests fail
+	stop        func()
 }
 
 func (c *candidate) RoundTrip(r *http.Request) (*http.Response, error) {
-	if c.cut.Load() {
+	if c.partitioned.Load() {
 		return nil, errors.New("no route to host")
 	}
 	w := httptest.NewRecorder()
@@ -187,7 +187,7 @@ func TestTwoNeverLead(t *testing.T) {
 		a := s.candidate("a")
 		until(t, "the first leads", a.Leads)
 		b := s.candidate("b")
-		a.cut.Store(true)
+		a.partitioned.Store(true)
 		until(t, "the second leads", func() bool {
 			second := b.Leads() // read first, because b only starts after a has stopped
 			if second && a.Leads() {
@@ -229,13 +229,13 @@ func TestWritesOfOthersAreUnderstood(t *testing.T) {
 }
 
 func TestPodsBesideTheLease(t *testing.T) {
-	var asked []string
+	var request []string
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			t.Error(err)
 		}
-		asked = append(asked, r.Method+" "+r.URL.String()+" "+r.Header.Get("Content-Type")+" "+string(body))
+		request = append(request, r.Method+" "+r.URL.String()+" "+r.Header.Get("Content-Type")+" "+string(body))
 		w.Header().Set("Content-Type", "application/json")
 		if r.Method == http.MethodGet {
 			_, _ = io.WriteString(w, `{"kind":"PodList","apiVersion":"v1","items":[{"metadata":{"name":"edge"},"status":{"podIP":"10.0.0.1"}}]}`)
@@ -259,8 +259,8 @@ func TestPodsBesideTheLease(t *testing.T) {
 		"GET /api/v1/namespaces/live/pods?labelSelector=app%3Dedge&resourceVersion=0&timeout=20s  ",
 		`PATCH /api/v1/namespaces/live/pods/edge?timeout=20s application/merge-patch+json {"a":1}`,
 	}
-	if !slices.Equal(asked, want) {
-		t.Errorf("%q is asked, want %q", asked, want)
+	if !slices.Equal(request, want) {
+		t.Errorf("%q is asked, want %q", request, want)
 	}
 }
 

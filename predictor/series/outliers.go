@@ -17,20 +17,20 @@ const (
 // Outliers tells which samples nothing should be learnt from. One wrong sample of a huge size would otherwise
 // disturb means and errors for days.
 type Outliers struct {
-	patience int     // samples in a row that are doubted
-	keep     float64 // share of high that is left after a sample
-	high     float64
-	doubted  int // samples in a row
+	maxDoubted int     // samples in a row that are doubted
+	keep       float64 // share of high that is left after a sample
+	high       float64
+	doubted    int // samples in a row
 }
 
 // NewOutliers returns Outliers for samples at an interval.
 func NewOutliers(every time.Duration) Outliers {
-	return Outliers{patience: max(1, int(confirmAfter/every)), keep: math.Exp2(-float64(every) / float64(highHalfLife))}
+	return Outliers{maxDoubted: max(1, int(confirmAfter/every)), keep: math.Exp2(-float64(every) / float64(highHalfLife))}
 }
 
 // Doubts adds a valid sample. It reports whether it is far above all earlier ones, and has not lasted yet.
 func (o *Outliers) Doubts(y float64) bool {
-	if o.high > 0 && y > absurd*o.high && o.doubted < o.patience {
+	if o.high > 0 && y > absurd*o.high && o.doubted < o.maxDoubted {
 		o.doubted++
 		return true
 	}

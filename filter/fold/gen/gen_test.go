@@ -115,7 +115,7 @@ func TestSyllablesHaveNoTone(t *testing.T) {
 
 func TestABadSourceIsNamed(t *testing.T) {
 	skipIfShort(t)
-	for name, c := range map[string]struct{ file, content, says string }{
+	for name, c := range map[string]struct{ file, content, wantText string }{
 		"missing":   {"", "", "UnicodeData.txt.bz2"},
 		"truncated": {"UnicodeData.txt.bz2", "BZh9 and no more", "read "},
 		"no pair":   {"TSCharacters.txt", "# a comment\n後\n", "TSCharacters.txt:2: "},
@@ -130,8 +130,8 @@ func TestABadSourceIsNamed(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			if _, err := readSources(dir); err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("the error is %v, without %q", err, c.says)
+			if _, err := readSources(dir); err == nil || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("the error is %v, without %q", err, c.wantText)
 			}
 		})
 	}

@@ -28,7 +28,7 @@ const (
 	rate, maxRate = 4, 100
 	// patience is how long a message may take before it counts as lost. The SDK
 	// retries it in the meantime.
-	patience = protocol.MaxPublishTimeout
+	lossTimeout = protocol.MaxPublishTimeout
 	// late is the delivery time above which users would consider the service broken.
 	late = 10 * time.Second
 	// maxLate is the tolerated percentage of late messages, and of refused ones:
@@ -107,7 +107,7 @@ func (c *Canary) Close() {
 func (c *Canary) run(ctx context.Context, region string) {
 	user := "canary-" + region
 	cfg := client.Config{
-		Endpoints: c.cfg.Regions[region], PublishTimeout: patience, Dialer: stay{c.cfg.Dialer, c.cfg.Regions[region]},
+		Endpoints: c.cfg.Regions[region], PublishTimeout: lossTimeout, Dialer: stay{c.cfg.Dialer, c.cfg.Regions[region]},
 	}
 	if c.cfg.Token != nil {
 		cfg.Token = func(context.Context) (string, error) { return c.cfg.Token(user, c.room) }
@@ -240,9 +240,9 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 			} else {
 				inTime++
 			}
-		case age > patience && (f.home == 0 || c.missing(region, f, patience)):
+		case age > lossTimeout && (f.home == 0 || c.missing(region, f, lossTimeout)):
 			lost++
-		case age > patience:
+		case age > lossTimeout:
 			inTime++ // no other region was able to receive it
 		case age > late && (f.home == 0 || c.missing(region, f, late)):
 			slow++

@@ -34,25 +34,25 @@ func changed(s *clienttest.Server, text func(string) string) {
 
 func TestAccount(t *testing.T) {
 	for name, c := range map[string]struct {
-		service func(s *clienttest.Server)
-		during  func(s *clienttest.Server) // called after one minute
-		region  string
-		known   bool
-		says    string // part of the expected problem; empty: there is none
+		service  func(s *clienttest.Server)
+		during   func(s *clienttest.Server) // called after one minute
+		region   string
+		known    bool
+		wantText string // part of the expected problem; empty: there is none
 	}{
 		"well":                      {region: "eu", known: true},
 		"no endpoints":              {region: "ap"},
 		"never connected":           {service: func(s *clienttest.Server) { s.Down(eu) }, region: "eu"},
 		"the other region is away":  {during: func(s *clienttest.Server) { s.Down(us) }, region: "eu", known: true},
-		"its edges are away":        {during: func(s *clienttest.Server) { s.Down(eu) }, region: "eu", known: true, says: "canary messages were refused"},
+		"its edges are away":        {during: func(s *clienttest.Server) { s.Down(eu) }, region: "eu", known: true, wantText: "canary messages were refused"},
 		"a restart of an edge":      {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(time.Second); s.Up(eu) }, region: "eu", known: true},
-		"away for longer than late": {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(2 * late); s.Up(eu) }, region: "eu", known: true, says: "took more than 10s"},
+		"away for longer than late": {during: func(s *clienttest.Server) { s.Down(eu); time.Sleep(2 * late); s.Up(eu) }, region: "eu", known: true, wantText: "took more than 10s"},
 		"one is lost in each region": {service: func(s *clienttest.Server) {
 			changed(s, func(x string) string { return strings.Replace(x, "eu 7", "x", 1) })
-		}, region: "eu", known: true, says: "canary messages were lost"},
+		}, region: "eu", known: true, wantText: "canary messages were lost"},
 		"one comes twice": {service: func(s *clienttest.Server) {
 			changed(s, func(x string) string { return strings.Replace(x, "eu 8", "eu 7", 1) })
-		}, region: "eu", known: true, says: "arrived twice"},
+		}, region: "eu", known: true, wantText: "arrived twice"},
 		"refused": {service: func(s *clienttest.Server) {
 			s.Command = func(_ string, f *wire.ClientFrame) *wire.ServerFrame {
 				if f.GetPublish() == nil {
@@ -60,7 +60,7 @@ func TestAccount(t *testing.T) {
 				}
 				return clienttest.Refusal(protocol.Errorf(protocol.Forbidden, "not here"))
 			}
-		}, region: "eu", known: true, says: "were refused: "},
+		}, region: "eu", known: true, wantText: "were refused: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -75,10 +75,10 @@ func TestAccount(t *testing.T) {
 				if c.during != nil {
 					c.during(s)
 				}
-				time.Sleep(2 * patience)
+				time.Sleep(2 * lossTimeout)
 				known, figures, broken := all.Account(c.region, began)
 				text := strings.Join(broken, "; ")
-				if known != c.known || (text == "") != (c.says == "") || !strings.Contains(text, c.says) || figures == "" {
+				if known != c.known || (text == "") != (c.wantText == "") || !strings.Contains(text, c.wantText) || figures == "" {
 					t.Errorf("known %v, %q, broken %q", known, figures, broken)
 				}
 			})

@@ -228,8 +228,8 @@ func (c *conn) lines(payload []byte, handle func(kind, []byte)) error {
 				return err
 			}
 		case closing:
-			least, most := milliseconds(line, "wait_min_ms"), milliseconds(line, "wait_max_ms")
-			return &closeError{frame: string(bytes.TrimSpace(line)), wait: least + rand.N(max(most-least, 1))}
+			minWait, maxWait := milliseconds(line, "wait_min_ms"), milliseconds(line, "wait_max_ms")
+			return &closeError{frame: string(bytes.TrimSpace(line)), wait: minWait + rand.N(max(maxWait-minWait, 1))}
 		default:
 			handle(k, line)
 		}

@@ -199,7 +199,7 @@ func (d *drill) run(ctx context.Context) error {
 	talking, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	account, err := soak.Run(talking, cfg, func() {
-		if err := d.cut(talking); err != nil {
+		if err := d.startOutage(talking); err != nil {
 			stop(err)
 		}
 	})
@@ -215,7 +215,7 @@ func (d *drill) run(ctx context.Context) error {
 	if err := d.awaitNodes(ctx); err != nil {
 		return err
 	}
-	return d.judge(account)
+	return d.evaluate(account)
 }
 
 // prepare finds the part to cut off, and the endpoints for the clients. It refuses to
@@ -313,15 +313,15 @@ func (d *drill) known(state *rpc.ControlState) error {
 	return nil
 }
 
-// cut starts the outage after the clients have exchanged messages for a while.
-func (d *drill) cut(ctx context.Context) error {
-	d.say("%d clients exchange messages in %s", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
-	if !pause(ctx, beforeOutage) {
+// startOutage starts the outage after the clients have exchanged messages for a while.
+func (d *drill) startOutage(ctx context.Context) error {
+	d.logf("%d clients exchange messages in %s", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
+	if !sleep(ctx, beforeOutage) {
 		return nil
 	}
-	asking, cancel := context.WithTimeout(ctx, d.Timeout)
+	requestCtx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	err := service.StartDrill(asking, d.rpc, service.Drill{
+	err := service.StartDrill(requestCtx, d.rpc, service.Drill{
 		Part: d.part, Name: d.name, Other: d.other, ForMS: uint32(d.For.Milliseconds()), DelayMS: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
 	})
 	if err != nil {
@@ -329,11 +329,11 @@ func (d *drill) cut(ctx context.Context) error {
 	}
 	switch name, other := operator.Printable(d.name), operator.Printable(d.other); d.part {
 	case rpc.PartPartition:
-		d.say("the link between %s and %s is cut for %v, and returns by itself", name, other, human.Duration(d.For))
+		d.logf("the link between %s and %s is cut for %v, and returns by itself", name, other, human.Duration(d.For))
 	case rpc.PartSlow:
-		d.say("round trips between %s and %s take %v longer for %v", name, other, human.Duration(d.Delay), human.Duration(d.For))
+		d.logf("round trips between %s and %s take %v longer for %v", name, other, human.Duration(d.Delay), human.Duration(d.For))
 	default:
-		d.say("%s %s leaves the network for %v, and returns by itself", d.part, name, human.Duration(d.For))
+		d.logf("%s %s leaves the network for %v, and returns by itself", d.part, name, human.Duration(d.For))
 	}
 	return nil
 }
@@ -343,14 +343,14 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, returnTimeout)
 	defer cancel()
 	for {
-		asking, stop := context.WithTimeout(ctx, d.Timeout)
-		st, err := d.rpc.ClusterStatus(asking, &rpc.StatusRequest{})
+		requestCtx, stop := context.WithTimeout(ctx, d.Timeout)
+		st, err := d.rpc.ClusterStatus(requestCtx, &rpc.StatusRequest{})
 		stop()
 		if err == nil && len(st.GetUnreachable()) == 0 {
-			d.say("every core node responds again")
+			d.logf("every core node responds again")
 			return nil
 		}
-		if pause(ctx, checkEvery) {
+		if sleep(ctx, checkEvery) {
 			continue
 		}
 		if err != nil {
@@ -360,7 +360,7 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 	}
 }
 
-func (d *drill) judge(account *soak.Report) error {
+func (d *drill) evaluate(account *soak.Report) error {
 	r := report{
 		Part: d.part, Name: d.name, Other: d.other, Delay: d.Delay.Milliseconds(), For: d.For.Milliseconds(), Recovery: account.Max, Objective: d.Recovery.Milliseconds(),
 		Touched: d.touched(account), Regions: d.regions, Account: account,
@@ -405,8 +405,8 @@ func (d *drill) write(out io.Writer, r *report) error {
 
 func seconds(ms float64) string { return fmt.Sprintf("%.1f s", ms/1000) }
 
-// say prints a step of the drill. The drill continues even if its output cannot be written.
-func (d *drill) say(format string, args ...any) {
+// logf prints a step of the drill. The drill continues even if its output cannot be written.
+func (d *drill) logf(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.call.JSON {
@@ -419,7 +419,7 @@ func (d *drill) showProgress(ctx context.Context, planned time.Duration) (stop f
 	ctx, cancel := context.WithCancel(ctx)
 	var showing sync.WaitGroup
 	showing.Go(func() {
-		for pause(ctx, time.Second) {
+		for sleep(ctx, time.Second) {
 			d.mu.Lock()
 			d.call.Progressf("%s of about %s", human.Duration(time.Since(d.began).Round(time.Second)), human.Duration(planned))
 			d.mu.Unlock()
@@ -428,8 +428,8 @@ func (d *drill) showProgress(ctx context.Context, planned time.Duration) (stop f
 	return func() { cancel(); showing.Wait() }
 }
 
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):

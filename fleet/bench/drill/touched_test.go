@@ -43,7 +43,7 @@ func TestADrillThatTouchedNoClientFails(t *testing.T) {
 		if err := d.prepare(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		err := d.judge(&c.account)
+		err := d.evaluate(&c.account)
 		failed := errors.Is(err, ErrMissed) && strings.Contains(err.Error(), "proved nothing")
 		if (err == nil) != c.passes || failed == c.passes || strings.Contains(out.String(), "recovered") != c.passes {
 			t.Errorf("%s %s with %+v: %v\n%s", c.part, c.name, c.account, err, &out)

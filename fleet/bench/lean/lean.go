@@ -32,10 +32,10 @@ type Handler interface {
 
 // A Conn is one connection that a Loop reads.
 type Conn struct {
-	net     socket
-	handler Handler
-	rest    []byte // received, not yet consumed. Owned by the reader
-	cut     atomic.Bool
+	net          socket
+	handler      Handler
+	rest         []byte // received, not yet consumed. Owned by the reader
+	disconnected atomic.Bool
 }
 
 // A socket has the methods that a Conn needs.
@@ -55,10 +55,10 @@ func (c *Conn) Write(frame []byte) error {
 	return err
 }
 
-// Cut ends the connection without a close frame, as a broken network does. The loop then
+// Disconnect ends the connection without a close frame, as a broken network does. The loop then
 // calls Closed.
-func (c *Conn) Cut() {
-	c.cut.Store(true)
+func (c *Conn) Disconnect() {
+	c.disconnected.Store(true)
 	c.net.Shutdown()
 }
 
@@ -81,7 +81,7 @@ func (c *Conn) deliver(data []byte) error {
 }
 
 func (c *Conn) closed(err error) {
-	if c.cut.Load() {
+	if c.disconnected.Load() {
 		err = ErrClosed
 	}
 	c.handler.Closed(err)
@@ -136,7 +136,7 @@ func (l *Loop) Close() {
 	l.mu.Lock()
 	l.closed = true
 	for c := range l.conns {
-		c.Cut()
+		c.Disconnect()
 	}
 	l.mu.Unlock()
 	l.poll.stop()
@@ -154,7 +154,7 @@ func (l *Loop) Received() (bytes uint64) {
 	return bytes
 }
 
-func (l *Loop) forget(c *Conn) {
+func (l *Loop) remove(c *Conn) {
 	l.mu.Lock()
 	delete(l.conns, c)
 	l.mu.Unlock()
@@ -174,7 +174,7 @@ func (l *Loop) read(c *Conn, nc io.ReadCloser) {
 		}
 	}
 	nc.Close()
-	l.forget(c)
+	l.remove(c)
 	c.closed(err)
 }
 

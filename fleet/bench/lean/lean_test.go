@@ -109,9 +109,9 @@ func TestUnitsComeWhole(t *testing.T) {
 		if err := c.Write([]byte("answer")); err != nil {
 			t.Fatal(err)
 		}
-		answer := make([]byte, 6)
-		if _, err := io.ReadFull(server, answer); err != nil || string(answer) != "answer" {
-			t.Errorf("server read %q, %v", answer, err)
+		response := make([]byte, 6)
+		if _, err := io.ReadFull(server, response); err != nil || string(response) != "answer" {
+			t.Errorf("server read %q, %v", response, err)
 		}
 	})
 }
@@ -122,7 +122,7 @@ func TestEndsAreToldApart(t *testing.T) {
 		want error
 	}{
 		"server closes": {func(server net.Conn, _ *Conn) { server.Close() }, io.EOF},
-		"we cut":        {func(_ net.Conn, c *Conn) { c.Cut() }, ErrClosed},
+		"we cut":        {func(_ net.Conn, c *Conn) { c.Disconnect() }, ErrClosed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			each(t, func(t *testing.T, server net.Conn, add func(string) (*Conn, *lines)) {
@@ -131,7 +131,7 @@ func TestEndsAreToldApart(t *testing.T) {
 				if err := receive(t, h.closed); !errors.Is(err, c.want) {
 					t.Errorf("closed with %v; want %v", err, c.want)
 				}
-				conn.Cut() // another Cut must have no effect
+				conn.Disconnect() // another Cut must have no effect
 				if err := conn.Write([]byte("x")); err == nil {
 					t.Error("a write to a closed connection succeeded")
 				}
@@ -157,7 +157,7 @@ func TestBadUnitClosesTheConnection(t *testing.T) {
 func FuzzMessages(f *testing.F) {
 	f.Add([]byte{0x82, 3, 'a', 'b', 'c', 0x89, 0, 0x88, 2, 0x03, 0xe8}, 3)
 	f.Add([]byte{0x82, 126, 0, 1, 'x', 0x82, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, 1)
-	f.Fuzz(func(t *testing.T, data []byte, cut int) {
+	f.Fuzz(func(t *testing.T, data []byte, disconnected int) {
 		run := func(data []byte) (text []byte, used int, err error) {
 			used, err = Messages(data, func([]byte) error { return nil }, func(p []byte) error {
 				text = append(text, p...)
@@ -169,10 +169,10 @@ func FuzzMessages(f *testing.F) {
 			return text, used, err
 		}
 		whole, _, err := run(data)
-		if cut < 0 || cut > len(data) {
+		if disconnected < 0 || disconnected > len(data) {
 			return
 		}
-		first, used, ferr := run(data[:cut])
+		first, used, ferr := run(data[:disconnected])
 		if ferr == nil {
 			var rest []byte
 			rest, _, ferr = run(data[used:])

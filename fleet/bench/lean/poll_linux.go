@@ -148,7 +148,7 @@ func (p *poller) drop(l *Loop, c *Conn, fd int, err error) {
 	p.mu.Unlock()
 	unix.EpollCtl(p.epoll, unix.EPOLL_CTL_DEL, fd, nil) //nolint:errcheck // closed in the next line anyway
 	c.net.(*descriptor).close()
-	l.forget(c)
+	l.remove(c)
 	c.closed(err)
 }
 

@@ -7,13 +7,13 @@ import (
 )
 
 // run publishes five messages to two members. deliver decides what they receive.
-func run(t *testing.T, answer func(l *Ledger, n uint32), deliver func(a, b *Track)) Account {
+func run(t *testing.T, response func(l *Ledger, n uint32), deliver func(a, b *Track)) Account {
 	t.Helper()
 	l := New()
 	p := l.Publisher(0)
 	a, b := l.Member(0), l.Member(0)
 	for range 5 {
-		answer(l, l.Sent(p))
+		response(l, l.Sent(p))
 	}
 	deliver(a, b)
 	return l.Close()
@@ -46,9 +46,9 @@ func TestAccountCloses(t *testing.T) {
 func TestAccountDoesNotClose(t *testing.T) {
 	whole := messages(1, 2, 3, 4, 5)
 	cases := map[string]struct {
-		answer  func(*Ledger, uint32)
-		b       []Delivery
-		problem string
+		response func(*Ledger, uint32)
+		b        []Delivery
+		problem  string
 	}{
 		"lost at the end":   {ack, messages(1, 2, 3, 4), "1 deliveries of acknowledged messages were lost"},
 		"lost in between":   {ack, messages(1, 2, 4, 5), "1 deliveries of acknowledged messages were lost"},
@@ -66,7 +66,7 @@ func TestAccountDoesNotClose(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			a := run(t, c.answer, func(first, second *Track) {
+			a := run(t, c.response, func(first, second *Track) {
 				first.Deliver(whole, 40)
 				second.Deliver(c.b, 40)
 			})

@@ -166,14 +166,14 @@ func connectAll(ctx context.Context, loop *lean.Loop, members []*member) error {
 // storm disconnects all members, and returns how long they take to resume.
 func storm(ctx context.Context, loop *lean.Loop, members []*member) (ms float64, err error) {
 	for _, m := range members {
-		m.conn.Cut()
+		m.conn.Disconnect()
 	}
 	for _, m := range members {
 		<-m.ended
 	}
-	cut := time.Now()
+	disconnectedAt := time.Now()
 	err = connectAll(ctx, loop, members)
-	return time.Since(cut).Seconds() * 1e3, err
+	return time.Since(disconnectedAt).Seconds() * 1e3, err
 }
 
 func roomName(i int) string { return fmt.Sprintf("room%d", i) }

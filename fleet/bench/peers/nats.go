@@ -235,15 +235,15 @@ func createStream(ctx context.Context, js jetstream.JetStream, name string) erro
 // publish sends one message and records its answer.
 func (p *streamPublisher) publish(subject string, due int64, size int) {
 	n := p.ledger.Sent(p.id)
-	answer, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), jetstream.WithRetryAttempts(retries))
+	response, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), jetstream.WithRetryAttempts(retries))
 	if err != nil {
 		p.ledger.Refused(p.id, err.Error())
 		return
 	}
 	select {
-	case <-answer.Ok():
+	case <-response.Ok():
 		p.ledger.Acked(p.id, n, due, ledger.Now())
-	case err := <-answer.Err():
+	case err := <-response.Err():
 		p.ledger.Unknown(p.id, n, err.Error())
 	}
 }

@@ -130,9 +130,9 @@ func measureRaft(ctx context.Context, o options) (Result, error) {
 		return result, err
 	}
 	l := ledger.New()
-	p := &raftPublisher{conn: conn, ledger: l, id: l.Publisher(0), size: o.size, answered: make(chan int, o.outstanding)}
+	p := &raftPublisher{conn: conn, ledger: l, id: l.Publisher(0), size: o.size, acks: make(chan int, o.outstanding)}
 	var reader sync.WaitGroup
-	reader.Go(p.readAnswers)
+	reader.Go(p.readResponses)
 	defer reader.Wait()
 	defer conn.Close()
 	o.members = 0
@@ -146,7 +146,7 @@ type raftPublisher struct {
 	conn     net.Conn
 	ledger   *ledger.Ledger
 	id, size int
-	answered chan int // how many messages an answer was for
+	acks     chan int // how many messages an answer was for
 
 	mu  sync.Mutex // guards due
 	due []int64    // of the messages without an answer
@@ -162,7 +162,7 @@ func (p *raftPublisher) load(ctx context.Context, o options) {
 	for n := o.outstanding; ; {
 		p.send(n, ledger.Now())
 		select {
-		case n = <-p.answered:
+		case n = <-p.acks:
 		case <-ctx.Done():
 			return
 		}
@@ -180,7 +180,7 @@ func (p *raftPublisher) send(messages int, due int64) {
 	_, _ = p.conn.Write(out)
 }
 
-func (p *raftPublisher) readAnswers() {
+func (p *raftPublisher) readResponses() {
 	var committed, acked, bytes uint32
 	for binary.Read(p.conn, binary.BigEndian, &bytes) == nil {
 		committed += bytes
@@ -194,7 +194,7 @@ func (p *raftPublisher) readAnswers() {
 		p.due = p.due[messages:]
 		p.mu.Unlock()
 		select {
-		case p.answered <- messages:
+		case p.acks <- messages:
 		default: // at a steady rate, nobody waits for answers
 		}
 	}

@@ -154,9 +154,9 @@ func (s *process) stop() {
 // freePorts returns n unused ports.
 func freePorts(ctx context.Context, n int) ([]int, error) {
 	var ports []int
-	var held []net.Listener
+	var reserved []net.Listener
 	defer func() {
-		for _, l := range held {
+		for _, l := range reserved {
 			l.Close()
 		}
 	}()
@@ -165,7 +165,7 @@ func freePorts(ctx context.Context, n int) ([]int, error) {
 		if err != nil {
 			return nil, err
 		}
-		held = append(held, l)
+		reserved = append(reserved, l)
 		address, ok := l.Addr().(*net.TCPAddr)
 		if !ok {
 			return nil, errors.New("a TCP listener without a TCP address")

@@ -20,18 +20,18 @@ import (
 )
 
 type options struct {
-	Regions  regions       `yaml:"server" value:"URLS" help:"URLs of a region's edges (ws, wss, tcp, tcps, quic, https), separated by commas; repeat the flag for each region"`
-	Clients  int           `yaml:"clients" help:"clients, spread over the regions"`
-	Rooms    int           `yaml:"rooms" help:"number of rooms; each has clients of every region"`
-	Rate     float64       `yaml:"rate" help:"messages per second and room"`
-	Size     int           `yaml:"size" help:"approximate size of a message's text, in bytes"`
-	Duration time.Duration `yaml:"duration" help:"maximum time for sending messages"`
-	Patience time.Duration `yaml:"patience" help:"how long to wait for the first connections"`
-	Prefix   string        `yaml:"room" value:"PREFIX" help:"prefix of the rooms' names (default soak- and a random part)"`
-	CA       string        `yaml:"ca" value:"FILE" help:"file with the certificates of the servers' authorities (default: the system's)"`
-	Tokens   TokenFlags    `yaml:",inline"`
-	JSON     string        `yaml:"json" value:"FILE" help:"file for the report; - is standard output"`
-	History  string        `yaml:"history" value:"FILE" help:"file for all events that the clients saw, one JSON object per line"`
+	Regions        regions       `yaml:"server" value:"URLS" help:"URLs of a region's edges (ws, wss, tcp, tcps, quic, https), separated by commas; repeat the flag for each region"`
+	Clients        int           `yaml:"clients" help:"clients, spread over the regions"`
+	Rooms          int           `yaml:"rooms" help:"number of rooms; each has clients of every region"`
+	Rate           float64       `yaml:"rate" help:"messages per second and room"`
+	Size           int           `yaml:"size" help:"approximate size of a message's text, in bytes"`
+	Duration       time.Duration `yaml:"duration" help:"maximum time for sending messages"`
+	ConnectTimeout time.Duration `yaml:"patience" help:"how long to wait for the first connections"`
+	Prefix         string        `yaml:"room" value:"PREFIX" help:"prefix of the rooms' names (default soak- and a random part)"`
+	CA             string        `yaml:"ca" value:"FILE" help:"file with the certificates of the servers' authorities (default: the system's)"`
+	Tokens         TokenFlags    `yaml:",inline"`
+	JSON           string        `yaml:"json" value:"FILE" help:"file for the report; - is standard output"`
+	History        string        `yaml:"history" value:"FILE" help:"file for all events that the clients saw, one JSON object per line"`
 
 	filler string
 	tls    *tls.Config
@@ -42,7 +42,7 @@ type options struct {
 // Command returns the command "barrage bench soak".
 func Command() *cli.Command {
 	defaults := func() options {
-		return options{Clients: 6, Rooms: 1, Rate: 10, Size: 64, Duration: time.Minute, Patience: defaultPatience, JSON: "-"}
+		return options{Clients: 6, Rooms: 1, Rate: 10, Size: 64, Duration: time.Minute, ConnectTimeout: defaultTimeout, JSON: "-"}
 	}
 	return &cli.Command{
 		Name: "soak", Summary: "Run a long load test with SDK clients while you make servers fail", OnlyJSON: true,

@@ -24,10 +24,10 @@ type Config struct {
 func Run(ctx context.Context, cfg Config, beside func()) (*Report, error) {
 	opt := options{
 		Regions: regions{cfg.Regions}, Clients: cfg.Clients * len(cfg.Regions), Rooms: 1, Rate: cfg.Rate, Prefix: cfg.Room,
-		Duration: cfg.Duration, Patience: defaultPatience, tls: cfg.TLS, issuer: cfg.Tokens, beside: beside,
+		Duration: cfg.Duration, ConnectTimeout: defaultTimeout, tls: cfg.TLS, issuer: cfg.Tokens, beside: beside,
 	}
 	return account(ctx, opt, io.Discard)
 }
 
-// defaultPatience is how long the first connections may take.
-const defaultPatience = 30 * time.Second
+// defaultTimeout is how long the first connections may take.
+const defaultTimeout = 30 * time.Second

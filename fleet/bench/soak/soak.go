@@ -131,7 +131,7 @@ func (r *run) age() float64 { return time.Since(r.group.Begin).Seconds() }
 
 // enter connects every client and joins it to its room.
 func (r *run) enter(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.opt.Patience)
+	ctx, cancel := context.WithTimeout(ctx, r.opt.ConnectTimeout)
 	defer cancel()
 	members := make([]checked.MemberConfig, r.opt.Clients)
 	for i := range members {

@@ -78,16 +78,16 @@ func fillSome(ctx context.Context, edge string, first, n int) error {
 		return fmt.Errorf("connect to %s: %w", edge, err)
 	}
 	defer c.Close()
-	answers := make(chan error, n)
-	answer := func(_ client.Ack, err error) { answers <- err }
+	responses := make(chan error, n)
+	response := func(_ client.Ack, err error) { responses <- err }
 	for i := range n {
-		if err := c.PublishAsync(fmt.Sprintf("bench-%d", first+i), client.Message{Text: "hello"}, answer); err != nil {
-			answers <- err
+		if err := c.PublishAsync(fmt.Sprintf("bench-%d", first+i), client.Message{Text: "hello"}, response); err != nil {
+			responses <- err
 		}
 	}
 	for range n {
 		select {
-		case err = <-answers:
+		case err = <-responses:
 		case <-ctx.Done():
 			err = ctx.Err()
 		}

@@ -63,10 +63,10 @@ func certificates() component {
 	return c
 }
 
-// authorities returns the root certificates that Mozilla trusts without conditions. A
+// rootCAs returns the root certificates that Mozilla trusts without conditions. A
 // PEM file cannot express a condition, such as a date after which issued certificates
 // are not trusted.
-func authorities() []byte {
+func rootCAs() []byte {
 	var all bytes.Buffer
 	for root := range bundle.Roots() {
 		if root.Constraint == nil {

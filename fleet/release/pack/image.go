@@ -63,7 +63,7 @@ func (p Program) Image() (v1.Image, error) {
 	}
 	base, err := layer(
 		File{"etc/", 0o755, 0, nil}, File{"etc/ssl/", 0o755, 0, nil}, File{"etc/ssl/certs/", 0o755, 0, nil},
-		File{certificatesPath, 0o644, 0, authorities()},
+		File{certificatesPath, 0o644, 0, rootCAs()},
 		File{"tmp/", 0o1777, 0, nil},      // "barrage dev" without --data
 		File{"data/", 0o700, userID, nil}, // Docker gives a new volume that is mounted here the same owner
 	)

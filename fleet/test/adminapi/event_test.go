@@ -112,15 +112,15 @@ func TestAnnouncedEventsReachThePredictors(t *testing.T) {
 	dir := t.TempDir()
 	stopRegions := startRegions(t, dir)
 	o, other := startOffice(t, dir, "eu"), startOffice(t, dir, "us")
-	_, o.schema = o.ask(t, "", "", "GET /v1/openapi.json", "")
+	_, o.schema = o.doRequest(t, "", "", "GET /v1/openapi.json", "")
 	state := filepath.Join(t.TempDir(), "state")
 	eu, stopEU := startPredictor(t, o, "eu", state)
 	us, _ := startPredictor(t, other, "us", "")
 
 	soon := fmt.Sprintf(`"start": %q, "end": %q`, time.Now().Add(time.Minute).Format(time.RFC3339), time.Now().Add(time.Hour).Format(time.RFC3339))
 	await.True(t, "the event is accepted", func() bool {
-		code, answer := o.ask(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 72000, "region": "eu"}`)
-		return code == http.StatusOK && answer["next"] != nil
+		code, response := o.doRequest(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 72000, "region": "eu"}`)
+		return code == http.StatusOK && response["next"] != nil
 	})
 	o.command(t, "set", "always", "--start", "00:00", "--end", "24:00", "--days", "mon-sun", "--timezone", "Asia/Tokyo", "--size", "500")
 	eu(72500)
@@ -128,16 +128,16 @@ func TestAnnouncedEventsReachThePredictors(t *testing.T) {
 	if out := o.command(t, "list") + o.command(t, "show", "always"); !strings.Contains(out, "stream:7") || strings.Count(out, "weekly on mon-sun in Asia/Tokyo") != 2 {
 		t.Errorf("the list is:\n%s", out)
 	}
-	if _, answer := o.ask(t, "vic", "viewer", "GET /v1/events?region=us", ""); len(answer["events"].([]any)) != 1 {
-		t.Errorf("the events of us: %v", answer)
+	if _, response := o.doRequest(t, "vic", "viewer", "GET /v1/events?region=us", ""); len(response["events"].([]any)) != 1 {
+		t.Errorf("the events of us: %v", response)
 	}
 	if text := page(t, "http://"+o.status.Addr().String()+"/events"); strings.Contains(text, "stream:7") {
 		t.Errorf("names can be read without a token: %s", text)
 	}
-	if _, answer := o.ask(t, "mo", "moderator", "GET /v1/audit", ""); !strings.Contains(fmt.Sprint(answer), "put_event") {
-		t.Errorf("the audit log: %v", answer)
+	if _, response := o.doRequest(t, "mo", "moderator", "GET /v1/audit", ""); !strings.Contains(fmt.Sprint(response), "put_event") {
+		t.Errorf("the audit log: %v", response)
 	}
-	for says, c := range map[string][2]string{
+	for wantText, c := range map[string][2]string{
 		"known regions": {"PUT /v1/events/a", `{` + soon + `, "size": 1, "region": "mars"}`},
 		"a number":      {"PUT /v1/events/a", `{` + soon + `, "size": "many"}`},
 		"letters":       {"PUT /v1/events/a%20b", `{` + soon + `, "size": 1}`},
@@ -145,18 +145,18 @@ func TestAnnouncedEventsReachThePredictors(t *testing.T) {
 		"already over":  {"PUT /v1/events/a", `{"start": "2020-01-01 20:00Z", "end": "22:00", "size": 1}`},
 		"unknown event": {"DELETE /v1/events/a", ""},
 	} {
-		if code, answer := o.ask(t, "site", "moderator", c[0], c[1]); code/100 != 4 || !strings.Contains(fmt.Sprint(answer), says) {
-			t.Errorf("%s: %d %v", says, code, answer)
+		if code, response := o.doRequest(t, "site", "moderator", c[0], c[1]); code/100 != 4 || !strings.Contains(fmt.Sprint(response), wantText) {
+			t.Errorf("%s: %d %v", wantText, code, response)
 		}
 	}
 
 	// Events that another version has stored do not affect the others.
 	unreadable := map[string]string{"no json": "{", "yearly": `{` + soon + `, "size": 7, "repeat": "yearly"}`}
 	store(t, dir, unreadable)
-	o.ask(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 90000}`)
+	o.doRequest(t, "site", "moderator", "PUT /v1/events/stream:7", `{`+soon+`, "size": 90000}`)
 	us(90500)
 	eu(90500)
-	o.ask(t, "vic", "viewer", "GET /v1/events", "")
+	o.doRequest(t, "vic", "viewer", "GET /v1/events", "")
 	for name := range unreadable {
 		if out := o.command(t, "list"); !strings.Contains(out, "the event "+name+" cannot be read") || !strings.Contains(out, "90000") {
 			t.Errorf("the list with %s is:\n%s", name, out)

@@ -34,19 +34,19 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// said holds the output of a process so far.
-type said struct {
+// processOutput holds the output of a process so far.
+type processOutput struct {
 	mu  sync.Mutex // guards the field below
 	out bytes.Buffer
 }
 
-func (s *said) Write(p []byte) (int, error) {
+func (s *processOutput) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.out.Write(p)
 }
 
-func (s *said) String() string {
+func (s *processOutput) String() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.out.String()
@@ -66,7 +66,7 @@ func startDev(t *testing.T, dir string) (printed string, stop func()) {
 	cfg := dev.Default()
 	cfg.Data, cfg.HTTP, cfg.TCP, cfg.Regions = dir, "127.0.0.1:0", "127.0.0.1:0", []string{"eu", "us", "ap"}
 	ctx, cancel := context.WithCancel(context.Background())
-	greeting, ended := &said{}, make(chan error, 1)
+	greeting, ended := &processOutput{}, make(chan error, 1)
 	go func() { ended <- dev.Run(ctx, cfg, greeting, io.Discard) }()
 	stop = sync.OnceFunc(func() {
 		cancel()
@@ -163,9 +163,9 @@ func certificate(t *testing.T, dir string, role pki.Role) string {
 	return to
 }
 
-// ask makes a request as a user with a role, and checks the answer against the
+// doRequest makes a request as a user with a role, and checks the answer against the
 // OpenAPI document.
-func (o *office) ask(t *testing.T, user, role, request, body string) (int, map[string]any) {
+func (o *office) doRequest(t *testing.T, user, role, request, body string) (int, map[string]any) {
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	r, err := http.NewRequestWithContext(t.Context(), method, o.url+path, strings.NewReader(body))
@@ -180,20 +180,20 @@ func (o *office) ask(t *testing.T, user, role, request, body string) (int, map[s
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	answer := map[string]any{}
-	if err := json.NewDecoder(response.Body).Decode(&answer); err != nil {
+	decoded := map[string]any{}
+	if err := json.NewDecoder(response.Body).Decode(&decoded); err != nil {
 		t.Fatalf("%s: %v", request, err)
 	}
 	if o.schema != nil {
-		o.conforms(t, request, response.StatusCode, answer)
+		o.conforms(t, request, response.StatusCode, decoded)
 	}
-	return response.StatusCode, answer
+	return response.StatusCode, decoded
 }
 
 // dial asks for endpoints with a query, and connects to them as ann.
 func (o *office) dial(t *testing.T, query string) *client.Client {
 	t.Helper()
-	_, discovery := o.ask(t, "", "", "GET /v1/endpoints"+query, "")
+	_, discovery := o.doRequest(t, "", "", "GET /v1/endpoints"+query, "")
 	var endpoints []string
 	for _, e := range discovery["endpoints"].([]any) {
 		endpoints = append(endpoints, e.(string))
@@ -207,7 +207,7 @@ func (o *office) dial(t *testing.T, query string) *client.Client {
 
 func (o *office) region(t *testing.T, name string) map[string]any {
 	t.Helper()
-	code, r := o.ask(t, "vic", "viewer", "GET /v1/regions/"+name, "")
+	code, r := o.doRequest(t, "vic", "viewer", "GET /v1/regions/"+name, "")
 	if code != http.StatusOK {
 		t.Fatalf("region %s: %d %v", name, code, r)
 	}
@@ -222,12 +222,12 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	stop := startRegions(t, dir)
 	o := startOffice(t, dir, "us", "ap")
 	known := func() int { // endpoints, two of each edge
-		_, answer := o.ask(t, "", "", "GET /v1/endpoints?region=eu", "")
-		list, _ := answer["endpoints"].([]any)
+		_, decoded := o.doRequest(t, "", "", "GET /v1/endpoints?region=eu", "")
+		list, _ := decoded["endpoints"].([]any)
 		return len(list)
 	}
 	await.True(t, "all edges are seen", func() bool { return known() == 6 })
-	_, o.schema = o.ask(t, "", "", "GET /v1/openapi.json", "")
+	_, o.schema = o.doRequest(t, "", "", "GET /v1/openapi.json", "")
 
 	ann := o.dial(t, "?region=eu")
 	defer ann.Close()
@@ -245,7 +245,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 
 	// The process reads from the replica in us, which may be behind the acknowledgement.
 	await.True(t, "the message and its sender are seen", func() bool {
-		_, room := o.ask(t, "vic", "viewer", "GET /v1/rooms/lobby", "")
+		_, room := o.doRequest(t, "vic", "viewer", "GET /v1/rooms/lobby", "")
 		return room["head"] == 1.0 && room["members"] == 1.0
 	})
 
@@ -254,67 +254,67 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			"me", "regions", "nodes", "edges?region=eu", "shards", "rooms?pattern=lob*", "rooms/lobby", "rooms/lobby/members", "rooms/lobby/history",
 			"rooms/lobby/moderation", "policies", "audit", "audit?room=lobby",
 		} {
-			if code, answer := o.ask(t, "mia", "moderator", "GET /v1/"+path, ""); code != http.StatusOK {
-				t.Errorf("%s: %d %v", path, code, answer)
+			if code, decoded := o.doRequest(t, "mia", "moderator", "GET /v1/"+path, ""); code != http.StatusOK {
+				t.Errorf("%s: %d %v", path, code, decoded)
 			}
 		}
-		_, history := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/history", "")
+		_, history := o.doRequest(t, "mia", "moderator", "GET /v1/rooms/lobby/history", "")
 		if m := history["messages"].([]any); len(m) != 1 || m[0].(map[string]any)["text"] != "hello" {
 			t.Errorf("history: %v", history)
 		}
 	})
 	t.Run("a moderator moderates under her name", func(t *testing.T) {
-		if code, answer := o.ask(t, "mia", "moderator", "POST /v1/rooms/lobby/moderation", `{"action":"mute","user":"bob","duration_ms":60000}`); code != http.StatusOK {
-			t.Fatalf("%d %v", code, answer)
+		if code, decoded := o.doRequest(t, "mia", "moderator", "POST /v1/rooms/lobby/moderation", `{"action":"mute","user":"bob","duration_ms":60000}`); code != http.StatusOK {
+			t.Fatalf("%d %v", code, decoded)
 		}
 		await.True(t, "the sanction", func() bool {
-			_, m := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/moderation", "")
+			_, m := o.doRequest(t, "mia", "moderator", "GET /v1/rooms/lobby/moderation", "")
 			list := m["sanctions"].([]any)
 			return len(list) == 1 && list[0].(map[string]any)["by"] == "mia"
 		})
 	})
 	t.Run("a user is banned in many rooms, and what it wrote is erased", func(t *testing.T) {
-		if code, answer := o.ask(t, "mia", "moderator", "POST /v1/rooms/lob*/moderation", `{"action":"ban","user":"eve"}`); code != http.StatusOK {
-			t.Fatalf("%d %v", code, answer)
+		if code, decoded := o.doRequest(t, "mia", "moderator", "POST /v1/rooms/lob*/moderation", `{"action":"ban","user":"eve"}`); code != http.StatusOK {
+			t.Fatalf("%d %v", code, decoded)
 		}
 		await.True(t, "the ban in the room", func() bool {
-			_, m := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/moderation", "")
+			_, m := o.doRequest(t, "mia", "moderator", "GET /v1/rooms/lobby/moderation", "")
 			return slices.ContainsFunc(m["sanctions"].([]any), func(s any) bool { return s.(map[string]any)["rooms"] == "lob*" })
 		})
-		if code, _ := o.ask(t, "mia", "moderator", "POST /v1/users/ann/erase", `{}`); code != http.StatusForbidden {
+		if code, _ := o.doRequest(t, "mia", "moderator", "POST /v1/users/ann/erase", `{}`); code != http.StatusForbidden {
 			t.Errorf("a moderator erases a user: %d", code)
 		}
-		code, answer := o.ask(t, "olga", "operator", "POST /v1/users/ann/erase", `{"reason":"on request"}`)
-		if code != http.StatusOK || !slices.Equal(answer["rooms"].([]any), []any{"lobby"}) {
-			t.Fatalf("%d %v", code, answer)
+		code, decoded := o.doRequest(t, "olga", "operator", "POST /v1/users/ann/erase", `{"reason":"on request"}`)
+		if code != http.StatusOK || !slices.Equal(decoded["rooms"].([]any), []any{"lobby"}) {
+			t.Fatalf("%d %v", code, decoded)
 		}
 		await.True(t, "the message is gone", func() bool {
-			_, history := o.ask(t, "mia", "moderator", "GET /v1/rooms/lobby/history", "")
+			_, history := o.doRequest(t, "mia", "moderator", "GET /v1/rooms/lobby/history", "")
 			return history["messages"].([]any)[0].(map[string]any)["gone"] == "retracted"
 		})
 	})
 	t.Run("an operator deletes a room", func(t *testing.T) {
-		o.ask(t, "mia", "moderator", "PATCH /v1/rooms/closed/settings", `{"raid":true}`)
-		if code, _ := o.ask(t, "mia", "moderator", "DELETE /v1/rooms/closed", ""); code != http.StatusForbidden {
+		o.doRequest(t, "mia", "moderator", "PATCH /v1/rooms/closed/settings", `{"raid":true}`)
+		if code, _ := o.doRequest(t, "mia", "moderator", "DELETE /v1/rooms/closed", ""); code != http.StatusForbidden {
 			t.Errorf("a moderator deletes a room: %d", code)
 		}
 		for _, found := range []bool{true, false} {
-			if code, answer := o.ask(t, "olga", "operator", "DELETE /v1/rooms/closed", ""); code != http.StatusOK || answer["found"] != found {
-				t.Errorf("%d %v, want found: %t", code, answer, found)
+			if code, decoded := o.doRequest(t, "olga", "operator", "DELETE /v1/rooms/closed", ""); code != http.StatusOK || decoded["found"] != found {
+				t.Errorf("%d %v, want found: %t", code, decoded, found)
 			}
 		}
 	})
 	t.Run("history is read by time", func(t *testing.T) { historyByTime(t, o, ann) })
 	t.Run("sanctions are read in pages", func(t *testing.T) { sanctionsInPages(t, o) })
 	t.Run("policies change if nobody else changed them", func(t *testing.T) {
-		_, table := o.ask(t, "ada", "admin", "GET /v1/policies", "")
+		_, table := o.doRequest(t, "ada", "admin", "GET /v1/policies", "")
 		text, err := json.Marshal(table)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, want := range []int{http.StatusOK, http.StatusConflict} {
-			if code, answer := o.ask(t, "ada", "admin", "PUT /v1/policies", string(text)); code != want {
-				t.Errorf("%d %v, want %d", code, answer, want)
+			if code, decoded := o.doRequest(t, "ada", "admin", "PUT /v1/policies", string(text)); code != want {
+				t.Errorf("%d %v, want %d", code, decoded, want)
 			}
 		}
 	})
@@ -331,26 +331,26 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 			{"operator", "default", `{"regions":["us"]}`, http.StatusForbidden},
 			{"operator", "default", `{"home":"us"}`, http.StatusOK},
 		} {
-			if code, answer := o.ask(t, "olga", c.role, "PATCH /v1/placements/"+c.placement, c.body); code != c.status {
-				t.Errorf("%v: %d %v", c, code, answer)
+			if code, decoded := o.doRequest(t, "olga", c.role, "PATCH /v1/placements/"+c.placement, c.body); code != c.status {
+				t.Errorf("%v: %d %v", c, code, decoded)
 			}
 		}
 		await.True(t, "the room is led in us", func() bool {
-			_, answer := o.ask(t, "vic", "viewer", "GET /v1/placements", "")
-			p := answer["placements"].([]any)[0].(map[string]any)
+			_, decoded := o.doRequest(t, "vic", "viewer", "GET /v1/placements", "")
+			p := decoded["placements"].([]any)[0].(map[string]any)
 			return p["home"] == "us" && p["waiting"] == nil && p["at_home"] == 1.0 && p["survives"] == "region"
 		})
-		if code, answer := o.ask(t, "olga", "operator", "PATCH /v1/placements/default", `{"home":""}`); code != http.StatusOK {
-			t.Errorf("without a home: %d %v", code, answer)
+		if code, decoded := o.doRequest(t, "olga", "operator", "PATCH /v1/placements/default", `{"home":""}`); code != http.StatusOK {
+			t.Errorf("without a home: %d %v", code, decoded)
 		}
 	})
 	t.Run("placements are added, paused and removed", func(t *testing.T) { placements(t, o) })
 	t.Run("a leader is moved", func(t *testing.T) {
-		if code, answer := o.ask(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-mars"}`); code == http.StatusOK {
-			t.Errorf("to a node that does not exist: %v", answer)
+		if code, decoded := o.doRequest(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-mars"}`); code == http.StatusOK {
+			t.Errorf("to a node that does not exist: %v", decoded)
 		}
 		await.True(t, "the leader moves", func() bool { // not during an election
-			code, _ := o.ask(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-ap"}`)
+			code, _ := o.doRequest(t, "olga", "operator", "POST /v1/shards/1/transfer", `{"node":"core-ap"}`)
 			return code == http.StatusOK
 		})
 	})
@@ -367,16 +367,16 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 		{"operator", "eu", `{}`, http.StatusBadRequest, "paused"},
 		{"operator", "eu", `{"paused":false}`, http.StatusOK, "on"},
 	} {
-		if code, answer := o.ask(t, "olga", c.role, "PUT /v1/regions/"+c.region+"/rebalancing", c.body); code != c.status {
-			t.Errorf("%v: %d %v", c, code, answer)
+		if code, decoded := o.doRequest(t, "olga", c.role, "PUT /v1/regions/"+c.region+"/rebalancing", c.body); code != c.status {
+			t.Errorf("%v: %d %v", c, code, decoded)
 		}
 		await.True(t, "rebalancing is "+c.state, func() bool { return o.region(t, "eu")["rebalancing"] == c.state })
 	}
-	if code, _ := o.ask(t, "vic", "viewer", "POST /v1/regions/eu/drain", ""); code != http.StatusForbidden || o.region(t, "eu")["state"] != "active" {
+	if code, _ := o.doRequest(t, "vic", "viewer", "POST /v1/regions/eu/drain", ""); code != http.StatusForbidden || o.region(t, "eu")["state"] != "active" {
 		t.Errorf("a viewer drains a region: %d", code)
 	}
-	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/drain", `{"reason":"new switches"}`); code != http.StatusOK || answer["state"] != "draining" {
-		t.Fatalf("%d %v", code, answer)
+	if code, decoded := o.doRequest(t, "olga", "operator", "POST /v1/regions/eu/drain", `{"reason":"new switches"}`); code != http.StatusOK || decoded["state"] != "draining" {
+		t.Fatalf("%d %v", code, decoded)
 	}
 	await.True(t, "eu is drained", func() bool { return o.region(t, "eu")["state"] == "drained" })
 	if r := o.region(t, "eu"); r["leads"] != 0.0 || r["sessions"] != 0.0 || r["reason"] != "new switches" {
@@ -386,7 +386,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	if n := known(); n != 4 {
 		t.Errorf("clients of eu get %d endpoints, want those of two other regions", n)
 	}
-	_, log := o.ask(t, "mia", "moderator", "GET /v1/audit?limit=500", "")
+	_, log := o.doRequest(t, "mia", "moderator", "GET /v1/audit?limit=500", "")
 	var actors []string
 	for _, r := range log["records"].([]any) {
 		if r := r.(map[string]any); r["action"] == "put_region" {
@@ -399,8 +399,8 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	if begun != "spiffe://barrage/dev/federation/office/olga" || ended != "spiffe://barrage/dev/federation/office" && ended != "spiffe://barrage/dev/federation/dev" {
 		t.Errorf("the audit log names %q", actors)
 	}
-	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/return", ""); code != http.StatusOK || answer["state"] != "active" {
-		t.Errorf("%d %v", code, answer)
+	if code, decoded := o.doRequest(t, "olga", "operator", "POST /v1/regions/eu/return", ""); code != http.StatusOK || decoded["state"] != "active" {
+		t.Errorf("%d %v", code, decoded)
 	}
 	await.True(t, "clients may come to eu again", func() bool { return known() == 6 })
 
@@ -409,7 +409,7 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	stop()
 	var last map[string]any
 	await.True(t, "core is missed", func() bool {
-		_, last = o.ask(t, "vic", "viewer", "GET /v1/regions", "")
+		_, last = o.doRequest(t, "vic", "viewer", "GET /v1/regions", "")
 		return last["problem"] != nil
 	})
 	// The edges stop before core does. Usually the last status was read before that, and has all
@@ -428,8 +428,8 @@ func TestARegionIsDrainedAndReturns(t *testing.T) {
 	if n := known(); n != want || len(last["regions"].([]any)) != 3 {
 		t.Errorf("without core, clients get %d endpoints, want %d; the last status is %v", n, want, last)
 	}
-	if code, answer := o.ask(t, "olga", "operator", "POST /v1/regions/eu/drain", ""); code != http.StatusServiceUnavailable {
-		t.Errorf("without core a drain is answered with %d %v", code, answer)
+	if code, decoded := o.doRequest(t, "olga", "operator", "POST /v1/regions/eu/drain", ""); code != http.StatusServiceUnavailable {
+		t.Errorf("without core a drain is answered with %d %v", code, decoded)
 	}
 	if code, why := get(t, "http://"+o.status.Addr().String()+"/readyz"); code != http.StatusOK {
 		t.Errorf("the process still returns endpoints, but is not ready: %d %s", code, why)

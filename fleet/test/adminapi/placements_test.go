@@ -12,7 +12,7 @@ func placements(t *testing.T, o *office) {
 	for _, c := range []struct {
 		role, operation, body string
 		status                int
-		says                  string
+		wantText              string
 	}{
 		{"operator", "POST /v1/placements/wide", `{}`, http.StatusForbidden, "requires admin"},
 		{"admin", "POST /v1/placements/wide", `{"home":"us","survive":"zone"}`, 0, "needs 3 core nodes"},
@@ -31,9 +31,9 @@ func placements(t *testing.T, o *office) {
 		{"admin", "DELETE /v1/placements/default", "", http.StatusConflict, "cannot be removed"},
 		{"moderator", "GET /v1/audit", "", http.StatusOK, "pia cancelled the split of shard 1"},
 	} {
-		code, answer := o.ask(t, "pia", c.role, c.operation, c.body)
-		if c.status != 0 && code != c.status || !strings.Contains(fmt.Sprint(answer), c.says) {
-			t.Errorf("%v: %d %v", c, code, answer)
+		code, response := o.doRequest(t, "pia", c.role, c.operation, c.body)
+		if c.status != 0 && code != c.status || !strings.Contains(fmt.Sprint(response), c.wantText) {
+			t.Errorf("%v: %d %v", c, code, response)
 		}
 	}
 }

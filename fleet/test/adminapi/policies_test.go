@@ -16,7 +16,7 @@ func policyPlans(t *testing.T, o *office) {
 		if body != nil {
 			text, _ = json.Marshal(body)
 		}
-		code, response := o.ask(t, "ada", role, request, string(text))
+		code, response := o.doRequest(t, "ada", role, request, string(text))
 		if code != status || !strings.Contains(fmt.Sprint(response), want) {
 			t.Fatalf("%s: %d %v, want %d and %q", request, code, response, status, want)
 		}

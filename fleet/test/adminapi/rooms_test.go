@@ -14,7 +14,7 @@ import (
 // read gets a page as a moderator, and returns it with one field of each item in one of its lists.
 func (o *office) read(t *testing.T, path, list, field string) (page map[string]any, values string) {
 	t.Helper()
-	code, page := o.ask(t, "mia", "moderator", "GET /v1/rooms/"+path, "")
+	code, page := o.doRequest(t, "mia", "moderator", "GET /v1/rooms/"+path, "")
 	if code != http.StatusOK {
 		return page, fmt.Sprint("status ", code)
 	}
@@ -63,8 +63,8 @@ func historyByTime(t *testing.T, o *office, ann *client.Client) {
 func sanctionsInPages(t *testing.T, o *office) {
 	for _, sanction := range []string{"paged mute eve", "paged mute bob", "page* ban bob", "paged mute abe", "page* mute cid", "paged ban dan"} {
 		f := strings.Fields(sanction)
-		if code, answer := o.ask(t, "mia", "moderator", "POST /v1/rooms/"+f[0]+"/moderation", fmt.Sprintf(`{"action":%q,"user":%q}`, f[1], f[2])); code != http.StatusOK {
-			t.Fatalf("%s: %d %v", sanction, code, answer)
+		if code, response := o.doRequest(t, "mia", "moderator", "POST /v1/rooms/"+f[0]+"/moderation", fmt.Sprintf(`{"action":%q,"user":%q}`, f[1], f[2])); code != http.StatusOK {
+			t.Fatalf("%s: %d %v", sanction, code, response)
 		}
 	}
 	await.Success(t, "the replica has all sanctions", func() error {

@@ -25,9 +25,9 @@ import (
 func (o *office) until(t *testing.T, request, body string, status int, texts ...string) {
 	t.Helper()
 	await.Success(t, request, func() error {
-		code, answer := o.ask(t, "ada", "admin", request, body)
-		if code != status || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(fmt.Sprint(answer), text) }) {
-			return fmt.Errorf("%d %v, want %d and %q", code, answer, status, texts)
+		code, response := o.doRequest(t, "ada", "admin", request, body)
+		if code != status || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(fmt.Sprint(response), text) }) {
+			return fmt.Errorf("%d %v, want %d and %q", code, response, status, texts)
 		}
 		return nil
 	})
@@ -40,13 +40,13 @@ func (o *office) change(t *testing.T, request, body, action, detail string) {
 	record := fmt.Sprintf("action:%s actor:spiffe://barrage/dev/federation/office/ada detail:%s", action, detail)
 	unknown := false // an attempt may have worked
 	await.Success(t, request, func() error {
-		code, answer := o.ask(t, "ada", "admin", request, body)
-		_, audit := o.ask(t, "ada", "admin", "GET /v1/audit", "")
+		code, response := o.doRequest(t, "ada", "admin", request, body)
+		_, audit := o.doRequest(t, "ada", "admin", "GET /v1/audit", "")
 		if code == http.StatusOK || unknown && strings.Contains(fmt.Sprint(audit), record) {
 			return nil
 		}
 		unknown = unknown || code >= http.StatusInternalServerError
-		return fmt.Errorf("%d %v", code, answer)
+		return fmt.Errorf("%d %v", code, response)
 	})
 	o.until(t, "GET /v1/audit", "", http.StatusOK, record)
 }
@@ -65,7 +65,7 @@ func TestWhatTheRunbooksNeed(t *testing.T) {
 	startRegions(t, s.dir)
 	s.eu, s.us, s.ap = startOffice(t, s.dir, "eu"), startOffice(t, s.dir, "us"), startOffice(t, s.dir, "ap", "us")
 	for _, o := range []*office{s.eu, s.us, s.ap} {
-		_, o.schema = o.ask(t, "", "", "GET /v1/openapi.json", "")
+		_, o.schema = o.doRequest(t, "", "", "GET /v1/openapi.json", "")
 		o.until(t, "GET /v1/edges", "", http.StatusOK, "edge-eu", "edge-us", "edge-ap")
 	}
 	s.ann = s.us.dial(t, "")
@@ -78,7 +78,7 @@ func TestWhatTheRunbooksNeed(t *testing.T) {
 		t.Run("partition", s.partition) && t.Run("outage", s.outage) && t.Run("removal", s.removal)
 }
 
-func (s *site) says(t *testing.T, text string, blocked bool) {
+func (s *site) publishes(t *testing.T, text string, blocked bool) {
 	t.Helper()
 	await.Success(t, text, func() error {
 		_, err := s.lobby.Publish(t.Context(), client.Message{Text: text})
@@ -97,8 +97,8 @@ func (s *site) roles(t *testing.T) {
 		"DELETE /v1/nodes/core-ap": "operator", "PUT /v1/filters/chat": "operator", "DELETE /v1/filters/chat": "operator", "PUT /v1/level": "operator",
 		"POST /v1/drill": "moderator", "DELETE /v1/drill": "moderator", "POST /v1/replicas/compare": "moderator",
 	} {
-		if code, answer := s.us.ask(t, "eve", tooLow, request, ""); code != http.StatusForbidden {
-			t.Errorf("%s as %s: %d %v", request, tooLow, code, answer)
+		if code, response := s.us.doRequest(t, "eve", tooLow, request, ""); code != http.StatusForbidden {
+			t.Errorf("%s as %s: %d %v", request, tooLow, code, response)
 		}
 	}
 }
@@ -143,21 +143,21 @@ func (s *site) wordLists(t *testing.T) {
 	o.until(t, push, bodyOf(make([]byte, 2<<20)), http.StatusRequestEntityTooLarge)
 	o.until(t, push, `{"regions":["mars"],`+good[1:], http.StatusNotFound, "unknown region")
 	o.until(t, "PUT /v1/filters/names", good, http.StatusBadRequest, "made for the set chat")
-	s.says(t, "zorblat", false)
+	s.publishes(t, "zorblat", false)
 
 	o.change(t, push, good, "put_filter", "")
 	o.until(t, push, good, http.StatusOK, "in_force:true", "edge-eu", "edge-us", "edge-ap")
-	s.says(t, "zorblat", true)
+	s.publishes(t, "zorblat", true)
 	o.until(t, push, pushOf(t, "quuxify", "4", trusted), http.StatusConflict, "old_version")
 
 	filterCommand(t, "key", "--out", other)
 	o.until(t, push, pushOf(t, "quuxify", "6", other), http.StatusOK, "in_force:false", "no trusted key")
 	o.until(t, "GET /v1/filters", "", http.StatusOK, "state:refused version:5 wanted:6")
-	s.says(t, "quuxify", false)
-	s.says(t, "zorblat", true)
+	s.publishes(t, "quuxify", false)
+	s.publishes(t, "zorblat", true)
 
 	o.change(t, "DELETE /v1/filters/chat", "", "remove_filter", "")
-	s.says(t, "zorblat", false)
+	s.publishes(t, "zorblat", false)
 	o.until(t, "DELETE /v1/filters/chat", "", http.StatusNotFound)
 }
 
@@ -172,7 +172,7 @@ func (s *site) levelAndReplicas(t *testing.T) {
 
 // The partition would outlast the test's patience if ending it did not work.
 func (s *site) partition(t *testing.T) {
-	const cut = `{"part":"partition","name":"eu","other":"ap","for_ms":120000}`
+	const partitionBody = `{"part":"partition","name":"eu","other":"ap","for_ms":120000}`
 	for body, want := range map[string]string{
 		`{"part":"rack","name":"a","for_ms":1000}`:                 "use one of",
 		`{"part":"partition","name":"eu","other":"ap","for_ms":0}`: "for_ms:",
@@ -182,10 +182,10 @@ func (s *site) partition(t *testing.T) {
 		s.us.until(t, "POST /v1/drill", body, http.StatusBadRequest, want)
 	}
 	s.us.until(t, "POST /v1/drill", `{"part":"edge","name":"nobody","for_ms":1000}`, http.StatusNotFound)
-	s.us.change(t, "POST /v1/drill", cut, "put_drill", "the link between eu and ap is cut")
+	s.us.change(t, "POST /v1/drill", partitionBody, "put_drill", "the link between eu and ap is cut")
 	s.eu.until(t, "GET /v1/replicas", "", http.StatusOK, "unreachable:[core-ap]")
 	s.us.until(t, "GET /v1/drill", "", http.StatusOK, "running:true", "part:partition")
-	s.us.until(t, "POST /v1/drill", cut, http.StatusConflict, "drill_running")
+	s.us.until(t, "POST /v1/drill", partitionBody, http.StatusConflict, "drill_running")
 	s.eu.until(t, "DELETE /v1/nodes/core-us", "", http.StatusConflict, "during the running drill")
 
 	s.us.change(t, "DELETE /v1/drill", "", "end_drill", "the link between eu and ap is restored")
@@ -201,7 +201,7 @@ func (s *site) outage(t *testing.T) {
 	await.True(t, "the client loses its connection", func() bool { // a very busy edge may miss so short a drill
 		s.us.until(t, "POST /v1/drill", body, http.StatusOK, "running:true")
 		s.us.until(t, "GET /v1/drill", "", http.StatusOK, "running:false", "part:edge")
-		s.says(t, "back again", false)
+		s.publishes(t, "back again", false)
 		return s.ann.Session().Session != was.Session
 	})
 }
@@ -212,11 +212,11 @@ func (s *site) removal(t *testing.T) {
 	s.ap.change(t, "DELETE /v1/nodes/core-ap", "", "remove_node", "")
 	for _, request := range []string{"GET /v1/nodes", "GET /v1/shards"} {
 		await.True(t, request+" without the node", func() bool {
-			code, answer := s.ap.ask(t, "vic", "viewer", request, "")
-			return code == http.StatusOK && !strings.Contains(fmt.Sprint(answer), "core-ap")
+			code, response := s.ap.doRequest(t, "vic", "viewer", request, "")
+			return code == http.StatusOK && !strings.Contains(fmt.Sprint(response), "core-ap")
 		})
 	}
 	s.ap.until(t, "DELETE /v1/nodes/core-ap", "", http.StatusNotFound)
 	s.us.until(t, "POST /v1/drill", `{"part":"core","name":"core-eu","for_ms":1000}`, http.StatusConflict, "control", "too few voters would remain")
-	s.says(t, "two are enough", false)
+	s.publishes(t, "two are enough", false)
 }

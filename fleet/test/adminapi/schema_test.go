@@ -8,7 +8,7 @@ import (
 )
 
 // conforms checks an answer against the OpenAPI document.
-func (o *office) conforms(t *testing.T, request string, code int, answer any) {
+func (o *office) conforms(t *testing.T, request string, code int, decoded any) {
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")
 	path, _, _ = strings.Cut(path, "?")
@@ -24,7 +24,7 @@ func (o *office) conforms(t *testing.T, request string, code int, answer any) {
 			return
 		}
 		schema := response.(map[string]any)["content"].(map[string]any)["application/json"].(map[string]any)["schema"]
-		for _, fault := range o.faults(schema.(map[string]any), answer, "answer") {
+		for _, fault := range o.faults(schema.(map[string]any), decoded, "answer") {
 			t.Errorf("%s: %s", request, fault)
 		}
 		return

@@ -26,10 +26,10 @@ import (
 type channel struct {
 	*office
 	ann      *client.Client
-	operator []string // flags of barrage room
-	edge     string   // URL of a server API
-	backEnd  string   // its token
-	events   said     // the bodies that a webhook has received
+	operator []string      // flags of barrage room
+	edge     string        // URL of a server API
+	backEnd  string        // its token
+	events   processOutput // the bodies that a webhook has received
 }
 
 const channelPath = "/v1/rooms/live:1"
@@ -46,7 +46,7 @@ func TestWhatTheConsoleNeeds(t *testing.T) {
 		office: startOffice(t, dir, "eu"), operator: []string{"--server", strings.TrimSpace(string(address)), "--tls", certificate(t, dir, pki.Operator)},
 		edge: regexp.MustCompile(`(http://[\d.:]+)/v1/rooms`).FindStringSubmatch(greeting)[1], backEnd: regexp.MustCompile(`TOKEN=(\S+)`).FindStringSubmatch(greeting)[1],
 	}
-	_, c.schema = c.ask(t, "", "", "GET /v1/openapi.json", "")
+	_, c.schema = c.doRequest(t, "", "", "GET /v1/openapi.json", "")
 	c.until(t, "GET /v1/edges", "", http.StatusOK, "edge-eu", "edge-us", "edge-ap")
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(&c.events, r.Body) }))
 	defer receiver.Close()
@@ -98,8 +98,8 @@ func (c *channel) publish(t *testing.T, text string) uint64 {
 func (c *channel) settings(t *testing.T) {
 	c.publish(t, "=1+1 你好")
 	await.Success(t, "a moderator whose id is not ASCII", func() error {
-		_, answer := c.ask(t, "美玲@example.com", "moderator", "PATCH "+channelPath+"/settings", `{"pinned":1,"words":null,"spam":[{"rule":"links","action":"hold"}]}`)
-		return contains(fmt.Sprint(answer), "text:=1+1 你好", "words:[]")
+		_, response := c.doRequest(t, "美玲@example.com", "moderator", "PATCH "+channelPath+"/settings", `{"pinned":1,"words":null,"spam":[{"rule":"links","action":"hold"}]}`)
+		return contains(fmt.Sprint(response), "text:=1+1 你好", "words:[]")
 	})
 	c.until(t, "GET /v1/audit?room=live:1&action=configure&actor=美玲@example.com", "", http.StatusOK, "summary:美玲@example.com changed the settings of live:1 (pinned message 1")
 	c.until(t, "PATCH "+channelPath+"/settings", `{"raid":true,"if_version":0}`, http.StatusConflict, "settings_conflict")
@@ -182,12 +182,12 @@ func (c *channel) export(t *testing.T) {
 
 func (c *channel) activity(t *testing.T) {
 	ap := func() (figures map[string]any, all string) {
-		code, answer := c.ask(t, "vic", "viewer", "GET /v1/activity", "")
+		code, response := c.doRequest(t, "vic", "viewer", "GET /v1/activity", "")
 		if code != http.StatusOK {
-			t.Fatal(code, answer)
+			t.Fatal(code, response)
 		}
 		time.Sleep(20 * time.Millisecond) // within the rate limit of the API
-		return answer["regions"].([]any)[0].(map[string]any), fmt.Sprint(answer)
+		return response["regions"].([]any)[0].(map[string]any), fmt.Sprint(response)
 	}
 	await.Success(t, "the figures of ap", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

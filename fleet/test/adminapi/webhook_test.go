@@ -87,21 +87,21 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 	b := &backEnd{chance: rand.New(rand.NewPCG(7, 0)), handled: map[string]bool{}, seqs: map[string][]uint64{}} //nolint:gosec // repeatable faults
 	server := httptest.NewServer(b)
 	defer server.Close()
-	_, second.schema = second.ask(t, "", "", "GET /v1/openapi.json", "")
+	_, second.schema = second.doRequest(t, "", "", "GET /v1/openapi.json", "")
 	await.True(t, "the webhook is set", func() bool { // the cluster reaches the level of webhooks a moment after its start
-		code, answer := second.ask(t, "ada", "admin", "PUT /v1/webhooks/shop", fmt.Sprintf(`{"url":%q,"rooms":["bench-*"],"events":["message.published"]}`, server.URL))
+		code, response := second.doRequest(t, "ada", "admin", "PUT /v1/webhooks/shop", fmt.Sprintf(`{"url":%q,"rooms":["bench-*"],"events":["message.published"]}`, server.URL))
 		if code != http.StatusOK {
 			return false
 		}
 		var err error
-		if b.key, err = signature.ParseKey(answer["public_key"].(string)); err != nil {
+		if b.key, err = signature.ParseKey(response["public_key"].(string)); err != nil {
 			t.Fatal(err)
 		}
 		return true
 	})
 	await.True(t, "a test arrives", func() bool { // even if the receiver fails at first
-		code, answer := first.ask(t, "olga", "operator", "POST /v1/webhooks/shop/test", "")
-		return code == http.StatusOK && answer["error"] == nil
+		code, response := first.doRequest(t, "olga", "operator", "POST /v1/webhooks/shop/test", "")
+		return code == http.StatusOK && response["error"] == nil
 	})
 
 	ann := second.dial(t, "")
@@ -134,7 +134,7 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 			first.stop()
 		case rounds / 2:
 			for shard := 1; shard <= 8; shard++ { // some have this leader already, and refuse
-				second.ask(t, "olga", "operator", fmt.Sprintf("POST /v1/shards/%d/transfer", shard), `{"node":"core-ap"}`)
+				second.doRequest(t, "olga", "operator", fmt.Sprintf("POST /v1/shards/%d/transfer", shard), `{"node":"core-ap"}`)
 			}
 		}
 		var sent sync.WaitGroup
@@ -153,15 +153,15 @@ func TestWebhooksSurviveFaults(t *testing.T) {
 		{"operator", "/shop/deliveries", http.StatusOK},
 		{"admin", "/other", http.StatusNotFound},
 	} {
-		if code, answer := second.ask(t, "olga", c.role, "GET /v1/webhooks"+c.path, ""); code != c.code {
-			t.Errorf("GET /v1/webhooks%s as %s: %d %v", c.path, c.role, code, answer)
+		if code, response := second.doRequest(t, "olga", c.role, "GET /v1/webhooks"+c.path, ""); code != c.code {
+			t.Errorf("GET /v1/webhooks%s as %s: %d %v", c.path, c.role, code, response)
 		}
 	}
 	for i, seq := range last {
 		await.True(t, "the newest message arrives", func() bool { return b.newest(fmt.Sprint("bench-", i)) == seq })
 	}
-	if code, answer := second.ask(t, "ada", "admin", "DELETE /v1/webhooks/shop", ""); code != http.StatusOK {
-		t.Errorf("remove: %d %v", code, answer)
+	if code, response := second.doRequest(t, "ada", "admin", "DELETE /v1/webhooks/shop", ""); code != http.StatusOK {
+		t.Errorf("remove: %d %v", code, response)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -141,14 +141,14 @@ func (s *socket) upgrade(headers string) (status string) {
 	s.t.Helper()
 	s.put([]byte("GET /v1/ws HTTP/1.1\r\nHost: " + s.RemoteAddr().String() + "\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\nSec-WebSocket-Protocol: barrage.v1.proto\r\n" + headers + "\r\n"))
-	var answer []byte
-	for b := make([]byte, 1); !bytes.HasSuffix(answer, []byte("\r\n\r\n")); {
+	var response []byte
+	for b := make([]byte, 1); !bytes.HasSuffix(response, []byte("\r\n\r\n")); {
 		if _, err := io.ReadFull(s, b); err != nil {
-			s.t.Fatalf("handshake: %v after %q", err, answer)
+			s.t.Fatalf("handshake: %v after %q", err, response)
 		}
-		answer = append(answer, b[0])
+		response = append(response, b[0])
 	}
-	return string(answer)
+	return string(response)
 }
 
 // webSocketFrame is a client's frame of at most 125 bytes, masked with zeroes.

@@ -117,11 +117,11 @@ func (h *hookReader) record(t *testing.T, l *rig.Load, line []byte) {
 		Message                     struct{ Text string }
 	}
 	err := json.Unmarshal(line, &e)
-	kind, asked := map[string]history.Kind{
+	kind, requested := map[string]history.Kind{
 		"message.published": history.Deliver, "member.joined": history.Joined, "member.left": history.Left, "events.lost": history.Lost,
 	}[e.Type]
 	numbers := strings.Split(e.ID, "-") // the shard and its queue come first
-	if err != nil || !asked || len(numbers) < 4 {
+	if err != nil || !requested || len(numbers) < 4 {
 		t.Fatalf("the receiver got %s (%v)", line, err)
 	}
 	if kind != history.Lost && !slices.Contains(l.Rooms, e.Room) {

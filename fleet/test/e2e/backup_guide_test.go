@@ -61,8 +61,8 @@ func TestBackupGuide(t *testing.T) {
 		return v
 	}
 	for _, room := range rooms {
-		enter("ann", room).say(t, "first in "+room)
-		enter("bob", room).say(t, "second in "+room)
+		enter("ann", room).post(t, "first in "+room)
+		enter("bob", room).post(t, "second in "+room)
 	}
 	o.Run(t, "room", "mute", "lobby", "troll")
 	policies := o.Run(t, "room", "policy", "show")
@@ -84,13 +84,13 @@ func TestBackupGuide(t *testing.T) {
 		defer delete(guide, heading)
 		return guide[heading]
 	}
-	says(t, run("", take("Take a backup")...), "3 rooms", "1 sanction")
-	says(t, run("", take("Encrypt")...), "backup of everything")
-	says(t, run("", take("Back up to a bucket")...), "backup of everything", "backup of the settings")
+	wantText(t, run("", take("Take a backup")...), "3 rooms", "1 sanction")
+	wantText(t, run("", take("Encrypt")...), "backup of everything")
+	wantText(t, run("", take("Back up to a bucket")...), "backup of everything", "backup of the settings")
 	if keys := s3.Keys(t, ""); len(keys) != 2 {
 		t.Errorf("the bucket has %q, want one backup of each content", keys)
 	}
-	says(t, run("", take("Rehearse a restore")...), "3 rooms", "the same as in the sources")
+	wantText(t, run("", take("Rehearse a restore")...), "3 rooms", "the same as in the sources")
 
 	steps := take("Restore")
 	for _, p := range c.Cores {
@@ -114,7 +114,7 @@ func TestBackupGuide(t *testing.T) {
 	}
 
 	for _, room := range rooms {
-		says(t, o.Run(t, "room", "history", room), "first in "+room, "second in "+room)
+		wantText(t, o.Run(t, "room", "history", room), "first in "+room, "second in "+room)
 	}
 	version := regexp.MustCompile(`(?m)^version: .*`)
 	if got := o.Run(t, "room", "policy", "show"); version.ReplaceAllString(got, "") != version.ReplaceAllString(policies, "") {
@@ -123,5 +123,5 @@ func TestBackupGuide(t *testing.T) {
 	enter("troll", "lobby").refused(t, "hello", protocol.Muted)
 
 	c.Cores[1].Kill() // the first node in the guide's --server
-	says(t, run("", backupGuideCommands(t)["Back up to a bucket"]...), "another node was used")
+	wantText(t, run("", backupGuideCommands(t)["Back up to a bucket"]...), "another node was used")
 }

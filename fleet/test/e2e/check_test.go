@@ -52,7 +52,7 @@ func TestExternalChecks(t *testing.T) {
 	rig.WaitReady(t, g.Edges...)
 	for i, c := range checks {
 		v := enterRoom(t, g.Cluster, 2*i, "ann", "lobby")
-		v.say(t, "hello")
+		v.post(t, "hello")
 		v.refused(t, "FREE coins for all", protocol.Blocked)
 		for verdict, want := range map[string]float64{"pass": 1, "block": 1} {
 			if n := metric(t, g.Edges[i], fmt.Sprintf(`barrage_filter_hook_answers_total{verdict=%q}`, verdict)); n != want {

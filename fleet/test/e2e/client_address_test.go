@@ -141,12 +141,12 @@ func (s *proxiedSite) limited(t *testing.T, url string, n int) bool {
 			t.Fatal(err)
 		}
 		r.Header.Set("X-Forwarded-For", s.newAddress())
-		answer, err := http.DefaultClient.Do(r)
+		response, err := http.DefaultClient.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
-		body, _ := io.ReadAll(answer.Body)
-		_ = answer.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		_ = response.Body.Close()
 		if strings.Contains(string(body), " address") {
 			return true
 		}

@@ -61,7 +61,7 @@ func officeWithClocks(t *testing.T, c *rig.Cluster, wrong []wrongClock) {
 	t.Helper()
 	office, api := rig.StartFederation(t, "federation", c.Addresses, c.FederationDir, c.PublicKeyFile)
 	pass := c.Sign(t, "olga", token.Claims{Admin: "operator", RegisteredClaims: jwt.RegisteredClaims{IssuedAt: jwt.NewNumericDate(time.Now())}})
-	ask := func(method, path, body string, to any) {
+	request := func(method, path, body string, to any) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		defer cancel()
@@ -83,7 +83,7 @@ func officeWithClocks(t *testing.T, c *rig.Cluster, wrong []wrongClock) {
 	endpoints := func() []string {
 		t.Helper()
 		var known struct{ Endpoints []string }
-		ask(http.MethodGet, "/v1/endpoints", "", &known)
+		request(http.MethodGet, "/v1/endpoints", "", &known)
 		slices.Sort(known.Endpoints)
 		return known.Endpoints
 	}
@@ -97,18 +97,18 @@ func officeWithClocks(t *testing.T, c *rig.Cluster, wrong []wrongClock) {
 			Problem string
 			Regions []struct{ Name string }
 		}
-		ask(http.MethodGet, "/v1/regions", "", &all)
+		request(http.MethodGet, "/v1/regions", "", &all)
 		if all.Problem != "" || len(all.Regions) != 1 {
 			t.Fatalf("the regions are %+v", all)
 		}
 		changes++
 		var changed struct{ Reason string }
 		reason := fmt.Sprint("change ", changes)
-		ask(http.MethodPost, "/v1/regions/"+all.Regions[0].Name+"/return", fmt.Sprintf(`{"reason":%q}`, reason), &changed)
+		request(http.MethodPost, "/v1/regions/"+all.Regions[0].Name+"/return", fmt.Sprintf(`{"reason":%q}`, reason), &changed)
 		if changed.Reason != reason {
 			t.Errorf("%s: the region's reason is %q", reason, changed.Reason)
 		}
-		ask(http.MethodGet, "/", "", nil) // the console
+		request(http.MethodGet, "/", "", nil) // the console
 	}
 	for _, w := range wrong {
 		w.who = office.Name
@@ -148,17 +148,17 @@ func linkOutlivesClocks(t *testing.T, p *rig.Process, keda string) {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), quiet+wait+10*time.Second)
 	defer cancel()
-	ask := func() {
+	request := func() {
 		t.Helper()
 		// It has no such service, and says so.
 		if _, err := grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{}, grpc.WaitForReady(true)); status.Code(err) != codes.Unimplemented {
 			t.Fatal(err)
 		}
 	}
-	ask()
+	request()
 	began := time.Now()
 	time.Sleep(5 * time.Second) // real processes, real time
-	ask()
+	request()
 	time.Sleep(time.Until(began.Add(quiet + 2*time.Second)))
 	mustSetClock(t, p, -time.Hour)
 	if conn.WaitForStateChange(ctx, connectivity.Ready) {
@@ -204,8 +204,8 @@ func predictorWithClocks(t *testing.T, p *rig.Process, wrong []wrongClock) {
 			if math.IsInf(age, 1) {
 				return
 			}
-			if told := metric(t, p, "barrage_predictor_published_load"); told < predictedLoad || told > 2*predictedLoad || age < -1 || age > 20 {
-				t.Fatalf("%s: it reports %v at a load of %v, from a sample that is %v s old", w, told, predictedLoad, age)
+			if reported := metric(t, p, "barrage_predictor_published_load"); reported < predictedLoad || reported > 2*predictedLoad || age < -1 || age > 20 {
+				t.Fatalf("%s: it reports %v at a load of %v, from a sample that is %v s old", w, reported, predictedLoad, age)
 			}
 		})
 		if math.IsInf(age, 1) {

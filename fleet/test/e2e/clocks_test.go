@@ -230,7 +230,7 @@ func (b *ban) ends(t *testing.T, w wrongClock) {
 // silent peers. Only the link to an edge that hangs may end.
 func linksOutliveClocks(t *testing.T, c *rig.Cluster, l *rig.Load) {
 	t.Helper()
-	const patience = 15 * time.Second // core/call: Silence
+	const timeout = 15 * time.Second // core/call: Silence
 	attached := func() (n float64) {
 		for _, p := range c.Cores {
 			n += metric(t, p, "barrage_core_edges")
@@ -254,13 +254,13 @@ func linksOutliveClocks(t *testing.T, c *rig.Cluster, l *rig.Load) {
 		mustSetClock(t, p, -time.Hour)
 	}
 	for attached() == rig.EdgeCount {
-		if time.Since(began) > patience+rig.Timeout { // by the wrong clock it would take an hour
+		if time.Since(began) > timeout+rig.Timeout { // by the wrong clock it would take an hour
 			t.Fatalf("an edge hangs, and is still attached after %v", time.Since(began))
 		}
 		time.Sleep(100 * time.Millisecond) // real processes, real time
 	}
 	t.Logf("an edge that hangs was given up after %v", time.Since(began).Round(time.Millisecond))
-	time.Sleep(time.Until(began.Add(patience + 2*time.Second)))
+	time.Sleep(time.Until(began.Add(timeout + 2*time.Second)))
 	if n := broken() - before; n != 0 {
 		t.Errorf("%v links ended because clocks were set back", n)
 	}

@@ -224,15 +224,15 @@ func TestThePageLeavesChatRoomsAlone(t *testing.T) {
 	_, dir := g.Issue(t, pki.Operator, "page")
 	succeed(t, os.CopyFS(filepath.Join(keys, "operator"), os.DirFS(dir)))
 	granted := serviceToken(t, g.Cluster)
-	say := func() bool {
+	post := func() bool {
 		a, err := rig.Send(t.Context(), http.MethodPost, "http://"+g.api+"/v1/rooms/video:chat/messages", `{"text":"hello"}`, "Authorization", "Bearer "+granted)
 		return err == nil && a.Status == http.StatusOK
 	}
-	await.True(t, "the room exists", say)
+	await.True(t, "the room exists", post)
 	page := rig.NewProcess(t, "page", rig.Binary(t), "", "dev", "page", "--http", rig.FreeAddress(t), "--keys", keys, "--core", g.Addresses[0])
 	page.Start(t)
 	await.True(t, "the page warns", func() bool { return strings.Contains(page.Output(t), "were not made tracks") })
-	if !say() {
+	if !post() {
 		t.Error("the room refuses a message without a position")
 	}
 }

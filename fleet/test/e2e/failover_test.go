@@ -27,16 +27,16 @@ type talker struct {
 	accepted []client.Ack
 }
 
-// talkPatience is short, so that publishes that wait for a leader time out and are sent again
+// talkTimeout is short, so that publishes that wait for a leader time out and are sent again
 // many times during a failover.
-const talkPatience = 500 * time.Millisecond
+const talkTimeout = 500 * time.Millisecond
 
 func startTalker(t *testing.T, c *rig.Cluster, endpoint, name, room string) *talker {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	in, err := client.Dial(ctx, client.Config{
-		Endpoints: []string{endpoint}, PublishTimeout: talkPatience,
+		Endpoints: []string{endpoint}, PublishTimeout: talkTimeout,
 		Token: func(context.Context) (string, error) { return c.Token(name) },
 	})
 	if err != nil {
@@ -128,15 +128,15 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	leader := c.LeaderOf(t, room)
 	other := c.CLI(t, (leader+1)%rig.CoreCount)
 
-	says(t, other.Run(t, "room", "mute", room, "troll", "--reason", "spam"), "troll can no longer publish in square")
-	says(t, other.Run(t, "room", "ban", room, "villain", "--for", "1h", "--reason", "enough"), "villain is banned in square until ")
+	wantText(t, other.Run(t, "room", "mute", room, "troll", "--reason", "spam"), "troll can no longer publish in square")
+	wantText(t, other.Run(t, "room", "ban", room, "villain", "--for", "1h", "--reason", "enough"), "villain is banned in square until ")
 	villain.until(t, "it is banned, and out", func() bool {
 		return len(villain.sanctions) == 1 && villain.sanctions[0].Action == protocol.Ban && villain.sanctions[0].Reason == "enough" && codeOf(villain.lost) == protocol.Banned
 	})
 	for _, k := range trolls {
 		k.more(t, protocol.Muted.Name(), 3)
 	}
-	until := friend.say(t, "the last of before")
+	until := friend.post(t, "the last of before")
 	friend.hears(t, until)
 
 	leader = c.LeaderOf(t, room)
@@ -145,14 +145,14 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	c.Cores[leader].Kill()
 	// Joining again must also fail while there is no leader.
 	checkKeptOut(t, c, "villain", room)
-	first := friend.say(t, "the first of after")
+	first := friend.post(t, "the first of after")
 	t.Logf("%v after the kill of %s the banned were refused at every edge, and a message accepted", time.Since(killed).Round(time.Millisecond), c.Cores[leader].Name)
 	for _, k := range trolls {
 		k.more(t, protocol.Muted.Name(), 10)
 	}
 	checkKeptOut(t, c, "villain", room)
-	says(t, other.Run(t, "room", "sanctions", room), "troll", "mute", "spam", "villain", "ban", "enough")
-	says(t, other.Run(t, "room", "audit", "--room", room), "mute", "ban", "troll", "villain")
+	wantText(t, other.Run(t, "room", "sanctions", room), "troll", "mute", "spam", "villain", "ban", "enough")
+	wantText(t, other.Run(t, "room", "audit", "--room", room), "mute", "ban", "troll", "villain")
 
 	friend.hears(t, first)
 	for _, m := range friend.got {
@@ -171,8 +171,8 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 		k.mu.Unlock()
 	}
 
-	says(t, other.Run(t, "room", "unmute", room, "troll"), "troll is not muted in square")
-	says(t, other.Run(t, "room", "unban", room, "villain"), "villain is not banned")
+	wantText(t, other.Run(t, "room", "unmute", room, "troll"), "troll is not muted in square")
+	wantText(t, other.Run(t, "room", "unban", room, "villain"), "villain is not banned")
 	for _, k := range trolls {
 		k.more(t, "accepted", 3)
 		k.end()
@@ -180,7 +180,7 @@ func TestSanctionsOutliveTheLeader(t *testing.T) {
 	for _, endpoint := range c.Endpoints {
 		v := connect(t, endpoint, "villain", c.Token)
 		await.Success(t, "the edge knows that the ban is lifted", func() error { return v.join(t.Context(), room, client.JoinOptions{}) })
-		v.say(t, "I have changed")
+		v.post(t, "I have changed")
 	}
 	checkSlowMode(t, c, other, friend, room)
 }
@@ -203,9 +203,9 @@ func checkKeptOut(t *testing.T, c *rig.Cluster, name, room string) {
 		v := connect(t, endpoint, name, c.Token)
 		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 		_, read := v.conn.History(ctx, room, client.HistoryOptions{})
-		_, said := v.conn.Publish(ctx, room, client.Message{Text: "let me in"})
+		_, publishErr := v.conn.Publish(ctx, room, client.Message{Text: "let me in"})
 		cancel()
-		for what, err := range map[string]error{"join": v.join(t.Context(), room, client.JoinOptions{}), "history": read, "publish": said} {
+		for what, err := range map[string]error{"join": v.join(t.Context(), room, client.JoinOptions{}), "history": read, "publish": publishErr} {
 			if codeOf(err) != protocol.Banned {
 				t.Errorf("%s of the banned %s at %s: %v", what, name, endpoint, err)
 			}
@@ -217,10 +217,10 @@ func checkKeptOut(t *testing.T, c *rig.Cluster, name, room string) {
 // checkSlowMode sets a slow mode, checks that it applies on both edges, and ends it.
 func checkSlowMode(t *testing.T, c *rig.Cluster, o rig.CLI, friend *viewer, room string) {
 	t.Helper()
-	const pause = 700 * time.Millisecond
+	const delay = 700 * time.Millisecond
 	inRoom, outside := friend, connect(t, c.Endpoints[2], "guest", c.Token)
-	says(t, o.Run(t, "room", "slow", room, pause.String()), "a slow mode of 700ms")
-	inRoom.until(t, "slow mode", func() bool { return inRoom.slow == pause })
+	wantText(t, o.Run(t, "room", "slow", room, delay.String()), "a slow mode of 700ms")
+	inRoom.until(t, "slow mode", func() bool { return inRoom.slow == delay })
 	for _, v := range []*viewer{inRoom, outside} {
 		var times []time.Time
 		for n := range 4 {
@@ -233,15 +233,15 @@ func checkSlowMode(t *testing.T, c *rig.Cluster, o rig.CLI, friend *viewer, room
 			times = append(times, ack.Time)
 		}
 		// An edge without members in the room learns of the slow mode from the first message.
-		if took := times[3].Sub(times[1]); took < 2*pause-50*time.Millisecond {
-			t.Errorf("%s said three messages within %v, one is allowed in %v", v.name, took, pause)
+		if took := times[3].Sub(times[1]); took < 2*delay-50*time.Millisecond {
+			t.Errorf("%s said three messages within %v, one is allowed in %v", v.name, took, delay)
 		}
 	}
 	o.Run(t, "room", "slow", room, "off")
 	inRoom.until(t, "no slow mode", func() bool { return inRoom.slow == 0 })
-	began := inRoom.say(t, "fast")
+	began := inRoom.post(t, "fast")
 	for range 5 {
-		inRoom.say(t, "fast")
+		inRoom.post(t, "fast")
 	}
 	inRoom.hears(t, began+5)
 	// A busy machine may delay some of the six messages. A slow mode would delay each of them.
@@ -249,7 +249,7 @@ func checkSlowMode(t *testing.T, c *rig.Cluster, o rig.CLI, friend *viewer, room
 	for i := 1; i < len(six); i++ {
 		shortest = min(shortest, six[i].Time.Sub(six[i-1].Time))
 	}
-	if shortest > pause*4/5 {
+	if shortest > delay*4/5 {
 		t.Errorf("six messages were at least %v apart without slow mode", shortest)
 	}
 }

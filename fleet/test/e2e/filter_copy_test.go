@@ -52,14 +52,14 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 			t.Fatalf("want two edges with the rules in force:\n%s", out)
 		}
 	}
-	says(t, o.Run(t, "filter", "push", wordList(t, "block", "zounds", "gadzooks"), "--key", key), "in force")
+	wantText(t, o.Run(t, "filter", "push", wordList(t, "block", "zounds", "gadzooks"), "--key", key), "in force")
 	inForce(t, edge, 2)
 
 	edge.Stop(rig.Timeout)
 	g.Cores[0].Kill()
 	edge.Start(t)
 	inForce(t, edge, 2)
-	says(t, edge.Output(t), "filter rules are in force, restored from a copy")
+	wantText(t, edge.Output(t), "filter rules are in force, restored from a copy")
 	if err := edge.CheckReady(t.Context()); err == nil {
 		t.Error("an edge without core says that it is ready")
 	}
@@ -67,7 +67,7 @@ func TestRulesOutliveCoreAndEdge(t *testing.T) {
 	g.Cores[0].Start(t)
 	v := enterRoom(t, g.Cluster, 0, "ann", "lobby")
 	v.refused(t, "gadzooks", protocol.Blocked)
-	v.say(t, "hello")
+	v.post(t, "hello")
 	if n := metric(t, edge, `barrage_filter_messages_total{verdict="block"}`); n != 1 {
 		t.Errorf("%v messages blocked, want 1", n)
 	}

@@ -25,8 +25,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// probePause is the time between two messages of one prober.
-const probePause = 15 * time.Millisecond
+// probeInterval is the time between two messages of one prober.
+const probeInterval = 15 * time.Millisecond
 
 // A prober keeps publishing several texts in turn, and records the outcome of each message.
 type prober struct {
@@ -49,7 +49,7 @@ type probe struct {
 // start publishes until stop is closed.
 func (p *prober) start(words []string, stop <-chan struct{}) {
 	p.open.Go(func() {
-		tick := time.NewTicker(probePause)
+		tick := time.NewTicker(probeInterval)
 		defer tick.Stop()
 		for n := 0; ; n++ {
 			select {
@@ -225,7 +225,7 @@ func TestRulesReachEveryRegion(t *testing.T) {
 		return func() { d.operator.Run(t, append([]string{"filter", "push"}, args...)...) }
 	}
 	s.follows(t, "a list", push(wordList(t, "block", first)), expectation{first, protocol.Blocked})
-	says(t, d.operator.Run(t, "filter", "status"), "in force  1 ", "edge-eu", "edge-us", "edge-ap")
+	wantText(t, d.operator.Run(t, "filter", "status"), "in force  1 ", "edge-eu", "edge-us", "edge-ap")
 	s.follows(t, "a changed list", push(wordList(t, "block", second)), expectation{second, protocol.Blocked}, expectation{first, protocol.OK})
 
 	d.refusedRules(t, second)
@@ -275,7 +275,7 @@ func (d *dev) refusedRules(t *testing.T, held string) {
 	for i := range d.pages {
 		v := d.enter(t, i, "tester", "quiet-arena")
 		v.refused(t, held+"!", protocol.Blocked)
-		v.say(t, "an innocent remark")
+		v.post(t, "an innocent remark")
 		v.leave()
 	}
 }
@@ -346,10 +346,10 @@ func (d *dev) wildRules(t *testing.T) {
 		t.Errorf("%d edges log that they refuse a list that hits too much, want %d", n, len(d.pages))
 	}
 	v := d.enter(t, 1, "tester", "wild-room")
-	v.say(t, "hello everybody")
-	says(t, d.operator.Run(t, "filter", "push", wild, "--set", "wild", "--accept-hits"), "in force")
+	v.post(t, "hello everybody")
+	wantText(t, d.operator.Run(t, "filter", "push", wild, "--set", "wild", "--accept-hits"), "in force")
 	v.refused(t, "hello everybody", protocol.Blocked)
-	says(t, d.operator.Run(t, "filter", "remove", "wild"), "removed")
+	wantText(t, d.operator.Run(t, "filter", "remove", "wild"), "removed")
 	for deadline := time.Now().Add(rig.Timeout); ; {
 		if _, err := v.publish(t, "hello everybody"); err == nil {
 			break

@@ -30,7 +30,7 @@ func TestGoGuide(t *testing.T) {
 	d.moderator(t)
 	goTool("run", file(t, "main.go", strings.ReplaceAll(guideFile(t, "guide/go.md", "main.go"), "localhost:8080", d.pages[0])))
 	mia := d.enter(t, 0, "mia", "lobby")
-	mia.say(t, "!ping")
+	mia.post(t, "!ping")
 
 	bin := filepath.Join(t.TempDir(), "bot")
 	goTool("build", "-ldflags=-w", "-o", bin, "../../../docs/examples/go-sdk")
@@ -60,10 +60,10 @@ func TestGoGuide(t *testing.T) {
 	moderate(client.Moderation{Action: protocol.Unban, User: "bot"})
 	prints("message 1 was removed", 1)
 
-	asked := mia.say(t, "!ping")
+	requested := mia.post(t, "!ping")
 	prints("bot: pong", 1)
 	page, err := mia.conn.History(t.Context(), "lobby", client.HistoryOptions{})
-	if at := slices.IndexFunc(page.Messages, func(m client.Message) bool { return m.Sender == "bot" }); err != nil || at != int(asked) {
-		t.Errorf("the bot must reply only to the live question %d: %+v, %v", asked, page.Messages, err)
+	if at := slices.IndexFunc(page.Messages, func(m client.Message) bool { return m.Sender == "bot" }); err != nil || at != int(requested) {
+		t.Errorf("the bot must reply only to the live question %d: %+v, %v", requested, page.Messages, err)
 	}
 }

@@ -121,8 +121,8 @@ func TestLongRegionsLearnFromEachOtherWhatNetworksAllow(t *testing.T) {
 		}
 		return classes
 	}
-	const told = 2 * time.Minute // an edge reports to its core node at least once a minute, and that node to the others
-	for end := time.Now().Add(told + rig.Timeout); len(seen()) == 0; time.Sleep(time.Second) {
+	const reported = 2 * time.Minute // an edge reports to its core node at least once a minute, and that node to the others
+	for end := time.Now().Add(reported + rig.Timeout); len(seen()) == 0; time.Sleep(time.Second) {
 		if time.Now().After(end) {
 			t.Fatal("the other region's core node does not hear of it")
 		}

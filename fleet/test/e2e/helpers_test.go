@@ -37,7 +37,7 @@ func logEnds(events []history.Event) map[string]uint64 {
 	return ends
 }
 
-func says(t *testing.T, text string, wants ...string) {
+func wantText(t *testing.T, text string, wants ...string) {
 	t.Helper()
 	for _, want := range wants {
 		if !strings.Contains(text, want) {
@@ -85,8 +85,8 @@ func seed(t *testing.T) uint64 {
 }
 
 // between is a random time in a range.
-func between(source *rand.Rand, least, most time.Duration) time.Duration {
-	return least + time.Duration(source.Int64N(int64(most-least)))
+func between(source *rand.Rand, lowest, highest time.Duration) time.Duration {
+	return lowest + time.Duration(source.Int64N(int64(highest-lowest)))
 }
 
 // serviceToken lets a back end publish in every room.

@@ -60,12 +60,12 @@ func handshakeRefused(reason string) string {
 	return fmt.Sprintf(`barrage_edge_handshakes_refused_total{reason=%q}`, reason)
 }
 
-// patientAttacks wait for one of the edge's timeouts. They run concurrently.
-var patientAttacks = []attack{
+// slowAttacks wait for one of the edge's timeouts. They run concurrently.
+var slowAttacks = []attack{
 	{"a length announced and held open", 200, closedAs("malformed"), announceAndWait},
 	{"a frame in single bytes", 50, closedAs("malformed"), trickle},
-	{"a request that never ends", 200, handshakeRefused("request"), neverAsk},
-	{"silence", 1000, closedAs("handshake_timeout"), sayNothing},
+	{"a request that never ends", 200, handshakeRefused("request"), neverRequest},
+	{"silence", 1000, closedAs("handshake_timeout"), sendNothing},
 	{"half a TLS hello", 50, handshakeRefused("tls"), halfAHello},
 	{"the hottest room unread", 30, closedAs("slow_consumer"), neverRead},
 }
@@ -140,8 +140,8 @@ var quickAttacks = []attack{
 		}
 	}},
 	{"a foreign page", 1, handshakeRefused("origin"), func(t *testing.T, g *target, _ attack) {
-		if answer := dialSocket(t, g.http).upgrade("Origin: http://" + g.http + ".evil.example\r\n"); !strings.HasPrefix(answer, "HTTP/1.1 403") {
-			t.Error(answer)
+		if response := dialSocket(t, g.http).upgrade("Origin: http://" + g.http + ".evil.example\r\n"); !strings.HasPrefix(response, "HTTP/1.1 403") {
+			t.Error(response)
 		}
 	}},
 	{"a megabyte of headers", 1, handshakeRefused("request"), func(t *testing.T, g *target, _ attack) {
@@ -194,7 +194,7 @@ func TestHostileConnections(t *testing.T) {
 	t.Run("patient", func(t *testing.T) {
 		var all sync.WaitGroup // t.Parallel would run as many as there are processors
 		defer all.Wait()
-		for _, a := range patientAttacks {
+		for _, a := range slowAttacks {
 			offenders += a.offenders
 			all.Go(func() { t.Run(a.name, a.test(g)) })
 		}
@@ -252,7 +252,7 @@ func trickle(t *testing.T, g *target, a attack) {
 	})
 }
 
-func neverAsk(t *testing.T, g *target, a attack) {
+func neverRequest(t *testing.T, g *target, a attack) {
 	a.each(func(int) {
 		s := dialSocket(t, g.http)
 		s.put([]byte("GET /v1/ws HTTP/1.1\r\nHost: x\r\nX: "))
@@ -262,7 +262,7 @@ func neverAsk(t *testing.T, g *target, a attack) {
 	})
 }
 
-func sayNothing(t *testing.T, g *target, a attack) {
+func sendNothing(t *testing.T, g *target, a attack) {
 	sockets := make([]*socket, a.offenders)
 	for i := range sockets {
 		sockets[i] = dialSocket(t, g.tcp)

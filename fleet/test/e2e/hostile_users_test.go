@@ -328,8 +328,8 @@ func crowd(t *testing.T, g *target, _ attack) {
 		})
 	}
 	all.Wait()
-	if most := 20 + int(20*time.Since(began).Seconds()) + 20; taken > most || taken == 0 {
-		t.Errorf("%d messages were taken, at most %d should be", taken, most)
+	if limit := 20 + int(20*time.Since(began).Seconds()) + 20; taken > limit || taken == 0 {
+		t.Errorf("%d messages were taken, at most %d should be", taken, limit)
 	}
 }
 
@@ -423,12 +423,12 @@ func joinAndLeave(t *testing.T, g *target, _ attack) {
 		}
 	}()
 	joined := 0
-	for answers := 0; answers < 2*times; {
+	for responses := 0; responses < 2*times; {
 		f := c.read()
 		if f.GetId() == 0 {
 			continue
 		}
-		answers++
+		responses++
 		switch e := f.GetError(); {
 		case f.GetJoined() != nil:
 			joined++

@@ -56,15 +56,15 @@ func BenchmarkTrackImport(b *testing.B) {
 
 	for _, n := range []int{*importedComments / 10, *importedComments} {
 		cmd := exec.CommandContext(b.Context(), rig.Binary(b), "track", "import", fmt.Sprint("video:", n), commentsFile(b, n), "--server", "http://"+api, "--token", granted)
-		var said bytes.Buffer
-		cmd.Stdout, cmd.Stderr = &said, &said
+		var output bytes.Buffer
+		cmd.Stdout, cmd.Stderr = &output, &output
 		servers := []int{g.Cores[0].PID(), g.Edges[2].PID()}
 		before, _ := proc.Read(servers) // zero where there is no /proc
 		begin := time.Now()
 		peak, err := runWatched(cmd)
 		rate := float64(n) / time.Since(begin).Seconds()
-		if err != nil || said.String() != fmt.Sprintf("imported %d comments\n", n) {
-			b.Fatalf("%v: %s", err, &said)
+		if err != nil || output.String() != fmt.Sprintf("imported %d comments\n", n) {
+			b.Fatalf("%v: %s", err, &output)
 		}
 		after, _ := proc.Read(servers)
 		core, _ := proc.Read(servers[:1])

@@ -37,8 +37,8 @@ func TestLongInstallFromARelease(t *testing.T) {
 	p.sh(p.block("docs/guide/install.md", "verify"))
 	p.sh(p.block("docs/guide/install.md", "release"))
 	for _, command := range []string{"barrage version", "npm list @barrage-im/client"} {
-		if said := p.sh(command); !strings.Contains(said, "1.2.3") {
-			t.Errorf("%s does not show the version of the release: %s", command, said)
+		if output := p.sh(command); !strings.Contains(output, "1.2.3") {
+			t.Errorf("%s does not show the version of the release: %s", command, output)
 		}
 	}
 	p.hello()

@@ -14,9 +14,9 @@ import (
 )
 
 // awaitLayout waits until all placements are as they were set.
-func awaitLayout(t testing.TB, c *rig.Cluster, most time.Duration) {
+func awaitLayout(t testing.TB, c *rig.Cluster, timeout time.Duration) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), most)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	rig.Eventually(t, ctx, "the placements", func() error { return c.CheckLayout(ctx) })
 }

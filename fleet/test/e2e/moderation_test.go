@@ -68,7 +68,7 @@ func testVerdicts(t *testing.T, d *dev) {
 		t.Errorf("bob enters the moderation feed: %v", err)
 	}
 
-	eve.say(t, "hello")
+	eve.post(t, "hello")
 	if ack, err := eve.publish(t, "what a maskword, 你好"); err != nil || ack.Verdict != protocol.VerdictMask || ack.Text != "what a ********, 你好" || ack.Seq != 2 {
 		t.Errorf("masked: %+v, %v", ack, err)
 	}
@@ -77,7 +77,7 @@ func testVerdicts(t *testing.T, d *dev) {
 	}
 	eve.refused(t, "one holdword, please", protocol.Held)
 	eve.refused(t, "a blockword", protocol.Blocked)
-	eve.say(t, "a flagword")
+	eve.post(t, "a flagword")
 
 	modFeed.until(t, "the moderators hear of four messages", func() bool { return len(modFeed.got) >= 4 })
 	held := modFeed.find(t, "held")
@@ -94,7 +94,7 @@ func testVerdicts(t *testing.T, d *dev) {
 			t.Errorf("approved as %d, %v", seq, err)
 		}
 	}
-	last := bob.say(t, "bye")
+	last := bob.post(t, "bye")
 
 	author := []string{"1 eve: hello", "2 eve: what a ********, 你好", "3 eve: buy a shadowword", "4 eve: a flagword", "5 eve: one holdword, please", "6 bob: bye"}
 	public, moderator := slices.Clone(author), slices.Clone(author)
@@ -104,7 +104,7 @@ func testVerdicts(t *testing.T, d *dev) {
 		late.same(t, last, public...)
 		late.reads(t, last, public...)
 		for _, word := range []string{"shadowword", "maskword", "blockword"} {
-			if late.bytes.holds(word) {
+			if late.bytes.contains(word) {
 				t.Errorf("%s received the bytes of %s", late.endpoint, word)
 			}
 		}
@@ -114,7 +114,7 @@ func testVerdicts(t *testing.T, d *dev) {
 		v.reads(t, last, want...)
 		v.undisturbed(t)
 	}
-	if far.bytes.holds("shadowword") || !far.bytes.holds("holdword, please") {
+	if far.bytes.contains("shadowword") || !far.bytes.contains("holdword, please") {
 		t.Error("the bytes that ap received are not what it shows")
 	}
 }
@@ -142,9 +142,9 @@ func testRetraction(t *testing.T, d *dev) {
 	}
 	eve, mia := d.enter(t, 0, "eve", room), d.enter(t, 2, "mia", room)
 	away := d.enter(t, 1, "away", room)
-	eve.say(t, secret)
-	eve.say(t, "as well as "+secret)
-	eve.say(t, "fine")
+	eve.post(t, secret)
+	eve.post(t, "as well as "+secret)
+	eve.post(t, "fine")
 	for _, v := range append(here, away) { // a viewer whose edge is behind would get tombstones instead
 		v.hears(t, 3)
 	}
@@ -153,16 +153,16 @@ func testRetraction(t *testing.T, d *dev) {
 	position := away.room.Position()
 	away.leave()
 
-	says(t, d.operator.Run(t, "room", "retract", room, "1", "--reason", "off topic"), "message 1 of theatre was retracted by message 4")
+	wantText(t, d.operator.Run(t, "room", "retract", room, "1", "--reason", "off topic"), "message 1 of theatre was retracted by message 4")
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
 	defer cancel()
 	if seq, err := mia.room.Retract(ctx, 2, "too"); err != nil || seq != 5 {
 		t.Errorf("retracted by %d, %v", seq, err)
 	}
-	last := eve.say(t, "the end")
+	last := eve.post(t, "the end")
 	before := []string{"1 eve: " + secret, "2 eve: as well as " + secret, "3 eve: fine"}
-	told := here[0].operatorName(t, last)
-	behind := []string{"4 " + told + ": off topic (retracts 1)", "5 mia: too (retracts 2)", "6 eve: the end"}
+	reported := here[0].operatorName(t, last)
+	behind := []string{"4 " + reported + ": off topic (retracts 1)", "5 mia: too (retracts 2)", "6 eve: the end"}
 	after := append([]string{"1 eve: retracted", "2 eve: retracted", "3 eve: fine"}, behind...)
 	for _, v := range here {
 		v.same(t, last, append(slices.Clone(before), behind...)...)
@@ -178,7 +178,7 @@ func testRetraction(t *testing.T, d *dev) {
 			v := d.enter(t, region, name, room, o)
 			v.same(t, last, after...)
 			v.reads(t, last, after...)
-			if v.bytes.holds(secret) || !v.bytes.holds("fine") {
+			if v.bytes.contains(secret) || !v.bytes.contains("fine") {
 				t.Errorf("%s at %s received the retracted text", name, v.endpoint)
 			}
 			v.leave()
@@ -190,7 +190,7 @@ func testRetraction(t *testing.T, d *dev) {
 	if out := d.operator.Run(t, "room", "history", room); strings.Contains(out, secret) {
 		t.Errorf("an operator still reads it:\n%s", out)
 	}
-	says(t, d.operator.Run(t, "room", "audit", "--room", room), "retract", "off topic")
+	wantText(t, d.operator.Run(t, "room", "audit", "--room", room), "retract", "off topic")
 }
 
 // operatorName is the name of a moderator who uses the command line, as a viewer sees it.

@@ -25,10 +25,10 @@ type faultScript struct {
 }
 
 var (
-	steady   = faultScript{"steady load", rig.LoadOptions{Rooms: 1, PerRoom: 6, Interval: 10 * time.Millisecond}, untroubled}
-	cuts     = faultScript{"cut connections", rig.LoadOptions{Rooms: 1, PerRoom: 6, Interval: 10 * time.Millisecond}, cutConnections}
-	restart  = faultScript{"restart of all cores", rig.LoadOptions{Rooms: 4, PerRoom: 2, Interval: 20 * time.Millisecond}, restartCores}
-	isolated = faultScript{"leader isolated and lost", rig.LoadOptions{Rooms: 8, PerRoom: 4, Interval: 40 * time.Millisecond}, loseIsolatedLeader}
+	steady      = faultScript{"steady load", rig.LoadOptions{Rooms: 1, PerRoom: 6, Interval: 10 * time.Millisecond}, untroubled}
+	disconnects = faultScript{"cut connections", rig.LoadOptions{Rooms: 1, PerRoom: 6, Interval: 10 * time.Millisecond}, dropConnections}
+	restart     = faultScript{"restart of all cores", rig.LoadOptions{Rooms: 4, PerRoom: 2, Interval: 20 * time.Millisecond}, restartCores}
+	isolated    = faultScript{"leader isolated and lost", rig.LoadOptions{Rooms: 8, PerRoom: 4, Interval: 40 * time.Millisecond}, loseIsolatedLeader}
 )
 
 // plantedBugs lists the bugs that can be enabled in a build with the tag plantedbugs. Each has
@@ -42,7 +42,7 @@ var plantedBugs = []struct {
 	{"forget-keys", restart, []history.Promise{history.C1a, history.C2Twice}},
 	{"reuse-seq", restart, []history.Promise{history.C1b, history.C4Lost}},
 	{"reorder-fanout", steady, []history.Promise{history.C2Hole}},
-	{"lost-tail-on-resume", cuts, []history.Promise{history.C2Hole}},
+	{"lost-tail-on-resume", disconnects, []history.Promise{history.C2Hole}},
 }
 
 // This tests the checker itself. With the same binary and faults, it must pass if no bug is
@@ -52,7 +52,7 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 	t.Run("none", func(t *testing.T) {
 		t.Parallel()
 		c := plantedCluster(t, "")
-		for _, script := range []faultScript{steady, cuts, isolated, restart} {
+		for _, script := range []faultScript{steady, disconnects, isolated, restart} {
 			t.Run(script.name, func(t *testing.T) {
 				report, behind := script.play(t, c, rig.Timeout)
 				if !report.OK() || len(behind) > 0 {
@@ -87,7 +87,7 @@ func TestLongPlantedBugsAreCaught(t *testing.T) {
 // these must pass in the same build without its bug.
 func TestFullPlantedBugsOfGrowthAreCaught(t *testing.T) {
 	need.Tier(t, need.Full)
-	for _, bug := range []struct{ name, pkg, test, says string }{
+	for _, bug := range []struct{ name, pkg, test, wantText string }{
 		{"second-group", "core/replica", "TestBootstrapCoversOnlyInitialShards", "a group of its own"},
 		{"forget-votes", "core/replica", "TestReplicaThatComesBackElectsNoStalePeer", "lacks an acknowledged entry was elected"},
 		{"moved-looks-dropped", "core", "TestQuietRoomsStayAndAreDeliveredThroughSplits", "looks dropped"},
@@ -102,8 +102,8 @@ func TestFullPlantedBugsOfGrowthAreCaught(t *testing.T) {
 			if out, err := run(""); err != nil || !strings.Contains(out, "--- PASS: "+bug.test) {
 				t.Fatalf("without the bug: %v\n%s", err, out)
 			}
-			if out, err := run(bug.name); err == nil || !strings.Contains(out, bug.says) {
-				t.Errorf("%s does not say %q: %v\n%s", bug.test, bug.says, err, out)
+			if out, err := run(bug.name); err == nil || !strings.Contains(out, bug.wantText) {
+				t.Errorf("%s does not say %q: %v\n%s", bug.test, bug.wantText, err, out)
 			}
 		})
 	}
@@ -121,10 +121,10 @@ func plantedCluster(t *testing.T, plant string) *rig.Cluster {
 
 // play runs the script under load. It returns the checker's result, and the readers that did
 // not reach the end of the log within patience.
-func (s faultScript) play(t *testing.T, c *rig.Cluster, patience time.Duration) (report *history.Report, behind []string) {
+func (s faultScript) play(t *testing.T, c *rig.Cluster, timeout time.Duration) (report *history.Report, behind []string) {
 	t.Helper()
 	o := s.load
-	o.CatchUpTimeout = patience
+	o.CatchUpTimeout = timeout
 	o.Seed, o.Prefix = seed(t), strings.ReplaceAll(s.name, " ", "-")+"-"
 	l := rig.StartLoad(t, c, o)
 	witnesses := startWitnesses(t, l)
@@ -155,11 +155,11 @@ func awaitWitnesses(l *rig.Load, events []history.Event, witnesses []*witness) {
 
 func untroubled(t *testing.T, l *rig.Load, _ []*witness) { l.Progress(t, 500) }
 
-// cutConnections breaks everybody's connection while messages flow.
-func cutConnections(t *testing.T, l *rig.Load, witnesses []*witness) {
+// dropConnections breaks everybody's connection while messages flow.
+func dropConnections(t *testing.T, l *rig.Load, witnesses []*witness) {
 	for range 5 {
 		for _, w := range witnesses {
-			w.cut()
+			w.disconnect()
 		}
 		for _, m := range l.Members {
 			m.Client.Reconnect()

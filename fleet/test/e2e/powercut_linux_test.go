@@ -214,7 +214,7 @@ func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 		if err := errors.Join(v.unmount(), v.mount()); err != nil {
 			t.Fatal(err)
 		}
-		told, err := os.ReadFile(p.LogFile)
+		announced, err := os.ReadFile(p.LogFile)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -222,7 +222,7 @@ func TestVolumeKeepsEverySyncThatWasReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := bytes.Count(told, []byte("\n"))
+		n := bytes.Count(announced, []byte("\n"))
 		reported += n
 		for i := range n {
 			if at := i * syncerRecord; binary.LittleEndian.Uint64(kept[at:]) != uint64(i+1) {
@@ -282,7 +282,7 @@ func TestLongPowerCutsLoseNothingAcknowledged(t *testing.T) {
 	cutPowerUnderLoad(t, 20)
 }
 
-func cutPowerUnderLoad(t *testing.T, cuts int) {
+func cutPowerUnderLoad(t *testing.T, disconnects int) {
 	t.Helper()
 	s := seed(t)
 	source := rand.New(rand.NewPCG(s, 2))
@@ -294,7 +294,7 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 	}
 	c := rig.StartCluster(t, rig.ClusterOptions{DataDirs: dirs, Shards: 3})
 	l := rig.StartLoad(t, c, rig.LoadOptions{Rooms: 20, PerRoom: 2, Interval: 20 * time.Millisecond, Seed: s})
-	for cut := range cuts {
+	for disconnect := range disconnects {
 		l.Progress(t, 300)
 		time.Sleep(between(source, 0, time.Second)) // when the power is cut
 		if err := cutPower(volumes, c.Cores...); err != nil {
@@ -309,7 +309,7 @@ func cutPowerUnderLoad(t *testing.T, cuts int) {
 			}
 		}
 		rig.Launch(t, c.Cores...)
-		t.Logf("cut %d of %d: %d acknowledged so far", cut+1, cuts, l.Acked.Load())
+		t.Logf("cut %d of %d: %d acknowledged so far", disconnect+1, disconnects, l.Acked.Load())
 	}
 	l.Finish(t)
 }

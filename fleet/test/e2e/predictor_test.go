@@ -27,9 +27,9 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 	taken := httptest.NewServer(http.NotFoundHandler())
 	defer taken.Close()
 	for name, c := range map[string]struct {
-		args []string
-		code int
-		says string
+		args     []string
+		code     int
+		wantText string
 	}{
 		"no demand":         {nil, 2, "give one of prometheus, edges and dns"},
 		"unknown flag":      {[]string{"--horizn=1h"}, 2, "did you mean --horizon"},
@@ -46,8 +46,8 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			out, err := o.TryLocal(t, append([]string{"predictor"}, c.args...)...)
 			var exit *exec.ExitError
-			if !errors.As(err, &exit) || exit.ExitCode() != c.code || !strings.Contains(out, c.says) || strings.Contains(out, "goroutine ") {
-				t.Errorf("%v, want exit code %d and %q:\n%s", err, c.code, c.says, out)
+			if !errors.As(err, &exit) || exit.ExitCode() != c.code || !strings.Contains(out, c.wantText) || strings.Contains(out, "goroutine ") {
+				t.Errorf("%v, want exit code %d and %q:\n%s", err, c.code, c.wantText, out)
 			}
 		})
 	}
@@ -64,7 +64,7 @@ func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
 	ops := rig.FreeAddress(t)
 	p := rig.NewProcess(t, "predictor", rig.Binary(t), ops, "predictor", "--ops-listen", ops, "--state", state, "--state-every=24h",
 		"--step=1s", "--tick=1s", "--horizon=10s", "--history=1m", "--plan-lead=3s", "--demand-edges", page.URL)
-	for _, said := range []string{`msg="no stored state yet"`, `msg="stored state"`} {
+	for _, output := range []string{`msg="no stored state yet"`, `msg="stored state"`} {
 		p.Start(t)
 		await.True(t, "the predictor has a sample", func() bool {
 			return p.Get(t.Context(), "/metrics", io.Discard) == nil && metric(t, p, `barrage_predictor_samples_total{region="local"}`) > 0
@@ -76,8 +76,8 @@ func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
 		if st, err := os.Stat(state); err != nil || st.Size() == 0 {
 			t.Errorf("the state was not stored: %v", err)
 		}
-		if log := p.Tail(50); !strings.Contains(log, said) {
-			t.Errorf("the log does not say %s:\n%s", said, log)
+		if log := p.Tail(50); !strings.Contains(log, output) {
+			t.Errorf("the log does not say %s:\n%s", output, log)
 		}
 	}
 }

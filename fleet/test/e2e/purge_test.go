@@ -20,9 +20,9 @@ func testPurge(t *testing.T, d *dev) {
 	secret := fmt.Sprintf("spam-%x", rand.New(rand.NewPCG(s, 4)).Uint64())
 	const room = "arcade"
 	eve, mia, bob := d.enter(t, 0, "eve", room), d.enter(t, 1, "mia", room), d.enter(t, 2, "bob", room)
-	eve.say(t, secret)
-	bob.say(t, "who is that?")
-	clicked := eve.say(t, "again "+secret)
+	eve.post(t, secret)
+	bob.post(t, "who is that?")
+	clicked := eve.post(t, "again "+secret)
 	mia.hears(t, clicked)
 	bob.hears(t, clicked) // if his edge were behind the purge, he would get tombstones instead
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
@@ -35,10 +35,10 @@ func testPurge(t *testing.T, d *dev) {
 	bob.same(t, 4, "1 eve: "+secret, "2 bob: who is that?", "3 eve: again "+secret, "4 mia: enough (retracts 3)")
 	bob.until(t, "whose messages are gone", func() bool { return bob.got[3].Purge == "eve" })
 
-	says(t, d.operator.Run(t, "room", "purge", room, "bob", "--reason", "on request"), "everything that bob wrote in arcade was retracted by message 5")
-	last := bob.say(t, "the end")
-	told := "5 " + bob.sender(t, 5) + ": on request (retracts 5)"
-	after := []string{"1 eve: retracted", "2 bob: retracted", "3 eve: retracted", "4 mia: enough (retracts 3)", told, "6 bob: the end"}
+	wantText(t, d.operator.Run(t, "room", "purge", room, "bob", "--reason", "on request"), "everything that bob wrote in arcade was retracted by message 5")
+	last := bob.post(t, "the end")
+	reported := "5 " + bob.sender(t, 5) + ": on request (retracts 5)"
+	after := []string{"1 eve: retracted", "2 bob: retracted", "3 eve: retracted", "4 mia: enough (retracts 3)", reported, "6 bob: the end"}
 	epoch := bob.room.Position().Epoch
 	for region := range d.pages {
 		first := d.enter(t, region, "first", room, client.JoinOptions{Recent: 100})
@@ -51,7 +51,7 @@ func testPurge(t *testing.T, d *dev) {
 			v := d.enter(t, region, name, room, o)
 			v.same(t, last, after...)
 			v.reads(t, last, after...)
-			if v.bytes.holds(secret) || !v.bytes.holds("the end") {
+			if v.bytes.contains(secret) || !v.bytes.contains("the end") {
 				t.Errorf("%s at %s received the purged text", name, v.endpoint)
 			}
 			v.leave()
@@ -60,7 +60,7 @@ func testPurge(t *testing.T, d *dev) {
 	if out := d.operator.Run(t, "room", "history", room); strings.Contains(out, secret) {
 		t.Errorf("an operator still reads it:\n%s", out)
 	}
-	says(t, d.operator.Run(t, "room", "audit", "--room", room), "purge", "user eve", "on request")
+	wantText(t, d.operator.Run(t, "room", "audit", "--room", room), "purge", "user eve", "on request")
 }
 
 // sender returns the sender of a message that the viewer has.

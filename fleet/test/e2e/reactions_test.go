@@ -17,8 +17,8 @@ import (
 
 const (
 	stadium = "stadium"
-	// fanPause is the time between two reactions of a fan.
-	fanPause = 100 * time.Millisecond
+	// fanInterval is the time between two reactions of a fan.
+	fanInterval = 100 * time.Millisecond
 )
 
 // A fan is a member that sends hearts and watches their total.
@@ -45,7 +45,7 @@ func (f *fan) enter(t *testing.T, ctx context.Context, c *rig.Cluster, i int) er
 // cheer sends n hearts, each in a frame of its own.
 func (f *fan) cheer(ctx context.Context, from time.Time, n int) error {
 	for i := range n {
-		time.Sleep(time.Until(from.Add(time.Duration(i) * fanPause))) // paces the load
+		time.Sleep(time.Until(from.Add(time.Duration(i) * fanInterval))) // paces the load
 		if err := f.room.React(ctx, "heart", 1); err != nil {
 			return err
 		}
@@ -106,7 +106,7 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 		for i := range fans {
 			fans[i].pushes.Store(0)
 			cheering.Go(func() error {
-				return fans[i].cheer(ctx, began.Add(fanPause*time.Duration(i)/time.Duration(members)), each)
+				return fans[i].cheer(ctx, began.Add(fanInterval*time.Duration(i)/time.Duration(members)), each)
 			})
 		}
 		if kill {
@@ -130,9 +130,9 @@ func reactionsOfACrowd(t *testing.T, members, each int) {
 		}
 		t.Logf("leader killed: %v; %d reactions at %.0f a second; all totals exact after %.1f s; at most %d pushes to a member; %d commands of %d edges",
 			kill, members*each, float64(members*each)/sending.Seconds(), took.Seconds(), pushes, commands, rig.EdgeCount)
-		most := uint64(2*took.Seconds()) + 1
-		if pushes > most || commands == 0 || commands > rig.EdgeCount*(most+1) { // a lane reset may repeat one
-			t.Errorf("want at most %d pushes, and as many commands of each edge", most)
+		limit := uint64(2*took.Seconds()) + 1
+		if pushes > limit || commands == 0 || commands > rig.EdgeCount*(limit+1) { // a lane reset may repeat one
+			t.Errorf("want at most %d pushes, and as many commands of each edge", limit)
 		}
 	}
 	page, err := fans[0].room.History(ctx, client.HistoryOptions{})

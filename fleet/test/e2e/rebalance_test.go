@@ -28,7 +28,7 @@ func TestClientsSpreadOverNewEdges(t *testing.T) {
 	t.Parallel()
 	r := startBalancedRegion(t)
 	op := r.CLI(t, 0)
-	says(t, op.Run(t, "region", "rebalance", "local", "pause", "--reason", "cup final"), "is paused")
+	wantText(t, op.Run(t, "region", "rebalance", "local", "pause", "--reason", "cup final"), "is paused")
 	op.Refused(t, []string{"unknown region"}, "region", "rebalance", "mars", "pause")
 	op.Refused(t, []string{"pause or resume"}, "region", "rebalance", "pause", "local")
 	r.addEdges(t, 2, "--lease", "1m") // the numbers must not wait for its renewals
@@ -86,10 +86,10 @@ func TestFullRebalancing(t *testing.T) {
 			t.Logf("%3.0f s: %v", time.Since(began).Seconds(), all)
 		}
 	}
-	asked := r.total(t, "barrage_edge_rebalance_asked_total")
+	requested := r.total(t, "barrage_edge_rebalance_asked_total")
 	t.Logf("%v, within 20 %% after %.0f s; %d asked, %d moves, %d clients moved more than once; %d breaks, %d leaves",
-		r.each(t, "barrage_edge_connections"), evenAfter.Seconds(), asked, r.moves.Load(), r.repeats.Load(), r.breaks.Load(), r.leaves.Load())
-	if evenAfter == 0 || asked > 2*necessary || r.breaks.Load() > 0 || r.leaves.Load() > 0 {
+		r.each(t, "barrage_edge_connections"), evenAfter.Seconds(), requested, r.moves.Load(), r.repeats.Load(), r.breaks.Load(), r.leaves.Load())
+	if evenAfter == 0 || requested > 2*necessary || r.breaks.Load() > 0 || r.leaves.Load() > 0 {
 		t.Errorf("want an even region, at most %d asked, no breaks and no leaves", 2*necessary)
 	}
 	for _, m := range l.Members[:len(l.Rooms)] {

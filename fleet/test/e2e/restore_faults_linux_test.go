@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	frozenBackup = "../../../core/testdata/backup-level-3/all.backup"
-	frozenHolds  = "2 rooms, 6 messages, 1 sanction, 1 policy"
+	frozenBackup   = "../../../core/testdata/backup-level-3/all.backup"
+	frozenContents = "2 rooms, 6 messages, 1 sanction, 1 policy"
 )
 
 // killAtStep runs a command, and kills it before its n-th system call that creates a folder, renames, removes or syncs. It
@@ -80,7 +80,7 @@ func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 	setAside := []string{"core", "set-aside", "--data", dir, "--name", "old"}
 	whole := func(dir string) bool {
 		out, err := o.TryLocal(t, "core", "inspect", dir)
-		return err == nil && strings.Contains(out, frozenHolds)
+		return err == nil && strings.Contains(out, frozenContents)
 	}
 	for result, command := range map[string][]string{dir: restore, filepath.Join(dir, "set-aside-old"): setAside} {
 		refusals, step := 0, 1

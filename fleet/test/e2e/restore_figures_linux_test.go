@@ -40,10 +40,10 @@ func TestFullBackupFigures(t *testing.T) {
 	for spent := time.Duration(0); spent < backupMeasured; {
 		var took time.Duration
 		with = append(with, latencies(t, c, func() {
-			before, most := memoryDuring(c.Cores[follower].PID(), func() {
+			before, peak := memoryDuring(c.Cores[follower].PID(), func() {
 				took, _ = measure(t, o.Program, "core", "backup", "--out", folder, "--server", o.Server, "--tls", o.Dir)
 			})
-			t.Logf("the node had %d MB before, and at most %d MB", before, most)
+			t.Logf("the node had %d MB before, and at most %d MB", before, peak)
 		})...)
 		without = append(without, latencies(t, c, func() { time.Sleep(min(took, backupMeasured)) })...)
 		spent += took
@@ -56,7 +56,7 @@ func TestFullBackupFigures(t *testing.T) {
 	loseCores(t, c)
 	began := time.Now()
 	_, out := measure(t, o.Program, "core", "restore", "--from", folder, "--data", filepath.Join(c.Dir, "c1"), "--node", "c1", "--yes")
-	says(t, out, fmt.Sprint(backupRooms+1, " rooms"))
+	wantText(t, out, fmt.Sprint(backupRooms+1, " rooms"))
 	rig.Launch(t, c.Cores[0])
 	rig.WaitReady(t, c.Edges...)
 	conn, err := c.Dial(t.Context(), "ann", c.Endpoints[1])
@@ -121,21 +121,21 @@ func measure(t *testing.T, bin string, args ...string) (time.Duration, string) {
 	cmd.Stdout, cmd.Stderr = &out, &out
 	err := cmd.Start()
 	succeed(t, err)
-	_, most := memoryDuring(cmd.Process.Pid, func() { err = cmd.Wait() })
-	t.Logf("%s took %s and %d MB:\n%s", args[1], time.Since(began), most, &out)
+	_, peak := memoryDuring(cmd.Process.Pid, func() { err = cmd.Wait() })
+	t.Logf("%s took %s and %d MB:\n%s", args[1], time.Since(began), peak, &out)
 	succeed(t, err)
 	return time.Since(began), out.String()
 }
 
 // memoryDuring returns the resident memory of a process before f, and the most during f, in MB.
-func memoryDuring(pid int, f func()) (before, most uint64) {
+func memoryDuring(pid int, f func()) (before, peak uint64) {
 	read := func() uint64 {
 		used, _ := proc.Read([]int{pid}) // 0 once it has ended
 		return used.RSS / 1e6
 	}
 	before = read()
-	every(50*time.Millisecond, func() { most = max(most, read()) }, f)
-	return before, most
+	every(50*time.Millisecond, func() { peak = max(peak, read()) }, f)
+	return before, peak
 }
 
 // every calls tick at intervals while f runs.

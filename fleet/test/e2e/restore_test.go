@@ -25,11 +25,11 @@ func goesOn(t *testing.T, l *rig.Load) {
 	await.True(t, "further acknowledgements", func() bool { return l.Acked.Load() >= want })
 }
 
-// judgeRestored checks a load that has outlived a restore. What was acknowledged before the time safe must be in the new
+// checkRestored checks a load that has outlived a restore. What was acknowledged before the time safe must be in the new
 // log at the same seq. Every reader must have been told of the new epoch, and must have followed it exactly.
-func judgeRestored(t *testing.T, l *rig.Load, safe time.Duration) {
+func checkRestored(t *testing.T, l *rig.Load, safe time.Duration) {
 	t.Helper()
-	events, epochs, told := l.Complete(t), map[string]string{}, map[string]bool{}
+	events, epochs, reported := l.Complete(t), map[string]string{}, map[string]bool{}
 	for _, e := range events {
 		if e.Kind == history.Log {
 			epochs[e.Room] = e.Epoch
@@ -39,7 +39,7 @@ func judgeRestored(t *testing.T, l *rig.Load, safe time.Duration) {
 	for _, e := range events {
 		switch old := e.Epoch != "" && e.Epoch != epochs[e.Room]; {
 		case e.Kind == history.Gap && e.Reason == "epoch":
-			told[e.Client] = true
+			reported[e.Client] = true
 		case old && e.Kind == history.Ack && e.At < int64(safe):
 			e.Epoch = epochs[e.Room]
 			kept = append(kept, e)
@@ -48,8 +48,8 @@ func judgeRestored(t *testing.T, l *rig.Load, safe time.Duration) {
 		}
 	}
 	l.Check(t, kept)
-	if len(told) != len(l.Members) {
-		t.Errorf("of %d clients, only these got a gap: %v", len(l.Members), told)
+	if len(reported) != len(l.Members) {
+		t.Errorf("of %d clients, only these got a gap: %v", len(l.Members), reported)
 	}
 }
 
@@ -100,12 +100,12 @@ func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
 	l.Pause(t)
 
 	loseCores(t, c)
-	says(t, o.RunLocal(t, "core", "restore", "--from", backups, "--data", filepath.Join(c.Dir, "c2"), "--node", "c2", "--yes"), "even if they were acknowledged")
+	wantText(t, o.RunLocal(t, "core", "restore", "--from", backups, "--data", filepath.Join(c.Dir, "c2"), "--node", "c2", "--yes"), "even if they were acknowledged")
 	rig.Launch(t, c.Cores...)
 	rig.WaitReady(t, c.Edges...)
 	l.Resume(t)
 	goesOn(t, l)
-	judgeRestored(t, l, safe)
+	checkRestored(t, l, safe)
 
 	troll.refused(t, "hello", protocol.Muted)
 	ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
@@ -151,7 +151,7 @@ func TestLongEachSurvivorBringsTheClusterBack(t *testing.T) {
 		rig.WaitReady(t, c.Edges...)
 		l.Resume(t)
 		goesOn(t, l)
-		judgeRestored(t, l, safe)
+		checkRestored(t, l, safe)
 		l.Close()
 	}
 }

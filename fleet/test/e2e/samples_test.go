@@ -130,9 +130,9 @@ func TestFullSamplesCostWhatAQuietRoomCosts(t *testing.T) {
 		t.Fatal(err)
 	}
 	quiet, busy := s.perform(t, ctx, audienceRate), s.perform(t, ctx, 5000)
-	most := audienceRate * (1 + 2.0/showSeconds) // a late burst, and larger numbers in records
-	if busy.messages > most || busy.writes > most || busy.bytes > most*quiet.bytes/quiet.messages {
-		t.Errorf("the busy room costs a member more than %.0f messages a second do", most)
+	limit := audienceRate * (1 + 2.0/showSeconds) // a late burst, and larger numbers in records
+	if busy.messages > limit || busy.writes > limit || busy.bytes > limit*quiet.bytes/quiet.messages {
+		t.Errorf("the busy room costs a member more than %.0f messages a second do", limit)
 	}
 	page, err := s.publishers[0].History(ctx, client.HistoryOptions{Reverse: true, Limit: 1000})
 	if err != nil || page.First != 1 || page.Head != s.published || len(page.Messages) != 1000 {

@@ -49,7 +49,7 @@ type webCrowdMember struct {
 
 // startWebCrowd lets n clients in Node and n in a page join the rooms of l, whose clock
 // they share.
-func startWebCrowd(t *testing.T, l *rig.Load, n int, pause time.Duration) *webCrowd {
+func startWebCrowd(t *testing.T, l *rig.Load, n int, delay time.Duration) *webCrowd {
 	t.Helper()
 	node := browser(t)
 	members := func(kind string) (all []webCrowdMember) {
@@ -99,10 +99,10 @@ func startWebCrowd(t *testing.T, l *rig.Load, n int, pause time.Duration) *webCr
 	})
 	c.tell(t, map[string]any{
 		"endpoints": endpoints, "module": "http" + strings.TrimSuffix(endpoints[0][len("ws"):], "/v1/ws") + "/sdk/barrage.js",
-		"members": members("node"), "pages": members("page"), "pause": pause.Milliseconds(), "seed": uint32(l.Options.Seed),
+		"members": members("node"), "pages": members("page"), "pause": delay.Milliseconds(), "seed": uint32(l.Options.Seed),
 		"begin": beginOf(t, l),
 	})
-	c.answer(t) // the browser has started, which must not count against the timeout of progress
+	c.response(t) // the browser has started, which must not count against the timeout of progress
 	return c
 }
 
@@ -151,7 +151,7 @@ func (c *webCrowd) read(out io.Reader) {
 	}
 }
 
-func (c *webCrowd) answer(t *testing.T) webCrowdLine {
+func (c *webCrowd) response(t *testing.T) webCrowdLine {
 	t.Helper()
 	select {
 	case line, ok := <-c.lines:
@@ -191,11 +191,11 @@ func (c *webCrowd) progress(t *testing.T, n int) {
 func (c *webCrowd) finish(t *testing.T, l *rig.Load) *history.Report {
 	t.Helper()
 	c.tell(t, map[string]bool{"quiet": true})
-	c.answer(t)
+	c.response(t)
 	heads := logEnds(l.Complete(t))
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	c.tell(t, map[string]any{"heads": heads, "file": path})
-	l.Behind = append(l.Behind, c.answer(t).Behind...)
+	l.Behind = append(l.Behind, c.response(t).Behind...)
 	f, err := os.Open(path)
 	if err != nil {
 		t.Fatal(err)

@@ -67,17 +67,17 @@ var searchFaults = []fault{
 	{name: "removed-returns", class: onCore, begin: removeAndRestart, useless: true, ends: true, spoils: true},
 
 	{name: "core-cut-off", class: onCoreNetwork, begin: linksToAll(packetsDropped), shows: true, useless: true},
-	{name: "core-cut-from-cores", class: onCoreNetwork, begin: cutFromCores, shows: true, useless: true},
+	{name: "core-cut-from-cores", class: onCoreNetwork, begin: partitionFromCores, shows: true, useless: true},
 	{name: "core-deaf", class: onCoreNetwork, begin: hearNoCore, shows: true, useless: true},
 	{name: "core-mute", class: onCoreNetwork, begin: reachNoCore, shows: true, useless: true},
-	{name: "bridge", class: onCoreNetwork, begin: cutFromOneCore, shows: true},
-	{name: "core-cut-from-edges", class: onCoreNetwork, begin: cutFromEdges},
+	{name: "bridge", class: onCoreNetwork, begin: partitionFromOneCore, shows: true},
+	{name: "core-cut-from-edges", class: onCoreNetwork, begin: partitionFromEdges},
 
 	{name: "edge-killed", class: onEdge, begin: killProcess, shows: true, ends: true},
 	{name: "edge-paused", class: onEdge, begin: pauseProcess, shows: true},
 	{name: "edge-no-descriptors", class: onEdge, begin: takeDescriptors},
 	{name: "edge-clock", class: onEdge, begin: shiftClock},
-	{name: "edge-cut-off", class: onEdge, begin: cutFromCores, shows: true, useless: true},
+	{name: "edge-cut-off", class: onEdge, begin: partitionFromCores, shows: true, useless: true},
 	{name: "edge-deaf", class: onEdge, begin: hearNoCore, shows: true, useless: true},
 	{name: "edge-mute", class: onEdge, begin: reachNoCore, shows: true, useless: true},
 }
@@ -185,15 +185,15 @@ func linksToAll(action string) func(*testing.T, *search, *rig.Process) func() {
 	}
 }
 
-func cutFromCores(t *testing.T, s *search, p *rig.Process) func() {
+func partitionFromCores(t *testing.T, s *search, p *rig.Process) func() {
 	return s.net.impose(t, s.net.bothWays(p, s.Cores, packetsDropped))
 }
 
-func cutFromEdges(t *testing.T, s *search, p *rig.Process) func() {
+func partitionFromEdges(t *testing.T, s *search, p *rig.Process) func() {
 	return s.net.impose(t, s.net.bothWays(p, s.Edges, packetsDropped))
 }
 
-func cutFromOneCore(t *testing.T, s *search, p *rig.Process) func() {
+func partitionFromOneCore(t *testing.T, s *search, p *rig.Process) func() {
 	return s.net.impose(t, s.net.bothWays(p, []*rig.Process{s.otherCore(p)}, packetsDropped))
 }
 

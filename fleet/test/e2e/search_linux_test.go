@@ -197,10 +197,10 @@ func runSeed(t *testing.T) {
 	if report := s.load.Check(t, events); !report.OK() || report.Gaps > 0 || len(s.load.Behind) > 0 {
 		t.Errorf("BROKEN history: %s; readers that are behind: %v", report, s.load.Behind) // the rooms keep everything, so a gap is a loss
 	}
-	s.judgeService(t, events, from, to)
+	s.checkService(t, events, from, to)
 	s.repair(t, nil) // reading the logs may have revealed damage
 	s.until(t, "BROKEN recovery", func() error { return s.allVote(t.Context()) })
-	s.judgeMembers(t, visitors)
+	s.checkMembers(t, visitors)
 	if err := commandError(s.CLI(t, 0).Try(t, "core", "compare")); err != nil {
 		t.Errorf("BROKEN replicas: barrage core compare: %v", err)
 	}
@@ -211,7 +211,7 @@ func (s *search) startCluster(t *testing.T, rounds []faultRound) {
 	// A short lease ends during a long round, and the default one does not.
 	lease := []string{"5s", "15s"}[s.source.IntN(2)]
 	t.Logf("the edges' lease is %s", lease)
-	// judgeMembers reads the members of all rooms again and again, faster than a user may.
+	// checkMembers reads the members of all rooms again and again, faster than a user may.
 	edge := []string{"--lease", lease, "--limits-read-rate", "1000", "--limits-read-burst", "1000"}
 	o := rig.ClusterOptions{Shards: searchShards, AnyDay: true, EdgeFlags: edge}
 	if anyFault(rounds, func(f fault) bool { return f.fills }) {
@@ -283,7 +283,7 @@ func (s *search) play(t *testing.T, r faultRound) {
 	s.pass(r.lasts)
 	for i, w := range watches {
 		stops[i]()
-		w.judge(t, r.lasts)
+		w.evaluate(t, r.lasts)
 	}
 	t.Logf("%s: healing", time.Now().Format(time.StampMilli))
 	for _, heal := range slices.Backward(heals) {

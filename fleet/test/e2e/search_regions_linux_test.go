@@ -29,7 +29,7 @@ const (
 var sixNodeFaults = []fault{
 	{name: "rolling-replacement", class: onCluster, begin: replaceRegion},
 	{name: "disk-nearly-full", class: onCore, begin: nearlyFillDisk, shows: true, sign: "disk", fills: true},
-	{name: "copy-before-move", class: onCluster, begin: forget(restoreOldDirectory), spoils: true, remote: true},
+	{name: "copy-before-move", class: onCluster, begin: loseWrites(restoreOldDirectory), spoils: true, remote: true},
 	{name: "region-removed", class: onCluster, begin: removeRegion, remote: true},
 	{name: "region-nearly-full", class: onCluster, begin: nearlyFillRegion, fills: true},
 	{name: "region-unmounted", class: onCluster, begin: unmountRegion, remote: true},

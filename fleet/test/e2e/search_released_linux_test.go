@@ -27,7 +27,7 @@ func TestSearchFindsReleasedBugs(t *testing.T) {
 	} {
 		t.Run(bug.fault+"/released", func(t *testing.T) {
 			out, _, err := execSeed(t, released, bug.seed, t.TempDir())
-			says(t, string(out), "schedule: ["+bug.fault)
+			wantText(t, string(out), "schedule: ["+bug.fault)
 			found := regexp.MustCompile(bug.symptom).Find(out)
 			if err == nil || found == nil {
 				t.Fatalf("seed %d: want a failure that matches %q:\n%s", bug.seed, bug.symptom, out)

@@ -105,8 +105,8 @@ func (s *search) owed(from, to time.Time) time.Duration {
 	return d
 }
 
-// judgeMembers waits until the core nodes, the edges and the visitors agree with the sessions that exist.
-func (s *search) judgeMembers(t *testing.T, v *visitors) {
+// checkMembers waits until the core nodes, the edges and the visitors agree with the sessions that exist.
+func (s *search) checkMembers(t *testing.T, v *visitors) {
 	t.Helper()
 	p, began := &backEndProof{Load: s.load, visitors: v}, time.Now()
 	s.until(t, "BROKEN members", func() error {
@@ -121,8 +121,8 @@ func (s *search) judgeMembers(t *testing.T, v *visitors) {
 	t.Logf("all agree on the members after %.1f s", time.Since(began).Seconds())
 }
 
-// judgeService finds the longest time in which a client got no acknowledgement, or no message.
-func (s *search) judgeService(t *testing.T, events []history.Event, from, to time.Time) {
+// checkService finds the longest time in which a client got no acknowledgement, or no message.
+func (s *search) checkService(t *testing.T, events []history.Event, from, to time.Time) {
 	t.Helper()
 	var longest time.Duration
 	var what string
@@ -171,12 +171,12 @@ func (s *search) watch(ctx context.Context, f fault, p *rig.Process) (w *faultWa
 		}
 	}
 	stops := []func(){repeatEvery(ctx, 250*time.Millisecond, func(ctx context.Context) {
-		asked := s.stalls.awake(w.since, time.Now())
+		requested := s.stalls.awake(w.since, time.Now())
 		if err := readyNow(ctx, p); err != nil {
 			saw(ctx, "/readyz: "+err.Error())
 			return
 		}
-		w.lastReady = asked
+		w.lastReady = requested
 	})}
 	for _, address := range s.Addresses {
 		if f.class == onEdge || !f.shows { // status says nothing of edges
@@ -195,7 +195,7 @@ func (s *search) watch(ctx context.Context, f fault, p *rig.Process) (w *faultWa
 	}
 }
 
-func (w *faultWatch) judge(t *testing.T, lasted time.Duration) {
+func (w *faultWatch) evaluate(t *testing.T, lasted time.Duration) {
 	t.Helper()
 	what := w.fault.name + " of " + w.process.Name
 	t.Logf("%s: last ready after %.1f s; last sign after %.1f s: %q", what, w.lastReady.Seconds(), w.shown.Seconds(), w.sign)

@@ -21,15 +21,15 @@ import (
 var searchStories = []fault{newestDamaged, newestLost, farBehind, needsCopy}
 
 var (
-	newestDamaged = fault{name: "newest-damaged", class: onCluster, begin: forget(damageNewest), spoils: true}
+	newestDamaged = fault{name: "newest-damaged", class: onCluster, begin: loseWrites(damageNewest), spoils: true}
 	newestLost    = fault{name: "newest-lost", class: onCluster, begin: loseNewest, spoils: true}
 	farBehind     = fault{name: "far-behind", class: onCluster, begin: fallBehind(false)}
 	needsCopy     = fault{name: "needs-copy", class: onCluster, begin: fallBehind(true), flags: []string{"--storage-log-bytes", "1MiB"}}
 )
 
-// forget lets the victim and one other node store messages that the third one lacks. Then that other node is away, and
+// loseWrites lets the victim and one other node store messages that the third one lacks. Then that other node is away, and
 // spoil restarts the victim without these messages. If it voted now, it would elect a leader that lacks them.
-func forget(spoil func(*testing.T, *search, *rig.Process) func()) func(*testing.T, *search, *rig.Process) func() {
+func loseWrites(spoil func(*testing.T, *search, *rig.Process) func()) func(*testing.T, *search, *rig.Process) func() {
 	return func(t *testing.T, s *search, p *rig.Process) func() {
 		lagging := s.otherCore(p)
 		region := s.regionOf(p)
@@ -55,7 +55,7 @@ func loseNewest(t *testing.T, s *search, p *rig.Process) func() {
 	succeed(t, os.RemoveAll(s.data(p)+".old"))
 	runTool(t, "", "cp", "-a", s.data(p), s.data(p)+".old")
 	p.Signal(syscall.SIGCONT)
-	return forget(restoreOldDirectory)(t, s, p)
+	return loseWrites(restoreOldDirectory)(t, s, p)
 }
 
 // damageNewest kills a node, changes a byte in the last entries of each room shard's log, and starts it again.

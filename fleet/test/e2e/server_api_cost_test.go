@@ -167,9 +167,9 @@ func (g *target) overHTTP(b *testing.B, token, path, body string) func() error {
 			return err
 		}
 		defer res.Body.Close()
-		answer, err := io.ReadAll(res.Body)
-		if err == nil && (res.StatusCode != http.StatusOK || bytes.Contains(answer, []byte(`"error"`))) {
-			err = fmt.Errorf("%s: %.300s", res.Status, answer)
+		response, err := io.ReadAll(res.Body)
+		if err == nil && (res.StatusCode != http.StatusOK || bytes.Contains(response, []byte(`"error"`))) {
+			err = fmt.Errorf("%s: %.300s", res.Status, response)
 		}
 		return err
 	}

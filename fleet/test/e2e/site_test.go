@@ -321,8 +321,8 @@ func (s *streamingSite) testReview(t *testing.T) {
 	eve.does(protocol.Forbidden, `review {room: "d"}`)
 
 	seq := eve.does(protocol.OK, `publish {room: "d" text: "something rude"}`).GetPublished().GetSeq()
-	if told := s.person(t, 0, "bob", token.Claims{}).does(protocol.OK, `moderate {room: "d" action: "report" seq: %d}`, seq).GetModerated(); told.GetItem() != nil {
-		t.Errorf("a reporter sees %v", told)
+	if reported := s.person(t, 0, "bob", token.Claims{}).does(protocol.OK, `moderate {room: "d" action: "report" seq: %d}`, seq).GetModerated(); reported.GetItem() != nil {
+		t.Errorf("a reporter sees %v", reported)
 	}
 	s.CLI(t, 0).Run(t, "room", "erase", "eve", "--room", "d")
 	one.until(`review {room: "d" state: "decided"}`, "", "report")
@@ -331,7 +331,7 @@ func (s *streamingSite) testReview(t *testing.T) {
 			t.Errorf("after the erasure: %s", page)
 		}
 	}
-	says(t, s.CLI(t, 0).Run(t, "room", "audit", "--room", "d"), "two", "item")
+	wantText(t, s.CLI(t, 0).Run(t, "room", "audit", "--room", "d"), "two", "item")
 }
 
 func (s *streamingSite) testPrefix(t *testing.T) {

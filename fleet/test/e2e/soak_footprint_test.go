@@ -115,7 +115,7 @@ func (f *footprint) check(t *testing.T) {
 	if len(f.heapKB) < 9 {
 		t.Fatalf("%d samples are too few for a verdict: the machine is too busy; raise MINUTES", len(f.heapKB))
 	}
-	judge := func(what string, series []int, slack int) bool {
+	evaluate := func(what string, series []int, slack int) bool {
 		floors, rising := keepsRising(series, slack)
 		t.Logf("%s, %s: the floors of the three thirds are %v", f.Name, what, floors)
 		if rising {
@@ -123,7 +123,7 @@ func (f *footprint) check(t *testing.T) {
 		}
 		return rising
 	}
-	if judge("heap in KB", f.heapKB, slackHeapKB) {
+	if evaluate("heap in KB", f.heapKB, slackHeapKB) {
 		dir, err := os.MkdirTemp("", "barrage-soak-") //nolint:usetesting // it must outlast the test
 		succeed(t, err)
 		first, last := filepath.Join(dir, "first.pprof"), filepath.Join(dir, "last.pprof")
@@ -131,7 +131,7 @@ func (f *footprint) check(t *testing.T) {
 		succeed(t, os.WriteFile(last, []byte(page(t, f.Process, "/debug/pprof/heap?gc=1")), 0o600))
 		t.Logf("to see what has grown: go tool pprof -top -base %s %s", first, last)
 	}
-	if a, b := judge("goroutines", f.goroutines, slackGoroutines), judge("descriptors", f.descriptors, slackDescriptors); a || b {
+	if a, b := evaluate("goroutines", f.goroutines, slackGoroutines), evaluate("descriptors", f.descriptors, slackDescriptors); a || b {
 		t.Logf("the metrics and goroutines of %s are in %s", f.Name, f.Dump(t.Context()))
 	}
 }

@@ -72,9 +72,9 @@ func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	d.enter(t, 2, "cid", room)
 
 	complete := func(parts []trace.Part) bool { return len(parts) == 7 }
-	first := author.say(t, text)
+	first := author.post(t, text)
 	r.Wait(t, rig.Timeout, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, first)) })
-	second := author.say(t, text) // extra spans of the first message would arrive before this trace is complete
+	second := author.post(t, text) // extra spans of the first message would arrive before this trace is complete
 	parts := r.Wait(t, rig.Timeout, "all spans arrive", func(parts []trace.Part) bool { return complete(ofMessage(parts, second)) })
 	for _, seq := range []uint64{first, second} {
 		one := ofMessage(parts, seq)

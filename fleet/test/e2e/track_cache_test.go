@@ -22,14 +22,14 @@ func TestTracksBehindACache(t *testing.T) {
 	d.operator.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "video:*", track: public}, {pattern: "paid:*", track: "on"}]`))
 	ann, err := rig.Fetch(t.Context(), "http://"+d.pages[0]+"/dev/token?user=ann")
 	succeed(t, err)
-	ask := func(method, path, body string, header ...string) rig.Response {
+	request := func(method, path, body string, header ...string) rig.Response {
 		t.Helper()
 		a, err := rig.Send(t.Context(), method, "http://"+cache+"/v1/tracks/"+path, body, header...)
 		succeed(t, err)
 		return a
 	}
 	comment := func(room, text string) bool {
-		return strings.Contains(ask(http.MethodPost, "dplayer/v3/", fmt.Sprintf(`{"token":%q,"id":%q,"time":1,"text":%q}`, ann, room, text)).Body, `"code":0`)
+		return strings.Contains(request(http.MethodPost, "dplayer/v3/", fmt.Sprintf(`{"token":%q,"id":%q,"time":1,"text":%q}`, ann, room, text)).Body, `"code":0`)
 	}
 	expect := func(what string, a rig.Response, status int, cached, text string) {
 		t.Helper()
@@ -40,9 +40,9 @@ func TestTracksBehindACache(t *testing.T) {
 
 	await.True(t, "the edge has the policies", func() bool { return comment("paid:1", "secret") })
 	for range 2 {
-		expect("a token in the address", ask(http.MethodGet, "paid:1/comments?token="+ann, ""), http.StatusOK, "MISS", "secret")
-		expect("a token in the header", ask(http.MethodGet, "paid:1/comments", "", "Authorization", "Bearer "+ann), http.StatusOK, "MISS", "secret")
-		expect("no token", ask(http.MethodGet, "paid:1/comments", ""), http.StatusUnauthorized, "MISS", "token_invalid")
+		expect("a token in the address", request(http.MethodGet, "paid:1/comments?token="+ann, ""), http.StatusOK, "MISS", "secret")
+		expect("a token in the header", request(http.MethodGet, "paid:1/comments", "", "Authorization", "Bearer "+ann), http.StatusOK, "MISS", "secret")
+		expect("no token", request(http.MethodGet, "paid:1/comments", ""), http.StatusUnauthorized, "MISS", "token_invalid")
 	}
 
 	const room = "video:第1集+上"
@@ -50,16 +50,16 @@ func TestTracksBehindACache(t *testing.T) {
 		t.Fatal("the comment was refused")
 	}
 	segment := url.PathEscape(room) + "/comments"
-	first := ask(http.MethodGet, segment, "", "Origin", "https://one.example.com")
+	first := request(http.MethodGet, segment, "", "Origin", "https://one.example.com")
 	expect("the first viewer", first, http.StatusOK, "MISS", "rude")
-	expect("a viewer on another site", ask(http.MethodGet, segment, "", "Origin", "https://two.example.com"), http.StatusOK, "HIT", "rude")
-	expect("a reload", ask(http.MethodGet, segment, "", "If-None-Match", first.Header.Get("Etag")), http.StatusNotModified, "HIT", "")
-	expect("a client without gzip", ask(http.MethodGet, segment, "", "Accept-Encoding", "identity"), http.StatusOK, "MISS", "rude")
+	expect("a viewer on another site", request(http.MethodGet, segment, "", "Origin", "https://two.example.com"), http.StatusOK, "HIT", "rude")
+	expect("a reload", request(http.MethodGet, segment, "", "If-None-Match", first.Header.Get("Etag")), http.StatusNotModified, "HIT", "")
+	expect("a client without gzip", request(http.MethodGet, segment, "", "Accept-Encoding", "identity"), http.StatusOK, "MISS", "rude")
 
 	retracted, err := rig.Send(t.Context(), http.MethodPost, "http://"+d.pages[0]+"/v1/rooms/"+url.PathEscape(room)+"/moderation",
 		`{"action":"retract","seq":1}`, "Authorization", "Bearer "+d.backEndToken(t))
 	if err != nil || retracted.Status != http.StatusOK {
 		t.Fatalf("%v: %+v", err, retracted)
 	}
-	await.True(t, "the cache drops the retracted comment", func() bool { return strings.Contains(ask(http.MethodGet, segment, "").Body, `"total":0`) })
+	await.True(t, "the cache drops the retracted comment", func() bool { return strings.Contains(request(http.MethodGet, segment, "").Body, `"total":0`) })
 }

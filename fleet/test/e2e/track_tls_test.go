@@ -28,17 +28,17 @@ func TestATrackOverTLS(t *testing.T) {
 	g.SetPolicies(t, &rpc.Policy{Pattern: "video:*", Track: rpc.TrackPublic})
 	player := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: g.roots}}}
 	defer player.CloseIdleConnections()
-	ask := func(method, query, body string) string {
+	fetch := func(method, query, body string) string {
 		request, err := http.NewRequestWithContext(t.Context(), method, "https://"+https+"/v1/tracks/dplayer/v3/"+query, strings.NewReader(body))
 		succeed(t, err)
-		answer, err := player.Do(request)
+		response, err := player.Do(request)
 		succeed(t, err)
-		defer answer.Body.Close()
-		text, err := io.ReadAll(answer.Body)
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
 		succeed(t, err)
 		return string(text)
 	}
-	await.True(t, "the edge has the policy", func() bool { return strings.Contains(ask(http.MethodGet, "?id=video:1", ""), `"code":0`) })
+	await.True(t, "the edge has the policy", func() bool { return strings.Contains(fetch(http.MethodGet, "?id=video:1", ""), `"code":0`) })
 
 	out, err := exec.CommandContext(t.Context(), rig.Binary(t), "track", "import", "video:1", commentsFile(t, 3),
 		"--server", "https://"+api, "--ca", cert, "--token", serviceToken(t, g.Cluster)).CombinedOutput()
@@ -47,11 +47,11 @@ func TestATrackOverTLS(t *testing.T) {
 	}
 	viewer, err := g.Token("ann")
 	succeed(t, err)
-	if got := ask(http.MethodPost, "", fmt.Sprintf(`{"token":%q,"id":"video:1","time":1,"text":"from the player"}`, viewer)); !strings.Contains(got, `"seq":4`) {
+	if got := fetch(http.MethodPost, "", fmt.Sprintf(`{"token":%q,"id":"video:1","time":1,"text":"from the player"}`, viewer)); !strings.Contains(got, `"seq":4`) {
 		t.Fatalf("the answer to a comment is %s", got)
 	}
 	await.True(t, "the player gets both", func() bool {
-		got := ask(http.MethodGet, "?id=video:1", "")
+		got := fetch(http.MethodGet, "?id=video:1", "")
 		return strings.Contains(got, "comment 000000002") && strings.Contains(got, "from the player")
 	})
 }

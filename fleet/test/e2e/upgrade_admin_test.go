@@ -30,7 +30,7 @@ func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
 	bundle, err := os.ReadFile(filepath.Join(dir, "bundle"))
 	succeed(t, err)
 	const tooOld = "core_too_old"
-	for _, ask := range []struct{ method, path, body, want string }{
+	for _, request := range []struct{ method, path, body, want string }{
 		{"GET", "filters", "", `"sets"`},
 		{"GET", "replicas", "", `"leader"`},
 		{"GET", "level", "", `"summary"`},
@@ -43,8 +43,8 @@ func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
 		{"DELETE", "drill", "", tooOld},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), rig.Timeout)
-		rig.Eventually(t, ctx, ask.method+" "+ask.path, func() error {
-			req, err := http.NewRequestWithContext(ctx, ask.method, "http://"+api+"/v1/"+ask.path, strings.NewReader(ask.body))
+		rig.Eventually(t, ctx, request.method+" "+request.path, func() error {
+			req, err := http.NewRequestWithContext(ctx, request.method, "http://"+api+"/v1/"+request.path, strings.NewReader(request.body))
 			succeed(t, err)
 			req.Close = true
 			req.Header.Set("Authorization", "Bearer "+c.Sign(t, "ada", token.Claims{Admin: "admin"}))
@@ -53,8 +53,8 @@ func TestUpgradeOfTheAdminAPIBeforeCore(t *testing.T) {
 				return err
 			}
 			defer res.Body.Close()
-			if text, _ := io.ReadAll(res.Body); !strings.Contains(string(text), ask.want) {
-				return fmt.Errorf("got %s, want %s", text, ask.want)
+			if text, _ := io.ReadAll(res.Body); !strings.Contains(string(text), request.want) {
+				return fmt.Errorf("got %s, want %s", text, request.want)
 			}
 			return nil
 		})

@@ -71,7 +71,7 @@ func TestUpgradeOfOlderData(t *testing.T) {
 			rig.Launch(t, u.Edges...)
 			talk := u.talk(t)
 			l.Resume(t)
-			u.hold(t)
+			u.pinLevel(t)
 			u.check(t, "after the upgrade")
 			u.release(t, l)
 			u.grow(t)
@@ -135,9 +135,9 @@ type upgrade struct {
 // archive is a room that does not change while the processes are replaced. It holds the
 // contents that every node must report.
 type archive struct {
-	size  int               // messages, with those that retract others
-	told  map[string]string // by command
-	audit []service.Audit
+	size     int               // messages, with those that retract others
+	reported map[string]string // by command
+	audit    []service.Audit
 }
 
 const (
@@ -166,14 +166,14 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 	v := u.enter(t, 0, "writer")
 	u.archive.size = archiveSize + 1
 	for i := range archiveSize {
-		v.say(t, fmt.Sprintf("message %d", i+1))
+		v.post(t, fmt.Sprintf("message %d", i+1))
 	}
 	owner.Run(t, "room", "mute", archived, mutedUser, "--reason", "too loud")
 	owner.Run(t, "room", "retract", archived, "3", "--reason", "off topic")
 	v.hears(t, archiveSize+1)
 	if from.level >= 2 {
 		u.awaitLevel(t, from.level)
-		u.enter(t, 0, purgedUser).say(t, "spam")
+		u.enter(t, 0, purgedUser).post(t, "spam")
 		owner.Run(t, "room", "purge", archived, purgedUser, "--reason", "spam")
 		owner.Run(t, "room", "ban", "closed:*", mutedUser, "--reason", "everywhere")
 		u.MustCall(t, "add a webhook", func(ctx context.Context, op rpc.OperatorClient) error {
@@ -187,13 +187,13 @@ func newUpgrade(t *testing.T, from release) *upgrade {
 	}
 	if from.level >= 3 {
 		settings := owner.Run(t, "room", "settings", archived, "--pin", "5", "--data", "dark theme", "--moderators", "mia", "--words", roomWord)
-		says(t, settings, "dark theme", "mia", roomWord)
+		wantText(t, settings, "dark theme", "mia", roomWord)
 		owner.Run(t, "placement", "split", "1", "--no-wait")
 		awaitLayout(t, u.Cluster, rig.Timeout)
 	}
-	u.archive.told = u.tell(t, owner)
+	u.archive.reported = u.tell(t, owner)
 	u.archive.audit = audit(t, owner)
-	if n := strings.Count(u.archive.told["room history"], `"seq"`); n != u.archive.size || len(u.archive.audit) < 5 {
+	if n := strings.Count(u.archive.reported["room history"], `"seq"`); n != u.archive.size || len(u.archive.audit) < 5 {
 		t.Fatalf("the archive has %d messages and %d audit records", n, len(u.archive.audit))
 	}
 	return u
@@ -221,25 +221,25 @@ var addedToHistory = regexp.MustCompile(`(?m)^( *"time_ms": \d+,|.*: warning: th
 func (u *upgrade) tell(t *testing.T, o rig.CLI) map[string]string {
 	t.Helper()
 	history := o.Run(t, "room", "history", archived, "--limit", fmt.Sprint(u.archive.size), "--from", "1", "-o", "json")
-	told := map[string]string{
+	reported := map[string]string{
 		"room history":   addedToHistory.ReplaceAllString(history, ""),
 		"room sanctions": o.Run(t, "room", "sanctions", archived, "-o", "json"),
 		"room policy":    o.Run(t, "room", "policy", "show", "-o", "json"),
 	}
 	if u.from.level >= 2 {
-		told["room sanctions *"] = o.Run(t, "room", "sanctions", "*", "-o", "json")
+		reported["room sanctions *"] = o.Run(t, "room", "sanctions", "*", "-o", "json")
 		u.MustCall(t, "read the webhooks", func(ctx context.Context, op rpc.OperatorClient) error {
 			st, err := op.ClusterStatus(ctx, &rpc.StatusRequest{})
 			if err == nil && len(st.GetState().GetWebhooks().GetWebhooks()) != 1 {
 				err = errors.New("the webhook is missing")
 			}
-			told["webhooks"] = st.GetState().GetWebhooks().String()
+			reported["webhooks"] = st.GetState().GetWebhooks().String()
 			return err
 		})
 	}
 	if u.from.level >= 3 {
-		told["room settings"] = o.Run(t, "room", "settings", archived)
-		told["routes"] = fmt.Sprint(u.shardsOfLoad(t, slices.Index(u.Addresses, o.Server)))
+		reported["room settings"] = o.Run(t, "room", "settings", archived)
+		reported["routes"] = fmt.Sprint(u.shardsOfLoad(t, slices.Index(u.Addresses, o.Server)))
 	}
 	var rules struct {
 		Sets json.RawMessage `json:"sets"`
@@ -248,8 +248,8 @@ func (u *upgrade) tell(t *testing.T, o rig.CLI) map[string]string {
 	if err := json.Unmarshal([]byte(text), &rules); err != nil {
 		t.Fatalf("filter status: %v\n%s", err, text)
 	}
-	told["filter status"] = string(rules.Sets)
-	return told
+	reported["filter status"] = string(rules.Sets)
+	return reported
 }
 
 // shardsOfLoad returns the shard of each room of the load, as a core node knows it. The rooms must
@@ -298,9 +298,9 @@ func (u *upgrade) check(t *testing.T, when string) {
 			name, program = "new", u.new
 		}
 		o := u.as(program, i)
-		for command, told := range u.tell(t, o) {
-			if want := u.archive.told[command]; told != want {
-				t.Errorf("%s: %s answers the %s command %q with\n%s\nwant\n%s", when, u.Cores[i].Name, name, command, told, want)
+		for command, reported := range u.tell(t, o) {
+			if want := u.archive.reported[command]; reported != want {
+				t.Errorf("%s: %s answers the %s command %q with\n%s\nwant\n%s", when, u.Cores[i].Name, name, command, reported, want)
 			}
 		}
 		u.sameAudit(t, o, fmt.Sprintf("%s: the audit log of %s, by the %s command", when, u.Cores[i].Name, name))
@@ -347,10 +347,10 @@ func (u *upgrade) sameAudit(t *testing.T, o rig.CLI, what string) {
 	})
 }
 
-// hold keeps the level of the release, so that a rollback remains possible.
-func (u *upgrade) hold(t *testing.T) {
+// pinLevel keeps the level of the release, so that a rollback remains possible.
+func (u *upgrade) pinLevel(t *testing.T) {
 	t.Helper()
-	says(t, u.as(u.new, 1).Run(t, "core", "level", "hold", "we", "try", "it"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
+	wantText(t, u.as(u.new, 1).Run(t, "core", "level", "hold", "we", "try", "it"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
 	if u.from.level < rpc.LevelPlacements {
 		u.as(u.new, 1).Refused(t, []string{"barrage core level"}, "placement", "split", "1")
 	}
@@ -368,14 +368,14 @@ func (u *upgrade) grow(t *testing.T) {
 	})
 	u.SetPolicies(t, append([]*rpc.Policy{{Pattern: archived, Placement: "old"}}, policies.GetPolicies()...)...)
 	awaitLayout(t, u.Cluster, rig.Timeout)
-	u.archive.told["room policy"] = u.tell(t, o)["room policy"]
+	u.archive.reported["room policy"] = u.tell(t, o)["room policy"]
 }
 
 // release lets the level rise. If the working tree has a higher level than the release, the
 // release must then refuse to start.
 func (u *upgrade) release(t *testing.T, l *rig.Load) {
 	t.Helper()
-	says(t, u.as(u.new, 2).Run(t, "core", "level"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
+	wantText(t, u.as(u.new, 2).Run(t, "core", "level"), fmt.Sprintf("level %d, pinned by", u.from.level), "we try it")
 	u.as(u.new, 2).Run(t, "core", "level", "release")
 	u.awaitLevel(t, rpc.Level)
 	// The nodes have changed their versions at different entries. A replica that differs stops serving, so both
@@ -391,7 +391,7 @@ func (u *upgrade) release(t *testing.T, l *rig.Load) {
 	if !p.Wait(rig.Timeout) {
 		t.Fatalf("%s runs the release on data that it does not understand:\n%s", p.Name, p.Tail(10))
 	}
-	says(t, p.Tail(3), "start a newer version")
+	wantText(t, p.Tail(3), "start a newer version")
 	p.Program = u.new
 	rig.Launch(t, p)
 	l.Progress(t, 100)
@@ -437,7 +437,7 @@ func (u *upgrade) roll(t *testing.T, rollbacks int) {
 	replace(u.new, u.Edges[0])
 	u.check(t, "with one new edge")
 	replace(u.new, u.Cores[:2]...)
-	u.hold(t)
+	u.pinLevel(t)
 	u.archive.audit = audit(t, u.as(u.old, 2))
 	u.check(t, "with two new nodes")
 	replace(u.new, u.Cores[2])

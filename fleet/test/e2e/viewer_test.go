@@ -63,8 +63,8 @@ func (c *tapped) ReadFrame() ([]byte, error) {
 	return frame, err
 }
 
-// holds reports whether any received frame contains a text.
-func (d *tap) holds(text string) bool {
+// contains reports whether any received frame contains a text.
+func (d *tap) contains(text string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return bytes.Contains(d.seen.Bytes(), []byte(text))
@@ -225,8 +225,8 @@ func (v *viewer) publish(t *testing.T, text string) (client.Ack, error) {
 	return v.room.Publish(ctx, client.Message{Text: text})
 }
 
-// say publishes a message that must be accepted, and returns its seq.
-func (v *viewer) say(t *testing.T, text string) uint64 {
+// post publishes a message that must be accepted, and returns its seq.
+func (v *viewer) post(t *testing.T, text string) uint64 {
 	t.Helper()
 	ack, err := v.publish(t, text)
 	if err != nil {

@@ -169,7 +169,7 @@ type slowReceiver struct {
 }
 
 func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
-	answer := time.After(receiverTakes)
+	response := time.After(receiverTakes)
 	var body struct {
 		Data struct {
 			Events []struct {
@@ -182,7 +182,7 @@ func (r *slowReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
-	<-answer
+	<-response
 	r.requests.Add(1)
 	var queue int
 	if _, err := fmt.Sscanf(body.Data.Events[0].ID, "1-%d-", &queue); err != nil {

@@ -84,7 +84,7 @@ func TestWebhookReceivers(t *testing.T) {
 		}
 	}
 	ann := d.enter(t, 0, "ann", "lobby")
-	ann.say(t, "hello")
+	ann.post(t, "hello")
 	for name, p := range running {
 		await.True(t, name+" fails", func() bool { return strings.Contains(p.Output(t), "not handled") })
 	}
@@ -103,13 +103,13 @@ func TestWebhookReceivers(t *testing.T) {
 		}
 	}
 	archived("store lobby 1\n")
-	ann.say(t, strings.Repeat("\x01", 1000)) // 6,000 bytes in JSON
+	ann.post(t, strings.Repeat("\x01", 1000)) // 6,000 bytes in JSON
 	archived("store lobby 1\nreload lobby\n")
 	d.operator.Run(t, "room", "retract", "lobby", "1")
 	d.operator.Run(t, "room", "purge", "lobby", "ann")
 	archived("store lobby 1\nreload lobby\ndelete lobby 1\ndelete lobby of ann before 4\n")
 	for name, p := range running {
-		says(t, p.Output(t), "webhook.test", "room.occupied lobby", "message.published lobby")
+		wantText(t, p.Output(t), "webhook.test", "room.occupied lobby", "message.published lobby")
 		if strings.Contains(p.Output(t), "forged") {
 			t.Errorf("%s believed a request without a signature", name)
 		}

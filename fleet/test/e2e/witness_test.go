@@ -42,7 +42,7 @@ func startWitnesses(t *testing.T, l *rig.Load) []*witness {
 	t.Cleanup(func() {
 		cancel()
 		for _, w := range all {
-			w.cut()
+			w.disconnect()
 		}
 		runs.Wait()
 	})
@@ -67,8 +67,8 @@ func startWitnesses(t *testing.T, l *rig.Load) []*witness {
 	return all
 }
 
-// cut drops the connection, as a broken network would.
-func (w *witness) cut() {
+// disconnect drops the connection, as a broken network would.
+func (w *witness) disconnect() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.conn != nil {

@@ -95,8 +95,8 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	after, _ := c.totals()
 	seconds := time.Since(began).Seconds()
 	t.Logf("idle: %.1f log entries a second", float64(after-before)/seconds)
-	if most := idleEntries * (seconds + 2); float64(after-before) > most {
-		t.Errorf("idle edges have caused %d log entries in %.1f s, want at most %.0f", after-before, seconds, most)
+	if limit := idleEntries * (seconds + 2); float64(after-before) > limit {
+		t.Errorf("idle edges have caused %d log entries in %.1f s, want at most %.0f", after-before, seconds, limit)
 	}
 
 	viewer := e.connect("viewer")
@@ -133,8 +133,8 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	}
 	seconds = time.Since(began).Seconds()
 	t.Logf("a busy room: %d blocks to an edge in %.1f s", blocks, seconds)
-	if most := busyBlocks*seconds + 5; float64(blocks) > most {
-		t.Errorf("a busy room has sent %d blocks to an edge in %.1f s, want at most %.0f", blocks, seconds, most)
+	if limit := busyBlocks*seconds + 5; float64(blocks) > limit {
+		t.Errorf("a busy room has sent %d blocks to an edge in %.1f s, want at most %.0f", blocks, seconds, limit)
 	}
 }
 

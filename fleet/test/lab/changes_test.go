@@ -87,8 +87,8 @@ regions:
 	if now := f.volume("us"); now == "" || now != volume {
 		f.t.Errorf("the volume %q was not kept: %q", volume, now)
 	}
-	if told := f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints"`); strings.Contains(told, "us.example.com") {
-		f.t.Errorf("clients are still told %s", told)
+	if listed := f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints"`); strings.Contains(listed, "us.example.com") {
+		f.t.Errorf("clients are still told %s", listed)
 	}
 }
 
@@ -162,7 +162,7 @@ func (f *fleet) reshapes(what string, leaving []string, change string, meanwhile
 		}
 		for !rollout.exited() {
 			f.pointNames()
-			f.pause(time.Second)
+			f.sleep(time.Second)
 		}
 		if err := rollout.wait(); err != nil {
 			f.t.Fatalf("the rollout: %v", err)
@@ -228,7 +228,7 @@ func (f *fleet) hasMembers(voters, learners string) {
 			}
 		}
 		if !right {
-			f.pause(2 * time.Second)
+			f.sleep(2 * time.Second)
 		}
 		return right
 	})

@@ -20,10 +20,10 @@ const asOperator = "Connect as an operator"
 // directs asks a federation process for endpoints, as a client does, and for the console.
 func (f *fleet) directs() {
 	f.follow(asOperator)
-	told := f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints?region=us"`)
-	us, eu := strings.Index(told, "wss://us.example.com/"), strings.Index(told, "wss://eu.example.com/")
-	if us < 0 || eu < us || !strings.Contains(told, "quic://quic-eu.example.com:443") {
-		f.t.Errorf("clients of us are told %s", told)
+	listed := f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints?region=us"`)
+	us, eu := strings.Index(listed, "wss://us.example.com/"), strings.Index(listed, "wss://eu.example.com/")
+	if us < 0 || eu < us || !strings.Contains(listed, "quic://quic-eu.example.com:443") {
+		f.t.Errorf("clients of us are told %s", listed)
 	}
 	f.sh(`curl -fsSL $BARRAGE_ADMIN_API | grep -i '<title>.*barrage'`)
 }
@@ -73,7 +73,7 @@ func (f *fleet) seesAddresses() {
 	config := &tls.Config{ServerName: "ap.example.com", RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM([]byte(f.text(filepath.Join(f.dir, "keys/public/ca.crt"))))
 	// enter returns an answer up to the first event. The stream stays open.
-	enter := func(from string) (answer string) {
+	enter := func(from string) (response string) {
 		req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, url, nil)
 		if err != nil {
 			f.t.Fatal(err)
@@ -84,10 +84,10 @@ func (f *fleet) seesAddresses() {
 			f.t.Fatal(err)
 		}
 		f.t.Cleanup(func() { resp.Body.Close() })
-		for lines := bufio.NewScanner(resp.Body); !strings.Contains(answer, "data:") && lines.Scan(); {
-			answer += lines.Text()
+		for lines := bufio.NewScanner(resp.Body); !strings.Contains(response, "data:") && lines.Scan(); {
+			response += lines.Text()
 		}
-		return answer
+		return response
 	}
 	open := 0
 	f.wait("one address has all its connections", func() bool {

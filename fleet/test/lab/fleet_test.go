@@ -136,13 +136,13 @@ func (f *fleet) suffers() {
 		machine := f.kubectl("eu", "", "-n", "barrage", "get", "pod", "core-eu-1-0", "-o", "jsonpath={.spec.nodeName}")
 		f.replaces("eu", "core-eu-1-0", func() {
 			f.lab("power-off", "eu", machine)
-			f.pause(10 * time.Second)
+			f.sleep(10 * time.Second)
 			f.lab("power-on", "eu", machine)
 		})
 	})
 	f.underLoad("a region cut off for 10 s", func() {
 		f.lab("cut", "ap")
-		f.pause(10 * time.Second)
+		f.sleep(10 * time.Second)
 		f.lab("restore", "ap")
 	})
 	f.settled()
@@ -166,17 +166,17 @@ func (f *fleet) strangers() {
 	f.kubectl("us", "", "rollout", "status", "deployment/probe", "--timeout=90s")
 	stranger := f.kubectl("us", "", "get", "pod", "-l", "app=probe", "-o", "jsonpath={.items[0].status.podIP}")
 	page := "/fetch?url=http://" + f.kubectl("us", "", "-n", "barrage", "get", "pod", "-l", "app.kubernetes.io/name=edge", "-o", "jsonpath={.items[0].status.podIP}") + ":8090/metrics"
-	if f.answers("us", stranger, page, "barrage_edge_") {
+	if f.responds("us", stranger, page, "barrage_edge_") {
 		f.t.Error("a pod that no policy names reads the metrics of an edge")
 	}
 	const api = "/fetch?url=http://edge-api.barrage:8070/v1/openapi.json"
-	if f.answers("us", stranger, api, "") {
+	if f.responds("us", stranger, api, "") {
 		f.t.Error("a pod that no policy names reaches the server API")
 	}
 	f.kubectl("us", "", "label", "namespace", "default", "barrage.im/metrics=true", "barrage.im/api=true")
 	defer f.kubectl("us", "", "label", "namespace", "default", "barrage.im/metrics-", "barrage.im/api-")
-	f.ask("us", stranger, api, "/v1/rooms")
-	f.ask("us", stranger, page, "barrage_edge_")
+	f.awaitResponse("us", stranger, api, "/v1/rooms")
+	f.awaitResponse("us", stranger, page, "barrage_edge_")
 	f.kubectl("us", probes, "delete", "--wait=false", "-f", "-")
 }
 
@@ -313,9 +313,9 @@ func (f *fleet) underLoad(what string, do func()) {
 		f.t.Helper()
 		talkers := f.background(strings.NewReplacer("--duration 10s", "--duration 20m", "soak.json", "load.json",
 			"wss://eu.example.com/v1/ws", "quic://quic-eu.example.com:443", "wss://ap.example.com/v1/ws", "tcps://ap.example.com:8444").Replace(f.command("barrage bench soak")) + fmt.Sprintf(" --rate 30 --clients %d", f.clients))
-		f.pause(3 * time.Second)
+		f.sleep(3 * time.Second)
 		do()
-		f.pause(5 * time.Second)
+		f.sleep(5 * time.Second)
 		err := talkers.interrupt()
 		f.restarts()
 		r := f.report("load.json")
@@ -348,8 +348,8 @@ func (f *fleet) restarts() {
 				continue
 			}
 			f.ended[pod] = true
-			said, _ := f.try("kubectl --context " + r + "-1 -n barrage logs --previous --tail=30 " + name)
-			f.t.Logf("%s has ended %s times; it said last\n%s", name, times, indent(said))
+			output, _ := f.try("kubectl --context " + r + "-1 -n barrage logs --previous --tail=30 " + name)
+			f.t.Logf("%s has ended %s times; it said last\n%s", name, times, indent(output))
 		}
 	}
 }

@@ -256,11 +256,11 @@ func (f *fleet) hooks() {
 	f.t.Helper()
 	script := "#!/bin/sh\n"
 	for _, r := range f.regions() {
-		ask := strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1)
+		fetch := strings.Replace(f.command("kubectl --context eu-1 -n flux-system get receiver"), "eu-1", r+"-1", 1)
 		if r == shared {
-			ask = strings.Replace(ask, "fleet", "barrage", 1)
+			fetch = strings.Replace(fetch, "fleet", "barrage", 1)
 		}
-		path := f.sh(ask)
+		path := f.sh(fetch)
 		ip := f.kubectl(r, "", "-n", "flux-system", "get", "pod", "-l", "app=notification-controller", "-o", "jsonpath={.items[0].status.podIP}")
 		script += "curl --silent --show-error --max-time 5 --request POST http://" + ip + ":9292" + path + "\n"
 	}

@@ -170,7 +170,7 @@ func (f *fleet) crowds() {
 		var now []int
 		defer func() { f.t.Logf("connections of each edge: %v, then %v", before, now) }()
 		f.within(3*time.Minute, "each edge has about its share", func() bool {
-			f.pause(time.Second)
+			f.sleep(time.Second)
 			now = f.connections("us")
 			// Edges tolerate 3√mean too many, which is a third in so small a crowd.
 			return len(now) == most && slices.Max(now) <= mean*4/3 && slices.Min(now) >= mean/2

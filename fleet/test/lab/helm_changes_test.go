@@ -15,7 +15,7 @@ func (c chartUser) restores() {
 	}
 	c.losesVolumes("eu")
 	c.sh("barrage fleet restore --release barrage --namespace barrage --yes")
-	c.says(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
+	c.wantText(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
 }
 
 // refusal returns why the chart refuses an upgrade.
@@ -68,7 +68,7 @@ func (c chartUser) addsShard() {
 			return json.Unmarshal([]byte(out), &p) == nil && len(p.Steps) == 0 && len(p.Shards) == 2 && len(p.Shards[0].Voters) == 3 && len(p.Shards[1].Voters) == 3
 		})
 	})
-	c.says(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
+	c.wantText(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
 }
 
 // indented returns the commands in a message of the chart.

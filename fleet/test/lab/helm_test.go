@@ -30,7 +30,7 @@ func TestHelm(t *testing.T) {
 		keys = c.secrets()
 	})
 	c.step("a first message and the console, as the notes say", c.followsNotes)
-	c.step("the first message is read", func() { c.says(c.follow("3. Send a message"), `"Hello"`) })
+	c.step("the first message is read", func() { c.wantText(c.follow("3. Send a message"), `"Hello"`) })
 	c.step("a back end needs the label", c.admitsBackEnds)
 	c.step("clients come through a load balancer", func() { c.follow("4. Let clients in") })
 	c.step("upgraded under load", c.upgrades)
@@ -46,16 +46,16 @@ func TestHelm(t *testing.T) {
 		c.sh("echo 'predictor: {enabled: true, mode: publish, autoscaler: adapter}' >> values.yaml")
 		c.follow("Argo CD and kubectl")
 		c.sh(c.command("helm template"))
-		c.says(c.read("eu", "/apis/apps/v1/namespaces/barrage/statefulsets/barrage-core", "generation {.metadata.generation}."), "generation 1.")
-		c.says(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
+		c.wantText(c.read("eu", "/apis/apps/v1/namespaces/barrage/statefulsets/barrage-core", "generation {.metadata.generation}."), "generation 1.")
+		c.wantText(c.sh(c.command("kubectl -n barrage port-forward service/barrage-edge-api")), `"Hello"`)
 		now := c.secrets()
 		for secret := range strings.Lines(keys) {
-			c.says(now, secret)
+			c.wantText(now, secret)
 		}
 	})
 	c.step("another number of shards is refused", func() {
 		refusal, _ := c.try("helm template barrage fleet/chart -n barrage -f values.yaml --set core.shards=2 -s templates/core.yaml | kubectl apply --dry-run=server -f -")
-		c.says(refusal, `"barrage-core" is invalid`)
+		c.wantText(refusal, `"barrage-core" is invalid`)
 	})
 	c.step("an expired certificate is renewed, and an operator uses it", c.renews)
 	c.step("a placement spreads two shards over the nodes, under load", c.addsShard)
@@ -67,7 +67,7 @@ func TestHelm(t *testing.T) {
 		})
 		c.sh("kubectl --as system:serviceaccount:barrage:barrage-predictor -n barrage annotate pod -l app.kubernetes.io/name=edge seen=yes")
 		refusal, _ := c.try("kubectl --as system:serviceaccount:barrage:barrage-predictor -n barrage annotate pod -l app.kubernetes.io/name=core seen=yes")
-		c.says(refusal, "only the edges of its release")
+		c.wantText(refusal, "only the edges of its release")
 	})
 	c.step("every option, with strict fields", func() {
 		c.sh("kubectl apply --server-side -f " + strings.Join(kinds, ",") + " && kubectl wait crd --all --for condition=established")
@@ -152,7 +152,7 @@ func chartDefinitions(t *testing.T) (paths []string) {
 	return paths
 }
 
-func (c chartUser) says(output, want string) {
+func (c chartUser) wantText(output, want string) {
 	c.t.Helper()
 	if !strings.Contains(output, want) {
 		c.t.Errorf("want %q in:\n%s", want, output)
@@ -169,7 +169,7 @@ func (c chartUser) list(resource, template string) string {
 func (c chartUser) secrets() string {
 	c.t.Helper()
 	lines := c.list("secrets", `{range .items[*]}{.metadata.name} {.metadata.resourceVersion}{"\n"}{end}`)
-	c.says(lines, "barrage-ca ")
+	c.wantText(lines, "barrage-ca ")
 	return lines
 }
 
@@ -177,8 +177,8 @@ func (c chartUser) secrets() string {
 func (c chartUser) followsNotes() {
 	script := "(trap 'kill $(jobs -p)' EXIT\n" + indented(c.sh("helm get notes barrage -n barrage"))
 	out := c.sh(script + `curl -fsS --retry 10 --retry-connrefused -H "Authorization: Bearer $ADMIN" http://127.0.0.1:8071/v1/nodes)`)
-	c.says(out, `"seq":`)
-	c.says(out, "barrage-core-2")
+	c.wantText(out, `"seq":`)
+	c.wantText(out, "barrage-core-2")
 }
 
 // admitsBackEnds calls the server API from a pod of another namespace.
@@ -186,11 +186,11 @@ func (c chartUser) admitsBackEnds() {
 	const api = "/fetch?url=http://barrage-edge-api.barrage.svc:8070/v1/rooms/lobby/messages" // answers that a token is missing
 	c.kubectl("eu", probes, "apply", "-f", "-")
 	backEnd := c.newest("eu")
-	if c.answers("eu", backEnd, api, "token") {
+	if c.responds("eu", backEnd, api, "token") {
 		c.t.Error("a namespace without the label reaches the server API")
 	}
 	c.sh("kubectl label namespace default barrage.im/api=true")
-	c.ask("eu", backEnd, api, "token")
+	c.awaitResponse("eu", backEnd, api, "token")
 	c.kubectl("eu", probes, "delete", "--wait=false", "-f", "-")
 }
 
@@ -225,7 +225,7 @@ func (c chartUser) upgrades() {
 func (c chartUser) talking(do func()) account {
 	c.t.Helper()
 	talkers := c.background(strings.NewReplacer("--duration 3s", "--duration 20m --rate 30", "soak.json", "load.json").Replace(c.command("barrage bench soak")))
-	c.pause(time.Second)
+	c.sleep(time.Second)
 	do()
 	err := talkers.interrupt()
 	r := c.report("load.json")
@@ -242,8 +242,8 @@ func (c chartUser) renews() {
 for f in crt key; do kubectl -n barrage get secret barrage-ca -o "jsonpath={.data.ca\.$f}" | base64 -d > ca/ca.$f; done
 barrage cert issue --dir ca --role operator --name barrage-operator --ttl 1s --out expired
 kubectl -n barrage create secret generic barrage-operator-tls --from-file expired --dry-run=client -o yaml | kubectl apply --server-side --force-conflicts -f -`)
-	c.says(c.follow("Keys and certificates"), "written now: barrage-operator-tls\n")
-	c.says(c.follow("Operators' commands"), "barrage-core-4")
+	c.wantText(c.follow("Keys and certificates"), "written now: barrage-operator-tls\n")
+	c.wantText(c.follow("Operators' commands"), "barrage-core-4")
 	c.sh(`printf '%%list 1\n%%language en\nforbiddenword\n' > words.txt`)
 	c.sh(strings.Replace(c.command("kubectl -n barrage port-forward service/barrage-core"), "core status", "filter push words.txt", 1))
 }

@@ -108,7 +108,7 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 		return err
 	}
 	began := time.Now()
-	say := func(format string, args ...any) {
+	logf := func(format string, args ...any) {
 		fmt.Fprintf(l.log, "%6.1f s  %s\n", time.Since(began).Seconds(), fmt.Sprintf(format, args...))
 	}
 	output, err := l.build(ctx)
@@ -137,18 +137,18 @@ func (l *Lab) Up(ctx context.Context, names []string, nodes int) error {
 			return err
 		}
 	}
-	say("network, registry with Flux's images, Git server")
+	logf("network, registry with Flux's images, Git server")
 	err = each(lab.Regions, func(r plan.Region) error {
 		if err := l.startRegion(ctx, r, output); err != nil {
 			return fmt.Errorf("region %s: %w", r.Name, err)
 		}
-		say("region %s: %d nodes and DNS are ready", r.Name, r.Nodes)
+		logf("region %s: %d nodes and DNS are ready", r.Name, r.Nodes)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	say("up")
+	logf("up")
 	return nil
 }
 

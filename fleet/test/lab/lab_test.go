@@ -137,14 +137,14 @@ func (h *harness) survives() {
 		}
 		for _, from := range h.regions() {
 			for _, to := range h.regions() {
-				h.ask(from, pods[from], "/fetch?url=http://probe-"+to+".example.com:8080/", "probe-")
+				h.awaitResponse(from, pods[from], "/fetch?url=http://probe-"+to+".example.com:8080/", "probe-")
 				if from != to && h.dial(from+"-1", pods[to]+":8080", 500*time.Millisecond) == nil {
 					t.Errorf("a node of %s reaches a pod of %s", from, to)
 				}
 			}
 			h.handshake(from+"-1", pods[from]+":8080")
-			h.ask(from, pods[from], "/resolve?name=probe.default.svc.cluster.local.", "10.")
-			h.ask(from, pods[from], "/fetch?url=http://probe:8080/", "probe-") // a service, by its short name
+			h.awaitResponse(from, pods[from], "/resolve?name=probe.default.svc.cluster.local.", "10.")
+			h.awaitResponse(from, pods[from], "/fetch?url=http://probe:8080/", "probe-") // a service, by its short name
 		}
 	})
 
@@ -177,7 +177,7 @@ func (h *harness) survives() {
 		if got := git("ls-remote", url, "refs/heads/main"); !strings.HasPrefix(got, strings.TrimSpace(git("-C", work, "rev-parse", "HEAD"))) {
 			t.Errorf("the server has %q", got)
 		}
-		h.ask("eu", pods["eu"], "/fetch?url="+url+"/info/refs?service=git-upload-pack", "refs/heads/main")
+		h.awaitResponse("eu", pods["eu"], "/fetch?url="+url+"/info/refs?service=git-upload-pack", "refs/heads/main")
 	})
 
 	h.step("80 ms between eu and us", func() {
@@ -208,7 +208,7 @@ func (h *harness) survives() {
 				t.Errorf("%s reaches a region that is cut", from)
 			}
 		}
-		h.ask("us", pods["us"], "/", "probe-")         // traffic inside the region still works
+		h.fetch("us", pods["us"], "/", "probe-")       // traffic inside the region still works
 		h.handshake("eu", public["ap"])                // so does traffic between the other regions
 		h.kubectl("us", "", "get", "--raw", "/readyz") // from the region's own router
 		h.lab("restore", "us")
@@ -243,7 +243,7 @@ func (h *harness) survives() {
 		h.lab("power-on", "eu")
 		// At first the API server still reports the pods as ready, with their old
 		// addresses.
-		h.ask("us", pods["us"], "/fetch?url=http://"+public["eu"]+"/", "probe-")
+		h.awaitResponse("us", pods["us"], "/fetch?url=http://"+public["eu"]+"/", "probe-")
 		h.wait("three pods", func() bool {
 			return h.read("eu", "/apis/apps/v1/namespaces/default/deployments/probe", "{.status.readyReplicas}") == "3"
 		})
@@ -429,17 +429,17 @@ func (h *harness) newest(region string) (ip string) {
 	return ip
 }
 
-// ask fetches a path from a pod, from its region's router, until the answer
+// awaitResponse fetches a path from a pod, from its region's router, until the response
 // contains want.
-func (h *harness) ask(region, pod, path, want string) {
+func (h *harness) awaitResponse(region, pod, path, want string) {
 	h.t.Helper()
-	h.wait(fmt.Sprintf("%q from %s%s in %s", want, pod, path, region), func() bool { return h.answers(region, pod, path, want) })
+	h.wait(fmt.Sprintf("%q from %s%s in %s", want, pod, path, region), func() bool { return h.responds(region, pod, path, want) })
 }
 
-func (h *harness) answers(region, pod, path, want string) bool {
+func (h *harness) responds(region, pod, path, want string) bool {
 	h.t.Helper()
-	answer, ok := h.fetch(region, "http://"+pod+":8080"+path)
-	return ok && strings.Contains(answer, want)
+	response, ok := h.fetch(region, "http://"+pod+":8080"+path)
+	return ok && strings.Contains(response, want)
 }
 
 func (h *harness) fetch(place, url string) (body string, ok bool) {
@@ -454,8 +454,8 @@ func (h *harness) fetch(place, url string) (body string, ok bool) {
 		return "", false
 	}
 	defer resp.Body.Close()
-	answer, err := io.ReadAll(resp.Body)
-	return string(answer), err == nil && resp.StatusCode == http.StatusOK
+	response, err := io.ReadAll(resp.Body)
+	return string(response), err == nil && resp.StatusCode == http.StatusOK
 }
 
 func (h *harness) wait(what string, done func() bool) {
@@ -463,17 +463,17 @@ func (h *harness) wait(what string, done func() bool) {
 	h.within(time.Minute, what, done)
 }
 
-func (h *harness) within(patience time.Duration, what string, done func() bool) {
+func (h *harness) within(waitTimeout time.Duration, what string, done func() bool) {
 	h.t.Helper()
-	for end := time.Now().Add(patience); !done(); h.pause(200 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !done(); h.sleep(200 * time.Millisecond) {
 		if time.Now().After(end) {
-			h.t.Fatalf("after %s still not: %s", patience, what)
+			h.t.Fatalf("after %s still not: %s", waitTimeout, what)
 		}
 	}
 }
 
-// pause lets the lab run undisturbed for a while.
-func (h *harness) pause(d time.Duration) {
+// sleep lets the lab run undisturbed for a while.
+func (h *harness) sleep(d time.Duration) {
 	h.t.Helper()
 	select {
 	case <-h.crashed:
@@ -500,8 +500,8 @@ func dialer(place string) func(ctx context.Context, network, address string) (ne
 	}
 }
 
-func (h *harness) dial(place, address string, patience time.Duration) error {
-	ctx, cancel := context.WithTimeout(h.t.Context(), patience)
+func (h *harness) dial(place, address string, waitTimeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(h.t.Context(), waitTimeout)
 	defer cancel()
 	conn, err := dialer(place)(ctx, "tcp", address)
 	if err != nil {

@@ -94,7 +94,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	command, rest := flags.Arg(0), flags.Args()[1:]
 	for _, c := range commands {
 		if c.name == command {
-			if len(rest) < c.least {
+			if len(rest) < c.minArgs {
 				return fmt.Errorf("%w: %s wants %s", errUsage, command, c.args)
 			}
 			return c.run(ctx, lab, rest, streams{stdin, stdout, stderr})
@@ -131,10 +131,10 @@ type streams struct {
 }
 
 type command struct {
-	name  string
-	least int    // minimum number of arguments
-	args  string // their description
-	run   func(ctx context.Context, lab *Lab, args []string, s streams) error
+	name    string
+	minArgs int    // minimum number of arguments
+	args    string // their description
+	run     func(ctx context.Context, lab *Lab, args []string, s streams) error
 }
 
 var commands = []command{

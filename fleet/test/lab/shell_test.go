@@ -22,7 +22,7 @@ func TestBackgroundCrashEndsTheTest(t *testing.T) {
 	for name, block := range map[string]func(*fleet){
 		"command": func(f *fleet) { _, _ = f.try("sleep 60") },
 		"poll":    func(f *fleet) { f.within(time.Hour, "never", func() bool { return false }) },
-		"pause":   func(f *fleet) { f.pause(time.Hour) },
+		"pause":   func(f *fleet) { f.sleep(time.Hour) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			if os.Getenv(child) != "" {

@@ -62,8 +62,8 @@ func (l *Lab) Status(ctx context.Context) (Status, error) {
 	for _, r := range lab.Regions {
 		plane := l.planeOf(r, out)
 		region := RegionStatus{Name: r.Name, Server: r.Server(), Cut: router.Table.Cut[r.Name], Running: plane.Running()}
-		patient, cancel := context.WithTimeout(ctx, 5*time.Second)
-		ready, err := readyNodes(patient, plane)
+		statusCtx, cancel := context.WithTimeout(ctx, 5*time.Second)
+		ready, err := readyNodes(statusCtx, plane)
 		cancel()
 		if err != nil {
 			region.Error = err.Error()

@@ -67,7 +67,7 @@ func (p Program) dev(t *testing.T, data string) string {
 }
 
 // request sends a request without a body. It copies the answer to a buffer, if there is one.
-func request(t *testing.T, method, url string, answer *bytes.Buffer) (status int) {
+func request(t *testing.T, method, url string, response *bytes.Buffer) (status int) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, nil)
 	check(t, err)
@@ -75,8 +75,8 @@ func request(t *testing.T, method, url string, answer *bytes.Buffer) (status int
 	res, err := http.DefaultClient.Do(req)
 	check(t, err)
 	defer func() { _ = res.Body.Close() }()
-	if answer != nil {
-		_, err = answer.ReadFrom(res.Body)
+	if response != nil {
+		_, err = response.ReadFrom(res.Body)
 		check(t, err)
 	}
 	return res.StatusCode

@@ -30,7 +30,7 @@ type Program struct{ Root *cli.Command }
 func Check(t *testing.T, p Program, write bool) {
 	candidates := structs(t)
 	written := map[string][]string{}
-	for name, ask := range map[string]func(*testing.T) []string{
+	for name, collect := range map[string]func(*testing.T) []string{
 		"chart":         chartValues,
 		"commands":      p.commands,
 		"configuration": func(t *testing.T) []string { return inYAML.shapes(read(t, "configuration"), candidates) },
@@ -45,7 +45,7 @@ func Check(t *testing.T, p Program, write bool) {
 		"wire":          func(*testing.T) []string { return wire() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			promised, present := read(t, name), ask(t)
+			promised, present := read(t, name), collect(t)
 			if len(promised) == 0 {
 				t.Fatalf("%s/%s.txt is empty", folder, name)
 			}
@@ -117,7 +117,7 @@ func compare(list string, promised, present, corrected []string) (problems []str
 func bestFit(promised []string, places func(wanted []string) [][]string) (lines []string) {
 	for title, wanted := range byTitle(promised) {
 		var best []string
-		most := 0
+		highest := 0
 		for _, members := range places(wanted) {
 			found := 0
 			for _, m := range wanted {
@@ -125,8 +125,8 @@ func bestFit(promised []string, places func(wanted []string) [][]string) (lines 
 					found++
 				}
 			}
-			if found > most || found == most && len(members) < len(best) {
-				best, most = members, found
+			if found > highest || found == highest && len(members) < len(best) {
+				best, highest = members, found
 			}
 		}
 		for _, m := range best {

@@ -89,8 +89,8 @@ var light = map[string][]string{
 	"filter":             {"filter/fold"},
 }
 
-// doors are the only folders that import a large dependency, so that it can be replaced there.
-var doors = map[string][]string{
+// allowedImporters are the only folders that import a large dependency, so that it can be replaced there.
+var allowedImporters = map[string][]string{
 	"filippo.io/age":                          {"core/backup/location", "core", "fleet/restore"}, // the last two only in tests
 	"github.com/minio/minio-go":               {"core/backup/location"},
 	"github.com/KimMachineGun/automemlimit":   {"edge-node"},
@@ -156,10 +156,10 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 
 func TestHeavyDependenciesHaveOneDoor(t *testing.T) {
 	for _, p := range listPackages(t) {
-		for dependency, folders := range doors {
-			isDoor := slices.ContainsFunc(folders, func(door string) bool { return within(p.folder(), door) })
+		for dependency, folders := range allowedImporters {
+			isAllowedImporter := slices.ContainsFunc(folders, func(importer string) bool { return within(p.folder(), importer) })
 			for _, path := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
-				if !isDoor && within(path, dependency) {
+				if !isAllowedImporter && within(path, dependency) {
 					t.Errorf("%s imports %s; only %v may", p.folder(), path, folders)
 				}
 			}

@@ -89,7 +89,7 @@ func Run(y []float64, o Options, methods []Method) (*Report, error) {
 	origins := o.origins(len(y))
 	r.Origins = len(origins)
 	for _, m := range methods {
-		row, err := judge(y, o, origins, m)
+		row, err := evaluate(y, o, origins, m)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", m.Name(), err)
 		}
@@ -98,7 +98,7 @@ func Run(y []float64, o Options, methods []Method) (*Report, error) {
 	return r, nil
 }
 
-func judge(y []float64, o Options, origins []int, m Method) (Row, error) {
+func evaluate(y []float64, o Options, origins []int, m Method) (Row, error) {
 	row := Row{Method: m.Name()}
 	board := newBoard(y, origins[0], o.Seasons)
 	f := newForecast(o.Horizon)

@@ -52,10 +52,10 @@ func Heartbeats(file string, d HeartbeatData) error {
 // points pairs x and y. It raises values to a small positive number, because a
 // logarithmic axis cannot show 0.
 func points(x, y []float64) []point {
-	const least = 1e-4
+	const lowest = 1e-4
 	p := make([]point, len(x))
 	for i := range p {
-		p[i] = point{math.Max(x[i], least), math.Max(y[i], least)}
+		p[i] = point{math.Max(x[i], lowest), math.Max(y[i], lowest)}
 	}
 	return p
 }

@@ -118,7 +118,7 @@ func TestTicks(t *testing.T) {
 
 func TestOnlyWhatIsInsideIsDrawn(t *testing.T) {
 	b := box{left: 0, right: 10, top: 0, bottom: 10}
-	parts := b.cut([]spot{{-5, 5}, {5, 5}, {5, 15}, {8, 15}, {8, 5}})
+	parts := b.clip([]spot{{-5, 5}, {5, 5}, {5, 15}, {8, 15}, {8, 5}})
 	if want := [][]spot{{{0, 5}, {5, 5}, {5, 10}}, {{8, 10}, {8, 5}}}; !slices.EqualFunc(parts, want, slices.Equal[[]spot]) {
 		t.Errorf("the line became %v, want %v", parts, want)
 	}

@@ -11,11 +11,11 @@ func (s *shape) draw(on canvas, in box, x, y *axis) {
 	}
 	switch s.kind {
 	case line:
-		for _, part := range in.cut(spots) {
+		for _, part := range in.clip(spots) {
 			on.line(part, s.color, s.size)
 		}
 	case dashes:
-		for _, part := range in.cut(spots) {
+		for _, part := range in.clip(spots) {
 			for _, dash := range dashed(part) {
 				on.line(dash, s.color, s.size)
 			}
@@ -37,8 +37,8 @@ func (b box) has(p spot) bool {
 	return p.x >= b.left && p.x <= b.right && p.y >= b.top && p.y <= b.bottom
 }
 
-// cut returns the parts of a line that are inside the box.
-func (b box) cut(through []spot) (parts [][]spot) {
+// clip returns the parts of a line that are inside the box.
+func (b box) clip(through []spot) (parts [][]spot) {
 	var part []spot
 	end := func() {
 		if len(part) > 1 {

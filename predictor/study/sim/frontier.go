@@ -36,17 +36,17 @@ func NewFrontier(t *Trace, capacity float64, s Settings, replays []Replayed) Fro
 // minutes are violated. It interpolates log-linearly between two settings. ok is false if
 // no setting reaches pct.
 func (f Frontier) CostAt(pct float64) (cost float64, ok bool) {
-	least := math.Inf(1)
+	lowest := math.Inf(1)
 	for i, r := range f {
-		before := least
-		least = min(least, r.ViolationPct)
-		if least > pct {
+		before := lowest
+		lowest = min(lowest, r.ViolationPct)
+		if lowest > pct {
 			continue
 		}
 		if i == 0 {
 			return r.CostVsOracle, true
 		}
-		a, b := math.Log(before+1e-3), math.Log(least+1e-3)
+		a, b := math.Log(before+1e-3), math.Log(lowest+1e-3)
 		w := 1.0
 		if a > b {
 			w = (a - math.Log(pct+1e-3)) / (a - b)

@@ -21,8 +21,8 @@ const (
 )
 
 // NewHPA returns an HPA with this target load per pod.
-func NewHPA(target float64, least int) *HPA {
-	return &HPA{target: target, min: least, max: hpaMax}
+func NewHPA(target float64, minPods int) *HPA {
+	return &HPA{target: target, min: minPods, max: hpaMax}
 }
 
 // Step makes one decision. usage is the total of the metric, replicas the current scale.

@@ -15,13 +15,13 @@ func Oracle(t *Trace, capacity float64, s Settings, headroom float64) OracleResu
 	startup, drain := s.StartupSeconds/TickSeconds, s.DrainSeconds/TickSeconds
 	load := t.Load[t.First:]
 	need := make([]int, len(load))
-	most := 0
+	highest := 0
 	for j, x := range load {
 		need[j] = int(math.Ceil(x / capacity / headroom))
-		most = max(most, need[j])
+		highest = max(highest, need[j])
 	}
 	total, starts := 0, 0
-	for pod := 1; pod <= most; pod++ {
+	for pod := 1; pod <= highest; pod++ {
 		if pod <= s.Min {
 			total += len(need)
 			continue

@@ -14,7 +14,7 @@ import (
 // Grafana), a list of times beside a list of values (VictoriaMetrics), or objects with a
 // member for each column (clouds, databases). It returns nil if the text is not JSON.
 func openJSON(text []byte) (*sheet, error) {
-	if moreElements(text, maxRows) {
+	if exceedsElements(text, maxRows) {
 		return nil, errTooLong
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
@@ -32,7 +32,7 @@ func openJSON(text []byte) (*sheet, error) {
 			}
 			return nil, fmt.Errorf("the JSON is not complete or not valid: %w", err)
 		}
-		tables = find(value, tables, 0)
+		tables = findTables(value, tables, 0)
 	}
 	switch len(tables) {
 	case 0:
@@ -43,9 +43,9 @@ func openJSON(text []byte) (*sheet, error) {
 	return nil, fmt.Errorf("the JSON has %d series: export only their sum, such as sum(…), or one of them", len(tables))
 }
 
-// moreElements reports whether a list in a JSON text has more than most elements, or more than
+// exceedsElements reports whether a list in a JSON text has more than most elements, or more than
 // most values follow each other. It does not decode them.
-func moreElements(text []byte, most int) bool {
+func exceedsElements(text []byte, limit int) bool {
 	var counts [maxDepth + 2]int // by depth
 	depth, quoted := 0, false
 	for i := 0; i < len(text); i++ {
@@ -68,7 +68,7 @@ func moreElements(text []byte, most int) bool {
 		case c == ',' && depth > 0 && depth < len(counts):
 			counts[depth]++
 		}
-		if counts[min(depth, len(counts)-1)] > most {
+		if counts[min(depth, len(counts)-1)] > limit {
 			return true
 		}
 	}
@@ -79,8 +79,8 @@ func moreElements(text []byte, most int) bool {
 // deeply.
 const maxDepth = 12
 
-// find collects the tables inside a value.
-func find(value any, tables []*sheet, depth int) []*sheet {
+// findTables collects the tables inside a value.
+func findTables(value any, tables []*sheet, depth int) []*sheet {
 	if depth > maxDepth {
 		return tables
 	}
@@ -90,14 +90,14 @@ func find(value any, tables []*sheet, depth int) []*sheet {
 			return append(tables, s)
 		}
 		for _, each := range v {
-			tables = find(each, tables, depth+1)
+			tables = findTables(each, tables, depth+1)
 		}
 	case map[string]any:
-		if s := sideBySide(v); s != nil {
+		if s := fromColumns(v); s != nil {
 			return append(tables, s)
 		}
 		for _, name := range slices.Sorted(maps.Keys(v)) {
-			tables = find(v[name], tables, depth+1)
+			tables = findTables(v[name], tables, depth+1)
 		}
 	}
 	return tables
@@ -115,7 +115,7 @@ func fromList(list []any) *sheet {
 		switch e := each.(type) {
 		case []any:
 			for _, cell := range e {
-				text, simple := plain(cell)
+				text, simple := scalarText(cell)
 				if !simple {
 					return nil
 				}
@@ -125,7 +125,7 @@ func fromList(list []any) *sheet {
 			if i == 0 {
 				var header []string
 				for _, name := range slices.Sorted(maps.Keys(e)) {
-					if _, simple := plain(e[name]); simple {
+					if _, simple := scalarText(e[name]); simple {
 						names[name] = len(header)
 						header = append(header, name)
 					}
@@ -135,7 +135,7 @@ func fromList(list []any) *sheet {
 			row = make([]string, len(names))
 			for name, cell := range e {
 				if at, known := names[name]; known {
-					row[at], _ = plain(cell)
+					row[at], _ = scalarText(cell)
 				}
 			}
 		default:
@@ -152,8 +152,8 @@ func fromList(list []any) *sheet {
 	return nil
 }
 
-// sideBySide reads an object with a list of times and a list of values.
-func sideBySide(object map[string]any) *sheet {
+// fromColumns reads an object with a list of times and a list of values.
+func fromColumns(object map[string]any) *sheet {
 	var names []string
 	length := -1
 	for _, name := range slices.Sorted(maps.Keys(object)) {
@@ -161,7 +161,7 @@ func sideBySide(object map[string]any) *sheet {
 		if !ok || len(list) < 2 {
 			continue
 		}
-		if _, simple := plain(list[0]); !simple {
+		if _, simple := scalarText(list[0]); !simple {
 			continue
 		}
 		if length < 0 {
@@ -179,7 +179,7 @@ func sideBySide(object map[string]any) *sheet {
 		row := make([]string, len(names))
 		for at, name := range names {
 			if list, ok := object[name].([]any); ok && i < len(list) {
-				row[at], _ = plain(list[i])
+				row[at], _ = scalarText(list[i])
 			}
 		}
 		s.rows, s.lines = append(s.rows, row), append(s.lines, i+1)
@@ -190,8 +190,8 @@ func sideBySide(object map[string]any) *sheet {
 	return nil
 }
 
-// plain returns a simple value as text.
-func plain(value any) (text string, simple bool) {
+// scalarText returns a simple value as text.
+func scalarText(value any) (text string, simple bool) {
 	switch v := value.(type) {
 	case string:
 		return v, true

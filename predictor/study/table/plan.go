@@ -65,17 +65,17 @@ type fit struct {
 
 func (s *sheet) fit(c column) fit {
 	f := fit{column: c, first: -1, constant: true}
-	var before, least, most time.Time
+	var before, earliest, latest time.Time
 	for row := range s.rows {
 		t, ok := c.time(s, row)
 		if !ok {
 			continue
 		}
-		if f.first < 0 || t.Before(least) {
-			least = t
+		if f.first < 0 || t.Before(earliest) {
+			earliest = t
 		}
-		if t.After(most) {
-			most = t
+		if t.After(latest) {
+			latest = t
 		}
 		if f.first < 0 {
 			f.first = row
@@ -88,7 +88,7 @@ func (s *sheet) fit(c column) fit {
 		f.last, before = row, t
 		f.read++
 	}
-	f.span = most.Sub(least)
+	f.span = latest.Sub(earliest)
 	return f
 }
 

@@ -32,11 +32,11 @@ var errTooLong = fmt.Errorf("the table has more than %d rows: export a shorter t
 
 // moreLines reports whether a text has more than most lines that are not blank. Cells take ten
 // times the memory of their text, so the lines are counted first.
-func moreLines(text []byte, most int) bool {
+func moreLines(text []byte, limit int) bool {
 	for line := range bytes.Lines(text) {
 		if len(bytes.TrimSpace(line)) > 0 {
-			most--
-			if most < 0 {
+			limit--
+			if limit < 0 {
 				return true
 			}
 		}
@@ -61,7 +61,7 @@ func open(text []byte) (*sheet, error) {
 			return split(rest, rune(mark[0]), -1, 1)
 		}
 	}
-	best, most := ',', 0
+	best, highest := ',', 0
 	for _, separator := range tried {
 		s, err := split(text, separator, sampled, 0)
 		if err != nil && separator != ',' {
@@ -70,8 +70,8 @@ func open(text []byte) (*sheet, error) {
 		if err != nil {
 			return nil, err
 		}
-		if n := s.plausible(); n > most {
-			best, most = separator, n
+		if n := s.plausible(); n > highest {
+			best, highest = separator, n
 		}
 	}
 	return split(text, best, -1, 0)
@@ -79,13 +79,13 @@ func open(text []byte) (*sheet, error) {
 
 // split reads up to most rows, or all if most is negative. before is the number of lines
 // before text.
-func split(text []byte, separator rune, most, before int) (*sheet, error) {
+func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 	s := &sheet{separator: separator}
 	if separator == ' ' {
 		line := before
 		for each := range bytes.Lines(text) {
 			line++
-			if most >= 0 && len(s.rows) == most {
+			if limit >= 0 && len(s.rows) == limit {
 				break
 			}
 			if cells := strings.Fields(string(each)); len(cells) > 0 { // package csv skips empty lines too
@@ -96,7 +96,7 @@ func split(text []byte, separator rune, most, before int) (*sheet, error) {
 	}
 	in := csv.NewReader(bytes.NewReader(text))
 	in.Comma, in.FieldsPerRecord, in.LazyQuotes = separator, -1, true
-	for most < 0 || len(s.rows) < most {
+	for limit < 0 || len(s.rows) < limit {
 		row, err := in.Read()
 		if errors.Is(err, io.EOF) {
 			break

@@ -153,11 +153,11 @@ func TestWhatCanBeReadInTwoWaysIsAsked(t *testing.T) {
 	const sameDay = "t,v\n03/04/2026 10:00,1\n03/04/2026 11:00,2\n03/04/2026 12:00,3\n"
 	const grouped = "t;v\n2026-03-04;1.234\n2026-03-05;2.345\n2026-03-06;3.456\n"
 	for _, c := range []struct {
-		text    string
-		options table.Options
-		says    string // part of the error; empty: no error
-		first   float64
-		start   string
+		text     string
+		options  table.Options
+		wantText string // part of the error; empty: no error
+		first    float64
+		start    string
 	}{
 		{sameDay, table.Options{}, `line 2: "03/04/2026 10:00" may be 3 April or 4 March: use --dates day-first or --dates month-first`, 0, ""},
 		{sameDay, table.Options{Dates: "day-first"}, "", 1, "2026-04-03T10:00:00Z"},
@@ -171,9 +171,9 @@ func TestWhatCanBeReadInTwoWaysIsAsked(t *testing.T) {
 	} {
 		s, _, _, err := table.Read(strings.NewReader(c.text), c.options)
 		switch {
-		case c.says != "":
-			if err == nil || !strings.Contains(err.Error(), c.says) {
-				t.Errorf("%q %+v: %v, want %s", c.text, c.options, err, c.says)
+		case c.wantText != "":
+			if err == nil || !strings.Contains(err.Error(), c.wantText) {
+				t.Errorf("%q %+v: %v, want %s", c.text, c.options, err, c.wantText)
 			}
 		case err != nil || s.Values[0] != c.first || s.Start.Format(time.RFC3339) != c.start:
 			t.Errorf("%q %+v: %+v, %v", c.text, c.options, s, err)

@@ -102,13 +102,13 @@ type Alone struct {
 	Right      float64          `json:"right"`       // share of clients that achieved it
 	RightBeats [2]int           `json:"right_beats"` // median, 90th percentile
 	RightAfter [2]time.Duration `json:"right_after"`
-	// LeastLeft is the smallest part of a proven silence that a client used afterwards.
-	LeastLeft float64 `json:"least_left"`
+	// MinLeft is the smallest part of a proven silence that a client used afterwards.
+	MinLeft float64 `json:"least_left"`
 }
 
 // Alone simulates clients that are idle for the whole span.
 func (o *Options) Alone(t idle.Transport, nat NAT, rule Rule) Alone {
-	a := Alone{LeastLeft: 1}
+	a := Alone{MinLeft: 1}
 	var right []int
 	var after []time.Duration
 	for i := range o.Clients {
@@ -131,7 +131,7 @@ func (o *Options) Alone(t idle.Transport, nat NAT, rule Rule) Alone {
 			right, after = append(right, y.right), append(after, y.rightAfter)
 		}
 		if l, ok := main.(*learnt); ok {
-			a.LeastLeft = min(a.LeastLeft, l.least)
+			a.MinLeft = min(a.MinLeft, l.minLeft)
 		}
 	}
 	all := float64(o.Clients) * o.Span.Hours()

@@ -13,12 +13,12 @@ type Bar struct {
 	Unit  string  `json:"unit,omitempty"`
 	Got   float64 `json:"got"`
 	Limit float64 `json:"limit"`
-	Least bool    `json:"least,omitempty"` // Limit is a minimum, not a maximum
+	IsMin bool    `json:"least,omitempty"` // Limit is a minimum, not a maximum
 }
 
 // Met reports whether the result is within the limit.
 func (b Bar) Met() bool {
-	if b.Least {
+	if b.IsMin {
 		return b.Got >= b.Limit
 	}
 	return b.Got <= b.Limit
@@ -42,13 +42,13 @@ func (o *Options) bars(r *Report, f *Floor) []Bar {
 	noLoss := clean.Alone(idle.TCP, Silent, Rule{Floor: f.Floor, Cap: max(long, f.Floor)})
 	wrong, left := 0.0, 1.0
 	for _, a := range inBand {
-		wrong, left = max(wrong, a.Wrong), min(left, a.LeastLeft)
+		wrong, left = max(wrong, a.Wrong), min(left, a.MinLeft)
 	}
 	return []Bar{
 		{Name: "alone: beats until within 10 %, median", Got: float64(inBand[0].RightBeats[0]), Limit: 6},
 		{Name: "alone: beats until within 10 %, 90th percentile", Got: float64(inBand[0].RightBeats[1]), Limit: 8},
-		{Name: "member of a known class: right at the first beat", Unit: "%", Got: 100 * f.TCPMembers.RightAtOnce, Limit: 60, Least: true},
-		{Name: "member of a known class: right at the first beat, QUIC", Unit: "%", Got: 100 * f.QUICMembers.RightAtOnce, Limit: 50, Least: true},
+		{Name: "member of a known class: right at the first beat", Unit: "%", Got: 100 * f.TCPMembers.RightAtOnce, Limit: 60, IsMin: true},
+		{Name: "member of a known class: right at the first beat, QUIC", Unit: "%", Got: 100 * f.QUICMembers.RightAtOnce, Limit: 50, IsMin: true},
 		{Name: "unreachable, in the worst NAT", Unit: "%", Got: max(dark(inBand), dark(inBandShort)), Limit: 0.5},
 		{Name: "unreachable, with a side flow", Unit: "%", Got: max(dark(side), dark(sideShort)), Limit: 0.05},
 		{Name: "unreachable, QUIC", Unit: "%", Got: dark(quic), Limit: 0.5},
@@ -60,15 +60,15 @@ func (o *Options) bars(r *Report, f *Floor) []Bar {
 		{Name: "beats per hour, QUIC", Got: max(quic[0].Beats, quicSide[0].Beats), Limit: 65},
 		{Name: "false disconnects per client per day, without loss", Got: noLoss.Wrong, Limit: 0},
 		{Name: "false disconnects per client per day, with loss", Got: wrong, Limit: 1.2},
-		{Name: "share of a proven interval left after them", Unit: "%", Got: 100 * left, Limit: 90, Least: true},
+		{Name: "share of a proven interval left after them", Unit: "%", Got: 100 * left, Limit: 90, IsMin: true},
 		{Name: "timeout falls to a quarter: disconnects alone, maximum", Got: float64(f.FallAlone.Deaths[2]), Limit: 10},
 		{Name: "recovered alone, longest", Unit: "min", Got: f.FallAlone.Recovered[2].Minutes(), Limit: 70},
 		{Name: "disconnects of a follower, maximum", Got: float64(f.FallMembers.Deaths[2]), Limit: 2},
 		{Name: "recovered as a follower, 90th percentile", Unit: "min", Got: f.FallMembers.Recovered[1].Minutes(), Limit: 5},
 		{Name: "proxy: disconnects until its limit is learnt, maximum", Got: float64(f.Paths.Learn), Limit: 3},
 		{Name: "proxy: disconnects after its limit has fallen, maximum", Got: float64(f.Paths.Fall), Limit: 3},
-		{Name: "proxy: share of its limit that is used, minimum", Unit: "%", Got: 100 * f.Paths.Used, Limit: 85, Least: true},
-		{Name: "proxy: the same after it has restarted", Unit: "%", Got: 100 * f.Paths.Kept, Limit: 75, Least: true},
+		{Name: "proxy: share of its limit that is used, minimum", Unit: "%", Got: 100 * f.Paths.Used, Limit: 85, IsMin: true},
+		{Name: "proxy: the same after it has restarted", Unit: "%", Got: 100 * f.Paths.Kept, Limit: 75, IsMin: true},
 		{Name: "limit learnt: disconnects of followers behind a proxy", Got: float64(f.Paths.BehindProxy), Limit: 0},
 		{Name: "limit learnt: the same after a fall", Got: float64(f.Paths.AfterFall), Limit: 0},
 		{Name: "limit learnt: the same behind a NAT, with desktop browsers", Got: float64(f.Paths.BehindNAT), Limit: 0},

@@ -30,9 +30,9 @@ func (o *Options) Herd(clients int, interval time.Duration, spread bool) float64
 			now += next
 		}
 	}
-	most, sum := 0, 0
+	peak, sum := 0, 0
 	for _, n := range beats[:len(beats)-1] {
-		most, sum = max(most, n), sum+n
+		peak, sum = max(peak, n), sum+n
 	}
-	return float64(most) * float64(len(beats)-1) / float64(sum)
+	return float64(peak) * float64(len(beats)-1) / float64(sum)
 }

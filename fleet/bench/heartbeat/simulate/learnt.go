@@ -31,8 +31,8 @@ type learnt struct {
 	// From the last heartbeat or connect.
 	interval, watchdog time.Duration
 
-	best  time.Duration // the longest silence that was ever proven
-	least float64       // the smallest later value of proven, as a part of best
+	best    time.Duration // the longest silence that was ever proven
+	minLeft float64       // the smallest later value of proven, as a part of best
 }
 
 const never = 1000 * 24 * time.Hour
@@ -66,8 +66,8 @@ func (l *learnt) plan(at time.Time, e heartbeat.Estimate) {
 	l.watchdog = l.tracker.Watchdog()
 	l.saved = l.tracker.Saved(l.rules, at)
 	l.best = max(l.best, l.saved.Proven)
-	if left := float64(l.saved.Proven) / float64(l.best); l.least == 0 || left < l.least {
-		l.least = left
+	if left := float64(l.saved.Proven) / float64(l.best); l.minLeft == 0 || left < l.minLeft {
+		l.minLeft = left
 	}
 }
 
@@ -100,7 +100,7 @@ func (l *learnt) done(now time.Duration, s silence) {
 		_, o := l.tracker.Failed(l.rules, heartbeat.Failure{Silence: s.length, Ping: heartbeat.Acked}, at)
 		l.observe(o, at)
 		l.plan(at, l.estimate(at))
-	case cut:
+	case idleDisconnect:
 		l.classes.Leave(l.class, at)
 		l.connect(now, heartbeat.Failure{Silence: s.length, Reconnect: reconnect})
 	case refused, expired, broken:

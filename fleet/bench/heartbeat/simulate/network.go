@@ -150,7 +150,7 @@ const (
 	revived                // the network had dropped the connection: see NAT
 	refused
 	expired
-	cut // a proxy closed the connection
+	idleDisconnect // a proxy closed the connection
 )
 
 // A silence is the time from a connection's last packet until it works again.
@@ -174,7 +174,7 @@ func (n *network) serverBeats(now, length, repeat, watchdog time.Duration) silen
 		}
 		if length >= memory {
 			measured := memory + time.Duration(n.rand.Int64N(int64(roundTrip)))
-			return silence{length: min(measured, length), lasts: memory + reconnect, dark: reconnect, beats: 1, ending: cut}
+			return silence{length: min(measured, length), lasts: memory + reconnect, dark: reconnect, beats: 1, ending: idleDisconnect}
 		}
 	case n.keepAlive > 0 && n.keepAlive < memory:
 		memory = never

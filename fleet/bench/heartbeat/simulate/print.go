@@ -51,20 +51,20 @@ func (l Line) print(w io.Writer) {
 		}
 	}
 	_, _ = fmt.Fprintf(w, "%.1f\t", a.Deaths+a.Revived)
-	if a.Right < most {
+	if a.Right < peak {
 		_, _ = fmt.Fprintf(w, "never: %.0f %%\t\t\n", 100*(1-a.Right))
 		return
 	}
 	_, _ = fmt.Fprintf(w, "%s, %s\t%d, %d\t\n", human.Duration(a.RightAfter[0].Round(time.Minute)), human.Duration(a.RightAfter[1].Round(time.Minute)), a.RightBeats[0], a.RightBeats[1])
 }
 
-// most is the share of clients that must have found the interval for the quantiles to be
+// peak is the share of clients that must have found the interval for the quantiles to be
 // meaningful.
-const most = 0.9
+const peak = 0.9
 
 func (b Bar) print(w io.Writer) {
 	limit, verdict := "at most", "met"
-	if b.Least {
+	if b.IsMin {
 		limit = "at least"
 	}
 	if !b.Met() {

@@ -50,7 +50,7 @@ func (t *tally) count(a *actor, now time.Duration) {
 	case revived:
 		t.revived++
 		t.failures = append(t.failures, now)
-	case refused, expired, cut:
+	case refused, expired, idleDisconnect:
 		t.deaths++
 		t.failures = append(t.failures, now)
 	case answered:

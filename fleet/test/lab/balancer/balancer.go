@@ -89,12 +89,12 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	}
 	l := balancer{region: s.Region, client: client, proxies: map[string]*proxy{}}
 	defer l.running.Wait()
-	for said := ""; ; {
+	for lastLogged := ""; ; {
 		// If the API server does not answer, the last known ports are still sent to the
 		// healthy nodes.
-		if err := l.look(ctx); err != nil && err.Error() != said && ctx.Err() == nil {
-			said = err.Error()
-			fmt.Fprintln(log, said)
+		if err := l.look(ctx); err != nil && err.Error() != lastLogged && ctx.Err() == nil {
+			lastLogged = err.Error()
+			fmt.Fprintln(log, lastLogged)
 		}
 		if err := l.set(ctx); err != nil && ctx.Err() == nil {
 			fmt.Fprintln(log, err)

@@ -10,25 +10,25 @@ import (
 	"time"
 )
 
-// notice is how long a node must be healthy, or unhealthy, before a balancer believes it.
+// healthChangeDelay is how long a node must be healthy, or unhealthy, before a balancer believes it.
 // On AWS, two checks that are ten seconds apart must fail.
-const notice = 20 * time.Second
+const healthChangeDelay = 20 * time.Second
 
-// patience is the timeout of a node's health check.
-const patience = 500 * time.Millisecond
+// checkTimeout is the timeout of a node's health check.
+const checkTimeout = 500 * time.Millisecond
 
 // A pool has what the balancer of a Service believes about the nodes, by their addresses.
-type pool map[string]belief
+type pool map[string]nodeHealth
 
-type belief struct {
+type nodeHealth struct {
 	healthy   bool
 	confirmed time.Time // when a check last agreed
 }
 
 // record takes the result of a check. The first one is believed at once.
 func (p pool) record(node string, healthy bool, now time.Time) {
-	if b, known := p[node]; !known || b.healthy == healthy || now.Sub(b.confirmed) >= notice {
-		p[node] = belief{healthy, now}
+	if b, known := p[node]; !known || b.healthy == healthy || now.Sub(b.confirmed) >= healthChangeDelay {
+		p[node] = nodeHealth{healthy, now}
 	}
 }
 
@@ -48,7 +48,7 @@ func (p pool) targets(nodes []string) (healthy []string) {
 // healthy asks a node whether it has a pod that accepts connections. Without a health
 // check port, it checks that the kubelet is running.
 func healthy(ctx context.Context, ip string, at int32) bool {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if at == 0 {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(ip, "10250"))

@@ -19,8 +19,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/netns"
 )
 
-// patience is the timeout of one request to the API server.
-const patience = 30 * time.Second
+// requestTimeout is the timeout of one request to the API server.
+const requestTimeout = 30 * time.Second
 
 // Get requests a path from the API server. Like Kubectl, it acts as the region's
 // administrator and connects from the router. Use it for polling, because starting
@@ -37,7 +37,7 @@ func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	}
 	// Use our own client, because client-go keeps its clients and their connections until
 	// the process ends.
-	client, err := rest.UnversionedRESTClientForConfigAndClient(config, &http.Client{Timeout: patience, Transport: &http.Transport{
+	client, err := rest.UnversionedRESTClientForConfigAndClient(config, &http.Client{Timeout: requestTimeout, Transport: &http.Transport{
 		TLSClientConfig:   settings,
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, network, addr string) (conn net.Conn, err error) {

@@ -89,7 +89,7 @@ type remembered struct {
 }
 
 // once returns the cached answer, or asks for a new one. An empty answer is not cached.
-func (r *remembered) once(ask func() ([]string, error), question ...string) ([]string, error) {
+func (r *remembered) once(fetch func() ([]string, error), question ...string) ([]string, error) {
 	if now := time.Now(); now.After(r.until) {
 		r.known, r.until = map[string][]string{}, now.Add(time.Minute)
 	}
@@ -97,11 +97,11 @@ func (r *remembered) once(ask func() ([]string, error), question ...string) ([]s
 	if known := r.known[key]; known != nil {
 		return known, nil
 	}
-	answer, err := ask()
-	if err == nil && len(answer) > 0 {
-		r.known[key] = answer
+	response, err := fetch()
+	if err == nil && len(response) > 0 {
+		r.known[key] = response
 	}
-	return answer, err
+	return response, err
 }
 
 func yes(is bool, err error) ([]string, error) {
@@ -112,13 +112,13 @@ func yes(is bool, err error) ([]string, error) {
 }
 
 func (r *remembered) ChainExists(table, chain string) (bool, error) {
-	answer, err := r.once(func() ([]string, error) { return yes(r.IPTablesHandler.ChainExists(table, chain)) }, "chain", table, chain)
-	return answer != nil, err
+	response, err := r.once(func() ([]string, error) { return yes(r.IPTablesHandler.ChainExists(table, chain)) }, "chain", table, chain)
+	return response != nil, err
 }
 
 func (r *remembered) Exists(table, chain string, rule ...string) (bool, error) {
-	answer, err := r.once(func() ([]string, error) { return yes(r.IPTablesHandler.Exists(table, chain, rule...)) }, append([]string{"rule", table, chain}, rule...)...)
-	return answer != nil, err
+	response, err := r.once(func() ([]string, error) { return yes(r.IPTablesHandler.Exists(table, chain, rule...)) }, append([]string{"rule", table, chain}, rule...)...)
+	return response != nil, err
 }
 
 func (r *remembered) List(table, chain string) ([]string, error) {

@@ -32,8 +32,8 @@ const (
 	// weights.
 	age = 100 * time.Millisecond
 	// patience is the timeout for quick operations on a busy machine.
-	patience = time.Minute
-	room     = "lobby"
+	timeout = time.Minute
+	room    = "lobby"
 )
 
 // A world is a cluster of three core processes, one edge that gets their addresses from a
@@ -164,7 +164,7 @@ func (w *world) settles(count int, may ...int) time.Duration {
 		if strays == 0 {
 			return first.Round(time.Millisecond)
 		}
-		if time.Since(began) > patience {
+		if time.Since(began) > timeout {
 			w.t.Fatalf("connections still go elsewhere than to %v", may)
 		}
 	}
@@ -196,11 +196,11 @@ func (w *world) eventually(what string, ok func() bool) {
 	w.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for late := time.After(patience); !ok(); {
+	for late := time.After(timeout); !ok(); {
 		select {
 		case <-tick.C:
 		case <-late:
-			w.t.Fatalf("did not happen within %v: %s", patience, what)
+			w.t.Fatalf("did not happen within %v: %s", timeout, what)
 		}
 	}
 }
@@ -303,7 +303,7 @@ type talk struct {
 
 func startTalk(t *testing.T, endpoint string) *talk {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	c, err := client.Dial(ctx, client.Config{Endpoints: []string{endpoint}, Token: func(context.Context) (string, error) { return "anonymous:ann", nil }})
 	if err != nil {
@@ -328,12 +328,12 @@ func startTalk(t *testing.T, endpoint string) *talk {
 	return k
 }
 
-// pause keeps one user below the default policy's 10 messages a second.
-const pause = 110 * time.Millisecond
+// publishInterval keeps one user below the default policy's 10 messages a second.
+const publishInterval = 110 * time.Millisecond
 
 func (k *talk) publish(ctx context.Context) {
 	defer close(k.done)
-	tick := time.NewTicker(pause)
+	tick := time.NewTicker(publishInterval)
 	defer tick.Stop()
 	for n := 1; ; n++ {
 		select {
@@ -357,7 +357,7 @@ func (k *talk) end() {
 	k.stop()
 	<-k.done
 	want := int(k.acked.Load())
-	for late := time.Now().Add(patience); time.Now().Before(late) && k.count() < want; {
+	for late := time.Now().Add(timeout); time.Now().Before(late) && k.count() < want; {
 		time.Sleep(10 * time.Millisecond)
 	}
 	_ = k.client.Close()

@@ -43,7 +43,7 @@ func startIstio(w *world) *istio {
 
 	definitions := filepath.Join(source(w), "manifests", "charts", "base", "files", "crd-all.gen.yaml")
 	m.kubectl("", "create", "--filename", definitions)
-	m.kubectl("", "wait", "--for=condition=Established", "--all", "--timeout", patience.String(), "customresourcedefinitions")
+	m.kubectl("", "wait", "--for=condition=Established", "--all", "--timeout", timeout.String(), "customresourcedefinitions")
 	m.kubectl("", "create", "namespace", "istio-system")
 
 	m.istiod = &process{
@@ -127,7 +127,7 @@ func (w *world) discard(list ...*process) {
 // output returns the output of a command, which must succeed.
 func (w *world) output(stdin, name string, args ...string) string {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(w.t.Context(), 2*timeout)
 	defer cancel()
 	var wrong strings.Builder
 	cmd := exec.CommandContext(ctx, name, args...)

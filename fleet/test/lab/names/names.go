@@ -65,7 +65,7 @@ func Serve(ctx context.Context, dir string) error {
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	err = dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-		_ = w.WriteMsg(answer(dir, query)) // the client asks again
+		_ = w.WriteMsg(respond(dir, query)) // the client asks again
 	}))
 	if ctx.Err() != nil {
 		return nil
@@ -73,7 +73,7 @@ func Serve(ctx context.Context, dir string) error {
 	return err
 }
 
-func answer(dir string, query *dns.Msg) *dns.Msg {
+func respond(dir string, query *dns.Msg) *dns.Msg {
 	reply := new(dns.Msg).SetReply(query)
 	reply.Authoritative = true
 	q := query.Question[0] // the library refuses queries without exactly one

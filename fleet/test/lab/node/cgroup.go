@@ -69,12 +69,12 @@ func makeCgroup(name string) error {
 
 // removeCgroup removes a group and those below it from every hierarchy, once their last
 // processes are gone. A missing group is not an error.
-func removeCgroup(name string, patience time.Duration) error {
+func removeCgroup(name string, timeout time.Duration) error {
 	roots, err := hierarchies()
 	if err != nil {
 		return err
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(timeout); ; time.Sleep(50 * time.Millisecond) {
 		err = nil
 		for _, root := range roots {
 			err = errors.Join(err, removeTree(filepath.Join(root, name)))

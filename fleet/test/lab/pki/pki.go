@@ -45,8 +45,8 @@ func Ensure(dir string, region plan.Region) error {
 		return err
 	}
 	w := writer{dir: dir}
-	ca := w.authority("ca", "lab-"+region.Name)
-	front := w.authority("front-proxy-ca", "lab-front-proxy-"+region.Name)
+	ca := w.certAuthority("ca", "lab-"+region.Name)
+	front := w.certAuthority("front-proxy-ca", "lab-front-proxy-"+region.Name)
 	w.pair("apiserver", ca.serving("kube-apiserver", "", "localhost", "kubernetes", "kubernetes.default",
 		"kubernetes.default.svc", "kubernetes.default.svc.cluster.local",
 		"127.0.0.1", region.IP(), region.KubernetesIP()))
@@ -76,13 +76,13 @@ type pair struct {
 	err       error
 }
 
-type authority struct {
+type certAuthority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	pem  []byte
 }
 
-func (a *authority) serving(name, group string, hosts ...string) pair {
+func (a *certAuthority) serving(name, group string, hosts ...string) pair {
 	t := subject(name, group)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	for _, h := range hosts {
@@ -95,13 +95,13 @@ func (a *authority) serving(name, group string, hosts ...string) pair {
 	return a.sign(t)
 }
 
-func (a *authority) client(name, group string) pair {
+func (a *certAuthority) client(name, group string) pair {
 	t := subject(name, group)
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	return a.sign(t)
 }
 
-func (a *authority) sign(t *x509.Certificate) pair {
+func (a *certAuthority) sign(t *x509.Certificate) pair {
 	if a == nil {
 		return pair{} // the writer has the error
 	}
@@ -152,7 +152,7 @@ func (w *writer) pair(name string, p pair) {
 	w.file(name+".key", p.key)
 }
 
-func (w *writer) authority(name, commonName string) *authority {
+func (w *writer) certAuthority(name, commonName string) *certAuthority {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		w.err = err
@@ -172,7 +172,7 @@ func (w *writer) authority(name, commonName string) *authority {
 		return nil
 	}
 	encoded, err := encodeKey(key)
-	a := &authority{cert: cert, key: key, pem: block("CERTIFICATE", der)}
+	a := &certAuthority{cert: cert, key: key, pem: block("CERTIFICATE", der)}
 	w.pair(name, pair{cert: a.pem, key: encoded, err: err})
 	return a
 }
@@ -196,7 +196,7 @@ func (w *writer) signer(name string) {
 	w.file(name+".pub", block("PUBLIC KEY", public))
 }
 
-func (w *writer) kubeconfig(name string, region plan.Region, ca *authority, user, group string) {
+func (w *writer) kubeconfig(name string, region plan.Region, ca *certAuthority, user, group string) {
 	p := ca.client(user, group)
 	if w.err == nil {
 		w.err = p.err

@@ -20,40 +20,40 @@ import (
 )
 
 const (
-	patience = 5 * time.Second
-	maxBody  = 1 << 16
+	timeout = 5 * time.Second
+	maxBody = 1 << 16
 )
 
 func main() {
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		name, err := os.Hostname()
-		answer(w, name, err)
+		respond(w, name, err)
 	})
 	http.HandleFunc("/resolve", func(w http.ResponseWriter, r *http.Request) {
 		addrs, err := net.DefaultResolver.LookupHost(r.Context(), r.FormValue("name"))
-		answer(w, strings.Join(addrs, "\n"), err)
+		respond(w, strings.Join(addrs, "\n"), err)
 	})
-	client := &http.Client{Timeout: patience}
+	client := &http.Client{Timeout: timeout}
 	http.HandleFunc("/fetch", func(w http.ResponseWriter, r *http.Request) {
 		req, err := http.NewRequestWithContext(r.Context(), http.MethodGet, r.FormValue("url"), nil)
 		if err != nil {
-			answer(w, "", err)
+			respond(w, "", err)
 			return
 		}
 		resp, err := client.Do(req)
 		if err != nil {
-			answer(w, "", err)
+			respond(w, "", err)
 			return
 		}
 		defer resp.Body.Close()
 		body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody))
-		answer(w, strings.TrimSpace(string(body)), err)
+		respond(w, strings.TrimSpace(string(body)), err)
 	})
-	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: patience}
+	server := &http.Server{Addr: ":8080", ReadHeaderTimeout: timeout}
 	log.Fatal(server.ListenAndServe())
 }
 
-func answer(w http.ResponseWriter, text string, err error) {
+func respond(w http.ResponseWriter, text string, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return

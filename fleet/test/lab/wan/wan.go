@@ -77,10 +77,10 @@ type direction struct {
 	out   *os.File // the far region's device
 	queue chan packet
 
-	mu     sync.Mutex // guards the fields below
-	rule   Rule
-	cut    bool
-	shaper shaper
+	mu          sync.Mutex // guards the fields below
+	rule        Rule
+	partitioned bool
+	shaper      shaper
 
 	packets, bytes, lost, dropped atomic.Uint64
 }
@@ -179,7 +179,7 @@ func (r *router) read(from plan.Region, device *os.File) {
 func (d *direction) accept(data []byte, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.cut {
+	if d.partitioned {
 		d.lost.Add(1)
 		return
 	}
@@ -216,9 +216,9 @@ func (d *direction) deliver(ctx context.Context) {
 				}
 			}
 			d.mu.Lock()
-			cut := d.cut
+			partitioned := d.partitioned
 			d.mu.Unlock()
-			if cut {
+			if partitioned {
 				d.lost.Add(1)
 				continue
 			}
@@ -306,7 +306,7 @@ func (r *router) apply() {
 			}
 			d.mu.Lock()
 			d.rule = r.table.Rules[Direction(from.Name, to.Name)]
-			d.cut = r.table.Cut[from.Name] || r.table.Cut[to.Name]
+			d.partitioned = r.table.Cut[from.Name] || r.table.Cut[to.Name]
 			d.shaper = shaper{rng: rand.New(rand.NewPCG(r.table.Seed, uint64(i)<<32|uint64(j))), last: d.shaper.last}
 			d.mu.Unlock()
 		}

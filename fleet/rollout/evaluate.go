@@ -41,10 +41,10 @@ var serverCloses = []string{"slow_consumer", "overloaded", "internal", "heartbea
 // calculated.
 const minPublishes = 50
 
-// Judge compares the counters of edges at two times, by the edges' names. A new edge
+// Evaluate compares the counters of edges at two times, by the edges' names. A new edge
 // began at zero; an edge that no longer exists is ignored. Known is false while there
 // is too little traffic to judge. Without bounds it is always true.
-func Judge(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gate {
+func Evaluate(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gate {
 	if b == (Bounds{}) {
 		return Gate{Known: true}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/predictor/series"
 )
 
-// ask reads a range up to now from Prometheus.
-func ask(ctx context.Context, o *sourceOptions) (series.Series, series.Repairs, error) {
+// fetchRange reads a range up to now from Prometheus.
+func fetchRange(ctx context.Context, o *sourceOptions) (series.Series, series.Repairs, error) {
 	cfg := demand.Default()
 	cfg.Prometheus, cfg.Query, cfg.Timeout, cfg.Tenant = o.Prometheus, o.Query, o.Timeout, o.Tenant
 	cfg.User, cfg.PasswordFile, cfg.TokenFile, cfg.CAFile = o.User, o.PasswordFile, o.TokenFile, o.CAFile

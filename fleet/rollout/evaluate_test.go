@@ -45,7 +45,7 @@ func TestJudge(t *testing.T) {
 		"slower than the last bucket":    {Bounds{Latency: time.Second}, nil, map[string]Sample{"a": {Published: 100, Latency: []Bucket{{1, 0}, {math.Inf(1), 100}}}}, true, "beyond the last bucket"},
 		"exactly at the bound is within": {Bounds{Errors: 1}, nil, map[string]Sample{"a": sample(990, 0, 10, 0)}, true, ""},
 	} {
-		g := Judge(c.bounds, c.before, c.after, 2*time.Minute)
+		g := Evaluate(c.bounds, c.before, c.after, 2*time.Minute)
 		text := strings.Join(g.Broken, "; ")
 		if g.Known != c.known || (text == "") != (c.broken == "") || !strings.Contains(text, c.broken) {
 			t.Errorf("%s: %+v, want known %v and %q", name, g, c.known, c.broken)

@@ -11,22 +11,22 @@ import (
 // no moment without it, and it stays in force even if the process that rolls out
 // stops. No pod template refers to the ConfigMap, so changing it restarts no pod.
 
-// holdFile is separate from the other objects of the core part, because a rollout
+// levelPinFile is separate from the other objects of the core part, because a rollout
 // changes only this file.
-const holdFile = "rollout.yaml"
+const levelPinFile = "rollout.yaml"
 
-func hold(namespace, why string) object {
+func levelPin(namespace, why string) object {
 	return object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": "core-rollout", "namespace": namespace}, "data": object{"hold": why}}
 }
 
-// Holds returns the files that keep the core nodes' data readable for the previous
+// LevelPins returns the files that keep the core nodes' data readable for the previous
 // version. During a rollout they replace the ones that Render makes. why is the
 // reason that core nodes show.
-func Holds(f *spec.Fleet, why string) Files {
+func LevelPins(f *spec.Fleet, why string) Files {
 	files := Files{}
 	for _, r := range f.Regions {
 		for _, c := range r.Clusters {
-			files[path.Join(Dir(r.Name, c.Name), "core", holdFile)] = text(hold(f.Namespace, why))
+			files[path.Join(Dir(r.Name, c.Name), "core", levelPinFile)] = text(levelPin(f.Namespace, why))
 		}
 	}
 	return files
