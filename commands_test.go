@@ -14,11 +14,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-//go:generate go test -run ^TestTheReferenceIsCurrent$ . -update
+//go:generate go test -run ^TestCommandReferenceIsCurrent$ . -update
 
 var update = flag.Bool("update", false, "write the reference of the commands again")
 
-func TestTheReferenceIsCurrent(t *testing.T) {
+func TestCommandReferenceIsCurrent(t *testing.T) {
 	const (
 		page = "docs/reference/commands.md"
 		mark = "<!-- Generated from the tree of commands by: go generate . -->\n\n"
@@ -37,7 +37,7 @@ func TestTheReferenceIsCurrent(t *testing.T) {
 	}
 }
 
-func TestEveryCommandExplainsItself(t *testing.T) {
+func TestCommandsHaveHelp(t *testing.T) {
 	summary := regexp.MustCompile(`^[A-Z][^\n]{8,78}[^.\n]$`)
 	for p := range commands().All() {
 		c := p.Command()
@@ -99,7 +99,7 @@ func TestExamplesAreAccepted(t *testing.T) {
 	}
 }
 
-func TestTheProgramAnswers(t *testing.T) {
+func TestProgramResponds(t *testing.T) {
 	for line, want := range map[string]string{
 		"":               "0 Barrage: ",
 		"--version":      "0 barrage ",

@@ -80,7 +80,7 @@ func TestRenderedConfigurationsAreTaken(t *testing.T) {
 }
 
 // Whatever a process demands to be told, its defaults are shown.
-func TestEveryProcessShowsItsDefaults(t *testing.T) {
+func TestProcessesShowDefaults(t *testing.T) {
 	for _, name := range []string{"core", "dev", "edge-node", "federation", "predictor"} {
 		var out bytes.Buffer
 		run(t.Context(), []string{"config", "show", "--for", name}, &out, io.Discard)

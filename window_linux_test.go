@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestATrialEndsWithItsWindow(t *testing.T) {
+func TestDevServerEndsWithItsWindow(t *testing.T) {
 	need.Tier(t, need.Slow)
 	window, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {

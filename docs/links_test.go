@@ -48,8 +48,8 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-// TestTheReadmeListsEveryPage keeps pages from being forgotten: the README has the only index.
-func TestTheReadmeListsEveryPage(t *testing.T) {
+// TestReadmeListsEveryPage keeps pages from being forgotten: the README has the only index.
+func TestReadmeListsEveryPage(t *testing.T) {
 	readme := readText(t, "../README.md")
 	for _, folder := range []string{"guide", "reference", "internals", "results"} {
 		pages, err := filepath.Glob(folder + "/*.md")

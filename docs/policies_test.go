@@ -9,7 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-func TestEveryKeyOfAPolicyIsDescribed(t *testing.T) {
+func TestPolicyKeysAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("reference/policies.md")
 	if err != nil {
 		t.Fatal(err)

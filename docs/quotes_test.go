@@ -55,7 +55,7 @@ func TestQuotedMessagesAreInTheSources(t *testing.T) {
 	}
 }
 
-func TestARewordedMessageIsNoticed(t *testing.T) {
+func TestRewordedMessageIsNoticed(t *testing.T) {
 	sources := messages{}
 	for _, s := range []string{"shard %d: %w", "disk of %s is nearly full; refusing new proposals", "%s is %s"} {
 		sources.add(s)

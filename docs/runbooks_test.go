@@ -16,7 +16,7 @@ var (
 
 // Every alert has a runbook of the same name, which says what users see and gives three
 // commands to start with. Every runbook belongs to an alert, or is linked from one that does.
-func TestEveryAlertHasItsRunbook(t *testing.T) {
+func TestAlertsHaveRunbooks(t *testing.T) {
 	rules, err := os.ReadFile("../fleet/manifests/monitoring/alerts.yaml")
 	if err != nil {
 		t.Fatal(err)

@@ -59,7 +59,7 @@ func TestCompileRefuses(t *testing.T) {
 	}
 }
 
-func TestNothingIsFoundInNothing(t *testing.T) {
+func TestEmptyInputHasNoMatches(t *testing.T) {
 	for _, engine := range []string{"", "folded", "cloudflare"} {
 		empty := compile(t, nil, engine)
 		one := compile(t, masked("bad"), engine)
@@ -213,7 +213,7 @@ func largeTextsTakeTimeByTheirLength(t *testing.T) {
 	}
 }
 
-func TestAListThatMatchesEverythingMatches(t *testing.T) {
+func TestCatchAllListMatches(t *testing.T) {
 	f := compile(t, everything(), "")
 	hits := 0
 	texts := corpus.Clean(1000, 3)

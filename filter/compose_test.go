@@ -89,7 +89,7 @@ func TestOtherExceptionsNeedNoAccents(t *testing.T) {
 }
 
 // A number after a word is the cheapest way around a filter.
-func TestANumberBehindAWordHidesNothing(t *testing.T) {
+func TestTrailingNumberHidesNothing(t *testing.T) {
 	for _, c := range []struct {
 		word, text string
 		found      bool

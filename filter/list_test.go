@@ -25,7 +25,7 @@ func withoutLines(l *List) List {
 	return c
 }
 
-func TestAListIsRead(t *testing.T) {
+func TestListIsRead(t *testing.T) {
 	source, err := os.ReadFile("testdata/chat-en.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func TestProblemsOfLists(t *testing.T) {
 	}
 }
 
-func TestAListNeedsAName(t *testing.T) {
+func TestListNeedsName(t *testing.T) {
 	for _, name := range []string{"", "my list", strings.Repeat("x", MaxName+1)} {
 		if _, problems := ParseList(name, []byte("%list 1\na\n")); !Fatal(problems) || !strings.Contains(fmt.Sprint(problems), "%name") {
 			t.Errorf("%q: %v", name, problems)
@@ -216,7 +216,7 @@ func TestDefaults(t *testing.T) {
 	mustReadBack(t, l)
 }
 
-func TestOnlyTheFirstProblemsAreTold(t *testing.T) {
+func TestListProblemsAreCapped(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("%list 1\nword\n")
 	for range 3 * MaxProblems {
@@ -258,7 +258,7 @@ func bigList() []byte {
 }
 
 // BenchmarkParseList measures how long this takes.
-func TestATenMegabyteListIsRead(t *testing.T) {
+func TestTenMegabyteListIsRead(t *testing.T) {
 	need.Tier(t, need.Slow)
 	if l, problems := ParseList("big", bigList()); len(problems) > 0 || len(l.Entries) < 300_000 {
 		t.Fatalf("%d entries, %v", len(l.Entries), problems)

@@ -65,13 +65,13 @@ func TestOrdinaryWritingIsNoEvasion(t *testing.T) {
 	}
 }
 
-func TestAnExceptionInHiraganaLeavesKatakanaAlone(t *testing.T) {
+func TestExceptionInHiraganaLeavesKatakanaAlone(t *testing.T) {
 	if !finds(t, "バカ\n!ばか", filter.Normal, "お前はバカだ") {
 		t.Error("the exception switches the word off")
 	}
 }
 
-func TestAnExactEntryIsFoundOnlyAsWritten(t *testing.T) {
+func TestExactEntryIsFoundOnlyAsWritten(t *testing.T) {
 	for _, c := range []struct{ list, same, other string }{
 		{"shit", "oh SHIT!|sh\u200bit", "sh1t|s.h.i.t|shiiit|shït|ｓｈｉｔ|shitty|shit\u0301"},
 		{"shit*", "shitty", "sh1tty"},

@@ -16,7 +16,7 @@ import (
 )
 
 // Several goroutines may use one filter at the same time.
-func TestAFilterIsSharedByGoroutines(t *testing.T) {
+func TestFilterIsSharedByGoroutines(t *testing.T) {
 	entries := append(corpus.List(), listed(t, corpus.Words(500))...)
 	for _, engine := range []string{"folded", "cloudflare"} {
 		f := compile(t, entries, engine)
@@ -130,7 +130,7 @@ func median(of []float64) float64 {
 
 // The garbage collector has to scan only memory with pointers. In a filter, only the few
 // words with symbols between their letters have any.
-func TestALargeFilterIsLittleGarbageCollectorsWork(t *testing.T) {
+func TestLargeFilterHasLowGCCost(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const words, most = 100_000, 1 << 20 // one more pointer for each word would exceed it
 	scannable := func() int64 {

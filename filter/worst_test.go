@@ -118,7 +118,7 @@ func slowest(words []string, r *rand.Rand) []family {
 
 // No text takes many more steps than ordinary chat of the same length.
 // BenchmarkSlowestTexts measures the time of the same texts.
-func TestNoTextIsMuchDearerThanOrdinaryOnes(t *testing.T) {
+func TestWorstCaseCostIsBounded(t *testing.T) {
 	need.Tier(t, need.Slow)
 	withSteps(t, noTextIsMuchDearerThanOrdinaryOnes)
 }

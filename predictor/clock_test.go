@@ -43,7 +43,7 @@ func wholeHistory(t *testing.T, s *service, missing int) {
 
 // Whatever the machine's clock says at the start, a predictor continues with the stored
 // history and forecasts by the clock of the load's source.
-func TestAWrongClockAtTheStart(t *testing.T) {
+func TestWrongClockAtStart(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, off := range []time.Duration{10 * time.Second, time.Hour, 25 * time.Hour, 30 * 365 * day} {
 		for _, ahead := range []time.Duration{off, -off} {
@@ -86,7 +86,7 @@ func TestAWrongClockAtTheStart(t *testing.T) {
 
 // The difference from the source's clock can change while a predictor runs, if its
 // machine is suspended or the source's clock is set.
-func TestTheTimeChangesWhileItRuns(t *testing.T) {
+func TestClockChangesAtRuntime(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, c := range []struct {
 		ahead   time.Duration

@@ -115,7 +115,7 @@ func (c *cluster) failures() float64 {
 	return testutil.ToFloat64(c.m.errors.WithLabelValues(errorDeletion))
 }
 
-func TestEdgesAreAskedWhatTheirRemovalCosts(t *testing.T) {
+func TestDeletionCostsAreFetchedFromEdges(t *testing.T) {
 	ending, starting, core := pod("ending", "10.0.0.5", "7"), pod("starting", "", ""), pod("core", "10.0.0.6", "")
 	ending.DeletionTimestamp, ending.Finalizers = &metav1.Time{Time: time.Now()}, []string{"a/b"}
 	starting.Status.Phase = corev1.PodPending
@@ -180,7 +180,7 @@ func TestWritesAreBounded(t *testing.T) {
 	})
 }
 
-func TestWhatFailsLeavesCostsAsTheyAre(t *testing.T) {
+func TestDeletionCostsSurviveFailures(t *testing.T) {
 	c := newCluster(t, nil, pod("a", "10.0.0.1", "5"), pod("b", "10.0.0.2", "5"), pod("c", "10.0.0.3", "5"))
 	c.fetch = func(context.Context, string) (float64, error) { return 100, nil }
 	for _, step := range []struct {
@@ -200,7 +200,7 @@ func TestWhatFailsLeavesCostsAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestADeletionCostThatCannotWork(t *testing.T) {
+func TestDeletionCostMisconfigured(t *testing.T) {
 	for wantText, change := range map[string]func(*DeletionCost){
 		"pods":   func(c *DeletionCost) { c.Pods = "=edge" },
 		"port":   func(c *DeletionCost) { c.Port = 0 },

@@ -217,7 +217,7 @@ func (r *running) agesToNothing(fade time.Duration, meanwhile func()) {
 	}
 }
 
-func TestAPrometheusThatIsPausedKilledAndGarbage(t *testing.T) {
+func TestPrometheusFaults(t *testing.T) {
 	need.Tier(t, need.Slow)
 	var load atomic.Int64
 	load.Store(1000)

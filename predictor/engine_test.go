@@ -53,7 +53,7 @@ func follow(t *testing.T, cfg Config, start, from, until time.Time, load func(ti
 }
 
 // The clocks have changed in the night before the eighth show.
-func TestANightlyShowIsPreparedFor(t *testing.T) {
+func TestNightlyShowIsPreparedFor(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestANightlyShowIsPreparedFor(t *testing.T) {
 }
 
 // One wrong scrape is read for a minute, either while the predictor runs or as part of its history.
-func TestOneAbsurdSampleIsForgotten(t *testing.T) {
+func TestSingleOutlierIsIgnored(t *testing.T) {
 	wrong := time.Date(2026, 1, 8, 12, 0, 0, 0, time.UTC)
 	load := func(at time.Time) float64 {
 		if at.Truncate(time.Minute).Equal(wrong) {

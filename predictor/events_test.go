@@ -29,7 +29,7 @@ const nightly = "start: 01:10, end: 01:40, repeat: daily, timezone: Europe/Berli
 
 func flat(time.Time) float64 { return 8000 }
 
-func TestAnAnnouncedEventIsAFloor(t *testing.T) {
+func TestAnnouncedEventIsFloor(t *testing.T) {
 	for name, change := range map[string]func(*Config, *fake){
 		"quantile":      func(*Config, *fake) {},
 		"per_pod":       func(c *Config, _ *fake) { c.Plan.PerPod = 2000 },
@@ -64,7 +64,7 @@ func TestAnAnnouncedEventIsAFloor(t *testing.T) {
 	}
 }
 
-func TestTheFloorFollowsTheSourcesClockAndTheLearntLoadPerPod(t *testing.T) {
+func TestFloorFollowsSourceClockAndPodLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		announce(t, &cfg, nightly)
@@ -164,7 +164,7 @@ func TestEventsOfAServerOutliveIt(t *testing.T) {
 	until(t, "the event is cancelled", func() bool { return r.published() < 72000 })
 }
 
-func TestAFileOfEventsIsChecked(t *testing.T) {
+func TestFileOfEventsIsChecked(t *testing.T) {
 	cfg := testConfig()
 	if warnings, err := cfg.CheckFiles(); warnings != nil || err != nil {
 		t.Error(warnings, err)
@@ -181,7 +181,7 @@ func TestAFileOfEventsIsChecked(t *testing.T) {
 	}
 }
 
-func TestTheLogAndTheAgeShowProblemsOfEvents(t *testing.T) {
+func TestLogAndAgeShowProblemsOfEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()
 		announce(t, &cfg, "start: tomorrow")

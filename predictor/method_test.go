@@ -57,7 +57,7 @@ func TestThreeDaysForeseeACrowd(t *testing.T) {
 
 // The configured method makes the forecast. Its weight and its own error are
 // published as metrics.
-func TestTheMethodIsChosen(t *testing.T) {
+func TestMethodIsChosen(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for method, alone := range map[string]bool{Ensemble: false, EMDARIMA: true} {
 		cfg := Default()
@@ -92,7 +92,7 @@ func TestTheMethodIsChosen(t *testing.T) {
 }
 
 // If a pod can carry less than configured, the quantile asks for more load.
-func TestAQuantileKnowsWhatAPodCarries(t *testing.T) {
+func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
 	p := &peak{made: &made, perPod: 100, more: 1}
 	if got := p.Want(1000, 0); got != 1000 {

@@ -138,7 +138,7 @@ func pass(d time.Duration) {
 
 var errDown = &demand.Error{Kind: demand.Unreachable, Err: errors.New("down")}
 
-func TestAForecastIsTold(t *testing.T) {
+func TestForecastIsPublished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := &fake{load: daily}
 		s, stop := begin(t, testConfig(), source)
@@ -162,7 +162,7 @@ func TestAForecastIsTold(t *testing.T) {
 
 // The current load is published while it is known. After that there must be an error,
 // because 0 would make an autoscaler scale down.
-func TestTheLoadOfNowIsKnownOrNot(t *testing.T) {
+func TestCurrentLoadAvailability(t *testing.T) {
 	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		f := &fake{load: daily}
@@ -233,7 +233,7 @@ func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
 	}
 }
 
-func TestWhatWasMissedIsReadLater(t *testing.T) {
+func TestMissedSamplesAreBackfilled(t *testing.T) {
 	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		source := &fake{load: daily}
@@ -287,7 +287,7 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	}
 }
 
-func TestItBeginsWithoutAHistory(t *testing.T) {
+func TestServiceStartsWithoutHistory(t *testing.T) {
 	for name, c := range map[string]struct {
 		past error
 		fits float64
@@ -323,7 +323,7 @@ func TestItBeginsWithoutAHistory(t *testing.T) {
 	}
 }
 
-func TestAStateLastsOverARestart(t *testing.T) {
+func TestStateSurvivesRestart(t *testing.T) {
 	need.Tier(t, need.Slow)
 	path := filepath.Join(t.TempDir(), "state")
 	run := func(t *testing.T, source *fake) (samples int, errs float64) {
@@ -384,7 +384,7 @@ func TestAStateLastsOverARestart(t *testing.T) {
 	}
 }
 
-func TestAScheduleIsAnInput(t *testing.T) {
+func TestScheduleIsInput(t *testing.T) {
 	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "events.yaml")
@@ -442,7 +442,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 
 // With a step below five seconds, a week has too many steps to be a season. Then only the
 // day is used, also by the capacity policy.
-func TestAShortStepWorksWithALoadPerPod(t *testing.T) {
+func TestShortStepWorksWithLoadPerPod(t *testing.T) {
 	cfg := testConfig()
 	cfg.Step, cfg.Tick, cfg.Horizon, cfg.Plan.PerPod = 2*time.Second, 2*time.Second, 2*time.Minute, 100
 	if err := cfg.Validate(); err != nil {
@@ -493,7 +493,7 @@ func TestPodsAreWantedAheadOfARise(t *testing.T) {
 // Pods that are overloaded below their configured load lead to more pods. This is
 // learnt from the history at the start, and from every tick after it. Failed readings
 // change nothing.
-func TestWhatAPodCarriesIsLearnt(t *testing.T) {
+func TestPodCapacityIsLearnt(t *testing.T) {
 	need.Tier(t, need.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		cfg := testConfig()

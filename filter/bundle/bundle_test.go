@@ -53,7 +53,7 @@ func mustMake(t testing.TB, key ed25519.PrivateKey) []byte {
 	return data
 }
 
-func TestABundleIsOpenedAsItWasMade(t *testing.T) {
+func TestBundleRoundTrip(t *testing.T) {
 	key := keyOf("k")
 	data := mustMake(t, key)
 	if again := mustMake(t, key); !bytes.Equal(data, again) {
@@ -94,7 +94,7 @@ func TestABundleIsOpenedAsItWasMade(t *testing.T) {
 	}
 }
 
-func TestOnlyTrustedBundlesAreOpened(t *testing.T) {
+func TestOpenRefusesUntrustedBundles(t *testing.T) {
 	key, other := keyOf("k"), keyOf("other")
 	if _, err := bundle.Open(mustMake(t, nil), []ed25519.PublicKey{public(key)}); !errors.Is(err, bundle.ErrUnsigned) {
 		t.Errorf("not signed: %v", err)
@@ -155,7 +155,7 @@ func TestDamageIsFound(t *testing.T) {
 	}
 }
 
-func TestANewerFormatIsNamed(t *testing.T) {
+func TestNewerFormatIsNamed(t *testing.T) {
 	data := mustMake(t, keyOf("k"))
 	binary.BigEndian.PutUint16(data[8:], 3)
 	if _, err := bundle.Open(data, []ed25519.PublicKey{public(keyOf("k"))}); !errors.Is(err, bundle.ErrNewer) {

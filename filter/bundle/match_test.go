@@ -13,7 +13,7 @@ import (
 )
 
 // The file is in the form of release 0.2.0, with the words hell, バカ and "#match 0".
-func TestAnOlderBundleKeepsItsMeaning(t *testing.T) {
+func TestOlderBundleKeepsItsMeaning(t *testing.T) {
 	data, err := os.ReadFile("testdata/0.2.0.bundle")
 	if err != nil {
 		t.Fatal(err)

@@ -270,7 +270,7 @@ func TestTextsAreTried(t *testing.T) {
 	}
 }
 
-func TestABadListIsNotTried(t *testing.T) {
+func TestBadListIsNotTried(t *testing.T) {
 	for _, text := range []string{"zounds\n", "%list 1\n" + strings.Repeat("ab", 40) + "\n"} {
 		if _, diagnostics, err := invoke(t, "", "test", write(t, "w.txt", text), "zounds"); err == nil || !strings.Contains(diagnostics, "w.txt:") {
 			t.Errorf("%v %s", err, diagnostics)
@@ -315,7 +315,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-func TestATenMegabyteListIsChecked(t *testing.T) {
+func TestTenMegabyteListIsChecked(t *testing.T) {
 	need.Tier(t, need.Slow)
 	b := []byte("%list 1\n%default category=spam\n")
 	for i := 0; len(b) < 10<<20; i++ {

@@ -58,7 +58,7 @@ func TestFramesAndHeadersAreNoWords(t *testing.T) {
 	}
 }
 
-func TestWhatOnlyLooksLikeAFrameKeepsItsMeaning(t *testing.T) {
+func TestFrameLookalikeKeepsMeaning(t *testing.T) {
 	for body, want := range map[string]string{
 		"[doge]\n{x}\nzounds\n":                       "[doge]/{x}/zounds",
 		"|赌博|\n|加微|\n|六合|\n":                          "赌博/加微/六合",
@@ -74,7 +74,7 @@ func TestWhatOnlyLooksLikeAFrameKeepsItsMeaning(t *testing.T) {
 	}
 }
 
-func TestAListThatWouldFindNothingIsTold(t *testing.T) {
+func TestIneffectiveListIsReported(t *testing.T) {
 	for body, want := range map[string]string{
 		"[\n\"zounds\",\n\"egad\",\n]\n":                      "the list is JSON, but cannot be read",
 		`[{"id":"a","match":"zounds|z0unds"}]`:                `which member has the words: "id, match"`,

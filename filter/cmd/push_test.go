@@ -171,7 +171,7 @@ func TestPushReadsListsAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-func TestABundleIsPushedAsItIs(t *testing.T) {
+func TestPushSendsBundleUnchanged(t *testing.T) {
 	f := newFakeCore()
 	flags, key := serve(t, f)
 	text := write(t, "rude.txt", twoWords)
@@ -239,7 +239,7 @@ func mustOpen(t *testing.T, data []byte, key ed25519.PrivateKey) *bundle.Bundle 
 	return b
 }
 
-func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
+func TestPushFailsUnlessEdgesAccept(t *testing.T) {
 	refuses := func(e *rpc.Edge, f *rpc.FilterSet) *rpc.FilterReport {
 		if e.GetRegion() == "us" {
 			return &rpc.FilterReport{Name: f.GetName(), Refused: f.GetStages()[0].GetVersion(), Problem: "a jump\x1b of the hit rate"}
@@ -276,7 +276,7 @@ func TestAPushThatEdgesDoNotTakeIsAnError(t *testing.T) {
 }
 
 // An edge may accept a bundle that it refused before.
-func TestAnOldRefusalIsNotTheAnswer(t *testing.T) {
+func TestPushIgnoresOldRefusal(t *testing.T) {
 	f := newFakeCore()
 	f.state.Edges = f.state.Edges[:1]
 	flags, key := serve(t, f)

@@ -53,7 +53,7 @@ func TestDirectivesThatASpreadsheetSaved(t *testing.T) {
 	contains(t, must(t, "test", list, "zounds"), "severity 2, a, b)")
 }
 
-func TestAShortListInACodePage(t *testing.T) {
+func TestShortListInCodePage(t *testing.T) {
 	for text, want := range map[string]string{
 		"1. дурак\r\n2. сука\r\n3. идиот\r\n4. козёл\r\n5. мразь\r\n": "read as Windows-1251",
 		"дурак\r\n": "its encoding cannot be told; save it as UTF-8",
@@ -82,7 +82,7 @@ func TestMarksWithoutEffectAreTold(t *testing.T) {
 	contains(t, must(t, "test", write(t, "t.txt", "%list 1\n|バカ|\n!バカンス\n"), "バカンス", "aバカ", "バカヤロー"), "pass    バカンス", "pass    aバカ", "mask    バカヤロー")
 }
 
-func TestAFileThatIsTriedAsAMessageIsTold(t *testing.T) {
+func TestFileTriedAsMessageIsReported(t *testing.T) {
 	list := write(t, "t.txt", words)
 	_, output, err := invoke(t, "", "test", list, list, "hello")
 	if err != nil || strings.Count(output, "is tried as a message") != 1 {

@@ -66,7 +66,7 @@ func TestOrdinaryListsStayAsTheyAre(t *testing.T) {
 	}
 }
 
-func TestAWordWithWhatStandsAroundItIsTold(t *testing.T) {
+func TestDecoratedWordIsReported(t *testing.T) {
 	list, _ := filter.ParseList("t", []byte("%list 1\n%name t\n(zounds\ngadzooks\negad\n"))
 	s := &set{lists: []*filter.List{list}, files: []string{"t.txt"}, entries: list.Entries}
 	s.compileSet(defaultMaxHits)

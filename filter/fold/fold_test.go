@@ -7,7 +7,7 @@ import (
 )
 
 // Each rune of text counts as the rune of canonical at the same index.
-func TestWhatCountsAsTheSame(t *testing.T) {
+func TestFoldEquivalentForms(t *testing.T) {
 	for name, cases := range map[string][][2]string{
 		"case":              {{"ABCxyz", "abcxyz"}, {"ÀÉÎÕÜ", "aeiou"}, {"ΣςσΛ", "σσσλ"}, {"ДЖд", "джд"}, {"ẞß", "ßß"}, {"ſ", "s"}},
 		"width":             {{"ＦｕＣＫ１２３", "fuck123"}, {"ｶｱｯｰ", "かあっー"}, {"ﾡﾢ", "ᄀᄁ"}},
@@ -42,7 +42,7 @@ func TestWhatCountsAsTheSame(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotCountAsTheSame(t *testing.T) {
+func TestFoldDistinctForms(t *testing.T) {
 	for _, c := range []string{
 		"末未", "日曰", "土士", "己已", "人入", "大太", // they look alike, but all are everyday characters
 		"o〇", "o○", "一ー", "一-", "口o", "丨l", "卜t", "口ロ", "力カ", "二ニ", // Han characters do not stand for letters, nor kana for Han characters
@@ -60,7 +60,7 @@ func TestWhatDoesNotCountAsTheSame(t *testing.T) {
 	}
 }
 
-func TestWhatIsSkipped(t *testing.T) {
+func TestFoldSkippedRunes(t *testing.T) {
 	for kind, runes := range map[Kind][]rune{
 		Invisible: {0x200B, 0x200C, 0x200D, 0x2060, 0xFEFF, 0xAD, 0xFE0F, 0xE0101, 0x202E, 0x2066, 0x301, 0x20E3, 0x489, 0x3164, 0x115F, 0x34F, 0xE0041, 0, 0x7F, 0x64B, 0x5B0, 0x3099},
 		Space:     {' ', '\t', '\n', 0xA0, 0x3000, 0x2003, 0x2028, 0x1680, 0x2800},

@@ -44,7 +44,7 @@ func TestClassAndCanonicalRuneAgree(t *testing.T) {
 
 // The scan compares classes, so characters with different classes are never compared
 // exactly.
-func TestWhatMayStandSharesAClass(t *testing.T) {
+func TestSubstitutesShareClass(t *testing.T) {
 	const patterns = "abcdefghijklmnopqrstuvwxyz0123456789æß一发がσи"
 	for r := rune(0); r < endOfRunes; r++ {
 		for _, p := range patterns {
@@ -97,7 +97,7 @@ func TestNormalisationNeverMatters(t *testing.T) {
 	}
 }
 
-func TestAnswersCostNoAllocation(t *testing.T) {
+func TestLookupsDoNotAllocate(t *testing.T) {
 	const runes = "aÄ@①後ｶ😀𝓘𠮷"
 	if n := testing.AllocsPerRun(100, func() {
 		for _, r := range runes {

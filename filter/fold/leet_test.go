@@ -58,7 +58,7 @@ func TestStandsFor(t *testing.T) {
 }
 
 // Characters that share only a bucket do not stand for each other.
-func TestABucketIsNoLikeness(t *testing.T) {
+func TestSharedBucketDoesNotImplyMatch(t *testing.T) {
 	a, b := '𠮷', '𠮷'+1024
 	if Coarse(a) != Coarse(b) {
 		t.Fatalf("%U and %U are in two buckets; the test needs another pair", a, b)

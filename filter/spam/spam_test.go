@@ -69,7 +69,7 @@ func TestOrdinaryWritingPasses(t *testing.T) {
 	}
 }
 
-func TestEachRuleIsNamedAndMasks(t *testing.T) {
+func TestRulesAreNamedAndMask(t *testing.T) {
 	blocking, masking := newRoom(everyRule("")...), newRoom(everyRule("mask")...)
 	for i, c := range []struct{ rule, text, masked string }{
 		{"capitals", "WHY IS NOBODY LISTENING TO ME", "why is nobody listening to me"},
@@ -151,7 +151,7 @@ func TestRepeatsSeeThroughDisguises(t *testing.T) {
 	}
 }
 
-func TestARetryGetsTheSameVerdict(t *testing.T) {
+func TestRetryGetsSameVerdict(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats", Action: "mask"})
 	first := r.message("ann", advert)
 	for range 5 {
@@ -170,7 +170,7 @@ func TestARetryGetsTheSameVerdict(t *testing.T) {
 	}
 }
 
-func TestACrowdMayCheerButNotAdvertise(t *testing.T) {
+func TestCrowdMayCheerButNotAdvertise(t *testing.T) {
 	r := newRoom()
 	r.rules = spam.Compile(list{{Rule: "crowd"}}, nil, nil, true, nil)
 	for _, text := range []string{
@@ -235,7 +235,7 @@ func TestConcurrentCopiesPassOnlyUpToTheLimit(t *testing.T) {
 	}
 }
 
-func TestAFloodDoesNotPushOutARepeater(t *testing.T) {
+func TestFloodDoesNotEvictRepeater(t *testing.T) {
 	r := newRoom(&wire.SpamRule{Rule: "repeats"})
 	r.send("ann", advert)
 	r.send("ann", advert)
@@ -293,7 +293,7 @@ func TestPolicyRoomAndRaidCombine(t *testing.T) {
 	}
 }
 
-func TestARoomsWordsAreLiteralAndFolded(t *testing.T) {
+func TestRoomWordsAreLiteralAndFolded(t *testing.T) {
 	rules := spam.Compile(nil, nil, nil, false, []string{"spoiler", "Spoiler", "a|b*", "!bang", "剧透", "🍍", strings.Repeat("ﷺ", 21)})
 	for text, want := range map[string]string{
 		"no ＳＰ0ILER please": "ＳＰ0ILER", "别劇透了": "劇透", "pizza 🍍": "🍍", "!bang": "bang", strings.Repeat("ﷺ", 21): "ﷺ", "a|b*": "a|b",
@@ -334,7 +334,7 @@ func TestAttemptsThatSlowModeRefusesAreNoRepeats(t *testing.T) {
 	}
 }
 
-func TestALimitOfZeroAllowsNone(t *testing.T) {
+func TestLimitOfZeroAllowsNone(t *testing.T) {
 	for rule, text := range map[string]string{"emoji": "hi 😀", "mentions": "hi @bob", "capitals": "OK", "marks": "e\u0301", "invisible": "a\u200bb"} {
 		r := newRoom(&wire.SpamRule{Rule: rule, Limit: new(uint32(0))})
 		if hit, plain := r.send("ann", text), r.send("ann", "hi"); hit.Rule != rule || plain.Action != filter.Pass {

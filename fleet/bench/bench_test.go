@@ -194,7 +194,7 @@ func TestRoomsOfAConnectionShareWhatIsOutstanding(t *testing.T) {
 	})
 }
 
-func TestAJSONBatchIsReadWhateverItsTextsSay(t *testing.T) {
+func TestJSONBatchAcceptsAnyText(t *testing.T) {
 	text := string(ledger.AppendMessage(nil, 3, 7, 99, 64))
 	frame := protocol.AppendServer(nil, protocol.JSON, &wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{
 		Room: "r", Messages: []*wire.Message{{Seq: 9}, {Seq: 10, Text: text}, {Seq: 11, Text: `{"seq":5,"text":"` + text}},
@@ -350,7 +350,7 @@ func TestUsage(t *testing.T) {
 	}
 }
 
-func TestAskingForATableGivesAWarning(t *testing.T) {
+func TestTableRequestWarns(t *testing.T) {
 	for _, mode := range []string{"fanout", "publish", "idle", "storm", "soak"} {
 		if err := Command().Check([]string{mode, "-o", "table"}); err == nil || !strings.Contains(err.Error(), "warning: --output table has no effect") {
 			t.Errorf("%s: %v", mode, err)

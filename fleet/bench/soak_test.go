@@ -110,7 +110,7 @@ func TestSoakRefusesWhatItCannotDo(t *testing.T) {
 	}
 }
 
-func TestEachServerFlagOfSoakIsARegion(t *testing.T) {
+func TestSoakServerFlagsAreRegions(t *testing.T) {
 	service := clienttest.New()
 	report, err := command[soak.Report](t.Context(), t, serve(t, service), "soak --clients 2 --duration 200ms --server "+serve(t, service)+","+serve(t, service))
 	if err != nil || len(report.Regions) != 2 {

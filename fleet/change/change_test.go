@@ -80,7 +80,7 @@ func contains(t *testing.T, got any, want string) {
 	}
 }
 
-func TestEveryKeyHasARule(t *testing.T) {
+func TestRulesCoverEveryKey(t *testing.T) {
 	keys := map[string]bool{}
 	eachKey(reflect.ValueOf(*edited()), "", "", func(key, _ string, _ reflect.Value) { keys[key] = true })
 	for key := range keys {
@@ -134,7 +134,7 @@ var refused = []refusal{
 	{"patches", "#more", patch("add", "template/spec/containers/0/env/-", "{name: BARRAGE_DATA, value: /tmp}"), "without their data"},
 }
 
-func TestWhatCannotChangeIsRefused(t *testing.T) {
+func TestImmutableKeyChangeIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, r := range refused {
 		c := must(New(input(r.old, r.new)))
@@ -187,7 +187,7 @@ func TestWavesKeepTheNodesAndDisks(t *testing.T) {
 	contains(t, c.Next(l).Text, "still has 20Gi")
 }
 
-func TestTheVolumeOfBackupsGrowsAfterTheWaves(t *testing.T) {
+func TestBackupVolumeGrowsAfterWaves(t *testing.T) {
 	in := input("#more", "backup: {cluster: eu-1, storage: 9GiB}")
 	in.Files = rendered("#more", "backup: {cluster: eu-1, storage: 5GiB}")
 	c := must(New(in))
@@ -246,7 +246,7 @@ func TestMembersLeaveOnlyWhenItIsSafe(t *testing.T) {
 	contains(t, must(New(in)).refused, "eu-1 does not leave")
 }
 
-func TestAHalfRemovedMemberIsRemovedBeforeItReturns(t *testing.T) {
+func TestHalfRemovedMemberIsRemovedFirst(t *testing.T) {
 	in := input()
 	in.Began, in.MembersChanged = in.Files, true
 	c := must(New(in))
@@ -258,7 +258,7 @@ func TestAHalfRemovedMemberIsRemovedBeforeItReturns(t *testing.T) {
 	contains(t, c.Next(l).Text, "finish the removal of core-eu-1-2")
 }
 
-func TestNothingThatHoldsDataIsPruned(t *testing.T) {
+func TestPruneSparesData(t *testing.T) {
 	stateless := strings.Fields(`ServiceAccount Service ConfigMap Deployment CronJob PodDisruptionBudget NetworkPolicy HorizontalPodAutoscaler
 		ScaledObject Role RoleBinding ClusterRole ClusterRoleBinding APIService ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding Certificate
 		PodMonitor ServiceMonitor PrometheusRule PeerAuthentication AuthorizationPolicy DestinationRule ServiceEntry GitRepository Kustomization`)

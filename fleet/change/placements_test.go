@@ -24,7 +24,7 @@ func inEU() *rpc.Placement {
 	return &rpc.Placement{Name: "eu", Home: "eu", Survive: "zone", Regions: []string{"eu"}, Voters: 3, Shards: []uint32{2}}
 }
 
-func TestARolloutAddsAPlacementAndWaitsForIt(t *testing.T) {
+func TestRolloutAddsPlacementAndWaitsForIt(t *testing.T) {
 	t.Parallel()
 	c := must(New(input("#more", confined)))
 	l := withPlacements(c)
@@ -56,7 +56,7 @@ func TestPlacementsNeedTheirNodes(t *testing.T) {
 	contains(t, must(c.Plan(withPlacements(c))).Refused, "region us has no core node that votes")
 }
 
-func TestARolloutMovesTheHome(t *testing.T) {
+func TestRolloutMovesHome(t *testing.T) {
 	t.Parallel()
 	c := must(New(input("home: eu", "")))
 	l := withPlacements(c)
@@ -97,7 +97,7 @@ func TestMistakesInPlacements(t *testing.T) {
 	}
 }
 
-func TestAWaveMustLeaveEachShardAMajority(t *testing.T) {
+func TestWaveMustKeepQuorum(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	const (

@@ -20,7 +20,7 @@ func from(old, was, is string) *Change {
 	return must(New(in))
 }
 
-func TestThePlanNamesTheConsequences(t *testing.T) {
+func TestPlanNamesConsequences(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const more, backup = "#more", "backup: {cluster: eu-1, storage: 5GiB}"
 	for _, x := range []struct{ old, was, is, wantText, never string }{
@@ -61,7 +61,7 @@ func TestLessProtectionIsNamed(t *testing.T) {
 	}
 }
 
-func TestAClusterIsReplacedAsTheRemedySays(t *testing.T) {
+func TestClusterIsReplacedAsRemedySays(t *testing.T) {
 	const other = "voters: 1, storage_class: fast, services: {core: {class: x}}"
 	first, last := []string{"voters: 3", "voters: 2", "learners: 1", "voters: 1"}, []string{"voters: 3", "voters: 2", "learners: 1", other}
 	in := input(last...)
@@ -78,7 +78,7 @@ func TestAClusterIsReplacedAsTheRemedySays(t *testing.T) {
 	}
 }
 
-func TestARetainedClaimOfBackupsMustFit(t *testing.T) {
+func TestRetainedClaimOfBackupsMustFit(t *testing.T) {
 	c := from("voters: 3}]}", "voters: 3, storage_class: fast}]}", "voters: 3, storage_class: fast}]}\nbackup: {cluster: eu-1, storage: 5GiB}")
 	l := healthy(c)
 	for old, want := range map[Claim]string{
@@ -95,7 +95,7 @@ func TestARetainedClaimOfBackupsMustFit(t *testing.T) {
 }
 
 // A new node answers before it has joined, and then knows no home.
-func TestAReturningHomeIsNotRefusedHalfway(t *testing.T) {
+func TestReturningHomeIsNotRefusedHalfway(t *testing.T) {
 	in := input()
 	in.Files = rendered("home: eu", "")
 	in.Began, in.MembersChanged = in.Files, true

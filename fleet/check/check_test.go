@@ -228,7 +228,7 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeAskedIsUnknown(t *testing.T) {
+func TestFailedQueryIsUnknown(t *testing.T) {
 	for _, status := range []string{"403", "500"} {
 		found := runChecks(t, responses{"/version": fresh["/version"], "*": status}, nil)
 		if len(found) < 10 {

@@ -137,7 +137,7 @@ func TestBadInput(t *testing.T) {
 }
 
 // A version whose image is not in the registry is not rolled out.
-func TestAnImageThatIsNotThere(t *testing.T) {
+func TestMissingImage(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	code := http.StatusNotFound

@@ -31,7 +31,7 @@ func must(t *testing.T, args ...string) string {
 
 // A new description is rendered into an empty directory, then changed and rendered
 // again.
-func TestARepositoryIsWritten(t *testing.T) {
+func TestRepositoryIsWritten(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: takes seconds")
 	}

@@ -36,7 +36,7 @@ func (w *world) refuses(wantText string) {
 	}
 }
 
-func TestAnExistingFlux(t *testing.T) {
+func TestExistingFlux(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.edit(next, "1.5.0")
@@ -70,13 +70,13 @@ func TestAnExistingFlux(t *testing.T) {
 	w.status(false, "flux resume source git barrage -n gitops")
 }
 
-func TestARoleThatCannotListServicesStillWorks(t *testing.T) {
+func TestRoleThatCannotListServicesStillWorks(t *testing.T) {
 	w := newWorld(t)
 	w.set("services", forbidden)
 	w.status(true, "not checked in eu-1: the addresses of load balancers")
 }
 
-func TestAForeignMetricsAPI(t *testing.T) {
+func TestForeignMetricsAPI(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.set("apiservices", `{"spec":{"service":{"namespace":"barrage","name":"predictor"}}}`)
@@ -93,7 +93,7 @@ func TestAForeignMetricsAPI(t *testing.T) {
 	}
 }
 
-func TestAnAddressThatNobodyReachesIsNotReady(t *testing.T) {
+func TestUnreachableAddressIsNotReady(t *testing.T) {
 	need.Tier(t, need.Slow)
 	var up atomic.Bool
 	sockets := transport.NewWebSocket(transport.Options{}, func(transport.Conn) transport.Handler { return nil })
@@ -125,7 +125,7 @@ func TestAnAddressThatNobodyReachesIsNotReady(t *testing.T) {
 	}
 }
 
-func TestCheckAsksTheRepositoryAndTheRegistry(t *testing.T) {
+func TestCheckQueriesRepositoryAndRegistry(t *testing.T) {
 	need.Tier(t, need.Slow)
 	full := newWorld(t).remote
 	empty, _ := gittest.New(t)

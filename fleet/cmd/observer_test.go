@@ -10,7 +10,7 @@ import (
 )
 
 // A version that breaks a bound is rolled back, also if it keeps the canary from connecting.
-func TestABrokenBoundNeedsNoOtherMeasurement(t *testing.T) {
+func TestBrokenBoundNeedsNoOtherMeasurement(t *testing.T) {
 	good, bad, missing := rollout.Gate{Known: true}, rollout.Gate{Known: true, Broken: []string{"too slow"}}, rollout.Gate{}
 	for _, c := range []struct {
 		name            string
@@ -43,7 +43,7 @@ func (c *losingCanary) Account(_ string, since time.Time) (known bool, figures s
 	return true, "9 of 10", []string{"a message was lost"}
 }
 
-func TestTheCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
+func TestCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
 	c := &losingCanary{}
 	f := &spec.Fleet{Regions: []spec.Region{{Name: "eu", Clusters: []spec.Cluster{{Name: "eu-1", Context: "eu-1"}}}}}
 	e := &observer{f: f, kubeconfig: filepath.Join(t.TempDir(), "missing"), canary: c}

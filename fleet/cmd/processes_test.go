@@ -28,7 +28,7 @@ func validated(t *testing.T, description string) (warnings string, err error) {
 	return stderr.String(), err
 }
 
-func TestEveryCloudGivesAValidDescription(t *testing.T) {
+func TestCloudDescriptionsAreValid(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for clouds, want := range map[string]string{"eks,gke,aks": "internet-facing", "ack": "zone-maps"} {
 		text := must(t, "init", "--cloud", clouds)
@@ -114,7 +114,7 @@ func TestDescriptionsThatRarelyWorkGetAWarning(t *testing.T) {
 	}
 }
 
-func TestTheGuidesExamplesAreValidAndFitTheSchema(t *testing.T) {
+func TestGuideExamplesFitSchema(t *testing.T) {
 	page, err := os.ReadFile("../../docs/guide/customising.md")
 	if err != nil {
 		t.Fatal(err)

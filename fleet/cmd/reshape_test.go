@@ -138,7 +138,7 @@ func (k *running) rollBack() (err error) {
 	return err
 }
 
-func TestARunningFleetIsReshaped(t *testing.T) {
+func TestRunningFleetIsReshaped(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const first, larger = "bootstrap: core-eu-1-0, home: eu, ", "storage: 30GiB"
 	k := newRunning(t, shaped(first, "voters: 1", "learners: 1"))
@@ -190,7 +190,7 @@ func TestARunningFleetIsReshaped(t *testing.T) {
 	}
 }
 
-func TestARefusedChangeWritesNothing(t *testing.T) {
+func TestRefusedChangeWritesNothing(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	head := w.head()
@@ -213,7 +213,7 @@ func TestARefusedChangeWritesNothing(t *testing.T) {
 	must(t, "render", w.desc, "--out", w.work, "--fresh")
 }
 
-func TestAMissingBranchHasARemedy(t *testing.T) {
+func TestMissingBranchHasRemedy(t *testing.T) {
 	w := newWorld(t)
 	w.save(strings.Replace(w.text(), "git:\n", "git:\n  branch: other\n", 1))
 	_, err := w.run("plan", "--kubeconfig", w.kubeconfig)
@@ -227,7 +227,7 @@ func TestAMissingBranchHasARemedy(t *testing.T) {
 	}
 }
 
-func TestThePlanReadsARetainedClaimOfBackups(t *testing.T) {
+func TestPlanReadsRetainedClaimOfBackups(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	api := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {

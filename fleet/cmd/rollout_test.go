@@ -40,7 +40,7 @@ func TestRollout(t *testing.T) {
 
 // A bad version is stopped in the first region. Afterwards the description and the
 // folders are as before, no matter who added the new description to the repository.
-func TestABadVersion(t *testing.T) {
+func TestBadVersion(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for name, pushed := range map[string]bool{"the command brings the description": false, "it was pushed before": true} {
 		t.Run(name, func(t *testing.T) {
@@ -65,7 +65,7 @@ func TestABadVersion(t *testing.T) {
 }
 
 // Image automation does not sign its commits, but may still write a new version.
-func TestOnlyTheVersionMayChangeUnsigned(t *testing.T) {
+func TestUnsignedChangeIsLimitedToVersion(t *testing.T) {
 	text := contentOf(t, example)
 	for _, c := range []struct {
 		old, new string

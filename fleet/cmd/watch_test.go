@@ -137,7 +137,7 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 
 // Before a rollback, the core nodes are asked for their level: the previous version
 // must be able to read their data.
-func TestNoRollbackToAVersionBelowTheLevel(t *testing.T) {
+func TestRollbackBelowLevelIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.edit(next, "1.5.0")
@@ -164,7 +164,7 @@ func TestNoRollbackToAVersionBelowTheLevel(t *testing.T) {
 	}
 }
 
-func TestAnUncheckedRollbackIgnoresTheLevel(t *testing.T) {
+func TestUncheckedRollbackIgnoresLevel(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	w.edit(next, "1.5.0")

@@ -100,7 +100,7 @@ func (a application) filters(action string) {
 	a.operate(filtercmd.Command(), "push", written(a.T, "%list 1\n%name test\nrutabaga\taction="+action+"\n"), "--set", "test")
 }
 
-func TestABackEndOnTwoRegions(t *testing.T) {
+func TestBackEndOnTwoRegions(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us", "--delay", "1ms", "--data", dir)

@@ -141,7 +141,7 @@ func TestDevKeepsMessagesInItsDirectory(t *testing.T) {
 	}
 }
 
-func TestTheOperatorsDirectoryIsReadyToUse(t *testing.T) {
+func TestOperatorsDirectoryIsReadyToUse(t *testing.T) {
 	dir := t.TempDir()
 	operator := filepath.Join(dir, "operator")
 	var first []byte
@@ -269,7 +269,7 @@ func TestPagesOfThisMachineMayConnect(t *testing.T) {
 	}
 }
 
-func TestWhatCannotWorkNamesItsFlag(t *testing.T) {
+func TestConfigErrorNamesFlag(t *testing.T) {
 	for _, args := range [][]string{
 		{"--http", "8080"},
 		{"--quic", "192.0.2.1:1"},

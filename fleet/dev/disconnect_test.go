@@ -18,8 +18,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// TestAUserIsDisconnectedInAllRegions revokes a user's tokens through the API of one region.
-func TestAUserIsDisconnectedInAllRegions(t *testing.T) {
+// TestUserIsDisconnectedInAllRegions revokes a user's tokens through the API of one region.
+func TestUserIsDisconnectedInAllRegions(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms", "--data", dir)

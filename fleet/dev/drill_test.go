@@ -16,7 +16,7 @@ import (
 
 // A drill cuts off the region of all leaders. Its clients and the leaders move to
 // other regions, and no message is lost.
-func TestADrillTakesARegionAway(t *testing.T) {
+func TestDrillTakesRegionAway(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")
 	operator := dev.shell(t)

@@ -78,7 +78,7 @@ func visitor(t *testing.T, host, token string) (*client.Client, error) {
 
 var accessInAddress = regexp.MustCompile(`http://([0-9.:]+)/#token=(\S+)`)
 
-func TestOnlyWhoHasTheAddressComesIn(t *testing.T) {
+func TestGateRequiresAccessURL(t *testing.T) {
 	const access = "open-sesame-42"
 	dev := launch(t, "--access-token-file", written(t, access))
 	found := accessInAddress.FindStringSubmatch(dev.output())
@@ -118,7 +118,7 @@ func TestOnlyWhoHasTheAddressComesIn(t *testing.T) {
 	}
 }
 
-func TestTheAccessTokenStaysTheSame(t *testing.T) {
+func TestAccessTokenStaysSame(t *testing.T) {
 	dir := t.TempDir()
 	first, err := openGate(dir, "", true)
 	if err != nil {
@@ -133,7 +133,7 @@ func TestTheAccessTokenStaysTheSame(t *testing.T) {
 	}
 }
 
-func TestWhoMustBringAToken(t *testing.T) {
+func TestGateTokenRequirement(t *testing.T) {
 	for address, want := range map[string]bool{
 		"127.0.0.1:8080": false, "localhost:8080": false, "[::1]:8080": false,
 		"0.0.0.0:8080": true, ":8080": true, "[::]:8080": true, "192.168.1.2:8080": true, "box.example:8080": true,
@@ -153,7 +153,7 @@ func TestWhoMustBringAToken(t *testing.T) {
 	}
 }
 
-func TestThePageLearnsWhereItIs(t *testing.T) {
+func TestPageLearnsWhereItIs(t *testing.T) {
 	host := launch(t).hosts()[0]
 	_, port, _ := strings.Cut(host, ":")
 	for requested, want := range map[string]string{
@@ -174,7 +174,7 @@ func TestThePageLearnsWhereItIs(t *testing.T) {
 	}
 }
 
-func TestOnlyLocalPagesMayReadTokens(t *testing.T) {
+func TestTokensAreLimitedToLocalPages(t *testing.T) {
 	address := "http://" + launch(t).hosts()[0] + "/dev/token?user=ada"
 	for origin, allowed := range map[string]bool{
 		"http://localhost:5173": true, "http://127.0.0.1:3000": true, "http://[::1]:3000": true,
@@ -247,7 +247,7 @@ func TestMessagesAreHeldForWords(t *testing.T) {
 	}
 }
 
-func TestADevelopersOwnChecksCanBeTried(t *testing.T) {
+func TestCustomChecksCanBeTried(t *testing.T) {
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		question, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")

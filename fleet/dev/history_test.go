@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
-// testHistoryByTime is a part of TestABackEndOnTwoRegions.
+// testHistoryByTime is a part of TestBackEndOnTwoRegions.
 func testHistoryByTime(a application) {
 	c := a.connects(0, a.user("bob", protocol.RoleMember))
 	var times []time.Time // of messages 1 to 4

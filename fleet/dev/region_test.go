@@ -138,7 +138,7 @@ func (o operatorShell) leadsRooms(name string) bool {
 
 // The home region of all leaders is drained while its clients publish. Clients and
 // leaders move to other regions, and no client notices an error.
-func TestARegionIsDrainedAndNobodyNotices(t *testing.T) {
+func TestRegionDrainIsTransparent(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const talkers = 12
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")

@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
-// These are parts of TestABackEndOnTwoRegions.
+// These are parts of TestBackEndOnTwoRegions.
 
 func (a application) connects(region int, raw string) *client.Client {
 	a.Helper()

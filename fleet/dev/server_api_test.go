@@ -11,9 +11,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// TestEveryRegionFindsALateRepetition sends a job of an hour ago to each region. Only one of
+// TestLateDuplicateIsFoundInEveryRegion sends a job of an hour ago to each region. Only one of
 // their core nodes leads the room, and the others have to ask it.
-func TestEveryRegionFindsALateRepetition(t *testing.T) {
+func TestLateDuplicateIsFoundInEveryRegion(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "5ms")
 	token := dev.printed(t, printedToken)[0]

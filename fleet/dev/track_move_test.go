@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-func TestATrackMovesToAnotherRegionWithItsComments(t *testing.T) {
+func TestTrackMovesToAnotherRegionWithItsComments(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	dir := t.TempDir()

@@ -28,7 +28,7 @@ func engine(t *testing.T, script string) {
 	t.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 }
 
-func TestALocalEngineGetsItsImage(t *testing.T) {
+func TestLocalEngineGetsItsImage(t *testing.T) {
 	need.Tier(t, need.Slow)
 	archive := filepath.Join(t.TempDir(), "image.tar")
 	engine(t, `[ "$*" = load ] && cat >'`+archive+`'`)
@@ -58,7 +58,7 @@ func TestALocalEngineGetsItsImage(t *testing.T) {
 	}
 }
 
-func TestAnEngineThatDoesNotRun(t *testing.T) {
+func TestStoppedEngine(t *testing.T) {
 	need.Tier(t, need.Slow)
 	engine(t, `echo "Cannot connect to the Docker daemon" >&2; exit 1`)
 	out := filepath.Join(t.TempDir(), "image")

@@ -67,7 +67,7 @@ func build(t *testing.T, args ...string) (digest string, err error) {
 	return strings.TrimSpace(stdout.String()), err
 }
 
-func TestTheSameSourceGivesTheSameDigest(t *testing.T) {
+func TestImageIsReproducible(t *testing.T) {
 	need.Tier(t, need.Slow)
 	_, digest := small(t)
 	t.Setenv("GOFLAGS", "-tags=other") // the user's own settings must have no effect
@@ -84,7 +84,7 @@ func TestTheSameSourceGivesTheSameDigest(t *testing.T) {
 
 // The linker sets a variable by its name. It reports no error if the variable does
 // not exist.
-func TestAProgramKnowsItsVersion(t *testing.T) {
+func TestProgramKnowsItsVersion(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir := filepath.Join(t.TempDir(), "image")
 	if _, err := build(t, "--program", "./testdata/version", "--tag", "1.2.3", "--platforms", "linux/"+runtime.GOARCH, "--out", dir); err != nil {
@@ -102,7 +102,7 @@ func TestAProgramKnowsItsVersion(t *testing.T) {
 	}
 }
 
-func TestWhatAnImageHolds(t *testing.T) {
+func TestImageContents(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir, digest := small(t)
 	index := indexOf(t, dir, digest)
@@ -247,7 +247,7 @@ func TestInvalidArguments(t *testing.T) {
 	}
 }
 
-func TestOnlyAnImageIsReplaced(t *testing.T) {
+func TestOutputReplacesOnlyImages(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	notes := filepath.Join(dir, "notes.txt")

@@ -61,7 +61,7 @@ func TestPushAndPull(t *testing.T) {
 
 // A refusal is reported before anything is compiled. To log in, docker login's file
 // is enough.
-func TestARegistryWithAPassword(t *testing.T) {
+func TestRegistryWithPassword(t *testing.T) {
 	need.Tier(t, need.Slow)
 	host := registry(t, "secret")
 	t.Setenv("DOCKER_CONFIG", t.TempDir())

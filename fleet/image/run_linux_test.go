@@ -185,7 +185,7 @@ func checkNoTemplates(t *testing.T, path string) {
 var printed = regexp.MustCompile(`open +http://localhost:8080/#token=(\S+)`)
 
 // docker run -p 8080:8080 IMAGE dev
-func TestTheImageRunsTheDevServer(t *testing.T) {
+func TestImageRunsDevServer(t *testing.T) {
 	need.Tier(t, need.Slow)
 	need.Root(t, "to create a network namespace")
 	need.Program(t, "ip")

@@ -40,7 +40,7 @@ var recorded = regexp.MustCompile(`\w+:\w+`)
 // Each test of the alerts lists the alerts that fire. Every alert must fire in one of
 // them. The first test is a busy day without alerts, and must have data for every
 // metric that an alert uses.
-func TestEveryAlertIsTriedBothWays(t *testing.T) {
+func TestAlertsAreTestedBothWays(t *testing.T) {
 	text, err := os.ReadFile("monitoring/alerts_test.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -78,7 +78,7 @@ func TestEveryAlertIsTriedBothWays(t *testing.T) {
 
 // Prometheus must accept every query of a dashboard. promtool only checks rules, so
 // each query is checked as a rule.
-func TestDashboardsAskWhatCanBeAnswered(t *testing.T) {
+func TestDashboardQueriesAreValid(t *testing.T) {
 	need.Tier(t, need.Slow)
 	files, err := filepath.Glob("monitoring/dashboards/*.json")
 	if err != nil || len(files) != 3 {

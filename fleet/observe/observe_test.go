@@ -73,7 +73,7 @@ func responses() map[string]string {
 	}
 }
 
-func TestAClusterIsRead(t *testing.T) {
+func TestClusterIsRead(t *testing.T) {
 	s := api(t, responses(), 0).Status(t.Context())
 	if !s.Known || s.Fetched != "main@sha1:b" || s.Source != "" || len(s.Parts) != 4 {
 		t.Fatalf("%+v", s)
@@ -105,7 +105,7 @@ func TestAClusterIsRead(t *testing.T) {
 }
 
 // If any part of a cluster cannot be read, its status is unknown and has the reason.
-func TestAClusterThatCannotBeRead(t *testing.T) {
+func TestUnreadableCluster(t *testing.T) {
 	part := responses()
 	delete(part, "/apis/apps/v1/namespaces/barrage/statefulsets")
 	down, err := New(&rest.Config{Host: "http://127.0.0.1:1"}, place)
@@ -130,7 +130,7 @@ func TestAClusterThatCannotBeRead(t *testing.T) {
 
 // A copied or swapped entry of a kubeconfig leads to another cluster, which must be
 // detected.
-func TestAContextThatLeadsElsewhere(t *testing.T) {
+func TestContextThatLeadsElsewhere(t *testing.T) {
 	for _, there := range []string{"clusters/us/us-1", "clusters/eu/eu-10"} {
 		other := responses()
 		other[flux] = strings.ReplaceAll(other[flux], "clusters/eu/eu-1", there)
@@ -171,14 +171,14 @@ func TestHeldNamesTheCommandThatResumes(t *testing.T) {
 	}
 }
 
-func TestAClosedPort(t *testing.T) {
+func TestClosedPort(t *testing.T) {
 	if _, err := edge(t, nil).Samples(t.Context(), 8090); err == nil || !strings.Contains(err.Error(), "edge edge-1: dial tcp4 127.0.0.1:8090: connection refused") {
 		t.Error(err)
 	}
 }
 
 // If a pod sends an endless page, reading stops at the limit.
-func TestAPageIsBounded(t *testing.T) {
+func TestPageIsBounded(t *testing.T) {
 	c := edge(t, func(w io.Writer) {
 		for line := []byte(strings.Repeat("# nothing", 1000) + "\n"); ; {
 			if _, err := w.Write(line); err != nil {
@@ -204,7 +204,7 @@ func edge(t *testing.T, page func(io.Writer)) *Cluster {
 	})
 }
 
-func TestTheNewestEventIsOnALaterPage(t *testing.T) {
+func TestNewestEventIsOnLaterPage(t *testing.T) {
 	c := served(t, func(w http.ResponseWriter, r *http.Request) {
 		body := responses()[r.URL.Path]
 		switch {
@@ -224,7 +224,7 @@ func TestTheNewestEventIsOnALaterPage(t *testing.T) {
 	}
 }
 
-func TestAFailedApplyMayPass(t *testing.T) {
+func TestFailedApplyMayPass(t *testing.T) {
 	for reason, want := range map[string]bool{"ReconciliationFailed": true, "HealthCheckFailed": false} {
 		a := responses()
 		a[flux] = strings.Replace(a[flux], "HealthCheckFailed", reason, 1)
@@ -242,7 +242,7 @@ func TestEncryptedSecretsAreNoSignOfAnotherCluster(t *testing.T) {
 	}
 }
 
-func TestTheUsersOwnImagesAreNotTheVersion(t *testing.T) {
+func TestVersionIgnoresUserImages(t *testing.T) {
 	a := responses()
 	a["/apis/apps/v1/namespaces/barrage/deployments"] = `{"apiVersion":"apps/v1","kind":"DeploymentList","items":[
 		{"metadata":{"name":"edge"},"spec":{"template":{"spec":{"containers":[{"name":"agent","image":"a"},{"name":"edge","image":"b"}]}}}},

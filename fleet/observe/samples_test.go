@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/rollout"
 )
 
-func TestAnEdgesPageIsRead(t *testing.T) {
+func TestEdgeMetricsAreRead(t *testing.T) {
 	page := `# TYPE barrage_edge_published_total counter
 barrage_edge_published_total 10
 # TYPE barrage_edge_connections gauge
@@ -38,7 +38,7 @@ barrage_edge_publish_seconds_count 10
 	}
 }
 
-func TestACoreNodesLevelsAreRead(t *testing.T) {
+func TestCoreLevelsAreRead(t *testing.T) {
 	const core = "# TYPE barrage_core_edges gauge\nbarrage_core_edges 1\n"
 	for page, want := range map[string]rollout.Levels{
 		core: {Used: 1, Understood: 1}, // the first release

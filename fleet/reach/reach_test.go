@@ -109,7 +109,7 @@ func request(ctx context.Context, core rpc.OperatorClient) error {
 	return err
 }
 
-func TestACommandReachesTheBestPodThatAnswers(t *testing.T) {
+func TestCommandReachesBestLivePod(t *testing.T) {
 	for clusters, want := range map[string]string{
 		"unready good":            "good",
 		"unready|good":            "good",
@@ -140,7 +140,7 @@ func TestACommandReachesTheBestPodThatAnswers(t *testing.T) {
 	}
 }
 
-func TestAConnectionMovesToAnotherClusterWhenItsPodEnds(t *testing.T) {
+func TestConnectionFailsOverToAnotherCluster(t *testing.T) {
 	w := newWorld(t, "mortal", "unready")
 	core := rpc.NewOperatorClient(w.dial(t))
 	moved := func() bool { _, is := w.forwarded.Load("unready"); return is }
@@ -157,7 +157,7 @@ func TestAConnectionMovesToAnotherClusterWhenItsPodEnds(t *testing.T) {
 	}
 }
 
-func TestTheErrorHasTheReasonOfEachClusterAndPod(t *testing.T) {
+func TestErrorListsEachClusterAndPod(t *testing.T) {
 	w := newWorld(t, "forbidden", "", "forbidden crashed")
 	got := fmt.Sprint(Explain(request(t.Context(), rpc.NewOperatorClient(w.dial(t)))))
 	for _, want := range []string{
@@ -170,7 +170,7 @@ func TestTheErrorHasTheReasonOfEachClusterAndPod(t *testing.T) {
 	}
 }
 
-func TestTheCoreOfAnotherFleetIsRefused(t *testing.T) {
+func TestCoreOfAnotherFleetIsRefused(t *testing.T) {
 	w := newWorld(t, "good")
 	w.tls = newWorld(t).tls
 	if err := Explain(request(t.Context(), rpc.NewOperatorClient(w.dial(t)))); !strings.Contains(fmt.Sprint(err), "this fleet's authority") {

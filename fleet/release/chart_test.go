@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestThePackedChartGivesTheSameObjectsAndKnowsItsVersion(t *testing.T) {
+func TestPackedChartObjectsAndVersion(t *testing.T) {
 	need.Tier(t, need.Slow)
 	helm := need.Program(t, "helm")
 	content, err := packChart("../chart", "1.2.3-rc.1", time.Unix(0, 0))

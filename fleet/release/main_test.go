@@ -130,7 +130,7 @@ func archive(t *testing.T, path string) map[string]pack.File {
 	return byName
 }
 
-func TestWhatAReleaseHolds(t *testing.T) {
+func TestReleaseContents(t *testing.T) {
 	need.Tier(t, need.Slow)
 	tinyRepository(t)
 	writeFile(t, "bin/release/barrage_1.2.2_linux_amd64.tar.gz", "of an earlier release")
@@ -226,7 +226,7 @@ func imageFiles(t *testing.T, path, called string) map[string][]byte {
 	return files
 }
 
-func TestTheSameCommitGivesTheSameBytes(t *testing.T) {
+func TestReleaseIsReproducible(t *testing.T) {
 	need.Tier(t, need.Slow)
 	tinyRepository(t)
 	args := []string{"--version", "2.0.0", "--platforms", linux}

@@ -42,7 +42,7 @@ func contains(t *testing.T, got string, wanted ...string) {
 	}
 }
 
-func TestEachCoreNodeIsReachedAtItsOwnAddress(t *testing.T) {
+func TestCoreNodesHaveOwnAddresses(t *testing.T) {
 	need.Tier(t, need.Slow)
 	files := render(t, fleet(t,
 		"core:\n", "services: {core: {annotations: {dns: '{host}'}, sources: [198.51.100.0/24]}, core-eu-1-2: {ip: 192.0.2.3}}\ncore:\n",
@@ -109,7 +109,7 @@ func TestPoliciesOpenOnlyThePortsOfTheSettings(t *testing.T) {
 	contains(t, string(text(find[networkingv1.NetworkPolicy](t, files, "eu-1", "edge-admission"))), "kubernetes.io/metadata.name: web")
 }
 
-func TestTheConsoleReachesItsIdentityProvider(t *testing.T) {
+func TestConsoleReachesItsIdentityProvider(t *testing.T) {
 	files := render(t, fleet(t, "\nregions:", `
 federation: {config: {oidc: {issuer: "https://id.example.com:8443/staff", client_id: console, roles: {admin: [platform]}}}}
 regions:`))
@@ -118,7 +118,7 @@ regions:`))
 	}
 }
 
-func TestAClusterAddsToTheSettingsOfTheFleet(t *testing.T) {
+func TestClusterExtendsFleetSettings(t *testing.T) {
 	files := render(t, fleet(t,
 		"  per_pod: 20000\n", "  api: true\n  config: {limits: {per_user: 5, rooms: 7}, tails: {total_tail_bytes: 4000000000}}\n  env: {A: all}\n  secrets: [hook]\n",
 		"min: 3,", "processes: {edge: {config: {limits: {rooms: 9}, drain: 2m, listen: {api: ':9000'}}, secret_env: {A: s/e}, tolerations: [{key: chat}], node_selector: {pool: chat}}}, min: 3,"))
@@ -158,7 +158,7 @@ core:
 	}
 }
 
-func TestAnExistingFluxIsLeftAlone(t *testing.T) {
+func TestExistingFluxIsLeftAlone(t *testing.T) {
 	files := render(t, fleet(t, "core:\n", "flux: {existing: true, namespace: chat, service_account: applier, webhook: hook}\npredictor: {autoscaler: none}\ncore:\n",
 		"name: us-1,", "name: us-1, flux: {existing: false}, autoscaler: adapter,"))
 	for name, b := range files {
@@ -178,7 +178,7 @@ func TestKEDAScalesByTheLoadWithoutPrometheus(t *testing.T) {
 	contains(t, string(files["clusters/eu/eu-1/edge/objects.yaml"]), "metric: load", `tolerance: "0"`)
 }
 
-func TestThePublicCertificateNamesHostsAndAddresses(t *testing.T) {
+func TestPublicCertificateNamesHostsAndAddresses(t *testing.T) {
 	files := render(t, fleet(t, "core:\n", "secrets: {public_issuer: public}\ncore:\n",
 		`"wss://eu.example.com/v1/ws"`, `"wss://eu.example.com/v1/ws", "tcps://eu.example.com:8444", "wss://[2001:db8::1]:443/v1/ws", "wss://203.0.113.7/v1/ws"`))
 	contains(t, string(files["clusters/eu/eu-1/edge/objects.yaml"]), "dnsNames:\n  - eu.example.com\n  ipAddresses:\n  - 2001:db8::1\n  - 203.0.113.7\n")

@@ -60,7 +60,7 @@ func TestPredictorsGetEventsAndALimit(t *testing.T) {
 }
 
 // The predictor publishes an event one lead before its start, so all its pods must be created then.
-func TestTheAutoscalerReachesAnAnnouncedSizeInOneStep(t *testing.T) {
+func TestAutoscalerReachesAnnouncedSizeInOneStep(t *testing.T) {
 	const lowest, highest = 3, 60
 	for _, autoscaler := range []string{spec.Adapter, spec.KEDA} {
 		var scaler struct {

@@ -122,7 +122,7 @@ func golden(t *testing.T, dir string, files Files) {
 	}
 }
 
-func TestTheSameTwice(t *testing.T) {
+func TestRenderIsDeterministic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("SKIPPED with -short: renders whole fleets")
 	}
@@ -143,7 +143,7 @@ func TestTheSameTwice(t *testing.T) {
 
 // A change in one region only changes that region's folder. A new version changes
 // every region's folder.
-func TestWhatAChangeTouches(t *testing.T) {
+func TestChangeScope(t *testing.T) {
 	need.Tier(t, need.Slow)
 	before := render(t, fleet(t))
 	changed := func(after Files) (regions []string) {

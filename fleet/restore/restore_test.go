@@ -56,7 +56,7 @@ func (w *world) schedule(name string, content []byte) {
 	w.check(os.WriteFile(filepath.Join(w.dir, "backups", name), content, 0o600))
 }
 
-func TestTheNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
+func TestNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t)
 	key, err := age.GenerateX25519Identity()
@@ -88,7 +88,7 @@ func TestTheNewestBackupsAreRestoredFromAnotherCluster(t *testing.T) {
 	}
 }
 
-func TestARestoreThatIsKilledAfterAnyChangeIsCompletedByTheNext(t *testing.T) {
+func TestRestoreResumesAfterKill(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r := Restore{Sources: Sources{Survivor: "core-us-1-0"}}
 	for changes, done := 1, false; !done; changes++ {
@@ -113,7 +113,7 @@ func TestARestoreThatIsKilledAfterAnyChangeIsCompletedByTheNext(t *testing.T) {
 	}
 }
 
-func TestWhatIsRefusedChangesNothing(t *testing.T) {
+func TestRefusedRestoreChangesNothing(t *testing.T) {
 	noTo := func(word string) func(string) error {
 		return func(question string) error {
 			if strings.Contains(question, word) {
@@ -150,7 +150,7 @@ func TestWhatIsRefusedChangesNothing(t *testing.T) {
 	}
 }
 
-func TestAClusterThatDoesNotAnswerIsRefused(t *testing.T) {
+func TestUnreachableClusterIsRefused(t *testing.T) {
 	w, down := newWorld(t), "ap-1"
 	w.client.PrependReactor("*", "*", func(a k8stesting.Action) (bool, runtime.Object, error) { return a.GetNamespace() == down, nil, io.EOF })
 	if _, err := w.restore(Restore{Sources: local}, -1); err == nil || !strings.Contains(err.Error(), "--without ap-1") {
@@ -160,7 +160,7 @@ func TestAClusterThatDoesNotAnswerIsRefused(t *testing.T) {
 	w.runs()
 }
 
-func TestAnUnfinishedRestoreIsNotTakenForAnother(t *testing.T) {
+func TestUnfinishedRestoreIsNotTakenForAnother(t *testing.T) {
 	w := newWorld(t)
 	w.started = func() { w.left = 0 }
 	if _, err := w.restore(Restore{Sources: local}, -1); err == nil || !strings.Contains(err.Error(), "Run the command again") {

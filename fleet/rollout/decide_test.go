@@ -108,7 +108,7 @@ func TestDecide(t *testing.T) {
 
 // Flux checks every part again every few minutes. This neither ends a soak nor
 // restarts it. Any other problem restarts it.
-func TestARepeatedCheckDoesNotRestartTheSoak(t *testing.T) {
+func TestRepeatedCheckDoesNotRestartSoak(t *testing.T) {
 	moved, well := []Moved{wave(0, 0)}, start.Add(time.Minute)
 	again := change(at("main@sha1:a"), func(o *Observation) { o.Parts[0].Ready = false })
 	if got := Decide(plan, moved, with("eu-1", again), well, start.Add(20*time.Minute)); got.Kind != Wait || !got.HealthySince.Equal(well) {

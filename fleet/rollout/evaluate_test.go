@@ -15,7 +15,7 @@ func sample(published, slow, refused, ended float64) Sample {
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	bounds := Bounds{Errors: 0.5, Latency: 500 * time.Millisecond, Reconnects: 1}
 	old := map[string]Sample{"a": sample(1e6, 5e5, 5e5, 5e5)}
 	plus := func(published, slow, refused, ended float64) map[string]Sample {

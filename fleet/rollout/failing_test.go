@@ -39,7 +39,7 @@ func TestOnlyALastingFailureIsRolledBack(t *testing.T) {
 	}
 }
 
-func TestAJobRollsBackAnApplyThatKeepsFailing(t *testing.T) {
+func TestJobRollsBackApplyThatKeepsFailing(t *testing.T) {
 	w, now := &world{broken: map[string]bool{"eu-1": true}, mayPass: true}, time.Now()
 	j := job(t, remote(t), "v2", w)
 	j.Timeout, j.Now = 24*time.Hour, func() time.Time { return now }

@@ -93,7 +93,7 @@ func TestWavesAreCommitsAndComeBack(t *testing.T) {
 
 // Two rollouts start at the same time. One of them gets an error and has changed
 // nothing.
-func TestTwoAtOnce(t *testing.T) {
+func TestConcurrentCommits(t *testing.T) {
 	url := remote(t)
 	a, b := clone(t, url, ""), clone(t, url, "")
 	if _, err := a.Commit(t.Context(), first("v2")); err != nil {
@@ -115,7 +115,7 @@ func TestTwoAtOnce(t *testing.T) {
 	}
 }
 
-func TestWhatGitSays(t *testing.T) {
+func TestGitErrors(t *testing.T) {
 	url := remote(t)
 	r := clone(t, url, "")
 	if _, err := Clone(t.Context(), url, "mian", filepath.Join(t.TempDir(), "x"), ""); !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "mian") {
@@ -186,7 +186,7 @@ func TestCommitsAreSigned(t *testing.T) {
 
 // A signature also approves the commits below it. So nothing is signed on top of
 // unsigned changes until one of the signers has approved them.
-func TestNothingIsSignedOnTopOfUnsignedChanges(t *testing.T) {
+func TestSigningRefusesUnsignedBase(t *testing.T) {
 	need.Tier(t, need.Slow)
 	key, stranger := signer(t), signer(t)
 	url := remote(t)

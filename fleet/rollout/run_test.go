@@ -90,7 +90,7 @@ func content(t *testing.T, url, cluster string) string {
 	return out
 }
 
-func TestAVersionGoesThroughTheWaves(t *testing.T) {
+func TestVersionGoesThroughWaves(t *testing.T) {
 	need.Tier(t, need.Slow)
 	url := remote(t)
 	if err := job(t, url, "v2", &world{}).Run(t.Context()); err != nil {
@@ -116,7 +116,7 @@ func TestAVersionGoesThroughTheWaves(t *testing.T) {
 
 // The version fails in the first region. It is rolled back, with the evidence, and
 // the other regions never got it.
-func TestABadVersionIsRolledBack(t *testing.T) {
+func TestBadVersionIsRolledBack(t *testing.T) {
 	need.Tier(t, need.Slow)
 	url := remote(t)
 	err := job(t, url, "v2", &world{broken: map[string]bool{"eu-1": true}}).Run(t.Context())
@@ -236,7 +236,7 @@ func TestPausedWithoutAReasonThatCanBeRead(t *testing.T) {
 
 // If the core nodes have data that the previous version cannot read, a bad version
 // stays, and the next one can be rolled out.
-func TestABadVersionAboveTheLevelStays(t *testing.T) {
+func TestBadVersionAboveLevelStays(t *testing.T) {
 	url := remote(t)
 	w := &world{broken: map[string]bool{}}
 	j := job(t, url, "v2", w)

@@ -64,7 +64,7 @@ func (m memory) ensure(t *testing.T, nodes int) string {
 
 const certificates = "b-core-0-tls b-edge-tls b-federation-tls b-operator-tls"
 
-func TestARunCompletesOneThatWasKilled(t *testing.T) {
+func TestRunResumesAfterKill(t *testing.T) {
 	all := strings.Fields("b-tokens b-admin b-filter b-webhooks b-ca " + certificates)
 	for after := range len(all) + 1 {
 		m := memory{}
@@ -86,7 +86,7 @@ func TestAddedNodesGetCertificates(t *testing.T) {
 	}
 }
 
-func TestOnlyCertificatesAreRenewed(t *testing.T) {
+func TestRenewalChangesOnlyCertificates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memory{}
 		m.ensure(t, 1)
@@ -102,7 +102,7 @@ func TestOnlyCertificatesAreRenewed(t *testing.T) {
 	})
 }
 
-func TestCertificatesFollowANewAuthorityInThreeSteps(t *testing.T) {
+func TestCARotationInThreeSteps(t *testing.T) {
 	m, other := memory{}, memory{}
 	m.ensure(t, 1)
 	other.ensure(t, 1)

@@ -15,7 +15,7 @@ func good(t testing.TB) string {
 	return string(b)
 }
 
-func TestAFleetIsRead(t *testing.T) {
+func TestFleetIsRead(t *testing.T) {
 	f, err := Parse("fleet.yaml", []byte(good(t)))
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func TestQUICNeedsTheEdgesOwnCertificate(t *testing.T) {
 	}
 }
 
-func TestAPolicyWithoutImagesWarns(t *testing.T) {
+func TestPolicyWithoutImagesWarns(t *testing.T) {
 	f, err := Parse("fleet.yaml", []byte(good(t)+"flux: {policy: 1.x}\n"))
 	if err != nil || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].Error(), "flux.policy: it has no effect") {
 		t.Errorf("%+v: %v", f, err)

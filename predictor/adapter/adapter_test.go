@@ -66,7 +66,7 @@ func TestRoutes(t *testing.T) {
 
 // The API server first requests a newer form of /apis. If it does not get that, it
 // requests the plain one.
-func TestOnlyPlainJSONIsServed(t *testing.T) {
+func TestAdapterServesOnlyPlainJSON(t *testing.T) {
 	s := serve(t, Config{Open: true}, steady)
 	const aggregated = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 	for accept, code := range map[string]int{
@@ -153,7 +153,7 @@ func TestLargeHeadersAndHTTP2AreRefused(t *testing.T) {
 	}
 }
 
-func TestTheCertificateIsRenewed(t *testing.T) {
+func TestCertificateIsRenewed(t *testing.T) {
 	dir := t.TempDir()
 	cfg := Config{Open: true, Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}
 	a := newCA(t)

@@ -26,7 +26,7 @@ func onlyScaler(q authorisation.SubjectAccessReviewSpec) bool {
 	return q.User == scale && q.ResourceAttributes != nil && q.ResourceAttributes.Group == "external.metrics.k8s.io"
 }
 
-func TestWhoMayAsk(t *testing.T) {
+func TestGuardAuthorization(t *testing.T) {
 	proxies, users, strangers := newCA(t), newCA(t), newCA(t)
 	c := newCluster(t, proxies, users)
 	c.may = onlyScaler
@@ -76,7 +76,7 @@ func TestWhoMayAsk(t *testing.T) {
 
 // The cluster's decision must be based on everything that the proxy says about the
 // user, and on the requested metric.
-func TestTheClusterIsAskedAboutTheUser(t *testing.T) {
+func TestGuardReviewsUserAccess(t *testing.T) {
 	proxies := newCA(t)
 	c := newCluster(t, proxies, proxies)
 	s := serve(t, Config{Kubeconfig: c.kubeconfig()}, steady)
@@ -118,7 +118,7 @@ func TestTheClusterIsAskedAboutTheUser(t *testing.T) {
 	}
 }
 
-func TestASilentClusterLetsNobodyIn(t *testing.T) {
+func TestGuardFailsClosed(t *testing.T) {
 	proxies, users := newCA(t), newCA(t)
 	c := newCluster(t, proxies, users)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
@@ -154,7 +154,7 @@ func TestASilentClusterLetsNobodyIn(t *testing.T) {
 }
 
 // While an API server is being updated, each connection breaks once.
-func TestABrokenConnectionIsNoRefusal(t *testing.T) {
+func TestBrokenConnectionIsNoRefusal(t *testing.T) {
 	a := newCA(t)
 	c := newCluster(t, a, a)
 	c.may = func(authorisation.SubjectAccessReviewSpec) bool { return true }
@@ -173,7 +173,7 @@ func TestABrokenConnectionIsNoRefusal(t *testing.T) {
 }
 
 // Contradictory answers, answers without a name and errors allow nothing.
-func TestOddAnswersOfTheClusterAllowNothing(t *testing.T) {
+func TestGuardRefusesOddResponses(t *testing.T) {
 	g := &guard{log: slog.New(slog.DiscardHandler), known: newCache[authentication.TokenReviewStatus](), rights: newCache[authorisation.SubjectAccessReviewStatus]()}
 	u := user{Username: "ann"}
 	r := request(t, load)
@@ -240,7 +240,7 @@ func TestTrustFollowsTheCluster(t *testing.T) {
 	until("without the map nobody is believed", next, "X-Name", 401)
 }
 
-func TestWhatTheMapSays(t *testing.T) {
+func TestTrustConfigMap(t *testing.T) {
 	a := newCA(t)
 	for name, test := range map[string]struct {
 		data map[string]string
@@ -268,7 +268,7 @@ func TestWhatTheMapSays(t *testing.T) {
 	}
 }
 
-func TestAnswersAreForgotten(t *testing.T) {
+func TestCachedResponsesExpire(t *testing.T) {
 	c, now := newCache[int](), time.Now()
 	for i := range 3 * maxCacheEntries {
 		c.put([]byte{byte(i), byte(i >> 8)}, i, now)

@@ -360,7 +360,7 @@ func TestFixedOrdersAgainstCommittedReference(t *testing.T) {
 
 // For a week of minutes, R stops at 16646.28 from its default start, but reaches 16649.66
 // from another one.
-func TestAWeekOfMinutesIsClimbedToTheTopOnPublicSeries(t *testing.T) {
+func TestWeeklyFitConvergesOnPublicSeries(t *testing.T) {
 	need.Tier(t, need.Series)
 	y := public.Values(t, "wc98_group_1min")[7999:18079]
 	for i, v := range y {

@@ -129,7 +129,7 @@ func TestDecisionsRestOnThePast(t *testing.T) {
 }
 
 // A higher price of a shortage never leads to fewer pods.
-func TestADearerShortageTakesMorePods(t *testing.T) {
+func TestHigherShortageCostTakesMorePods(t *testing.T) {
 	load := day(4000, 4)
 	last := 0
 	for _, price := range []float64{1, 10, 100, 1000, 10_000} {
@@ -146,7 +146,7 @@ func TestADearerShortageTakesMorePods(t *testing.T) {
 	}
 }
 
-func TestAZoneMayBeLost(t *testing.T) {
+func TestZoneMayBeLost(t *testing.T) {
 	c := config()
 	c.Zones = 3
 	load := day(2000, 5)
@@ -208,7 +208,7 @@ func TestHistoryOfAnyKind(t *testing.T) {
 
 // With a limit for shortages, the share of minutes with too few pods comes close to
 // it.
-func TestTheBudgetIsKept(t *testing.T) {
+func TestBudgetIsKept(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const startup = 6
 	c := config()

@@ -215,7 +215,7 @@ func TestStartDatesTheHistoryOfLines(t *testing.T) {
 	}
 }
 
-func TestAnInvalidOpeningChangesNothing(t *testing.T) {
+func TestInvalidOpeningChangesNothing(t *testing.T) {
 	a := lineResponses(t, `{"series":"x","step_s":60,"seasons":[4],"h":3,"quantiles":[0.5]}
 {"trace":"x","capacity":-1}
 {"origin":12,"y":[1,2,3,4,1,2,3,4,1,2,3,4]}

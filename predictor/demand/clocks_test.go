@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestThoseWhoAnswerSayWhatTimeItIs(t *testing.T) {
+func TestClockOffsetComesFromResponses(t *testing.T) {
 	for name, c := range map[string]struct {
 		ahead []time.Duration // of each edge
 		date  string          // a Date header to send instead, if not empty; "-": no header

@@ -68,7 +68,7 @@ const (
 	gaveUp  = `{"status":"error","errorType":"timeout","error":"query timed out"}`
 )
 
-func TestAPrometheusGivesOneNumberOrAnError(t *testing.T) {
+func TestPrometheusGivesOneNumberOrError(t *testing.T) {
 	for name, c := range map[string]struct {
 		code     int
 		body     string
@@ -113,7 +113,7 @@ func TestAPrometheusGivesOneNumberOrAnError(t *testing.T) {
 	}
 }
 
-func TestAPrometheusThatIsDownOrSlow(t *testing.T) {
+func TestPrometheusThatIsDownOrSlow(t *testing.T) {
 	down := httptest.NewServer(http.NotFoundHandler())
 	down.Close()
 	if _, err := open(t, Config{Prometheus: down.URL, Query: "q"}).Now(t.Context(), noon); KindOf(err) != Unreachable || !strings.Contains(err.Error(), "check that it is running") {
@@ -156,7 +156,7 @@ func ranges(t *testing.T, requests *int) *httptest.Server {
 	})
 }
 
-func TestALongHistoryComesInParts(t *testing.T) {
+func TestLongHistoryComesInParts(t *testing.T) {
 	requests := 0
 	s := open(t, Config{Prometheus: ranges(t, &requests).URL, Query: "q"})
 	const n = 28 * 1440
@@ -174,7 +174,7 @@ func TestALongHistoryComesInParts(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotCompleteIsNotThere(t *testing.T) {
+func TestPartialResponseIsRefused(t *testing.T) {
 	requests := 0
 	s := open(t, Config{Prometheus: ranges(t, &requests).URL, Query: "q", Complete: "complete"})
 	points, err := s.History(t.Context(), noon, noon.Add(9*time.Minute), time.Minute)
@@ -193,7 +193,7 @@ func TestWhatIsNotCompleteIsNotThere(t *testing.T) {
 	}
 }
 
-func TestAHistoryThatIsNoneSaysSo(t *testing.T) {
+func TestInvalidHistoryIsReported(t *testing.T) {
 	for body, kind := range map[string]Kind{
 		`{"status":"success","data":{"resultType":"matrix","result":[]}}`: Empty,
 		one: Garbage,
@@ -206,7 +206,7 @@ func TestAHistoryThatIsNoneSaysSo(t *testing.T) {
 	}
 }
 
-func TestTheTokenIsReadAnewAndGoesNowhereElse(t *testing.T) {
+func TestTokenIsRereadAndNotLeaked(t *testing.T) {
 	var got []string
 	other := serving(t, func(_ http.ResponseWriter, r *http.Request) { t.Error("redirected with", r.Header) })
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -178,7 +178,7 @@ func same(t *testing.T, a, b [][]float64) {
 	}
 }
 
-func TestNothingIsAllocatedTheSecondTime(t *testing.T) {
+func TestReuseDoesNotAllocate(t *testing.T) {
 	x := load(1500, 8, 2).sum
 	o := emd.Options{}
 	var w emd.Workspace
@@ -231,7 +231,7 @@ func TestLimits(t *testing.T) {
 
 // With continuations, the modes at the end of a signal are nearly the same as if the
 // signal continued.
-func TestTheEndIsAsGoodAsTheMiddle(t *testing.T) {
+func TestEndIsAsGoodAsMiddle(t *testing.T) {
 	end := func(o emd.Options) (sum float64) {
 		for _, s := range analytic() {
 			n := len(s.sum) * 3 / 4

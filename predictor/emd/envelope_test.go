@@ -29,7 +29,7 @@ func (e *envelope) knots(spline int) (x, y []float64) {
 	return x, y
 }
 
-func TestTheSplinesAreThoseOfGonum(t *testing.T) {
+func TestSplinesMatchGonum(t *testing.T) {
 	e := noisy()
 	e.solve()
 	var splines [2]interp.NaturalCubic

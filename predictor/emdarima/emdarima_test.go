@@ -68,7 +68,7 @@ func leaky(t *testing.T, y []float64, origin, h int) []float64 {
 // Decomposing past and future together seems to improve the forecast, but uses knowledge
 // of the future. This test shows the size of the effect, so that such figures are not
 // mistaken for results.
-func TestALeakSeemsToHelp(t *testing.T) {
+func TestLeakSeemsToHelp(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const h = 10
 	y := walk(1100, 1)
@@ -93,7 +93,7 @@ func TestALeakSeemsToHelp(t *testing.T) {
 
 // Samples after the origin do not change any bit of a forecast: neither of the first one,
 // nor of later ones that use samples since the fit.
-func TestTheFutureDoesNotMatter(t *testing.T) {
+func TestFutureDoesNotMatter(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const from, h = 2600, 8
 	y := walk(from+100, 2)
@@ -127,7 +127,7 @@ func TestTheFutureDoesNotMatter(t *testing.T) {
 }
 
 // A day of minutes is longer than the window, but the means cover it.
-func TestADayOfMinutesIsSeen(t *testing.T) {
+func TestDayOfMinutesIsSeen(t *testing.T) {
 	random := rand.New(rand.NewPCG(4, 4))
 	y := make([]float64, 4*1440)
 	for i := range y {
@@ -150,7 +150,7 @@ func TestADayOfMinutesIsSeen(t *testing.T) {
 // A season that is shorter than the window is found if the modes do not mix. They do mix
 // if there is noise on the steep parts of the season, because the noise has no extrema
 // there.
-func TestASeasonIsForecast(t *testing.T) {
+func TestSeasonIsForecast(t *testing.T) {
 	random := rand.New(rand.NewPCG(5, 5))
 	y := make([]float64, 624)
 	for i := range y {

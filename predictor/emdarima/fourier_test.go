@@ -6,7 +6,7 @@ import (
 )
 
 // With a season of four steps, the second harmonic has no sine. A column of zeros would make the fit fail.
-func TestTheDailyCourseOfAShortSeasonIsContinued(t *testing.T) {
+func TestDailyCourseOfShortSeasonIsContinued(t *testing.T) {
 	part := []float64{3, -1, 0, -2, 3, -1, 0, -2}
 	course, err := daily(part, 4, 4)
 	if err != nil {

@@ -284,7 +284,7 @@ func TestWeightsAreShares(t *testing.T) {
 }
 
 // The forecast follows a load whose level changes permanently.
-func TestAChangeIsFollowed(t *testing.T) {
+func TestChangeIsFollowed(t *testing.T) {
 	random := rand.New(rand.NewPCG(4, 4))
 	f := newForecaster(t, 5, 0)
 	for range 600 {

@@ -68,7 +68,7 @@ func weightOf(f *forecast.Forecaster, name string) forecast.Weight {
 
 // A guest that knows the series makes most of the forecast. One that misleads has no
 // influence.
-func TestAGuestEarnsItsPart(t *testing.T) {
+func TestGuestEarnsItsPart(t *testing.T) {
 	y := secret(4000)
 	without, _ := evaluateGuest(t, y, false, nil)
 	good := &initiate{y: y, off: 2}
@@ -87,7 +87,7 @@ func TestAGuestEarnsItsPart(t *testing.T) {
 
 // Alone, a guest makes the whole forecast, even if the other experts would be better.
 // The quantiles are calibrated with its errors.
-func TestAGuestAlone(t *testing.T) {
+func TestGuestAlone(t *testing.T) {
 	y := secret(4000)
 	got, f := evaluateGuest(t, y, true, &initiate{y: y, off: 80})
 	if w := weightOf(f, "initiate"); w.Share[0] != 1 {

@@ -21,7 +21,7 @@ func heap() uint64 {
 // of three scales stores its own samples and four profiles, and two of them also
 // store three smoothers. Each of these has 10,080 numbers for a week of minutes. The
 // test keeps the measured value from growing.
-func TestAForecasterStaysAsSmallAsItIs(t *testing.T) {
+func TestForecasterMemoryIsBounded(t *testing.T) {
 	const aim, limit = 256 << 20 / 1000, 2_200_000
 	y := week(10080, 1)
 	kept := make([]*forecast.Forecaster, 4)

@@ -95,7 +95,7 @@ func TestShowsAreExpected(t *testing.T) {
 	}
 }
 
-func TestAShowThatHasEndedIsForgotten(t *testing.T) {
+func TestEndedShowExpires(t *testing.T) {
 	start := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)
 	f := New(start, time.Minute, 2*time.Minute)
 	never := func(time.Time) bool { return false }
@@ -131,7 +131,7 @@ func TestStepsAtRandomAreNoHabit(t *testing.T) {
 	}
 }
 
-func TestACeilingHoldsOnlyWhileTheCrowdIsAsExpected(t *testing.T) {
+func TestCeilingAppliesOnlyToExpectedCrowd(t *testing.T) {
 	var c Ceiling
 	for i, step := range []struct {
 		after                time.Duration

@@ -67,7 +67,7 @@ func ref(data ...string) *ScaledObjectRef {
 	return r
 }
 
-func TestAScalerTellsItsSpecAndItsLoad(t *testing.T) {
+func TestScalerReportsSpecAndLoad(t *testing.T) {
 	var load atomic.Int64
 	c, _ := serving(t, Config{}, &load, insecure.NewCredentials())
 	spec, err := c.GetMetricSpec(t.Context(), ref("targetSize", "1500.5")) // before there is any forecast
@@ -94,7 +94,7 @@ func TestAScalerTellsItsSpecAndItsLoad(t *testing.T) {
 	}
 }
 
-func TestTheCurrentLoadIsServedOnlyWhileItIsKnown(t *testing.T) {
+func TestCurrentLoadIsServedOnlyWhileItIsKnown(t *testing.T) {
 	var load atomic.Int64
 	c, _ := serving(t, Config{}, &load, insecure.NewCredentials())
 	trigger := ref("targetSize", "100", "metric", "load")

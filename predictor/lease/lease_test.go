@@ -153,7 +153,7 @@ func (s *store) candidate(name string) *candidate {
 	return c
 }
 
-func TestOneLeadsAndAnotherFollowsIt(t *testing.T) {
+func TestLeaderFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{t: t}
 		a := s.candidate("a")
@@ -181,7 +181,7 @@ func TestOneLeadsAndAnotherFollowsIt(t *testing.T) {
 }
 
 // A leader that cannot reach the API stops leading before another one starts.
-func TestTwoNeverLead(t *testing.T) {
+func TestLeaderIsUnique(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &store{t: t}
 		a := s.candidate("a")

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestWhichSamplesAreInDoubt(t *testing.T) {
+func TestOutlierDetection(t *testing.T) {
 	for name, c := range map[string]struct {
 		samples []float64
 		want    string

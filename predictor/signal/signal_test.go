@@ -13,7 +13,7 @@ import (
 
 var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 
-func TestAForecastAges(t *testing.T) {
+func TestForecastAges(t *testing.T) {
 	a := signal.Ageing{Fresh: 2 * time.Minute, Fade: 10 * time.Minute}
 	f := signal.Forecast{Load: 1000, At: noon}
 	for _, c := range []struct {
@@ -39,7 +39,7 @@ func TestAForecastAges(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoLoadIsNotTold(t *testing.T) {
+func TestInvalidLoadIsNotPublished(t *testing.T) {
 	for _, load := range []float64{math.NaN(), math.Inf(1), math.Inf(-1), -1} {
 		f := signal.Forecast{Load: load, At: noon}
 		if got, _ := signal.Default().Value(f, noon); got != 0 {

@@ -31,7 +31,7 @@ func build(t *testing.T) *builder {
 	return b
 }
 
-func TestTheCommittedTablesAreFresh(t *testing.T) {
+func TestCommittedTablesAreFresh(t *testing.T) {
 	need.Tier(t, need.Slow)
 	files, _, err := generate("data")
 	if err != nil {
@@ -49,7 +49,7 @@ func TestTheCommittedTablesAreFresh(t *testing.T) {
 }
 
 // After packing and loading, package fold gives the same answers as the rules.
-func TestFoldAnswersAsTheRules(t *testing.T) {
+func TestFoldMatchesRules(t *testing.T) {
 	need.Tier(t, need.Slow)
 	b := build(t)
 	capitalI := map[rune]bool{}
@@ -79,7 +79,7 @@ func TestFoldAnswersAsTheRules(t *testing.T) {
 	}
 }
 
-func TestEveryRuleIsNeeded(t *testing.T) {
+func TestRulesAreAllNeeded(t *testing.T) {
 	b := build(t)
 	count := map[string]int{}
 	for r, name := range b.why {
@@ -113,7 +113,7 @@ func TestSyllablesHaveNoTone(t *testing.T) {
 	}
 }
 
-func TestABadSourceIsNamed(t *testing.T) {
+func TestBadSourceIsNamed(t *testing.T) {
 	skipIfShort(t)
 	for name, c := range map[string]struct{ file, content, wantText string }{
 		"missing":   {"", "", "UnicodeData.txt.bz2"},

@@ -88,7 +88,7 @@ func TestAccount(t *testing.T) {
 
 // An edge in trouble redirects its clients to other regions. A canary stays, so that
 // it notices the problem.
-func TestACanaryStaysInItsRegion(t *testing.T) {
+func TestCanaryStaysInItsRegion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := clienttest.New()
 		s.Endpoints = []string{us}

@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
-func TestADrillThatTouchedNoClientFails(t *testing.T) {
+func TestDrillThatTouchedNoClientFails(t *testing.T) {
 	st := &rpc.ClusterStatusResponse{State: &rpc.ControlState{
 		Nodes: []*rpc.Node{{Id: "c1", Region: "eu"}, {Id: "c2", Region: "us"}, {Id: "learner", Region: "ap"}},
 		Edges: []*rpc.Edge{{Name: "e1", Region: "eu", Endpoints: []string{"wss://balancer"}}},

@@ -26,7 +26,7 @@ func TestDrawEpisodes(t *testing.T) {
 	}
 }
 
-func TestOnlySelectsTables(t *testing.T) {
+func TestFlagOnlySelectsTables(t *testing.T) {
 	for _, c := range []struct {
 		only, table string
 		want        bool

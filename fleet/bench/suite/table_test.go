@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestATableShowsMediansAndFailures(t *testing.T) {
+func TestTableShowsMediansAndFailures(t *testing.T) {
 	// A rate of 0 stands for a round with a refused message.
 	rates := func(name string, values ...float64) *trial {
 		return &trial{name: name, run: func(context.Context) (r result, _ error) {
@@ -37,7 +37,7 @@ Title.
 	}
 }
 
-func TestAFailedRowFailsTheRunAtItsEnd(t *testing.T) {
+func TestFailedRowFailsRunAtItsEnd(t *testing.T) {
 	var out strings.Builder
 	dir := t.TempDir()
 	err := run(t.Context(), []string{"--dir", dir, "--barrage", dir + "/missing", "--released", "none", "--peers", "none", "--only", "quiet,storm"}, &out, io.Discard)

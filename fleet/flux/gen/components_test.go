@@ -32,7 +32,7 @@ func TestComponentsAreWhatFluxGenerates(t *testing.T) {
 	}
 }
 
-func TestTheVersionIsThatOfTheModule(t *testing.T) {
+func TestVersionMatchesModule(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Version}}", "github.com/fluxcd/flux2/v2").Output()
 	if err != nil || strings.TrimSpace(string(out)) != version {
 		t.Errorf("go.mod has %s, the bundle is of %s: %v", out, version, err)

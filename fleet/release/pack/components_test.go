@@ -19,7 +19,7 @@ const repository = "../../../"
 
 // A dependency without a known licence is noticed when it is added, not on the day of a
 // release. Nothing is compiled for this.
-func TestEverythingInBarrageHasAKnownLicence(t *testing.T) {
+func TestComponentsHaveKnownLicences(t *testing.T) {
 	need.Tier(t, need.Slow)
 	platforms, err := ParsePlatforms("linux/amd64,darwin/arm64", Platforms("linux", "darwin"))
 	if err != nil {
@@ -65,7 +65,7 @@ func TestEverythingInBarrageHasAKnownLicence(t *testing.T) {
 	}
 }
 
-func TestThePageOfThirdPartyDataNamesWhatIsPacked(t *testing.T) {
+func TestThirdPartyPageListsPackedData(t *testing.T) {
 	page, err := os.ReadFile(repository + "docs/reference/third-party.md")
 	if err != nil {
 		t.Fatal(err)

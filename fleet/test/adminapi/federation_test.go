@@ -214,9 +214,9 @@ func (o *office) region(t *testing.T, name string) map[string]any {
 	return r
 }
 
-// TestARegionIsDrainedAndReturns uses the API of a real cluster. When an operator
+// TestRegionIsDrainedAndReturns uses the API of a real cluster. When an operator
 // drains a region, its client moves, and core's audit log names the operator.
-func TestARegionIsDrainedAndReturns(t *testing.T) {
+func TestRegionIsDrainedAndReturns(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	stop := startRegions(t, dir)
@@ -454,7 +454,7 @@ func get(t *testing.T, url string) (int, string) {
 	return response.StatusCode, string(body)
 }
 
-func TestWhatCannotWorkIsRefusedWithWhatToDo(t *testing.T) {
+func TestBadRequestsGetRemedy(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := pki.NewCA("test", time.Now())
 	if err != nil {

@@ -25,7 +25,7 @@ func (o *office) read(t *testing.T, path, list, field string) (page map[string]a
 	return page, strings.Join(all, " ")
 }
 
-// historyByTime is a part of TestARegionIsDrainedAndReturns.
+// historyByTime is a part of TestRegionIsDrainedAndReturns.
 func historyByTime(t *testing.T, o *office, ann *client.Client) {
 	var ms []int64 // of messages 1 to 4
 	for range 4 {
@@ -59,7 +59,7 @@ func historyByTime(t *testing.T, o *office, ann *client.Client) {
 	}
 }
 
-// sanctionsInPages is a part of TestARegionIsDrainedAndReturns.
+// sanctionsInPages is a part of TestRegionIsDrainedAndReturns.
 func sanctionsInPages(t *testing.T, o *office) {
 	for _, sanction := range []string{"paged mute eve", "paged mute bob", "page* ban bob", "paged mute abe", "page* mute cid", "paged ban dan"} {
 		f := strings.Fields(sanction)

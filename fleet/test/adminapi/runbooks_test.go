@@ -59,7 +59,7 @@ type site struct {
 	lobby      *client.Room
 }
 
-func TestWhatTheRunbooksNeed(t *testing.T) {
+func TestRunbookOperations(t *testing.T) {
 	need.Tier(t, need.Slow)
 	s := &site{dir: t.TempDir()}
 	startRegions(t, s.dir)

@@ -34,7 +34,7 @@ type channel struct {
 
 const channelPath = "/v1/rooms/live:1"
 
-func TestWhatTheConsoleNeeds(t *testing.T) {
+func TestConsoleOperations(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dir := t.TempDir()
 	greeting, _ := startDev(t, dir)

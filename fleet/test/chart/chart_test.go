@@ -113,7 +113,7 @@ func facts(path string, v any) (lines []string) {
 	return lines
 }
 
-func TestTheProcessesAcceptTheirConfigurations(t *testing.T) {
+func TestProcessesAcceptTheirConfigurations(t *testing.T) {
 	need.Tier(t, need.Slow)
 	cases := []string{
 		"", read(t, "testdata/everything.yaml"), "predictor: {enabled: true, autoscaler: adapter}",
@@ -186,7 +186,7 @@ func TestValuesReachTheObjects(t *testing.T) {
 	}
 }
 
-func TestAReleaseLeavesItsNeighboursAlone(t *testing.T) {
+func TestReleaseLeavesItsNeighboursAlone(t *testing.T) {
 	need.Tier(t, need.Slow)
 	other := objects(t, template(t, "{fullnameOverride: other, backup: {storage: 5Gi}}"))
 	var look func(path string, v any)
@@ -218,7 +218,7 @@ func TestAReleaseLeavesItsNeighboursAlone(t *testing.T) {
 	}
 }
 
-func TestOnlyOtherValuesGiveOtherObjects(t *testing.T) {
+func TestChartIsDeterministic(t *testing.T) {
 	need.Tier(t, need.Slow)
 	first := template(t, "")
 	if template(t, "", "--is-upgrade") != first {

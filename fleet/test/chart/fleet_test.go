@@ -36,7 +36,7 @@ var sameNames = strings.NewReplacer(
 
 const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 
-func TestTheChartEqualsAFleetOfOneCluster(t *testing.T) {
+func TestChartEqualsFleetOfOneCluster(t *testing.T) {
 	need.Tier(t, need.Slow)
 	_, key, err := token.NewKey(token.EdDSA)
 	if err != nil {

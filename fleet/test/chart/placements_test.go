@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestAJobAppliesEachPlacement(t *testing.T) {
+func TestJobAppliesEachPlacement(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	all := objects(t, template(t, "core: {replicas: 5, placements: {default: {shards: 5}, big: {voters: 5}}}"))

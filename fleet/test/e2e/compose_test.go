@@ -216,8 +216,8 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// TestThePageLeavesChatRoomsAlone starts the page of compose.yaml in a cluster that uses a name of its tracks for a chat.
-func TestThePageLeavesChatRoomsAlone(t *testing.T) {
+// TestPageLeavesChatRoomsAlone starts the page of compose.yaml in a cluster that uses a name of its tracks for a chat.
+func TestPageLeavesChatRoomsAlone(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	g, keys := startTarget(t), t.TempDir()

@@ -9,13 +9,13 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestNothingIsLostDoubledOrReorderedUnderKills(t *testing.T) {
+func TestDeliveryUnderKills(t *testing.T) {
 	need.Tier(t, need.Smoke)
 	t.Parallel()
 	killUnderLoad(t, 2, 6, time.Second)
 }
 
-func TestNothingIsLostUnderKillsWithManyPublishers(t *testing.T) {
+func TestDeliveryUnderKillsWithManyPublishers(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	killUnderLoad(t, 8, 50, 3*time.Second)

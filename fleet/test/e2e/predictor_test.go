@@ -18,7 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
+func TestPredictorStartErrorHasRemedy(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	o := rig.CLI{Program: rig.Binary(t)}
@@ -53,7 +53,7 @@ func TestAPredictorThatCannotStartSaysWhatToDo(t *testing.T) {
 	}
 }
 
-func TestAPredictorEndsInGoodOrderAndKeepsItsState(t *testing.T) {
+func TestPredictorShutdownKeepsState(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -111,7 +111,7 @@ func TestLongAKilledRestoreLeavesNothingHalfDone(t *testing.T) {
 	}
 }
 
-func TestAFullDiskStopsABackupAndARestore(t *testing.T) {
+func TestFullDiskStopsBackupAndRestore(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	need.Root(t, "to mount a file system")

@@ -71,7 +71,7 @@ func loseCores(t *testing.T, c *rig.Cluster, survivors ...int) (dirs []string) {
 }
 
 // The edges and their clients keep running, and know of things that the backup does not have.
-func TestABackupUnderLoadBringsTheClusterBack(t *testing.T) {
+func TestBackupUnderLoadBringsClusterBack(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	keys, backups := t.TempDir(), t.TempDir()

@@ -34,7 +34,7 @@ func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
 	script(t, "env", append(tokens, node, "generated/run.mjs", "http://"+d.pages[0], "http://"+console.Host)...)
 }
 
-func TestTheGuidesWallSurvivesAProxysErrors(t *testing.T) {
+func TestGuideWallSurvivesProxyErrors(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := browser(t)

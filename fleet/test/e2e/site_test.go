@@ -157,7 +157,7 @@ func (s *streamingSite) request(t *testing.T, bearer string, status int, method,
 
 var backEndGrants = []token.Grant{{Pattern: "*", Role: protocol.RoleModerator, Verbs: token.ServerVerbs()}}
 
-func TestAStreamingSite(t *testing.T) {
+func TestStreamingSite(t *testing.T) {
 	need.Tier(t, need.Smoke)
 	t.Parallel()
 	s := startStreamingSite(t)

@@ -58,7 +58,7 @@ func ofMessage(parts []trace.Part, seq uint64) []trace.Part {
 // A message through three regions produces one trace: one publish, one commit, an apply in each
 // other region and a delivery for each edge. The trace does not reveal the sender, the text or
 // the room.
-func TestAMessageIsFollowedThroughThreeRegions(t *testing.T) {
+func TestMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	r, env := collector(t)
@@ -227,7 +227,7 @@ func (k *speaker) isolate(t *testing.T, c *rig.Cluster, leader *rig.Process, the
 // A leader that is frozen, replaced and woken records a span for its failed commit. A killed
 // leader records nothing, but the publish span shows that the message was sent again. Logs and
 // the latency histogram refer to these traces.
-func TestATraceShowsWhatBecameOfALeader(t *testing.T) {
+func TestTraceShowsLeaderChange(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r, env := collector(t)
 	c := rig.StartCluster(t, rig.ClusterOptions{Env: env, EdgeFlags: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})

@@ -15,8 +15,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// TestATrackOverTLS imports a file, sends a comment as DPlayer does, and reads both, all over HTTPS.
-func TestATrackOverTLS(t *testing.T) {
+// TestTrackOverTLS imports a file, sends a comment as DPlayer does, and reads both, all over HTTPS.
+func TestTrackOverTLS(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	g := startTarget(t)

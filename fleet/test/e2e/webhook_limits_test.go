@@ -199,7 +199,7 @@ func TestWebhooksPassExpressAndNginx(t *testing.T) {
 	}
 }
 
-func TestAWebhookShowsNoSecrets(t *testing.T) {
+func TestWebhookShowsNoSecrets(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	s := startHookSite(t)

@@ -117,7 +117,7 @@ func TestWebhookReceivers(t *testing.T) {
 }
 
 // The official library needs only the webhook's name to verify a request, and no secret.
-func TestTheOfficialLibraryVerifiesPublicKeys(t *testing.T) {
+func TestOfficialLibraryVerifiesPublicKeys(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	installed(t, webDir)

@@ -138,7 +138,7 @@ func manyEdges(t *testing.T, nodes, n, history int, roundTrip time.Duration) {
 	}
 }
 
-func TestARoomWithManySanctions(t *testing.T) {
+func TestRoomWithManySanctions(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	manySanctions(t, 5000)

@@ -67,7 +67,7 @@ func idleWork(c *cluster) (entries float64, allocatedKB int) {
 	return float64(last-first) / seconds, int(float64(after.TotalAlloc-before.TotalAlloc)/seconds) >> 10
 }
 
-func TestARoomThatCoreHasDroppedCausesNoTraffic(t *testing.T) {
+func TestDroppedRoomCausesNoTraffic(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -91,7 +91,7 @@ func TestFullSizeNothingStaysOfRoomsAndUsers(t *testing.T) {
 	churn(t, 100_000)
 }
 
-func TestNothingStaysOfRoomsAndUsers(t *testing.T) {
+func TestRoomsAndUsersDoNotLeak(t *testing.T) {
 	need.Tier(t, need.Slow)
 	churn(t, 2000)
 }

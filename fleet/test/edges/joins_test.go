@@ -52,7 +52,7 @@ func TestLongJoinsToNewRoomsFarFromCore(t *testing.T) {
 	t.Logf("the counts were right %v after all had left", time.Since(began))
 }
 
-func TestOnlyHistoryThatWasAskedForIsRead(t *testing.T) {
+func TestHistoryIsReadOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	const rooms, stored = 100, 20
 	c := startCluster(t, 1)

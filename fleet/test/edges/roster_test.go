@@ -12,7 +12,7 @@ import (
 )
 
 // Core keeps names again only at half the limit, and has forgotten even those of edges where nothing has changed.
-func TestARoomThatShrinksGetsItsNamesBack(t *testing.T) {
+func TestRoomThatShrinksGetsItsNamesBack(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 1)

@@ -168,7 +168,7 @@ func TestHeavyDependenciesHaveOneDoor(t *testing.T) {
 }
 
 // The package comments are the map of the code.
-func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
+func TestPackagesHaveDocComments(t *testing.T) {
 	for _, p := range listPackages(t) {
 		if len(p.GoFiles) > 0 && p.Doc == "" {
 			t.Errorf("%s has no package comment", p.folder())

@@ -16,7 +16,7 @@ import (
 
 // All code and tests type-check for the platforms of a release. Compiling the libraries for
 // another platform takes minutes, so only their declarations are read.
-func TestAllCodeCompilesForOtherPlatforms(t *testing.T) {
+func TestCodeCompilesForOtherPlatforms(t *testing.T) {
 	need.Tier(t, need.Lint)
 	top, err := filepath.Abs("../../..")
 	if err != nil {

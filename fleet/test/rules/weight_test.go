@@ -23,7 +23,7 @@ var heavy = map[string][]string{
 	"gonum.org/v1/plot": nil, // twelve fonts
 }
 
-func TestTheProgramHasNoHeavyPackages(t *testing.T) {
+func TestProgramHasNoHeavyPackages(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-tags=grpcnotrace", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

@@ -46,7 +46,7 @@ func methods(t *testing.T, h, season int) []backtest.Method {
 }
 
 // Samples after an origin do not change any bit of the forecast from it.
-func TestNoMethodSeesTheFuture(t *testing.T) {
+func TestMethodsDoNotSeeFuture(t *testing.T) {
 	need.Tier(t, need.Slow)
 	const n, m, h = 1600, 48, 10
 	y := daily(n, m, 1)

@@ -116,7 +116,7 @@ func TestTicks(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatIsInsideIsDrawn(t *testing.T) {
+func TestPlotClipsToBox(t *testing.T) {
 	b := box{left: 0, right: 10, top: 0, bottom: 10}
 	parts := b.clip([]spot{{-5, 5}, {5, 5}, {5, 15}, {8, 15}, {8, 5}})
 	if want := [][]spot{{{0, 5}, {5, 5}, {5, 10}}, {{8, 10}, {8, 5}}}; !slices.EqualFunc(parts, want, slices.Equal[[]spot]) {
@@ -136,7 +136,7 @@ func TestOnlyWhatIsInsideIsDrawn(t *testing.T) {
 	}
 }
 
-func TestAValueThatNeverChangesCanBeDrawn(t *testing.T) {
+func TestConstantValueCanBeDrawn(t *testing.T) {
 	for _, ext := range []string{".svg", ".png"} {
 		file := filepath.Join(t.TempDir(), "plot"+ext)
 		err := Heartbeats(file, HeartbeatData{Timeout: 60, Names: []string{"fixed"}, Hours: [][]float64{{0, 0}}, Seconds: [][]float64{{60, 60}}, Beats: [][]float64{{60}}, Dark: [][]float64{{0}}})

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestATableBeyondTheLimitIsRefusedBeforeItIsSplit(t *testing.T) {
+func TestOversizedTableIsRefusedEarly(t *testing.T) {
 	for name, text := range map[string]string{
 		"CSV":        strings.Repeat("1,2\n", maxRows+1),
 		"pairs":      `{"name": "\"[", "values": [` + strings.Repeat("[1,2],", maxRows+1) + "[1,2]]}",

@@ -149,7 +149,7 @@ func TestMissingValuesAreNoHeader(t *testing.T) {
 	}
 }
 
-func TestWhatCanBeReadInTwoWaysIsAsked(t *testing.T) {
+func TestAmbiguousInputNeedsChoice(t *testing.T) {
 	const sameDay = "t,v\n03/04/2026 10:00,1\n03/04/2026 11:00,2\n03/04/2026 12:00,3\n"
 	const grouped = "t;v\n2026-03-04;1.234\n2026-03-05;2.345\n2026-03-06;3.456\n"
 	for _, c := range []struct {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWhatNATsDo(t *testing.T) {
+func TestNATBehaviour(t *testing.T) {
 	const s = time.Second
 	for _, test := range []struct {
 		name         string

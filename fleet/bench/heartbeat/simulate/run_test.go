@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-func TestAllBarsAreMet(t *testing.T) {
+func TestSimulationMeetsAllBars(t *testing.T) {
 	need.Tier(t, need.Slow)
 	o := simulate.Defaults()
 	o.Clients = 100
@@ -28,7 +28,7 @@ func TestAllBarsAreMet(t *testing.T) {
 	}
 }
 
-func TestTheOthersDoWorse(t *testing.T) {
+func TestBaselinesDoWorse(t *testing.T) {
 	o := simulate.Defaults()
 	o.Clients = 100
 	ours := simulate.Rule{Floor: time.Minute, Cap: 580 * time.Second}
@@ -44,7 +44,7 @@ func TestTheOthersDoWorse(t *testing.T) {
 	}
 }
 
-func TestASeedGivesTheSameNetworks(t *testing.T) {
+func TestNetworksAreDeterministic(t *testing.T) {
 	o := simulate.Defaults()
 	o.Clients = 20
 	rule := simulate.Rule{Floor: time.Minute, Cap: 1500 * time.Second}

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-func TestAChangeIsNoticedAfterTwentySeconds(t *testing.T) {
+func TestChangeIsNoticedAfterTwentySeconds(t *testing.T) {
 	p := pool{}
 	for _, c := range []struct {
 		second int64
@@ -35,7 +35,7 @@ func TestAChangeIsNoticedAfterTwentySeconds(t *testing.T) {
 	}
 }
 
-func TestOnlyTheHeaderHasTheClientsAddress(t *testing.T) {
+func TestClientAddressIsOnlyInHeader(t *testing.T) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/daemon"
 )
 
-func TestAProcessIsStartedOnceAndStopped(t *testing.T) {
+func TestProcessIsStartedOnceAndStopped(t *testing.T) {
 	dir := t.TempDir()
 	spec := daemon.Spec{Dir: dir, Name: "sleeper", Args: []string{"/bin/sleep", "60"}}
 	if started, err := daemon.Ensure(spec); err != nil || !started {
@@ -32,7 +32,7 @@ func TestAProcessIsStartedOnceAndStopped(t *testing.T) {
 	}
 }
 
-func TestAProcessThatWillNotEndIsKilled(t *testing.T) {
+func TestStopKillsStuckProcess(t *testing.T) {
 	dir := t.TempDir()
 	ready := filepath.Join(dir, "ready")
 	spec := daemon.Spec{Dir: dir, Name: "deaf", Args: []string{"/bin/sh", "-c", "trap '' TERM; touch " + ready + "; while :; do sleep 1; done"}}
@@ -51,7 +51,7 @@ func TestAProcessThatWillNotEndIsKilled(t *testing.T) {
 }
 
 // The id in a pid file may belong to another process by now.
-func TestAStrangerWithTheSameNumberIsLeftAlone(t *testing.T) {
+func TestStopIgnoresReusedPID(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "old.pid"), fmt.Appendf(nil, "%d 1\n", os.Getpid()), 0o644); err != nil {
 		t.Fatal(err)

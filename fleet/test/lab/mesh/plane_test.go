@@ -19,7 +19,7 @@ import (
 
 // An edge of the production binary follows a control plane through all documented mesh
 // features, and its clients notice nothing.
-func TestAControlPlaneSteersAnEdge(t *testing.T) {
+func TestControlPlaneSteersEdge(t *testing.T) {
 	w := newWorld(t)
 	p, err := startPlane(t.Context())
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
-func TestAPlanRefusesWhatCannotBeAddressed(t *testing.T) {
+func TestPlanRefusesWhatCannotBeAddressed(t *testing.T) {
 	for _, c := range []struct {
 		regions []string
 		nodes   int
@@ -30,7 +30,7 @@ func TestAPlanRefusesWhatCannotBeAddressed(t *testing.T) {
 	}
 }
 
-func TestEveryAddressLeadsBackToItsRegion(t *testing.T) {
+func TestAddressesMapBackToRegions(t *testing.T) {
 	lab, err := plan.New([]string{"eu", "us", "ap"}, 2)
 	if err != nil {
 		t.Fatal(err)

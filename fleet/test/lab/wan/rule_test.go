@@ -36,7 +36,7 @@ func TestDelayAndJitterStayInBoundsAndKeepOrder(t *testing.T) {
 	}
 }
 
-func TestLossIsTheShareAskedFor(t *testing.T) {
+func TestLossMatchesConfiguredShare(t *testing.T) {
 	s := newShaper()
 	lost := 0
 	const n = 100_000
@@ -54,7 +54,7 @@ func TestLossIsTheShareAskedFor(t *testing.T) {
 	}
 }
 
-func TestARateQueuesForATenthOfASecondAndThenDrops(t *testing.T) {
+func TestRateLimitQueuesThenDrops(t *testing.T) {
 	s, r := newShaper(), Rule{Rate: 100_000} // 1000 bytes take 10 ms
 	now := time.Unix(0, 0)
 	passed := 0
