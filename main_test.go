@@ -79,7 +79,7 @@ func TestRenderedConfigurationsAreTaken(t *testing.T) {
 	}
 }
 
-// Whatever a process demands to be told, its defaults are shown.
+// A process shows its defaults even if it has required settings.
 func TestProcessesShowDefaults(t *testing.T) {
 	for _, name := range []string{"core", "dev", "edge-node", "federation", "predictor"} {
 		var out bytes.Buffer

@@ -57,7 +57,7 @@ func (p *pattern) key() string {
 	return string(key)
 }
 
-// hasAccent says whether a word has a Latin letter with an accent, and no other letters
+// hasAccent reports whether a word has a Latin letter with an accent, and no other letters
 // beyond ASCII.
 func hasAccent(word string) bool {
 	if !strings.ContainsFunc(word, func(r rune) bool { return r >= utf8.RuneSelf }) {

@@ -23,13 +23,13 @@ const maxPrefix = 8
 
 func arabicLetter(r rune) bool { return r >= 'ء' && r <= 'ي' }
 
-// takesPrefix says whether an entry is also found after a prefix.
+// takesPrefix reports whether an entry is also found after a prefix.
 func takesPrefix(e *Entry) bool {
 	first, _ := utf8.DecodeRuneInString(e.Word)
 	return (e.Match == Normal || e.Match == Loose) && arabicLetter(fold.Fine(first))
 }
 
-// afterPrefix says whether a pattern may have a prefix, and the text's word has only a
+// afterPrefix reports whether a pattern may have a prefix, and the text's word has only a
 // prefix before a byte offset. flags are those of the entry.
 func afterPrefix(text []byte, at int, p pattern, flags uint8) bool {
 	if flags&metaPrefixed == 0 {

@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// startsWord says whether a word of the text may begin at a byte offset.
+// startsWord reports whether a word of the text may begin at a byte offset.
 func startsWord(text []byte, at int) bool {
 	for at > 0 {
 		r, size := utf8.DecodeLastRune(text[:at])
@@ -27,7 +27,7 @@ func startsWord(text []byte, at int) bool {
 // to get around a filter.
 const maxNumber = 4
 
-// endsWord says whether a word with these letters may end at a byte offset.
+// endsWord reports whether a word with these letters may end at a byte offset.
 func endsWord(text []byte, at int, letterRuns []letterRun) bool {
 	digits := 0
 	for at < len(text) {

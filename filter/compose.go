@@ -67,7 +67,7 @@ const (
 // longer text that would cost more than the search.
 const shortText = 256
 
-// uncomposed says whether a text has a letter that must be composed. seen has bits of
+// uncomposed reports whether a text has a letter that must be composed. seen has bits of
 // scanner.seen: only the letters that set one of them are searched for.
 func uncomposed(text []byte, seen uint64) bool {
 	if seen&seenSharpS != 0 {
@@ -79,7 +79,7 @@ func uncomposed(text []byte, seen uint64) bool {
 		seen&seenEF != 0 && halfKana(text) && uncomposedFrom(text, 0xEF)
 }
 
-// halfKana says whether a text may have the half-width voicing marks: it searches for
+// halfKana reports whether a text may have the half-width voicing marks: it searches for
 // their first two bytes. About half of all Chinese messages have a full-width comma,
 // which has the same first byte. Searching for that byte from one comma to the next is
 // slow, because the processor mispredicts where they are. So halfKana compares eight
@@ -129,7 +129,7 @@ func uncomposedFrom(text []byte, first byte) bool {
 	return false
 }
 
-// hasKana says whether a word has kana of any width.
+// hasKana reports whether a word has kana of any width.
 func hasKana(word string) bool {
 	for _, r := range word {
 		if r >= firstKana && r <= lastKana || r >= firstHalf && r <= lastHalf {

@@ -68,7 +68,7 @@ func asciiOf(bmp *[1 << 16]uint16) *[utf8.RuneSelf]uint32 {
 
 var _ [symbol - fold.Classes]struct{} // compile-time check: symbol is larger than every class
 
-// newEngine makes an engine. sequences[i] has the classes of pattern i; a pattern without
+// newEngine returns an engine. sequences[i] has the classes of pattern i; a pattern without
 // classes is left out. left[i] says that pattern i must begin at the start of a word.
 func newEngine(sequences [][]uint16, left []bool, c *classes) *engine {
 	order := make([]uint32, 0, len(sequences))

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// asWritten says whether a match is spelled like the word. Only these may differ: case,
+// asWritten reports whether a match is spelled like the word. Only these may differ: case,
 // the kind and number of spaces, characters without a visible form, and whether an accent
 // is a character of its own.
 func asWritten(text []byte, start, end int, word string) bool {

@@ -62,7 +62,7 @@ func nextLink(text []byte, at int) link {
 	return link{end, end, end}
 }
 
-// topLevel says whether a label may be a top-level domain in a link without a scheme. Most
+// topLevel reports whether a label may be a top-level domain in a link without a scheme. Most
 // of those have two or three letters; "stop.this/that" is no link.
 func topLevel(label []byte) bool {
 	return (len(label) == 2 || len(label) == 3) && !bytes.ContainsFunc(label, func(r rune) bool { return r < 'a' || r > 'z' })

@@ -28,7 +28,7 @@ func (p Problem) String() string {
 	return where + p.Message
 }
 
-// Fatal says whether one of the problems is fatal.
+// Fatal reports whether one of the problems is fatal.
 func Fatal(problems []Problem) bool {
 	return slices.ContainsFunc(problems, func(p Problem) bool { return p.Fatal })
 }

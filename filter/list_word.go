@@ -60,7 +60,7 @@ func parseWord(line string) (w lineWord, problem string) {
 	return w, ""
 }
 
-// escaped says whether the byte at i is escaped by a backslash.
+// escaped reports whether the byte at i is escaped by a backslash.
 func escaped(text string, i int) bool {
 	n := 0
 	for i-n > 0 && text[i-n-1] == '\\' {
@@ -117,13 +117,13 @@ func boundaries(word string) (left, right bool) {
 	return left, right
 }
 
-// attached says whether r is a combining mark or a format character, which has no form of
+// attached reports whether r is a combining mark or a format character, which has no form of
 // its own.
 func attached(r rune) bool { return r >= 0x80 && unicode.In(r, unicode.M, unicode.Cf) }
 
 func visible(r rune) bool { return !attached(r) }
 
-// spaced says whether r is a digit or a letter of a script that puts spaces between
+// spaced reports whether r is a digit or a letter of a script that puts spaces between
 // words.
 func spaced(r rune) bool {
 	switch {

@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/filter/corpus"
 )
 
-// finds says whether the lines of a list match a text, and fails if the engines or the
+// finds reports whether the lines of a list match a text, and fails if the engines or the
 // methods disagree.
 func finds(t *testing.T, lines string, m filter.Match, text string) bool {
 	t.Helper()

@@ -121,7 +121,7 @@ func (p *pattern) classRuns() (n int) {
 	return n
 }
 
-// add appends a letter. held is the number of symbols and spaces before it.
+// add appends a letter. gapSize is the number of symbols and spaces before it.
 func (p *pattern) add(f rune, gapSize int, symbols string) {
 	c := fold.Coarse(f)
 	last := len(p.letterRuns) - 1
@@ -167,7 +167,7 @@ func (p *pattern) allowRepeats(letters int) {
 	}
 }
 
-// allowsCount says whether the letter may occur count times in a row in a text.
+// allowsCount reports whether the letter may occur count times in a row in a text.
 func (b *letterRun) allowsCount(count int) bool {
 	k := int(b.count)
 	switch {

@@ -33,7 +33,7 @@ const (
 // k.
 func twoLetters(k uint32) uint64 { return uint64(k) * spread64 >> (64 - maxTable) }
 
-// newPrefilter makes a prefilter of class sequences. begins[i] says that all patterns of
+// newPrefilter returns a prefilter of class sequences. begins[i] says that all patterns of
 // sequence i must begin at the start of a word.
 func newPrefilter(sequences [][]uint16, begins []bool) prefilter {
 	n := 0
@@ -116,7 +116,7 @@ func longer(head uint64, e, f uint16) uint64 {
 	return head ^ uint64(uint32(e)|uint32(f)<<16)*spread32
 }
 
-// two and three are masks for the first two and three classes of a head.
+// two and three are mrequests the first two and three classes of a head.
 const (
 	two   = 1<<32 - 1
 	three = 1<<48 - 1

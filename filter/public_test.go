@@ -90,7 +90,7 @@ func finder(t *testing.T, words []string, match filter.Match) func(string) bool 
 	return func(m string) bool { return f.Judge([]byte(m), filter.MinSeverity).Action != filter.Pass }
 }
 
-// plainSearch says whether a message has one of the words; if whole is set, as a whole word.
+// plainSearch reports whether a message has one of the words; if whole is set, as a whole word.
 func plainSearch(words []string, message string, whole bool) bool {
 	inWord := func(r rune, _ int) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 	for _, w := range words {

@@ -6,7 +6,7 @@ import (
 	"github.com/barrage-im/barrage/filter/fold"
 )
 
-// broken says whether a match has ordinary punctuation that the word does not have, and no
+// broken reports whether a match has ordinary punctuation that the word does not have, and no
 // other symbols. Punctuation between all of three or more letters is a disguise.
 func broken(found []byte, word string) bool {
 	var breaks, others, joined int
@@ -42,7 +42,7 @@ func broken(found []byte, word string) bool {
 		breaks > strings.Count(word, " ") // a text may have punctuation for the spaces of a phrase
 }
 
-// encloses says whether r is a bracket or a quotation mark, which may stand before the mark
+// encloses reports whether r is a bracket or a quotation mark, which may stand before the mark
 // that ends a clause.
 func encloses(r rune) bool { return strings.ContainsRune(`"”“()（）「」『』《》【】`, r) }
 
@@ -51,7 +51,7 @@ const (
 	clauseMarks = "、。，！？；：…‥．､｡・,!?;:"
 )
 
-// separates says whether a mark between two letters is ordinary punctuation: the end of a
+// separates reports whether a mark between two letters is ordinary punctuation: the end of a
 // clause in a script without spaces, an apostrophe, or the separator in a number or a time.
 func separates(before, mark, after rune) bool {
 	switch a, b := fold.KindOf(before), fold.KindOf(after); {

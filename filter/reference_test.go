@@ -53,7 +53,7 @@ type naiveLetter struct {
 	space              bool
 }
 
-// NewReference makes a reference from entries that Compile accepts.
+// NewReference returns a reference from entries that Compile accepts.
 func NewReference(entries []Entry) *Reference {
 	n := &Reference{entries: entries}
 	for i := range entries {
@@ -265,7 +265,7 @@ func readMatches(words []naiveWord, text []byte, read []func(rune) uint16, minSe
 	return Ordered(spans)
 }
 
-// signsAt says whether a word of symbols is at the beginning of a text. Invisible
+// signsAt reports whether a word of symbols is at the beginning of a text. Invisible
 // characters of the word are ignored, and so are those between two symbols of the text.
 func signsAt(text, word string) (end int, ok bool) {
 	word = strings.Map(func(r rune) rune {
@@ -486,7 +486,7 @@ func (w *naiveWord) withoutNumber(text []byte) []byte {
 	return rest
 }
 
-// wordGoesOn says whether the next visible character is a letter or digit.
+// wordGoesOn reports whether the next visible character is a letter or digit.
 func wordGoesOn(text []byte, decode func([]byte) (rune, int), ahead bool) bool {
 	for len(text) > 0 {
 		r, size := decode(text)
@@ -502,7 +502,7 @@ func wordGoesOn(text []byte, decode func([]byte) (rune, int), ahead bool) bool {
 	return false
 }
 
-// canSplit says whether the letters can be divided so that each part matches one block, in
+// canSplit reports whether the letters can be divided so that each part matches one block, in
 // order.
 func canSplit(blocks []naiveBlock, letters []naiveLetter, stands func(r, p rune) (bool, bool)) bool {
 	if len(blocks) == 0 {
@@ -538,7 +538,7 @@ func (n *Reference) uncovered(spans []Span, text []byte) (kept []Span) {
 	return kept
 }
 
-// needsAccents says whether an exception differs from a listed word only by its accents.
+// needsAccents reports whether an exception differs from a listed word only by its accents.
 func (n *Reference) needsAccents(entry uint32) bool {
 	letters := func(w *naiveWord) (all string) {
 		for _, r := range w.runs {

@@ -156,7 +156,7 @@ func (s *scanner) fold() {
 	s.at, s.n, s.seen = at, n, seen
 }
 
-// threeBytes says whether w begins with a rune of three bytes that is not encoded longer
+// threeBytes reports whether w begins with a rune of three bytes that is not encoded longer
 // than necessary. The lowest byte of w is the first one. Surrogates also pass, but they
 // have no class.
 func threeBytes(w uint32) bool { return w&0xc0c0f0 == 0x8080e0 && w&0x200f != 0 }
@@ -175,7 +175,7 @@ func endOf(text []byte, at int) uint32 {
 	}
 }
 
-// hasLeetSymbol says whether a text has a symbol that may stand for a letter: one that is
+// hasLeetSymbol reports whether a text has a symbol that may stand for a letter: one that is
 // followed by an ASCII letter or digit or by another such symbol. $ and @ are not
 // punctuation, so they also count if they come after such a character.
 func hasLeetSymbol(text []byte, bmp *[1 << 16]uint16) bool {

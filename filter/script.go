@@ -33,7 +33,7 @@ func alphabet(r rune) int {
 // maxForeign is the longest word that looks like a word of another alphabet by chance.
 const maxForeign = 4
 
-// foreign says whether a short match is written wholly in an alphabet of which the word has
+// foreign reports whether a short match is written wholly in an alphabet of which the word has
 // no letter: the English "cop" for the Russian сор.
 func foreign(found []byte, word string) bool {
 	own, letters := 0, 0
@@ -70,7 +70,7 @@ const (
 	chequeNumerals = "壹贰貳叁肆伍柒捌玖"
 )
 
-// otherHan says whether a match has a Han character that folds like the listed one, but
+// otherHan reports whether a match has a Han character that folds like the listed one, but
 // means something else: 幹 is a curse, while 干 also means "dry" and "to do". In a longer
 // word the other characters decide the meaning.
 func otherHan(found []byte, word string) bool {
@@ -93,7 +93,7 @@ func katakana(r rune) bool {
 	return r >= 0x30a1 && r <= 0x30fc && r != '・' || r >= firstHalf && r <= lastHalf
 }
 
-// otherKana says whether a match is in the wrong kind of kana. Hiragana spell the endings
+// otherKana reports whether a match is in the wrong kind of kana. Hiragana spell the endings
 // and small words of every sentence, so they never stand for katakana. Katakana are also
 // used for emphasis, so they stand for the hiragana of a listed word, unless they are part
 // of a longer word in katakana. They do not stand for those of an exception, or !ばか would

@@ -17,7 +17,7 @@ import (
 // word. A longer one is a disguise, and is not read again.
 const maxPadding = 24
 
-// spelled says whether a verified match counts for an entry with these flags.
+// spelled reports whether a verified match counts for an entry with these flags.
 func (e *engine) spelled(text []byte, start, end int32, flags uint8, entry uint32) bool {
 	if flags&metaChecked == 0 {
 		return true
@@ -88,7 +88,7 @@ var hints = func() (h [256]uint8) {
 	return h
 }()
 
-// inCapitals says whether a text differs from a word only in the case of ASCII letters.
+// inCapitals reports whether a text differs from a word only in the case of ASCII letters.
 func inCapitals(text []byte, word string) bool {
 	if len(text) != len(word) {
 		return false
@@ -108,7 +108,7 @@ func nextRune(text []byte) (rune, []byte) {
 	return r, text[size:]
 }
 
-// doubled says whether a match differs from the word by one doubled letter, as "rapping"
+// doubled reports whether a match differs from the word by one doubled letter, as "rapping"
 // does from "raping". Few words double their first letter, and few letters are doubled at
 // the end of a word, so the others are stretched on purpose.
 func doubled(found []byte, word string) bool {
@@ -132,7 +132,7 @@ func doubled(found []byte, word string) bool {
 	return word == "" && extra == 1 && double
 }
 
-// camelCase says whether a longer match is a name in camel case whose prefix repeats the first
+// camelCase reports whether a longer match is a name in camel case whose prefix repeats the first
 // letter of the word, as in the emote ppPoof.
 func camelCase(found []byte, word string) bool {
 	n := len(found) - len(word)
@@ -143,7 +143,7 @@ func camelCase(found []byte, word string) bool {
 // units are what follows a number in chat, besides single letters and ideographs.
 var units = []string{"am", "pm", "ms", "sec", "min", "hr", "st", "nd", "rd", "th", "mm", "cm", "km", "mg", "kg", "ml", "kb", "mb", "gb", "tb", "hp", "xp"}
 
-// measure says whether a match is a number with a unit, while the word begins with a
+// measure reports whether a match is a number with a unit, while the word begins with a
 // letter: "45s" for "ass", and 9点 for g点.
 func measure(found []byte, word string) bool {
 	digits := 0

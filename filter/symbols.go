@@ -81,7 +81,7 @@ func (s *symbolWords) collect(dst []Span, text []byte, w matchOptions) []Span {
 	return dst
 }
 
-// matchRest says whether the runes after the first one follow in the text, and returns
+// matchRest reports whether the runes after the first one follow in the text, and returns
 // where the word ends.
 func (w *symbolWord) matchRest(text []byte, at int) (end int, ok bool) {
 	for _, want := range w.runes[1:] {

@@ -49,7 +49,7 @@ type one struct {
 	term  uint32
 }
 
-// newTrie makes a trie of sequences, which must be sorted and distinct.
+// newTrie returns a trie of sequences, which must be sorted and distinct.
 func newTrie(sequences [][]uint16) trie {
 	var t trie
 	t.nodes = append(t.nodes, node{}) // index 0 means "no node"

@@ -109,7 +109,7 @@ func (rd *reader) skip(size int) {
 	rd.at += size
 }
 
-// canCross says whether a word may continue after the gap. own is the number of symbols
+// canCross reports whether a word may continue after the gap. own is the number of symbols
 // that the listed word itself has there.
 func (g gapContent) canCross(own int) bool {
 	return int(g.symbols) <= MaxGap+own && g.invisible <= maxInvisible
@@ -238,7 +238,7 @@ func hasInterior(own []letterRun) bool {
 	return false
 }
 
-// genuine says whether r is the letter itself, and not a digit or symbol that stands for
+// genuine reports whether r is the letter itself, and not a digit or symbol that stands for
 // it.
 func genuine(own []letterRun, r rune) bool {
 	if own[0].flags&uniqueForm != 0 {
@@ -252,7 +252,7 @@ func genuine(own []letterRun, r rune) bool {
 	return false
 }
 
-// split says whether the letters can be divided so that each part matches one letter run,
+// split reports whether the letters can be divided so that each part matches one letter run,
 // in order.
 func split(own []letterRun, letters []letter) bool {
 	if len(own) == 1 {
@@ -371,7 +371,7 @@ func (m *match) inOneRun(text []byte) (s Span, b int, ok bool) {
 	return Span{}, 0, false
 }
 
-// canBeginAt says whether the match may begin with the letter at a byte offset.
+// canBeginAt reports whether the match may begin with the letter at a byte offset.
 func (m *match) canBeginAt(text []byte, at int32) bool {
 	if g := m.p.gaps; len(g) > 0 && g[0].run == 0 && !endsWith(text[:at], g[0].symbols) {
 		return false
@@ -379,7 +379,7 @@ func (m *match) canBeginAt(text []byte, at int32) bool {
 	return m.flags&metaLeft == 0 || startsWord(text, int(at)) || afterPrefix(text, int(at), m.p, m.flags)
 }
 
-// canEndWith says whether the match may end with letter b-1 of its last class run, and
+// canEndWith reports whether the match may end with letter b-1 of its last class run, and
 // returns the byte offset of the end.
 func (m *match) canEndWith(text []byte, l *classRun, b int) (end int32, ok bool) {
 	end = l.letters[b-1].end
@@ -405,7 +405,7 @@ func (m *match) readsAsWord() bool {
 	return m.genuine && (m.spacing.with == 0 || m.spacing.without == 0)
 }
 
-// containsSymbols says whether a gap contains all the symbols in their order.
+// containsSymbols reports whether a gap contains all the symbols in their order.
 func containsSymbols(gap []byte, symbols string) bool {
 	for _, want := range symbols {
 		for {

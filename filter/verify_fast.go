@@ -66,7 +66,7 @@ func (e *engine) verifyFast(text []byte, bmp *[1 << 16]uint16, start int32, p pa
 		e.spelled(text, start, end, flags, entry)
 }
 
-// singleLetterStart says whether the first class run of a pattern is a single letter.
+// singleLetterStart reports whether the first class run of a pattern is a single letter.
 func singleLetterStart(letterRuns []letterRun) bool {
 	return letterRuns[0].count == 1 && letterRuns[1].flags&startsRun != 0
 }
@@ -93,7 +93,7 @@ func (rd *fastReader) accept(b *letterRun, r rune, size int) bool {
 	return true
 }
 
-// acceptGap says whether the gap may be inside b's class run, and counts its spaces.
+// acceptGap reports whether the gap may be inside b's class run, and counts its spaces.
 func (rd *fastReader) acceptGap(b *letterRun) bool {
 	if !rd.gap.canCross(0) || b.flags&interior != 0 && rd.gap.space {
 		return false
@@ -187,7 +187,7 @@ func (rd *reader) letter() (r rune, class uint16, size int) {
 	return 0, 0, 0
 }
 
-// runContinues says whether the next letter belongs to the class run that was just read.
+// runContinues reports whether the next letter belongs to the class run that was just read.
 func (rd *reader) runContinues(class uint16) bool {
 	_, next, _ := rd.letter()
 	return next == class && rd.gap.canCross(0)

@@ -17,7 +17,7 @@ type accuracy struct {
 	n      int     // steps so far
 	rate   float64 // weight of the newest value in a running mean
 	ahead  []horizonStats
-	done   int       // forecasts judged one step ahead since the metrics were last updated
+	done   int       // forecasts evaluated one step ahead since the metrics were last updated
 	bounds [2][2]int // for each interval, the indexes of its ends in levels
 }
 

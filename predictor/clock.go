@@ -19,7 +19,7 @@ func steadyNow() time.Time { return time.Unix(0, steady.Nano(time.Now())).UTC() 
 // samples by that clock, and the daily pattern of the load follows it.
 func (s *service) now() time.Time { return steadyNow().Add(s.ahead) }
 
-// fetchTime sends a request to the source to learn its time, which is needed to judge the
+// fetchTime sends a request to the source to learn its time, which is needed to evaluate the
 // age of a stored history.
 func (s *service) fetchTime(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)

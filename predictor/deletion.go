@@ -155,9 +155,9 @@ func (d *deletion) look(ctx context.Context) {
 	}
 }
 
-// edges returns the edges that answer, and the errors of the others.
+// edges returns the edges that respond, and the errors of the others.
 func (d *deletion) edges(ctx context.Context) ([]edge, []error) {
-	// Any version of the list is good enough, so the API server can answer from its
+	// Any version of the list is good enough, so the API server can respond from its
 	// cache.
 	list, err := d.pods.List(ctx, metav1.ListOptions{LabelSelector: d.cfg.Pods, ResourceVersion: "0"})
 	if err != nil {

@@ -22,7 +22,7 @@
 // forecast can add pods early, but cannot remove pods that the current load needs. Without data the
 // predictor reports 0 instead of an error, because an error would stop the autoscaler from scaling down.
 //
-// Several predictors may run in a region. All of them forecast and answer. Package lease elects one,
+// Several predictors may run in a region. All of them forecast and respond. Package lease elects one,
 // whose metrics dashboards use, and which writes the deletion costs of the edges' pods.
 //
 // The command "barrage predictor" is in cmd.

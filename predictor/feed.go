@@ -22,7 +22,7 @@ import (
 const feedTimeout = 15 * time.Second
 
 // A feed copies the admin API's events from a federation process into the calendar. It stores the
-// last answer beside the state, for a restart while that process is away.
+// last response beside the state, for a restart while that process is away.
 type feed struct {
 	// Set by newService, never changed.
 	cfg      Config
@@ -31,10 +31,10 @@ type feed struct {
 	m        *metrics
 
 	// Owned by Run.
-	inForce, stored []byte // answers
+	inForce, stored []byte // responses
 	failures        int    // in a row
 
-	read atomic.Pointer[time.Time] // when the last good answer came
+	read atomic.Pointer[time.Time] // when the last good response came
 }
 
 // age returns the seconds since the events were last read; 0 if there is no feed.
@@ -50,7 +50,7 @@ func (f *feed) age() float64 {
 
 func (f *feed) path() string { return f.cfg.State + ".events" }
 
-// restore uses the stored answer, if there is one. It must be called before Run.
+// restore uses the stored response, if there is one. It must be called before Run.
 func (f *feed) restore() {
 	if f.cfg.EventsURL == "" || f.cfg.State == "" {
 		return
@@ -116,7 +116,7 @@ func (f *feed) get(ctx context.Context, client *http.Client) ([]byte, error) {
 	return text, err
 }
 
-// use puts an answer in force.
+// use puts a response in force.
 func (f *feed) use(text []byte, from string) error {
 	if f.inForce != nil && bytes.Equal(text, f.inForce) {
 		return nil

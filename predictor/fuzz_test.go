@@ -49,7 +49,7 @@ func FuzzSchedule(f *testing.F) {
 
 // FuzzSnapshot reads a stored history. Its loads must be valid or missing, and each
 // step must have all of its inputs or none. Storing it again must give the same
-// bytes. Otherwise there must be an error that says whether the file is damaged or
+// bytes. Otherwise there must be an error that reports whether the file is damaged or
 // from another source. With sealed, the checksum is right.
 func FuzzSnapshot(f *testing.F) {
 	h := &history{step: time.Minute, next: time.Unix(60000, 0), load: []float64{1, math.NaN(), 3}, known: []float64{0, 0, 5}}

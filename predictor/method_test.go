@@ -91,7 +91,7 @@ func TestMethodIsChosen(t *testing.T) {
 	}
 }
 
-// If a pod can carry less than configured, the quantile asks for more load.
+// If a pod can carry less than configured, the quantile requests more load.
 func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
 	p := &peak{made: &made, perPod: 100, more: 1}

@@ -33,7 +33,7 @@ func newPlanner(cfg Config, f *forecast.Forecast, made *bool, level int) (planne
 	return p, p.renew()
 }
 
-// peak asks for a quantile of the highest load within the lead.
+// peak requests a quantile of the highest load within the lead.
 type peak struct {
 	forecast *forecast.Forecast
 	made     *bool // whether forecast is valid
@@ -67,7 +67,7 @@ func (p *peak) Want(load, announced float64) float64 {
 	return want * p.more
 }
 
-// pods asks for the number of pods that the capacity policy has chosen, converted to
+// pods requests the number of pods that the capacity policy has chosen, converted to
 // a load. An autoscaler with an AverageValue of per_pod converts it back to that
 // number. If the number of ready pods is not known, pods assumes that pods serve one
 // lead after they were wanted.

@@ -114,7 +114,7 @@ func (p *process) abandon(ctx context.Context) {
 	}
 }
 
-// errEnded says that a listener has stopped although ctx has not ended.
+// errEnded means that a listener has stopped although ctx has not ended.
 var errEnded = errors.New("a listener ended by itself")
 
 // run runs all parts until ctx ends or one of them fails.

@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/signal"
 )
 
-// An answer is the load that an autoscaler should get at one time, with its parts.
+// A wantedLoad is the load that an autoscaler should get at one time, with its parts.
 type wantedLoad struct {
 	load      float64
 	fresh     float64 // share of the forecast that still counts at its age
@@ -16,7 +16,7 @@ type wantedLoad struct {
 }
 
 // wantedLoad combines the forecast, the announced events and plan.max. The floor does not wait for a
-// tick, so it also holds while the history is read or the source of the load hangs.
+// tick, so it also applies while the history is read or the source of the load hangs.
 func (s *service) wantedLoad() (a wantedLoad) {
 	s.mu.Lock()
 	newest, ahead, more := s.newest, s.ahead, s.more

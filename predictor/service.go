@@ -19,7 +19,7 @@ import (
 )
 
 // A service reads the demand in each tick, and keeps the load for autoscalers up to
-// date. Only Run changes it; published, answer and age are safe for concurrent use.
+// date. Only Run changes it; published, wantedLoad and age are safe for concurrent use.
 type service struct {
 	// Set before Run starts, never changed.
 	cfg    Config
@@ -70,7 +70,7 @@ func newService(cfg Config, source demand.Source, leads func() bool, log *slog.L
 	}
 	s.feed.m = s.m
 	s.feed.restore()
-	s.readEvents() // before the first autoscaler asks
+	s.readEvents() // before the first autoscaler's request
 	return s, nil
 }
 
@@ -211,7 +211,7 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 	}
 }
 
-// observeFleet learns the load per pod. Without an answer, the last estimate stays.
+// observeFleet learns the load per pod. Without a response, the last estimate stays.
 func (s *service) observeFleet(ctx context.Context, at time.Time, load float64) {
 	if s.fleet == nil {
 		return
@@ -294,11 +294,11 @@ func (s *service) step(y float64) {
 	s.m.show(s.engine)
 }
 
-// maxBackoff limits the pause between two attempts to read the demand, so that a source
+// maxBackoff limits the delay between two attempts to read the demand, so that a source
 // that has recovered is soon used again, even if steps are long.
 const maxBackoff = time.Minute
 
-// failed counts an error and sets the time of the next attempt. The pause doubles
+// failed counts an error and sets the time of the next attempt. The backoff doubles
 // with each failure, up to a step or a minute, and is randomised so that several
 // predictors do not retry at the same time.
 func (s *service) failed(at time.Time, err error) {
@@ -315,7 +315,7 @@ func (s *service) failed(at time.Time, err error) {
 const (
 	// refillEvery is how often missing history is requested again, in steps.
 	refillEvery = 2
-	// learnCooldownFactor limits the time spent on learning: the pause before the history is
+	// learnCooldownFactor limits the time spent on learning: the cooldown before the history is
 	// learnt again is this many times as long as learning took. Samples are missed
 	// while learning, and would otherwise start it again at once.
 	learnCooldownFactor = 50

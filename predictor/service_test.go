@@ -273,7 +273,7 @@ func TestLearningLeavesTimeForTheRest(t *testing.T) {
 	if delay := s.refillAt.Sub(now); took <= 0 || delay < learnCooldownFactor*(took-time.Nanosecond) { // the gauge is rounded
 		t.Fatalf("learning took %v, and the pause after it is %v", took, delay)
 	}
-	s.refillAt = now.Add(time.Minute) // the same pause on every machine
+	s.refillAt = now.Add(time.Minute) // the same cooldown on every machine
 	for range 3 {
 		now = now.Add(3 * cfg.Step) // two samples are missed
 		s.tick(t.Context(), now)

@@ -195,7 +195,7 @@ func ReadManifest(data []byte) (Manifest, error) {
 	return p.manifest, err
 }
 
-// Is says whether data begins like a bundle.
+// Is reports whether data begins like a bundle.
 func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 
 // parts are the parts of a bundle. The checksum is correct, but the lists are still

@@ -14,7 +14,7 @@ import (
 const matchComment = "\n#match "
 
 // formatOf returns the oldest format for the lists. Older edges would find far more than an
-// exact entry asks for, so they must refuse its bundle.
+// exact entry requires, so they must refuse its bundle.
 func formatOf(lists []*filter.List) uint16 {
 	for _, l := range lists {
 		if slices.ContainsFunc(l.Entries, func(e filter.Entry) bool { return e.Match == filter.Exact }) {

@@ -131,7 +131,7 @@ func (c *chatReader) names() []string {
 	return textNames
 }
 
-// sameWidth says whether most lines have as many cells as the first, and more than one.
+// sameWidth reports whether most lines have as many cells as the first, and more than one.
 func sameWidth(lines []string, separator rune) bool {
 	width, same, all := len(cells(lines[0], separator)), 0, 0
 	for _, line := range lines[:min(len(lines), manyInOne)] {

@@ -14,7 +14,7 @@ import (
 // Limits of JSON.
 const (
 	maxDepth  = 32                    // of arrays and objects; exports have about five
-	maxValues = 4 * filter.MaxEntries // in one value of a list, which is held in memory
+	maxValues = 4 * filter.MaxEntries // in one value of a list, which is buffered in memory
 )
 
 // jsonStart tells JSON from text that begins with a bracket, such as [smile] or [12:00].

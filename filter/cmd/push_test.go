@@ -29,7 +29,7 @@ import (
 // their state is read for the second time.
 type fakeCore struct {
 	rpc.UnimplementedOperatorServer
-	refuse rpc.ControlResult // answer to a push
+	refuse rpc.ControlResult // response to a push
 
 	mu       sync.Mutex // guards the fields below
 	state    *rpc.ControlState

@@ -47,7 +47,7 @@ func referenceShape(words []string) (states, width int) {
 	return states, width
 }
 
-// newReference makes an automaton that searches for exactly these words.
+// newReference returns an automaton that searches for exactly these words.
 func newReference(words []string) (*reference, error) {
 	words = slices.Compact(slices.Sorted(slices.Values(words)))
 	states, width := referenceShape(words)

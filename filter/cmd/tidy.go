@@ -82,7 +82,7 @@ var fence = regexp.MustCompile("(?m)^```[a-z]*\r?$")
 // saveAsUTF8 is the remedy for a file in an unknown encoding.
 const saveAsUTF8 = `save it as UTF-8 (in a spreadsheet: "CSV UTF-8")`
 
-// nearly says whether n is almost all of the lines, and at least two.
+// nearly reports whether n is almost all of the lines, and at least two.
 func nearly(n, all int) bool { return n >= 2 && n*10 >= all*9 }
 
 // separators of words, in several scripts.
@@ -277,7 +277,7 @@ func (s *draft) columned(words []int) string {
 	return ""
 }
 
-// lastColumnRepeats says whether the texts in the last column are repeated or numbers. That is
+// lastColumnRepeats reports whether the texts in the last column are repeated or numbers. That is
 // typical of columns with severities and categories, but not of phrases with a comma.
 func lastColumnRepeats(lines []string, words []int, separator rune) bool {
 	seen, numbers := map[string]bool{}, 0

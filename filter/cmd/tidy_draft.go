@@ -61,7 +61,7 @@ func (s *draft) entries() (places []int) {
 
 func (s *draft) exception(i int) bool { return strings.HasPrefix(strings.TrimSpace(s.lines[i]), "!") }
 
-// own says whether a line is in this program's format, so that it may lack the frame.
+// own reports whether a line is in this program's format, so that it may lack the frame.
 func (s *draft) own(i int) bool { return s.options[i] != "" || s.exception(i) }
 
 // share returns how many lines have a frame, and how many should have it. Own lines without
@@ -81,7 +81,7 @@ func (s *draft) share(words []int, has func(i int) bool) (n, all int) {
 	return n, len(words) - added
 }
 
-// phrase says whether a line is an exception with a separator in its text, and no row like the model.
+// phrase reports whether a line is an exception with a separator in its text, and no row like the model.
 func (s *draft) phrase(i int, separator rune, model string) bool {
 	spaced := string(separator) + " "
 	return s.exception(i) && (len(cells(s.lines[i], separator)) != len(cells(model, separator)) ||

@@ -53,7 +53,7 @@ func messagesOf(tag string) func() [][]byte {
 // A kind is the script of an entry, and its language without region or "" if it has none.
 type kind struct{ script, tag string }
 
-// covers says whether an entry may be a word of the language.
+// covers reports whether an entry may be a word of the language.
 func (l language) covers(k kind) bool {
 	if k.tag != "" {
 		return slices.Contains(l.tags, k.tag) && (k.script == "" || slices.Contains(l.scripts, k.script))
@@ -63,13 +63,13 @@ func (l language) covers(k kind) bool {
 
 // Findings are what a filter does with the built-in ordinary messages.
 type Findings struct {
-	// Trials begins with the canary corpus. Another language is left out if the list has
+	// Languages begins with the canary corpus. Another language is left out if the list has
 	// neither entries for it nor hits in it.
 	Languages []LanguageResult
 	Gaps      Gaps
 }
 
-// A Trial is the result for one language.
+// A LanguageResult is the result for one language.
 type LanguageResult struct {
 	*Tally
 	Language string
@@ -135,7 +135,7 @@ func Guard(f *filter.Filter, entries []filter.Entry) Findings {
 	return found
 }
 
-// blame returns Trial.Blamed. It excuses entries that are marked as another language, and
+// blame returns LanguageResult.Blamed. It excuses entries that are marked as another language, and
 // the worst of those that have no language and may be Chinese or English.
 func (l language) blame(t *Tally, entries []filter.Entry) float64 {
 	var scripts scriptFinder

@@ -69,7 +69,7 @@ func TestAllowedWordsHoldListedOnes(t *testing.T) {
 		}
 	}
 	// English names such as Scunthorpe contain a listed word only if the list does not
-	// ask for word boundaries, but every such list has them.
+	// require word boundaries, but every such list has them.
 	if useless > 10 {
 		t.Errorf("%d allowed words hold no listed word", useless)
 	}

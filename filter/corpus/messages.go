@@ -8,7 +8,7 @@ const (
 	minMessage  = 20
 	maxMessage  = 200
 	meanTail    = 35 // average length above minMessage
-	meanOverrun = 4  // average excess because the last word is not cut; part of the mean
+	meanOverrun = 4  // average excess because the last word is not truncated; part of the mean
 )
 
 // Messages returns n chat messages. The share dirty of them contains one of words at a

@@ -4,7 +4,7 @@ package fold
 // many fonts I and l look alike, in some also 1 and !.
 var leetGroups = [leetClasses]string{"o0", "il1|!", "e3", "a4@", "s5$", "t7", "b8", "g9"}
 
-// StandsFor says whether r, a rune of a text, may stand for p, a rune of a listed word (p
+// StandsFor reports whether r, a rune of a text, may stand for p, a rune of a listed word (p
 // = Fine(p)). leet says that this is only possible as leetspeak: a digit or symbol stands
 // for a letter, or O, I or l for a digit. l for i, and a capital I for l, are look-alikes
 // and not leetspeak.
@@ -34,7 +34,7 @@ func StandsFor(r, p rune) (ok, leet bool) {
 	}
 }
 
-// LeetSymbol says whether r is a symbol that may stand for a letter, such as @. The scan
+// LeetSymbol reports whether r is a symbol that may stand for a letter, such as @. The scan
 // reads a text with such symbols twice: once it skips them, once it reads them as
 // letters.
 func LeetSymbol(r rune) bool {
@@ -45,7 +45,7 @@ func LeetSymbol(r rune) bool {
 	return r >= 0x80 && find(symbols, r) != 0
 }
 
-// drawnAsI says whether r is a capital I in some style, and not an i.
+// drawnAsI reports whether r is a capital I in some style, and not an i.
 func drawnAsI(r rune) bool {
 	if r < 0x80 {
 		return r == 'I'

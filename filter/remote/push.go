@@ -34,7 +34,7 @@ func Send(ctx context.Context, core rpc.OperatorClient, put *rpc.PutFilter, data
 			err = stream.Send(&rpc.PushFilterRequest{Frame: &rpc.PushFilterRequest_Data{Data: piece}})
 		}
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // EOF: core has already answered, and CloseAndRecv returns the answer or the error
+	if err != nil && !errors.Is(err, io.EOF) { // EOF: core has already responded, and CloseAndRecv returns the response or the error
 		return nil, err
 	}
 	return stream.CloseAndRecv()
@@ -58,7 +58,7 @@ func Concerned(state *rpc.ControlState, put *rpc.PutFilter) (views []RolloutStat
 }
 
 // Pending counts the edges that have not answered a push. An edge that refused the bundle
-// before the push may accept it this time, so an old refusal is no answer.
+// before the push may accept it this time, so an old refusal is no response.
 func Pending(now, before []RolloutStatus) (n int) {
 	for _, v := range now {
 		if v.State == waiting || v.State == Refused && slices.ContainsFunc(before, func(b RolloutStatus) bool {

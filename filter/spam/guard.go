@@ -22,7 +22,7 @@ const (
 )
 
 // A Guard counts the texts and the stopped messages of all rooms of an edge. It is safe for concurrent use.
-// Its memory is fixed: when it is full it forgets the lowest counts, and so lets more pass.
+// Its memory is fixed: when it is full it evicts the lowest counts, and so lets more pass.
 type Guard struct {
 	seed   maphash.Seed // so that nobody can choose which counts are pushed out
 	keys   table        // its locks are taken before those of counts

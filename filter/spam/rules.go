@@ -1,4 +1,4 @@
-// Package spam judges messages by their form and by how often they are sent: the spam rules of a policy or a room,
+// Package spam evaluates messages by their form and by how often they are sent: the spam rules of a policy or a room,
 // raid mode, and a room's own blocked words. It has no clock, no I/O and no goroutines.
 //
 // Rules are compiled for each room and never change. A Guard has the counts of all rooms of an edge, in tables of

@@ -68,7 +68,7 @@ func (r *run) idle(ctx context.Context) error {
 }
 
 // measureJoins connects the members and records what that costs each server process. It
-// includes the warm-up, because servers finish a part of the work after their answer.
+// includes the warm-up, because servers finish a part of the work after their response.
 func (r *run) measureJoins(ctx context.Context) error {
 	before := make([]time.Duration, len(r.opt.pids))
 	for i, pid := range r.opt.pids {

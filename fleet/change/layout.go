@@ -134,7 +134,7 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 	return nil
 }
 
-// Disk returns the bytes and the class of the volumes that a StatefulSet of core nodes asks for.
+// Disk returns the bytes and the class of the volumes that a StatefulSet of core nodes requests.
 func Disk(set *appsv1.StatefulSet) (size int64, class string) {
 	for _, claim := range set.Spec.VolumeClaimTemplates {
 		if claim.Name == "data" {

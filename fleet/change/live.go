@@ -47,7 +47,7 @@ type Claim struct {
 	Leaving             string // id of the member that a rollout was about to remove
 }
 
-// noCore says why core's answer cannot be relied on; empty if it can.
+// noCore says why core's response cannot be relied on; empty if it can.
 func (l Live) noCore() string {
 	shards := rpc.NewestShards(l.Core.GetNodes())
 	if len(shards) == 0 {
@@ -105,7 +105,7 @@ func nameOf(id string) string {
 	return name
 }
 
-// status returns nil if a node has not answered.
+// status returns nil if a node has not responded.
 func (l Live) status(node string) *rpc.NodeStatus {
 	for _, s := range l.Core.GetNodes() {
 		if nameOf(s.GetNode().GetId()) == node {
@@ -153,7 +153,7 @@ func (l Live) inUse(region string) bool {
 
 var podName = regexp.MustCompile(`^(?:core|learner)-(.+)-\d+$`)
 
-// surplus returns the members that have to leave, first those that do not answer. foreign are
+// surplus returns the members that have to leave, first those that do not respond. foreign are
 // members outside the fleet's clusters, which are left alone.
 func (c *Change) surplus(l Live) (ids, foreign []string) {
 	for _, id := range l.members() {

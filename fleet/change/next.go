@@ -192,7 +192,7 @@ func (c *Change) drop(l Live) *Action {
 		return nil
 	}
 	id, n := ids[0], c.have.node(nameOf(ids[0]))
-	// Its shards need their majority again before the next node goes. One that is down may be what they wait for.
+	// Its shards need their quorum again before the next node goes. One that is down may be what they wait for.
 	if wait := c.placed(l); wait != nil && l.status(nameOf(id)) != nil && !l.removed(id) {
 		return wait
 	}

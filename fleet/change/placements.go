@@ -133,7 +133,7 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 	}
 }
 
-// checkWave looks for shards that lose their majority when the voters of some clusters restart together, one of each.
+// checkWave looks for shards that lose their quorum when the voters of some clusters restart together, one of each.
 func (c *Change) checkWave(p *Plan, l Live, restarts []string) (notice []string) {
 	for _, r := range l.Core.GetState().GetLayout().GetReplicas() {
 		clusters, regions := map[string]bool{}, map[string]bool{}

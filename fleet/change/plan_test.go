@@ -94,7 +94,7 @@ func TestRetainedClaimOfBackupsMustFit(t *testing.T) {
 	contains(t, must(c.Plan(Live{})).Unseen, "claim backups from before")
 }
 
-// A new node answers before it has joined, and then knows no home.
+// A new node responds before it has joined, and then knows no home.
 func TestReturningHomeIsNotRefusedHalfway(t *testing.T) {
 	in := input()
 	in.Files = rendered("home: eu", "")

@@ -63,7 +63,7 @@ func (c *cluster) list(ctx context.Context, path string) ([]*object, error) {
 	return observe.Objects(list, "items"), nil
 }
 
-// exists asks only for metadata, so that the data of a Secret stay in the cluster.
+// exists fetches only metadata, so that the data of a Secret stay in the cluster.
 func (c *cluster) exists(ctx context.Context, path string) (bool, error) {
 	_, err := send(ctx, c.api.Get().AbsPath(path).SetHeader("Accept", "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"))
 	return err == nil, unlessMissing(err)

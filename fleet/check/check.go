@@ -26,7 +26,7 @@ const (
 	Note    Result = "note"    // a step that is still to come
 	Warning Result = "warning" // the fleet runs, with a drawback
 	Problem Result = "problem"
-	Unknown Result = "unknown" // the question got no answer
+	Unknown Result = "unknown" // the query got no response
 )
 
 // A Finding is one result, with its explanation.
@@ -36,7 +36,7 @@ type Finding struct {
 	Result  Result `json:"result"`
 	Message string `json:"message"`
 	Remedy  string `json:"remedy,omitempty"`
-	// Blocks is true for a problem, and for a question that an API server did not answer.
+	// Blocks is true for a problem, and for a query that got no response from an API server.
 	Blocks bool `json:"blocks"`
 }
 

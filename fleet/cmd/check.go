@@ -54,7 +54,7 @@ func checkFleet(ctx context.Context, c *cli.Call, o *checkFlags) error {
 	return nil
 }
 
-// repositoryTimeout limits the request that checks whether the repository answers.
+// repositoryTimeout limits the request that checks whether the repository responds.
 const repositoryTimeout = 30 * time.Second
 
 func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding {

@@ -18,7 +18,7 @@ import (
 // imageTimeout limits the request that checks whether an image exists.
 const imageTimeout = 20 * time.Second
 
-// queryRegistry asks for the image. status is the HTTP status of a refusal, if there was one.
+// queryRegistry looks up the image. status is the HTTP status of a refusal, if there was one.
 // It uses the credentials of docker login. Registries at private addresses may use plain
 // HTTP; others may only if plain is true.
 func queryRegistry(ctx context.Context, v spec.Version, plain bool) (ref name.Digest, status int, err error) {

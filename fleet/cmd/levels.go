@@ -9,8 +9,8 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
-// levels asks the core nodes of all clusters for their levels. Nodes that do not
-// answer are left out, because a new version that does not start must not prevent the
+// levels queries the core nodes of all clusters for their levels. Nodes that do not
+// respond are left out, because a new version that does not start must not prevent the
 // rollback to the previous one.
 func levels(ctx context.Context, f *spec.Fleet, kubeconfig string) (all rollout.Levels) {
 	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)

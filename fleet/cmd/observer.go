@@ -12,7 +12,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
-// observer reads the state of a description's clusters. It judges the clusters that a
+// observer reads the state of a description's clusters. It evaluates the clusters that a
 // rollout has moved by the metrics of their edges.
 type observer struct {
 	f          *spec.Fleet
@@ -44,13 +44,13 @@ func (e *observer) close() {
 	}
 }
 
-// window is the period for which a cluster is judged. It begins when the cluster
+// window is the period for which a cluster is evaluated. It begins when the cluster
 // first runs what the rollout moved it to. Later its beginning moves forward and
 // stays between one and two times windowSpan behind, so that an hour without errors
 // cannot hide a minute with errors.
 type window struct {
 	commit        string    // the commit that moved the cluster
-	opened        time.Time // when it was first judged; the beginning until the counters could be read
+	opened        time.Time // when it was first evaluated; the beginning until the counters could be read
 	from, between counted   // the beginning, and the next one
 	disturbed     bool      // by a rollout step in another cluster
 }
@@ -95,7 +95,7 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 		case moving:
 			// A room's leader can be in any region. While one cluster is updated,
 			// leaders change and publishes wait for a moment in all regions. So
-			// latency is not judged now, and a new window begins afterwards.
+			// latency is not evaluated now, and a new window begins afterwards.
 			gate.Latency, w.disturbed = 0, true
 		case w.disturbed:
 			*w = window{commit: w.commit}
@@ -104,13 +104,13 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 	}
 	group.Wait()
 	for i, r := range rows {
-		// A cluster that is held back cannot show whether the version works there.
+		// A cluster that is blocked cannot show whether the version works there.
 		seen[r.Cluster] = rollout.Observation{Known: r.Known && r.Held == "", Why: cmp.Or(r.Why, r.Held), Parts: r.Parts, Gate: gates[i]}
 	}
 	return seen
 }
 
-// evaluate judges a cluster by its service's metrics and by the canary, from the beginning
+// evaluate evaluates a cluster by its service's metrics and by the canary, from the beginning
 // of the window until now.
 func (e *observer) evaluate(ctx context.Context, region, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	w.opened = cmp.Or(w.opened, time.Now())

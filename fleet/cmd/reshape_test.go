@@ -56,7 +56,7 @@ func (k *running) until(what string, done func() bool) {
 	}
 }
 
-// status returns nil if core does not answer.
+// status returns nil if core does not respond.
 func (k *running) status() *rpc.ClusterStatusResponse {
 	f, err := spec.Parse("both", []byte(shaped("", "voters: 1", "learners: 1")))
 	k.check(err)

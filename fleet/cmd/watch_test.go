@@ -135,7 +135,7 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 	}
 }
 
-// Before a rollback, the core nodes are asked for their level: the previous version
+// Before a rollback, the core nodes are queried for their level: the previous version
 // must be able to read their data.
 func TestRollbackBelowLevelIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)

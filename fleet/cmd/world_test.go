@@ -43,7 +43,7 @@ type world struct {
 
 	mu              sync.Mutex        // guards the fields below
 	broken          map[string]string // digest → error message of the edge part
-	code            map[string]int    // HTTP status of all answers, by cluster
+	code            map[string]int    // HTTP status of all responses, by cluster
 	partSuspended   map[string]bool   // clusters whose edge part is suspended
 	sourceSuspended map[string]bool   // clusters whose source is suspended
 	level           int               // level that core nodes report; 0: none
@@ -195,7 +195,7 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 		return object{"metadata": object{"name": name}, "spec": object{"replicas": 2, "template": object{"spec": object{"containers": []object{{"image": "registry.example.com/barrage@" + runs}}}}}, "status": object{"readyReplicas": 2}}
 	}
 	forward := func(page string) {
-		w.mu.Unlock() // other requests are answered meanwhile
+		w.mu.Unlock() // other requests are served meanwhile
 		defer w.mu.Lock()
 		observetest.Forward(out, r, func(out io.Writer) { _, _ = io.WriteString(out, page) })
 	}

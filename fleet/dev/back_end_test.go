@@ -77,7 +77,7 @@ func (a application) call(region int, raw, method, path, body string) (response 
 	return response
 }
 
-// post fails unless the answer has an error with this name, or none.
+// post fails unless the response has an error with this name, or none.
 func (a application) post(region int, raw, path, body, name string) apiResponse {
 	a.Helper()
 	response := a.call(region, raw, http.MethodPost, path, body)

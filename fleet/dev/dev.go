@@ -134,7 +134,7 @@ func lockData(dir string) (io.Closer, error) {
 	return f, nil
 }
 
-// loadCA loads the certificate authority from a data directory, or creates it.
+// loadCA loads the CA from a data directory, or creates it.
 func loadCA(dir string) (*pki.CA, error) {
 	ca, err := pki.LoadCA(dir)
 	if !errors.Is(err, os.ErrNotExist) {

@@ -66,7 +66,7 @@ func TestUserIsDisconnectedInAllRegions(t *testing.T) {
 		}
 		return status
 	}
-	// A busy machine may refuse a call temporarily, so it is repeated as the API asks.
+	// A busy machine may refuse a call temporarily, so it is repeated as the API requires.
 	succeeds := func(method, host, path, raw, body string) {
 		t.Helper()
 		await.True(t, path+" succeeds", func() bool {

@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A drill cuts off the region of all leaders. Its clients and the leaders move to
+// A drill isolates the region of all leaders. Its clients and the leaders move to
 // other regions, and no message is lost.
 func TestDrillTakesRegionAway(t *testing.T) {
 	need.Tier(t, need.Slow)
@@ -70,7 +70,7 @@ func TestDrillTakesRegionAway(t *testing.T) {
 }
 
 // The clients of us send their messages to the leaders in eu. With a slow link they wait
-// longer; with a cut one their edge goes to the core node of ap.
+// longer; with a partitioned one their edge goes to the core node of ap.
 func TestDrillsDisturbTheLinkBetweenTwoRegions(t *testing.T) {
 	need.Tier(t, need.Slow)
 	dev := launch(t, "--regions", "eu,us,ap", "--delay", "10ms")

@@ -23,7 +23,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
-// request is send without a body. It leaves out the header of the answer.
+// request is send without a body. It leaves out the header of the response.
 func request(t *testing.T, method, address string, header ...string) (status int, body string) {
 	t.Helper()
 	status, _, body = send(t, method, address, "", header...)

@@ -27,7 +27,7 @@ func (f *federation) addHomes(ctx context.Context, core rpc.OperatorClient) (pol
 	return policies, nil
 }
 
-// serveHome answers with the home region of a room; empty: it has none.
+// serveHome responds with the home region of a room; empty: it has none.
 func (p *page) serveHome(w http.ResponseWriter, r *http.Request) {
 	state, _ := p.state()
 	placement := rpc.FindPlacement(state, rpc.WantedPlacement(rpc.PlacementPolicies(state), r.URL.Query().Get("room")))

@@ -155,7 +155,7 @@ func testImportQuota(i importer) {
 	i.wantText(numbered(1200), "import small -", "imported 1196 comments; the track already had 4\n")
 }
 
-// A proxy loses the answer to one request, and refuses another. The track still has the file's order.
+// A proxy loses the response to one request, and refuses another. The track still has the file's order.
 func testImportFaults(i importer) {
 	edge := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: i.dev.hosts()[0]})
 	var requests atomic.Int32

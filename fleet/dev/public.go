@@ -19,7 +19,7 @@ func (f *federation) publicDir() string { return filepath.Join(f.cfg.Data, "publ
 
 // makePublic creates the certificate of QUIC and WebTransport, and returns its
 // fingerprint. With the fingerprint, browsers accept it although they do not know the
-// authority.
+// CA.
 func (f *federation) makePublic() (fingerprint string, err error) {
 	certificate, err := f.ca.Issue(pki.Public, "dev", []string{"127.0.0.1", "localhost"}, publicLife)
 	if err != nil {

@@ -78,7 +78,7 @@ func testHeldRetries(a application) {
 	}
 }
 
-// Nobody is in the room, so no edge knows its sanctions, and the answers are core's.
+// Nobody is in the room, so no edge knows its sanctions, and the responses are core's.
 func testSanctionsInErrors(a application) {
 	a.post(0, a.shop, "/rooms/why/messages", `{"text":"hi"}`, "")
 	c := a.connects(0, a.user("mia", protocol.RoleModerator))

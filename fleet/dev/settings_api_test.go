@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
-// expectAPI calls the server API, and fails unless the answer has this status and contains all parts.
+// expectAPI calls the server API, and fails unless the response has this status and contains all parts.
 func (a application) expectAPI(region int, raw, request, body string, status int, parts ...string) {
 	a.Helper()
 	method, path, _ := strings.Cut(request, " ")

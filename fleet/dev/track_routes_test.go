@@ -146,7 +146,7 @@ func (v videoSite) backEnd(path, body string) siteResponse {
 	return a
 }
 
-// want checks the status, and that a page can read the answer. Each part is in the body, or is a line of the header.
+// want checks the status, and that a page can read the response. Each part is in the body, or is a line of the header.
 func (v videoSite) want(a siteResponse, status int, parts ...string) {
 	v.Helper()
 	var all strings.Builder

@@ -64,7 +64,7 @@ func Components(o Options) ([]byte, error) {
 	return []byte(options.Replace(text)), nil
 }
 
-// plain says whether an option can be written into YAML without quotes.
+// plain reports whether an option can be written into YAML without quotes.
 func plain(option string) bool {
 	return regexp.MustCompile(`^(\w([\w.:/-]*[\w./-])?)?$`).MatchString(option)
 }

@@ -21,7 +21,7 @@ import (
 var engines = []string{"docker", "podman"}
 
 // findEngine returns the path of a container engine. It also checks that the engine
-// answers, because an error is better reported before the compilation, which takes
+// responds, because an error is better reported before the compilation, which takes
 // minutes.
 func findEngine(ctx context.Context) (string, error) {
 	for _, engine := range engines {

@@ -62,6 +62,6 @@ func Probe(ctx context.Context, endpoint string) error {
 	if err != nil {
 		return fmt.Errorf("an endpoint does not answer from this machine: %s", oneLine(err.Error()))
 	}
-	_ = conn.Close() // it has answered
+	_ = conn.Close() // it has responded
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// eventsPerPage limits one answer of the API server.
+// eventsPerPage limits one response of the API server.
 const eventsPerPage = 500
 
 // An event is an Event of Kubernetes.

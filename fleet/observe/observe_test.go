@@ -27,7 +27,7 @@ func served(t *testing.T, serve http.HandlerFunc) *Cluster {
 	return c
 }
 
-// api answers as an API server does, by path. Unknown paths return 404. The tests of
+// api responds as an API server does, by path. Unknown paths return 404. The tests of
 // fleet/test/lab use a real API server.
 func api(t *testing.T, responses map[string]string, code int) *Cluster {
 	t.Helper()

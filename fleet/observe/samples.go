@@ -44,10 +44,10 @@ func (c *Cluster) Samples(ctx context.Context, port int) (map[string]rollout.Sam
 	})
 }
 
-// Levels returns the levels of the core nodes that answer.
+// Levels returns the levels of the core nodes that respond.
 func (c *Cluster) Levels(ctx context.Context, port int) (all rollout.Levels) {
 	var mu sync.Mutex                                                             // guards all
-	_ = c.pages(ctx, "core", port, func(_ string, page []byte, err error) error { // nodes that do not answer are left out
+	_ = c.pages(ctx, "core", port, func(_ string, page []byte, err error) error { // nodes that do not respond are left out
 		if err == nil {
 			mu.Lock()
 			defer mu.Unlock()

@@ -26,7 +26,7 @@ type pod struct {
 }
 
 // pods returns at least one pod, or an error. Pods that are not ready count too: without a
-// majority none is ready, and that is when an operator needs them most.
+// quorum none is ready, and that is when an operator needs them most.
 func (c cluster) pods(ctx context.Context, only func(string) bool) (pods []pod, err error) {
 	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{CurrentContext: c.context}
 	rules.ExplicitPath, overrides.Context.Namespace = c.kubeconfig, c.namespace

@@ -25,13 +25,13 @@ import (
 )
 
 const (
-	// searchTimeout limits the search for a pod that answers.
+	// searchTimeout limits the search for a pod that responds.
 	searchTimeout = 20 * time.Second
-	// patience is how long a pod or a cluster may be silent before the next one is tried as well.
+	// hedgeDelay is how long a pod or a cluster may be silent before the next one is tried as well.
 	hedgeDelay = 1500 * time.Millisecond
 	// pingEvery is how soon a connection that has gone silent is tested. gRPC allows no less.
 	pingEvery = 10 * time.Second
-	// retryEvery is the pause after a search that found no pod.
+	// retryEvery is the backoff after a search that found no pod.
 	retryEvery = time.Second
 )
 

@@ -15,7 +15,7 @@ import (
 
 var errNoPod = errors.New("no core pod answers")
 
-// A link is a connection to a pod that has begun to answer.
+// A link is a connection to a pod that has begun to respond.
 type link struct {
 	*Port
 	pod      string
@@ -30,7 +30,7 @@ type finding struct {
 	err    error
 }
 
-// search sends hello to one pod after the other, and returns the first that answers. Without
+// search sends hello to one pod after the other, and returns the first that responds. Without
 // a hello, it returns the first to which a port may be forwarded. Ready pods come first.
 // Whatever is silent is not given up, but the next pod is tried beside it.
 //
@@ -113,7 +113,7 @@ func noPod(problems map[string]string) error {
 	return fmt.Errorf("%w: %s", errNoPod, strings.Join(all, "; "))
 }
 
-// greet waits for the first byte of an answer, because only that shows that a process listens.
+// greet waits for the first byte of a response, because only that shows that a process listens.
 func (p pod) greet(ctx context.Context, hello []byte) finding {
 	port, err := OpenPort(ctx, p.cfg, p.namespace, p.name, spec.CorePort)
 	if err != nil {

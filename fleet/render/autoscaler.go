@@ -59,10 +59,10 @@ func (c *cluster) triggers() list {
 	p, target := c.predictorProcess(), fmt.Sprint(c.f.Edge.PerPod)
 	forecast := object{"scalerAddress": fmt.Sprintf("predictor.%s:%d", c.f.Namespace, spec.KEDAPort), "targetSize": target, "region": c.region.Name}
 	load := object{"type": "external", "metadata": spec.Merge(forecast, object{"metric": "load"})}
-	// KEDA asks Prometheus itself if it needs no credentials, so that the load counts without a predictor too.
+	// KEDA queries Prometheus itself if it needs no credentials, so that the load counts without a predictor too.
 	if address := p.text("demand.prometheus"); address != "" && p.text("demand.token_file")+p.text("demand.user")+p.text("demand.tenant")+p.text("demand.ca_file") == "" {
 		load = object{"type": "prometheus", "metadata": object{
-			"serverAddress": address, "query": p.text("demand.query"), "threshold": target, "ignoreNullValues": "false", // no answer is not a load of 0
+			"serverAddress": address, "query": p.text("demand.query"), "threshold": target, "ignoreNullValues": "false", // no response is not a load of 0
 		}}
 	}
 	return list{object{"type": "cpu", "metricType": "Utilization", "metadata": object{"value": "70"}}, load, object{"type": "external", "metadata": forecast}}

@@ -165,7 +165,7 @@ func (h *helper) run(ctx context.Context, stdin io.Reader, stdout io.Writer, arg
 }
 
 // call runs a command, and reads its result. Only that proves that the command has finished: exec
-// reports no error for some connections that were cut.
+// reports no error for some connections that were dropped.
 func (h *helper) call(ctx context.Context, stdin io.Reader, result any, args ...string) error {
 	var stdout bytes.Buffer
 	if err := h.run(ctx, stdin, &stdout, append(args, "-o", "json")...); err != nil {

@@ -106,7 +106,7 @@ func (r *Restore) start(ctx context.Context) error {
 	return r.scale(ctx, false)
 }
 
-// scale stops or starts all sets. One write changes a set's size, remembers it, and holds or releases Flux.
+// scale stops or starts all sets. One write changes a set's size, remembers it, and suspends or resumes Flux.
 func (r *Restore) scale(ctx context.Context, stop bool) error {
 	for _, c := range r.Clusters {
 		for _, set := range c.sets {
@@ -173,10 +173,10 @@ func (n *node) serves(ctx context.Context) error {
 }
 
 // followTime is how long a process may still report a refusal of the cluster that ran before the
-// restore. It is well above the longest pause between its attempts to connect.
+// restore. It is well above the longest backoff between its attempts to connect.
 var followTime = 20 * time.Second
 
-// awaitClients asks the processes themselves, because the pod of an edge without core may be ready.
+// awaitClients queries the processes themselves, because the pod of an edge without core may be ready.
 func (r *Restore) awaitClients(ctx context.Context) error {
 	began, served := time.Now(), map[types.UID]bool{}
 	return r.await(ctx, func() error {

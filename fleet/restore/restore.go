@@ -193,7 +193,7 @@ func (r *Restore) undo(ctx context.Context) error {
 	return r.journal.remove(ctx)
 }
 
-// warnIfHealthy warns if a node was ready at the start, for which all shards need a majority.
+// warnIfHealthy warns if a node was ready at the start, for which all shards need a quorum.
 func (r *Restore) warnIfHealthy() {
 	if !slices.ContainsFunc(r.nodes, func(n *node) bool { return ready(&n.pod) }) {
 		return
@@ -209,7 +209,7 @@ func (r *Restore) sayf(format string, args ...any) { fmt.Fprintf(r.Out, format+"
 
 const pollEvery = 500 * time.Millisecond
 
-// await calls check until it returns nil. When the patience ends, it returns the last error.
+// await calls check until it returns nil. After the timeout, it returns the last error.
 func (r *Restore) await(ctx context.Context, check func() error) error {
 	for end := time.After(r.Timeout); ; {
 		err := check()

@@ -54,7 +54,7 @@ func (s streams) exec(ctx context.Context, pod string, args []string, stdin io.R
 	return either.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: stdin, Stdout: stdout, Stderr: stderr})
 }
 
-// maxReason limits the answer of /readyz, in bytes.
+// maxReason limits the response of /readyz, in bytes.
 const maxReason = 4 << 10
 
 func (s streams) serves(ctx context.Context, pod string) error {

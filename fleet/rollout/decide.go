@@ -64,7 +64,7 @@ type Part struct {
 	Message    string `json:"message"`
 
 	Namespace string `json:"-"`
-	MayPass   bool   `json:"-"` // it has failed in a way that Flux's next retry may mend
+	MayPass   bool   `json:"-"` // it has failed in a way that Flux's next retry may fix
 	NoAddress bool   `json:"-"` // one of its load balancers has no address, so it is not ready
 	// FailingSince is since when it has failed or had no address, without a success in between.
 	FailingSince time.Time `json:"-"`

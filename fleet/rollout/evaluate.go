@@ -43,7 +43,7 @@ const minPublishes = 50
 
 // Evaluate compares the counters of edges at two times, by the edges' names. A new edge
 // began at zero; an edge that no longer exists is ignored. Known is false while there
-// is too little traffic to judge. Without bounds it is always true.
+// is too little traffic to evaluate. Without bounds it is always true.
 func Evaluate(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gate {
 	if b == (Bounds{}) {
 		return Gate{Known: true}

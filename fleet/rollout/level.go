@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// ErrLevel says that a version cannot be rolled back, because the previous one would
+// ErrLevel means that a version cannot be rolled back, because the previous one would
 // not start.
 var ErrLevel = errors.New("it cannot be rolled back")
 
 // Levels are the levels of the core nodes (docs/guide/upgrading.md, Levels). A version
 // that understands less than the level in use does not start. Zero: no core node has
-// answered.
+// responded.
 type Levels struct {
 	Used       int // the highest level in use
 	Understood int // the highest level that all nodes understand
@@ -27,7 +27,7 @@ func (l Levels) With(others Levels) Levels {
 }
 
 // Returnable returns ErrLevel if the version before the rollout does not understand
-// the level in use. If no core node has answered, it returns nil.
+// the level in use. If no core node has responded, it returns nil.
 func (r *Record) Returnable(now Levels) error {
 	switch {
 	case now.Used <= max(r.Level, 1):

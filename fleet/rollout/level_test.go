@@ -12,7 +12,7 @@ func TestReturnable(t *testing.T) {
 		used     int
 		wantText string
 	}{
-		{0, 0, ""}, // no core node has answered
+		{0, 0, ""}, // no core node has responded
 		{0, 1, ""},
 		{1, 1, ""},
 		{2, 2, ""},

@@ -226,7 +226,7 @@ func (r *Repo) Show(ctx context.Context, commit, name string) ([]byte, error) {
 	return run(ctx, r.dir, nil, "cat-file", "blob", commit+":"+name)
 }
 
-// ErrOutdated says that the local description lacks a change that is in the
+// ErrOutdated means that the local description lacks a change that is in the
 // repository.
 var ErrOutdated = errors.New("the repository's description has changed since yours: run git pull, then check yours again")
 

@@ -37,15 +37,15 @@ const (
 
 // Errors of a Repo.
 var (
-	// ErrConflict says that another commit was pushed in the meantime, and that ours
+	// ErrConflict means that another commit was pushed in the meantime, and that ours
 	// was dropped. Fetch, read the clusters and decide again.
 	ErrConflict = errors.New("another commit was pushed in the meantime")
-	// ErrRefused says that the remote has rejected the push.
+	// ErrRefused means that the remote has rejected the push.
 	ErrRefused = errors.New("the remote refuses the push")
-	// ErrUnreachable says that the remote does not answer, or does not have the
+	// ErrUnreachable means that the remote does not respond, or does not have the
 	// repository or the branch.
 	ErrUnreachable = errors.New("the repository cannot be read")
-	// ErrNothing says that a commit would change nothing.
+	// ErrNothing means that a commit would change nothing.
 	ErrNothing = errors.New("there is nothing to change")
 )
 
@@ -82,7 +82,7 @@ func Clone(ctx context.Context, remote, branch, dir, sign string) (*Repo, error)
 	return r, nil
 }
 
-// HasBranch asks a remote for a branch, without cloning it.
+// HasBranch reports whether a remote has a branch, without cloning it.
 func HasBranch(ctx context.Context, remote, branch string) (bool, error) {
 	out, err := git(ctx, "", "ls-remote", "--", remote, "refs/heads/"+branch)
 	if err != nil {
@@ -279,7 +279,7 @@ func (r *Repo) commit(ctx context.Context, c Change) (string, error) {
 		case strings.Contains(text, "rejected") || strings.Contains(text, "denied") || strings.Contains(text, "403"):
 			return undo(fmt.Errorf("%w: %w", ErrRefused, err))
 		default:
-			// The remote may have accepted the push although its answer was lost. The
+			// The remote may have accepted the push although its response was lost. The
 			// next Fetch shows it.
 			return undo(fmt.Errorf("%w: %w", ErrUnreachable, err))
 		}

@@ -11,9 +11,9 @@ import (
 
 // Errors of Run.
 var (
-	// ErrUnderWay says that another rollout has not ended.
+	// ErrUnderWay means that another rollout has not ended.
 	ErrUnderWay = errors.New("another rollout is under way")
-	// ErrReverted says that the rollout was rolled back.
+	// ErrReverted means that the rollout was rolled back.
 	ErrReverted = errors.New("the rollout was rolled back")
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// ErrUnsigned says that a new commit would approve unsigned changes below it.
+// ErrUnsigned means that a new commit would approve unsigned changes below it.
 var ErrUnsigned = errors.New("the branch contains unsigned changes, and a signed commit on top would approve them")
 
 // maxUnsigned is how many unsigned commits are searched for a signed one.

@@ -25,7 +25,7 @@ type holder struct {
 	secret *corev1.Secret // nil: it has none yet
 }
 
-// dueCertificates returns the Secrets to write, in order: the authority if it is new, then certificates.
+// dueCertificates returns the Secrets to write, in order: the CA if it is new, then certificates.
 func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time) (due []*corev1.Secret, err error) {
 	var holders []holder
 	for i := range r.CoreNodes {
@@ -81,7 +81,7 @@ func (r Release) newCA(now time.Time) (*corev1.Secret, error) {
 }
 
 // renewed returns the holder's Secret with a new certificate, or nil if the present one is good.
-// Certificates follow changes of the authority, as long as old and new ones accept each other.
+// Certificates follow changes of the CA, as long as old and new ones accept each other.
 func (r Release) renewed(h holder, ca *pki.CA, now time.Time) (*corev1.Secret, error) {
 	fresh, err := ca.Issue(h.role, h.name, nil, certificateLife)
 	if err != nil {
@@ -104,7 +104,7 @@ func (r Release) renewed(h holder, ca *pki.CA, now time.Time) (*corev1.Secret, e
 	return h.secret, nil
 }
 
-// trusted reports whether a process with these authorities accepts the certificate.
+// trusted reports whether a process with these CAs accepts the certificate.
 func trusted(c pki.Certificate, caCerts []byte) bool {
 	c.CA = caCerts
 	_, err := c.Credentials()

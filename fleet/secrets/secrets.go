@@ -1,5 +1,5 @@
 // Package secrets creates the keys and certificates of a Helm release as Kubernetes Secrets, and
-// renews the certificates. It never replaces the authority or a signing key.
+// renews the certificates. It never replaces the CA or a signing key.
 package secrets
 
 import (
@@ -52,7 +52,7 @@ func (r Release) Validate() error {
 }
 
 // Ensure writes the Secrets that are missing or due for renewal, and returns their names. Each is
-// written whole, and the authority before its certificates. So after a run has been killed, or has
+// written whole, and the CA before its certificates. So after a run has been killed, or has
 // lost a race with another, the next run completes the work.
 func (r Release) Ensure(ctx context.Context, store Store, now time.Time) ([]string, error) {
 	keys, err := r.missingKeys(ctx, store)

@@ -44,7 +44,7 @@ func (d dying) Put(ctx context.Context, s *corev1.Secret) error {
 	return d.memory.Put(ctx, s)
 }
 
-// ensure also checks that every certificate is valid, is of the authority, and names its holder.
+// ensure also checks that every certificate is valid, is signed by the CA, and names its holder.
 func (m memory) ensure(t *testing.T, nodes int) string {
 	t.Helper()
 	written, err := Release{Name: "b", CoreNodes: nodes}.Ensure(t.Context(), m, time.Now())

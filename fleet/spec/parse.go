@@ -23,7 +23,7 @@ const (
 	maxRegions    = 64
 	maxClusters   = 16 // of a region
 	maxFederation = 16 // processes of one cluster
-	maxVoters     = 9  // core nodes of the fleet that vote: each publish waits for a majority
+	maxVoters     = 9  // core nodes of the fleet that vote: each publish waits for a quorum
 	maxEdges      = 5000
 	maxEvents     = 1000 // a ConfigMap holds 1 MiB
 	maxSoak       = 7 * 24 * time.Hour

@@ -34,7 +34,7 @@ type Cluster struct {
 	claims, sets, pods, volumes, classes dynamic.ResourceInterface
 }
 
-// New makes no request.
+// New returns no request.
 func New(cfg *rest.Config, namespace string) (*Cluster, error) {
 	client, err := dynamic.NewForConfig(cfg)
 	if err != nil {
@@ -88,7 +88,7 @@ func (c *Cluster) whyFixed(ctx context.Context, class *string) string {
 	return ""
 }
 
-// Enlarge asks for a larger volume.
+// Enlarge requests a larger volume.
 func (c *Cluster) Enlarge(ctx context.Context, node string, bytes int64) error {
 	return set(ctx, c.claims, claimPrefix+node, resource.NewQuantity(bytes, resource.BinarySI).String(), "spec", "resources", "requests", "storage")
 }

@@ -35,7 +35,7 @@ const (
 	maxLoad     = 1e15
 
 	headerWithin  = 10 * time.Second // TLS and a request's headers
-	requestWithin = 30 * time.Second // the whole request; Kubernetes is asked at most twice, for up to requestTimeout each time
+	requestWithin = 30 * time.Second // the whole request; Kubernetes is called at most twice, for up to requestTimeout each time
 	idleWithin    = 2 * time.Minute  // longer than the API server keeps a connection, so that the API server closes it
 	closeWithin   = 5 * time.Second
 )
@@ -84,7 +84,7 @@ type Server struct {
 	guard    *guard // nil: every client may read the metrics
 }
 
-// Listen opens the listener. Serve answers requests.
+// Listen opens the listener. Serve serves requests.
 func Listen(ctx context.Context, cfg Config, region string, published Published, log *slog.Logger) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func Listen(ctx context.Context, cfg Config, region string, published Published,
 // Addr returns the address of the listener.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// Serve answers requests until ctx ends, then waits for the running ones. It may be
+// Serve serves requests until ctx ends, then waits for the running ones. It may be
 // called once.
 func (s *Server) Serve(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)

@@ -11,10 +11,10 @@ import (
 // rememberFor.
 const (
 	rememberFor     = 10 * time.Second
-	maxCacheEntries = 1000 // answers
+	maxCacheEntries = 1000 // responses
 )
 
-// A cache keeps Kubernetes' answers for a short time. It only stores a hash of each
+// A cache keeps Kubernetes' responses for a short time. It only stores a hash of each
 // question, because a question may be a token.
 type cache[A any] struct {
 	mu        sync.Mutex
@@ -49,7 +49,7 @@ func (c *cache[A]) put(question []byte, response A, now time.Time) {
 	c.responses[sha256.Sum256(question)] = cacheEntry[A]{response, now.Add(rememberFor)}
 }
 
-// makeRoom removes expired answers or, if there are none, any one answer.
+// makeRoom removes expired responses or, if there are none, any one response.
 func (c *cache[A]) makeRoom(now time.Time) {
 	maps.DeleteFunc(c.responses, func(_ [sha256.Size]byte, r cacheEntry[A]) bool { return !now.Before(r.until) })
 	for question := range c.responses {

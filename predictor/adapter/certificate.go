@@ -22,7 +22,7 @@ const ownLasts = 10 * 365 * 24 * time.Hour
 
 // certificate returns the TLS configuration of the server. Clients may present a
 // certificate. It is verified at each request and not in the handshake, because the
-// authorities that the cluster trusts can change.
+// CAs that the cluster trusts can change.
 func certificate(cfg Config, log *slog.Logger) (*tls.Config, error) {
 	secure := &tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: tls.RequestClientCert}
 	if cfg.Cert == "" {

@@ -30,7 +30,7 @@ import (
 )
 
 // A cluster is the part of a Kubernetes API that the adapter uses: tokens,
-// permissions, and the ConfigMap with the trusted authorities.
+// permissions, and the ConfigMap with the trusted CAs.
 type cluster struct {
 	t    *testing.T
 	http *httptest.Server
@@ -50,7 +50,7 @@ type cluster struct {
 	requested []authorisation.SubjectAccessReviewSpec
 }
 
-// newCluster trusts proxies of one authority, with the name "front-proxy", and users
+// newCluster trusts proxies of one CA, with the name "front-proxy", and users
 // of another one.
 func newCluster(t *testing.T, proxies, users *testCA) *cluster {
 	c := &cluster{t: t, trusted: map[string]string{
@@ -187,7 +187,7 @@ func (c *cluster) kubeconfig() string {
 	return path
 }
 
-// An authority signs certificates.
+// A testCA signs certificates.
 type testCA struct {
 	t    *testing.T
 	cert *x509.Certificate
@@ -277,14 +277,14 @@ func client(t *testing.T, cert *tls.Certificate) *http.Client {
 	return &http.Client{Transport: transport, Timeout: 30 * time.Second}
 }
 
-// request is like do, but returns the status code instead of the whole answer.
+// request is like do, but returns the status code instead of the whole response.
 func (s *served) request(cert *tls.Certificate, method, path string, headers ...string) (int, string) {
 	s.t.Helper()
 	response, body := s.do(cert, method, path, headers...)
 	return response.StatusCode, body
 }
 
-// do sends one request on a new connection, and returns the answer and its body. headers
+// do sends one request on a new connection, and returns the response and its body. headers
 // are names and values in turn.
 func (s *served) do(cert *tls.Certificate, method, path string, headers ...string) (http.Response, string) {
 	s.t.Helper()

@@ -17,7 +17,7 @@ import (
 // complainEvery is the shortest time between two log lines about the same problem.
 const complainEvery = time.Minute
 
-// A guard asks the cluster who may read the metrics. Without an answer, requests are
+// A guard asks the cluster who may read the metrics. Without a response, requests are
 // refused.
 type guard struct {
 	api   *kubernetes
@@ -30,7 +30,7 @@ type guard struct {
 	outage, strangers rate.Sometimes // limit the number of log lines
 }
 
-// newGuard reads which authorities the cluster trusts. follow keeps that up to date.
+// newGuard reads which CAs the cluster trusts. follow keeps that up to date.
 func newGuard(ctx context.Context, kubeconfig string, log *slog.Logger) (*guard, error) {
 	api, err := dial(kubeconfig)
 	if err != nil {
@@ -47,7 +47,7 @@ func newGuard(ctx context.Context, kubeconfig string, log *slog.Logger) (*guard,
 	return g, nil
 }
 
-// admit returns nil if the request may be answered, otherwise the reason for the
+// admit returns nil if the request may be served, otherwise the reason for the
 // refusal. metric is empty if the request is not for a metric.
 func (g *guard) admit(r *http.Request, namespace, metric string) error {
 	for name := range r.Header {
@@ -62,7 +62,7 @@ func (g *guard) admit(r *http.Request, namespace, metric string) error {
 	return g.authorise(r, u, namespace, metric)
 }
 
-// unavailable returns the refusal for the case that the Kubernetes API does not answer.
+// unavailable returns the refusal for the case that the Kubernetes API does not respond.
 func (g *guard) unavailable(err error) error {
 	g.outage.Do(func() {
 		g.log.Error("refusing requests for external metrics, because the Kubernetes API does not answer who may read them", "error", err)

@@ -90,7 +90,7 @@ func TestGuardReviewsUserAccess(t *testing.T) {
 	ofMetric.ResourceAttributes = &authorisation.ResourceAttributes{Namespace: "live", Verb: "list", Group: "external.metrics.k8s.io", Version: "v1beta1", Resource: "barrage_load"}
 	ofPath.NonResourceAttributes = &authorisation.NonResourceAttributes{Path: groupPath, Verb: "get"}
 	for path, want := range map[string]authorisation.SubjectAccessReviewSpec{load: ofMetric, groupPath: ofPath} {
-		for range 2 { // the second time the answer is in the cache
+		for range 2 { // the second time the response is in the cache
 			if code, body := s.request(proxies.of("front-proxy"), "GET", path, messages...); code != 403 {
 				t.Errorf("%s: %d %s", path, code, body)
 			}
@@ -172,7 +172,7 @@ func TestBrokenConnectionIsNoRefusal(t *testing.T) {
 	}
 }
 
-// Contradictory answers, answers without a name and errors allow nothing.
+// Contradictory responses, responses without a name and errors allow nothing.
 func TestGuardRefusesOddResponses(t *testing.T) {
 	g := &guard{log: slog.New(slog.DiscardHandler), known: newCache[authentication.TokenReviewStatus](), rights: newCache[authorisation.SubjectAccessReviewStatus]()}
 	u := user{Username: "ann"}
@@ -260,7 +260,7 @@ func TestTrustConfigMap(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Without an authority, x509 would use those of the machine, and the error
+		// Without a CA, x509 would use those of the machine, and the error
 		// would be another one.
 		if u, err := got.identify([]*x509.Certificate{a.of("system:admin").Leaf}, nil); err == nil || !strings.Contains(err.Error(), "names no authority") {
 			t.Errorf("%s: %+v, %v", name, u, err)

@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// A handler answers requests. It limits their number, asks the guard whether a
+// A handler serves requests. It limits their number, asks the guard whether a
 // request is allowed, and returns a document or a metric.
 type handler struct {
 	guard     *guard // nil: every client may read the metrics
@@ -26,8 +26,8 @@ func newHandler(g *guard, m metrics) *handler {
 	return &handler{guard: g, documents: documents(), metrics: m, slots: make(chan struct{}, maxRequests)}
 }
 
-// ServeHTTP answers one request. The path is parsed only once, so that the permission
-// check and the answer always refer to the same metric.
+// ServeHTTP serves one request. The path is parsed only once, so that the permission
+// check and the response always refer to the same metric.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-cache, private") // the next client may not have the permission
 	w.Header().Set("X-Content-Type-Options", "nosniff")
@@ -37,7 +37,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch r.URL.Path {
-	case "/healthz", "/livez", "/readyz": // kubelets send no credentials, and need an answer even under load
+	case "/healthz", "/livez", "/readyz": // kubelets send no credentials, and need a response even under load
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		_, _ = w.Write([]byte("ok"))
 		return

@@ -64,7 +64,7 @@ func withAuthenticated(u user) user {
 	return u
 }
 
-// reviewToken asks the cluster for the user of a token.
+// reviewToken queries the cluster for the user of a token.
 func (g *guard) reviewToken(r *http.Request, token string) (authentication.TokenReviewStatus, error) {
 	if status, ok := g.known.get([]byte(token), time.Now()); ok {
 		return status, nil
@@ -113,9 +113,9 @@ func (t *trust) identify(shown []*x509.Certificate, h http.Header) (user, error)
 	}}, nil
 }
 
-// verify returns nil if a certificate is from the authority, otherwise the reason.
+// verify returns nil if a certificate is from the CA, otherwise the reason.
 func verify(shown []*x509.Certificate, testCA *x509.CertPool) error {
-	if testCA == nil { // without this check, Verify would use the machine's own authorities
+	if testCA == nil { // without this check, Verify would use the machine's own CAs
 		return errors.New("the cluster names no authority")
 	}
 	between := x509.NewCertPool()

@@ -25,8 +25,8 @@ const (
 	requestBurst   = 200
 )
 
-// kubernetes asks the Kubernetes API for the user of a token, for permissions, and
-// for the trusted authorities. Each kind of request has its own rate limit, so that
+// kubernetes queries the Kubernetes API for the user of a token, for permissions, and
+// for the trusted CAs. Each kind of request has its own rate limit, so that
 // unknown tokens do not delay known users.
 type kubernetes struct {
 	who, may, maps rest.Interface // for TokenReviews, SubjectAccessReviews and ConfigMaps

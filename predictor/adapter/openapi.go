@@ -45,7 +45,7 @@ func kind() object {
 }
 
 // paths describes the paths of the two metrics. The two forms differ in where a
-// schema is defined, and in how answers and parameters refer to it.
+// schema is defined, and in how responses and parameters refer to it.
 func paths(definitions string, response func(schema object) object, text object) object {
 	parameter := func(name, in, is string) object {
 		p := object{"name": name, "in": in, "description": is, "required": in == "path"}
@@ -71,7 +71,7 @@ func paths(definitions string, response func(schema object) object, text object)
 	return all
 }
 
-// valueList is the schema of an answer.
+// valueList is the schema of a response.
 func valueList() object {
 	text := func(is string) object { return object{"type": "string", "description": is} }
 	return object{

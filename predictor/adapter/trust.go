@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// The ConfigMap in which Kubernetes' API server publishes the authorities that
+// The ConfigMap in which Kubernetes' API server publishes the CAs that
 // extension servers like this one must trust.
 const (
 	trustNamespace = "kube-system"
@@ -23,20 +23,20 @@ const (
 // How the ConfigMap is kept up to date.
 const (
 	watchFor    = 10 * time.Minute // then the map is read again, in case a change was missed
-	readAgainIn = 5 * time.Second  // after the API server has ended the watch, or did not answer
+	readAgainIn = 5 * time.Second  // after the API server has ended the watch, or did not respond
 )
 
 // A trust is the content of the map at one time. It is never changed. The zero trust
 // accepts no certificates.
 type trust struct {
-	clients *x509.CertPool // authorities of users' certificates; nil: none
-	proxies *x509.CertPool // authorities of proxies, which may act for users; nil: none
+	clients *x509.CertPool // CAs of users' certificates; nil: none
+	proxies *x509.CertPool // CAs of proxies, which may act for users; nil: none
 	names   []string       // of the certificates of proxies; empty: any
 
 	user, uid, group, extra []string // names of the headers in which proxies send the user; extra are prefixes
 }
 
-// readTrust parses the map's data. If it has no authority for a purpose, no
+// readTrust parses the map's data. If it has no CA for a purpose, no
 // certificate is accepted for that purpose.
 func readTrust(data map[string]string) (*trust, error) {
 	t := &trust{}
@@ -96,7 +96,7 @@ func (g *guard) setTrust(m *core.ConfigMap) error {
 	return nil
 }
 
-// follow keeps the trusted authorities up to date until ctx ends.
+// follow keeps the trusted CAs up to date until ctx ends.
 func (g *guard) follow(ctx context.Context) {
 	for {
 		err := g.watch(ctx)

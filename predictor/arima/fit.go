@@ -35,7 +35,7 @@ func Fit(y []float64, order Order, o Options) (*Model, error) {
 	return f.model(y), nil
 }
 
-// exact says whether the series is 0 after differencing and regression, except for
+// exact reports whether the series is 0 after differencing and regression, except for
 // rounding errors.
 func (s *series) exact(constant bool) bool {
 	limit := 1e-13 * math.Ldexp(1, 2*s.d)

@@ -125,7 +125,7 @@ func (d *descent) run(u []float64, f float64, limit int) (value float64, steps i
 	method := optimize.LinesearchMethod{NextDirectioner: d, Linesearcher: &optimize.Backtracking{}}
 	op, err := method.Init(at)
 	for trials := 0; err == nil && !d.converged && trials < maxTrials; op, err = method.Iterate(at) {
-		switch { // Backtracking asks for values until one is low enough, and then for the gradient there
+		switch { // Backtracking requests values until one is low enough, and then for the gradient there
 		case op&optimize.FuncEvaluation != 0:
 			multiply(trial, d.basis, at.X)
 			floats.Add(trial, d.from)

@@ -276,7 +276,7 @@ func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for _, kind := range sim.MadeKinds() {
 		if kind == "shows" {
-			continue // the policy is told of habits by its caller
+			continue // the caller passes habits to the policy
 		}
 		y, err := sim.Made(kind, 11) // not a seed with which the policy was developed
 		if err != nil {

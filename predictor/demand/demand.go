@@ -20,9 +20,9 @@ type Source interface {
 	History(ctx context.Context, start, end time.Time, step time.Duration) ([]series.Point, error)
 	// Now reads the sample of a time that is now or a moment ago.
 	Now(ctx context.Context, at time.Time) (float64, error)
-	// Ahead returns by how much the clocks of the servers that answered since the last
+	// Ahead returns by how much the clocks of the servers that responded since the last
 	// call are ahead of the time of package steady (the median). known is false if no
-	// server answered.
+	// server responded.
 	Ahead() (ahead time.Duration, known bool)
 	// String describes the source for people, and identifies a stored history.
 	String() string
@@ -35,14 +35,14 @@ type Kind string
 
 // The kinds of errors.
 const (
-	Unreachable Kind = "unreachable" // no answer
-	Slow        Kind = "slow"        // no answer in time
-	Refused     Kind = "refused"     // the answer is an error
-	Garbage     Kind = "garbage"     // the answer cannot be parsed, or is not a valid load
-	TooLarge    Kind = "too_large"   // the answer is larger than expected
+	Unreachable Kind = "unreachable" // no response
+	Slow        Kind = "slow"        // no response in time
+	Refused     Kind = "refused"     // the response is an error
+	Garbage     Kind = "garbage"     // the response cannot be parsed, or is not a valid load
+	TooLarge    Kind = "too_large"   // the response is larger than expected
 	Several     Kind = "several"     // several series, but one is needed
 	Empty       Kind = "empty"       // no series
-	Partial     Kind = "partial"     // a part of the answer is missing
+	Partial     Kind = "partial"     // a part of the response is missing
 	Setup       Kind = "setup"       // a file of the configuration cannot be read
 )
 

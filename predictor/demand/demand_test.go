@@ -27,7 +27,7 @@ var noon = time.Date(2026, 3, 4, 12, 0, 0, 0, time.UTC)
 // open opens a source of a server.
 func open(t *testing.T, cfg Config) Source {
 	t.Helper()
-	cfg.Timeout = cmp.Or(cfg.Timeout, maxTimeout) // some answers have megabytes, and the machine may be busy
+	cfg.Timeout = cmp.Or(cfg.Timeout, maxTimeout) // some responses have megabytes, and the machine may be busy
 	s, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func serving(t *testing.T, serve http.HandlerFunc) *httptest.Server {
 	return server
 }
 
-// responding is a Prometheus that gives the same answer to every request.
+// responding is a Prometheus that gives the same response to every request.
 func responding(t *testing.T, code int, body string) Source {
 	t.Helper()
 	server := serving(t, func(w http.ResponseWriter, _ *http.Request) {

@@ -46,7 +46,7 @@ func (e *edges) History(context.Context, time.Time, time.Time, time.Duration) ([
 	return nil, &Error{Empty, ErrNoHistory}
 }
 
-// Now returns the sum over all edges, or an error if one of them does not answer.
+// Now returns the sum over all edges, or an error if one of them does not respond.
 func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()

@@ -46,7 +46,7 @@ func cannedPrometheus(f *testing.F, cfg Config) (*prometheus, *canned) {
 func status(n uint16) int { return 200 + int(n%400) }
 
 // explained checks that an error is useful for logs and metrics: it has one of the
-// kinds, and its text is short, however long the answer is.
+// kinds, and its text is short, however long the response is.
 func explained(t *testing.T, err error) {
 	t.Helper()
 	var e *Error
@@ -76,7 +76,7 @@ func sample(t *testing.T, v float64, err error) {
 	}
 }
 
-// FuzzInstant parses an answer for one time. The result is a valid load or an error
+// FuzzInstant parses a response for one time. The result is a valid load or an error
 // with a kind.
 func FuzzInstant(f *testing.F) {
 	for _, body := range []string{one, scalar, two, none, nan, minus, text, warned, remark, refused, gaveUp, "", "<html>", one[:60], "null", "[]", `{"status":"success"}`, `{"status":"success","data":null}`} {
@@ -103,7 +103,7 @@ func FuzzInstant(f *testing.F) {
 	})
 }
 
-// FuzzRange parses an answer for a range and puts it on the grid. Each step has a
+// FuzzRange parses a response for a range and puts it on the grid. Each step has a
 // valid load or is missing, and all repairs are counted.
 func FuzzRange(f *testing.F) {
 	matrix := func(values string) []byte {

@@ -39,7 +39,7 @@ func newPrometheus(cfg Config) (*prometheus, error) {
 	return &prometheus{transport, v1.NewAPI(completeResponses{client})}, nil
 }
 
-// completeResponses refuses answers with "isPartial", which a VictoriaMetrics cluster sets instead of a
+// completeResponses refuses responses with "isPartial", which a VictoriaMetrics cluster sets instead of a
 // warning. The Prometheus client would drop this field.
 type completeResponses struct{ api.Client }
 
@@ -191,7 +191,7 @@ func (p *prometheus) nothing(query string) error {
 }
 
 // partial turns a warning into an error. It means that only some of the stores have
-// answered, so a part of the load is missing. PromQL's remarks about names are not
+// responded, so a part of the load is missing. PromQL's remarks about names are not
 // such warnings.
 func partial(warnings v1.Warnings) error {
 	for _, w := range warnings {

@@ -23,7 +23,7 @@ const (
 )
 
 // transport sends requests with the configured credentials, and limits the size of the
-// answers.
+// responses.
 type transport struct {
 	clocks
 	inner *http.Transport

@@ -199,7 +199,7 @@ func (w *Workspace) finish(modes int, unit float64) {
 	}
 }
 
-// more says whether rest has another mode. It finds the extrema of rest, and its smallest
+// more reports whether rest has another mode. It finds the extrema of rest, and its smallest
 // and largest value. span is the range of the whole signal.
 func (w *Workspace) more(span float64) (lo, hi float64, ok bool) {
 	if len(w.rest) < minSamples {

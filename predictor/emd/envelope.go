@@ -117,7 +117,7 @@ func (e *envelope) mirror(h []float64) {
 	e.first, e.last = lf, ll
 }
 
-// reaches says whether both envelopes cover the end of the signal after mirroring across
+// reaches reports whether both envelopes cover the end of the signal after mirroring across
 // extremum j.
 func (e *envelope) reaches(j int, end float64) bool {
 	dist, _ := e.fold(j, e.first+e.last-j, pad-1)

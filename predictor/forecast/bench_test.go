@@ -41,7 +41,7 @@ func minutes(tb testing.TB) *forecast.Forecaster {
 	return f
 }
 
-// cpu reports the processor time per operation. Unlike elapsed time, it does not
+// cpu reports the CPU time per operation. Unlike elapsed time, it does not
 // include other programs. Call it at the start, and the returned function at the end.
 func cpu(b *testing.B) func() {
 	now := func() int64 {

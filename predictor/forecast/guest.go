@@ -96,7 +96,7 @@ func (g *guest) learn(t int, y float64) {
 // skip records that origin t has no forecast to learn from.
 func (g *guest) skip(t int) { fill(g.own[t%g.ring*g.horizon:][:g.horizon], math.NaN()) }
 
-// join adds the guest's share to the forecast from origin t. If ask is false, the
+// join adds the guest's share to the forecast from origin t. If query is false, the
 // guest makes no forecast.
 func (g *guest) join(t int, center []float64, query bool) {
 	s := t % g.ring * g.horizon

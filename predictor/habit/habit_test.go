@@ -9,7 +9,7 @@ import (
 
 const base, crowd = 1000.0, 9000.0
 
-// A schedule says whether a show of an hour begins at a local time.
+// A schedule reports whether a show of an hour begins at a local time.
 type schedule func(local time.Time) bool
 
 func nightly(local time.Time) bool { return local.Hour() == 20 && local.Minute() == 0 }

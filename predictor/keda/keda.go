@@ -52,7 +52,7 @@ type Published struct {
 	Load      func() (load float64, known bool)
 }
 
-// A Server answers requests of KEDA.
+// A Server serves requests of KEDA.
 type Server struct {
 	UnimplementedExternalScalerServer
 
@@ -65,7 +65,7 @@ type Server struct {
 	requests *prometheus.CounterVec
 }
 
-// Listen opens the listener. Serve answers requests.
+// Listen opens the listener. Serve serves requests.
 func Listen(ctx context.Context, cfg Config, region string, load Published, log *slog.Logger, reg prometheus.Registerer) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func Listen(ctx context.Context, cfg Config, region string, load Published, log 
 }
 
 // secured returns the TLS configuration. It reads the files again for every connection,
-// so that renewed certificates and authorities are used.
+// so that renewed certificates and CAs are used.
 func secured(cfg Config, log *slog.Logger) (*tls.Config, error) {
 	cert, err := pki.OpenServing(cfg.Cert, cfg.Key, log)
 	if err != nil {
@@ -129,7 +129,7 @@ func secured(cfg Config, log *slog.Logger) (*tls.Config, error) {
 // Addr returns the address of the listener.
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
-// Serve answers requests until ctx ends, then closes all connections. It may be
+// Serve serves requests until ctx ends, then closes all connections. It may be
 // called once.
 func (s *Server) Serve(ctx context.Context) error {
 	served := make(chan error, 1)
@@ -197,8 +197,8 @@ func (s *Server) StreamIsActive(ref *ScaledObjectRef, out grpc.ServerStreamingSe
 	}
 }
 
-// GetMetricSpec only needs the ScaledObject, so that it can always answer. Without an
-// answer, KEDA would create an autoscaler with wrong metrics (keda#7729).
+// GetMetricSpec only needs the ScaledObject, so that it can always respond. Without a
+// response, KEDA would create an autoscaler with wrong metrics (keda#7729).
 func (s *Server) GetMetricSpec(_ context.Context, ref *ScaledObjectRef) (*GetMetricSpecResponse, error) {
 	t, err := s.target(ref)
 	if err != nil {

@@ -10,7 +10,7 @@ const (
 	absurd = 10
 	// confirmAfter is how long such samples must last to be believed. One wrong scrape is read several times.
 	confirmAfter = 2 * time.Minute
-	// highHalfLife is how fast the highest load is forgotten.
+	// highHalfLife is how fast the highest load decays.
 	highHalfLife = 7 * 24 * time.Hour
 )
 

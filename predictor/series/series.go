@@ -38,7 +38,7 @@ type Repairs struct {
 	Outside   int // before the beginning or after the end of the series
 }
 
-// Any says whether there were problems.
+// Any reports whether there were problems.
 func (r Repairs) Any() bool { return r != Repairs{} }
 
 // String lists the problems, for display.

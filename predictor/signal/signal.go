@@ -50,7 +50,7 @@ type Forecast struct {
 	At   time.Time
 }
 
-// ErrLoad says that a load is invalid.
+// ErrLoad means that a load is invalid.
 var ErrLoad = errors.New("a forecast is negative or not a number")
 
 // Check returns an error if an autoscaler must not get the forecast.

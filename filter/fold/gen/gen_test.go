@@ -48,7 +48,7 @@ func TestCommittedTablesAreFresh(t *testing.T) {
 	}
 }
 
-// After packing and loading, package fold gives the same answers as the rules.
+// After packing and loading, package fold gives the same results as the rules.
 func TestFoldMatchesRules(t *testing.T) {
 	need.Tier(t, need.Slow)
 	b := build(t)

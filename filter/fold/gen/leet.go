@@ -9,7 +9,7 @@ import (
 // first class is 1. Package fold decides which of them may stand for which.
 var groups = []string{"o0", "il1|!", "e3", "a4@", "s5$", "t7", "b8", "g9"}
 
-// leetSymbol says whether r is a leetspeak symbol, in any width.
+// leetSymbol reports whether r is a leetspeak symbol, in any width.
 func (b *builder) leetSymbol(r rune) (rune, bool) {
 	if d := b.decompose(nil, r); len(d) == 1 && strings.ContainsRune("@$!|", d[0]) {
 		return d[0], true

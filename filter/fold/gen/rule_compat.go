@@ -70,7 +70,7 @@ func composeHangul(r []rune) []rune {
 	return r
 }
 
-// bracket says whether r is punctuation or a space, which only surrounds the letter in a
+// bracket reports whether r is punctuation or a space, which only surrounds the letter in a
 // decomposition.
 func (b *builder) bracket(r rune) bool {
 	c := b.chars[r]

@@ -51,7 +51,7 @@ func (b *builder) variant(r rune) (rune, bool) {
 	return best, best != r && !b.modern[r]
 }
 
-// changes says whether another rule folds v further, so that it cannot be a canonical
+// changes reports whether another rule folds v further, so that it cannot be a canonical
 // rune.
 func (b *builder) changes(v rune) bool {
 	for _, step := range []func(rune) (rune, bool){b.decomposed, numeral, b.simplify, b.fromJapanese} {

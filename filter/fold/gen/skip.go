@@ -29,7 +29,7 @@ var unspaced = map[string]bool{
 	"New_Tai_Lue": true, "Tai_Tham": true, "Tai_Viet": true,
 }
 
-// stretches says whether r only makes a word longer in print, such as tatweel.
+// stretches reports whether r only makes a word longer in print, such as tatweel.
 func stretches(r rune) bool { return r == 0x640 || r == 0x7FA || r == 0x180A }
 
 const brailleBlank = 0x2800 // its category is symbol, but it looks like a space
@@ -51,7 +51,7 @@ func (s *sources) skipKind(r rune) int {
 	}
 }
 
-// skippedMark says whether r is a mark that changes only how a letter is drawn or spoken,
+// skippedMark reports whether r is a mark that changes only how a letter is drawn or spoken,
 // not which letter it is.
 func (s *sources) skippedMark(r rune) bool {
 	c := s.chars[r]
@@ -63,7 +63,7 @@ func (s *sources) skippedMark(r rune) bool {
 // handled earlier.
 func modifierSign(r rune) bool { return r >= 0x2B9 && r <= 0x2FF }
 
-// wordRune says whether a rune that no rule folds counts as itself. Otherwise it is
+// wordRune reports whether a rune that no rule folds counts as itself. Otherwise it is
 // skipped.
 func (s *sources) wordRune(r rune) bool {
 	c := s.chars[r]

@@ -2,7 +2,7 @@
 // delivery. Each message must be acknowledged, and must arrive once and in time at a
 // client in the same region and at a client in another region.
 //
-// Unlike protocol/history, which judges a finished run, it judges one region while
+// Unlike protocol/history, which evaluates a finished run, it evaluates one region while
 // messages are still on their way, so a message counts as lost only after a deadline.
 package canary
 
@@ -26,7 +26,7 @@ const (
 	// verdict within 15 seconds, and a negligible load for the service. All regions
 	// together send at most maxRate, because each region receives every message.
 	rate, maxRate = 4, 100
-	// patience is how long a message may take before it counts as lost. The SDK
+	// lossTimeout is how long a message may take before it counts as lost. The SDK
 	// retries it in the meantime.
 	lossTimeout = protocol.MaxPublishTimeout
 	// late is the delivery time above which users would consider the service broken.

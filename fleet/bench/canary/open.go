@@ -13,7 +13,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/token"
 )
 
-// tokenLife is how long a token is valid. The SDK then asks for a new one.
+// tokenLife is how long a token is valid. The SDK then fetches a new one.
 const tokenLife = time.Hour
 
 // Options are the options of a command that runs a canary.

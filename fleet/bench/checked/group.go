@@ -25,9 +25,9 @@ import (
 const (
 	// concurrentJoins limits the handshakes that a group causes at a time.
 	concurrentJoins = 16
-	// pollInterval is the pause between two looks at local state.
+	// pollInterval is the time between two polls of local state.
 	pollInterval = 20 * time.Millisecond
-	// retryInterval is the pause between two attempts of a request.
+	// retryInterval is the time between two attempts of a request.
 	retryInterval = 100 * time.Millisecond
 )
 
@@ -88,7 +88,7 @@ func (g *Group) Wait(ctx context.Context) bool {
 }
 
 // PublishLast publishes one more message in each room to learn its head. A replica cannot be
-// asked for it, because it may lag. The head is 0 where the publish has failed.
+// requested it, because it may lag. The head is 0 where the publish has failed.
 func (g *Group) PublishLast(ctx context.Context) (Heads, error) {
 	heads := Heads{}
 	var errs []error

@@ -95,7 +95,7 @@ func (p *Publishers) receive(ctx context.Context, c *publisher) {
 	}
 }
 
-// Offer publishes at a total rate per second, whatever the server answers, until stop or Close is
+// Offer publishes at a total rate per second, whatever the server returns, until stop or Close is
 // called. A connection drops the messages that are due while its socket is full, or while it has
 // window unanswered ones.
 func (p *Publishers) Offer(rate float64, window int) (stop func()) {

@@ -30,14 +30,14 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
-// ErrMissed says that the drill found a violated guarantee or a longer wait than allowed, or
+// ErrMissed means that the drill found a violated guarantee or a longer wait than allowed, or
 // that it proved nothing because it touched none of its clients.
 var ErrMissed = errors.New("the drill failed")
 
 const (
 	beforeOutage  = 3 * time.Second        // clients run this long first, to have something to compare with
 	afterOutage   = 10 * time.Second       // clients continue this long, while the part returns
-	returnTimeout = time.Minute            // after that, every node must answer again within this time
+	returnTimeout = time.Minute            // after that, every node must respond again within this time
 	checkEvery    = time.Second            // time between two checks whether they do
 	defaultDelay  = 300 * time.Millisecond // a little more than half way around the world
 	rate          = 5                      // messages per second of each client
@@ -101,7 +101,7 @@ type report struct {
 	For       int64        `json:"for_ms"`
 	Recovery  float64      `json:"recovery_ms"` // the longest wait for an acknowledgement
 	Objective int64        `json:"objective_ms"`
-	Touched   bool         `json:"touched"` // the clients depended on the part that was cut off
+	Touched   bool         `json:"touched"` // the clients depended on the part that was isolated
 	Held      bool         `json:"held"`
 	Regions   []string     `json:"regions"` // names of the entries of account.regions, in the same order
 	Account   *soak.Report `json:"account"`
@@ -218,7 +218,7 @@ func (d *drill) run(ctx context.Context) error {
 	return d.evaluate(account)
 }
 
-// prepare finds the part to cut off, and the endpoints for the clients. It refuses to
+// prepare finds the part to isolate, and the endpoints for the clients. It refuses to
 // work on a cluster that already has a problem.
 func (d *drill) prepare(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
@@ -243,7 +243,7 @@ func (d *drill) prepare(ctx context.Context) error {
 		found[region] = append(found[region], url)
 	}
 	state := st.GetState()
-	var gone []string // URLs of the edge that will be cut off
+	var gone []string // URLs of the edge that will be isolated
 	for _, e := range state.GetEdges() {
 		if d.part == rpc.PartEdge && e.GetName() == d.name {
 			gone = e.GetEndpoints()
@@ -259,7 +259,7 @@ func (d *drill) prepare(ctx context.Context) error {
 	}
 	for region, urls := range found {
 		urls = slices.DeleteFunc(slices.Clone(urls), transport.OverUDP) // not every network allows UDP
-		// Clients connect to the first URL. Put those of the edge that will be cut off first, so
+		// Clients connect to the first URL. Put those of the edge that will be isolated first, so
 		// that the clients notice the outage.
 		slices.SortStableFunc(urls, func(a, b string) int {
 			return cmp.Compare(min(slices.Index(gone, b), 0), min(slices.Index(gone, a), 0))
@@ -338,7 +338,7 @@ func (d *drill) startOutage(ctx context.Context) error {
 	return nil
 }
 
-// awaitNodes waits until every node answers again.
+// awaitNodes waits until every node responds again.
 func (d *drill) awaitNodes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, returnTimeout)
 	defer cancel()

@@ -24,7 +24,7 @@ func (c cluster) ClusterStatus(context.Context, *rpc.StatusRequest, ...grpc.Call
 }
 
 // A drill that its clients cannot notice proves nothing. So they first connect to the
-// part that is cut off.
+// part that is isolated.
 func TestClientsBeginWhereTheyWillMissSomething(t *testing.T) {
 	edge := func(name, region string) *rpc.Edge {
 		return &rpc.Edge{Name: name, Region: region, Endpoints: []string{"ws://" + name, "tcp://" + name, "quic://" + name}}

@@ -10,10 +10,10 @@ import (
 )
 
 // noticeable is a wait for an acknowledgement that shows a lost core node. Edges need
-// longer than this to leave one, and a healthy cluster answers much sooner.
+// longer than this to leave one, and a healthy cluster responds much sooner.
 const noticeable = time.Second
 
-// hitsVoter reports whether the drill cuts off a core node that votes.
+// hitsVoter reports whether the drill isolates a core node that votes.
 func (d *drill) hitsVoter(st *rpc.ClusterStatusResponse) bool {
 	outage := &rpc.Drill{Part: d.part, Name: d.name}
 	return slices.ContainsFunc(st.GetNodes(), func(n *rpc.NodeStatus) bool {
@@ -40,12 +40,12 @@ func (d *drill) hitsReplication(st *rpc.ClusterStatusResponse) bool {
 	return false
 }
 
-// aimsAtEdges reports whether clients should be on an edge that is cut off.
+// aimsAtEdges reports whether clients should be on an edge that is isolated.
 func (d *drill) aimsAtEdges() bool {
 	return d.part == rpc.PartEdge || d.part == rpc.PartRegion && slices.Contains(d.regions, d.name)
 }
 
-// touched reports whether the clients depended on the part that was cut off. No
+// touched reports whether the clients depended on the part that was isolated. No
 // connection to an edge survives its outage. A voter takes part in every message, even
 // if the others hide its loss completely.
 func (d *drill) touched(account *soak.Report) bool {

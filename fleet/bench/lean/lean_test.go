@@ -131,7 +131,7 @@ func TestEndsAreToldApart(t *testing.T) {
 				if err := receive(t, h.closed); !errors.Is(err, c.want) {
 					t.Errorf("closed with %v; want %v", err, c.want)
 				}
-				conn.Disconnect() // another Cut must have no effect
+				conn.Disconnect() // another Disconnect must have no effect
 				if err := conn.Write([]byte("x")); err == nil {
 					t.Error("a write to a closed connection succeeded")
 				}
@@ -153,7 +153,7 @@ func TestBadUnitClosesTheConnection(t *testing.T) {
 }
 
 // FuzzMessages: whatever a server sends, used stays within data, and a frame
-// cut in two is the same as a whole one.
+// split in two is the same as a whole one.
 func FuzzMessages(f *testing.F) {
 	f.Add([]byte{0x82, 3, 'a', 'b', 'c', 0x89, 0, 0x88, 2, 0x03, 0xe8}, 3)
 	f.Add([]byte{0x82, 126, 0, 1, 'x', 0x82, 127, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, 1)

@@ -36,7 +36,7 @@ var ErrServerClosed = errors.New("server closed")
 const handshakeTimeout = 30 * time.Second
 
 // Upgrade does the client's WebSocket handshake (RFC 6455, section 4.1). It returns the
-// bytes that the server sent after its answer. With compress, it offers compression as
+// bytes that the server sent after its response. With compress, it offers compression as
 // browsers do, and fails if the server declines.
 func Upgrade(nc net.Conn, target *url.URL, subprotocol string, compress bool) ([]byte, error) {
 	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {

@@ -13,7 +13,7 @@ const longest = int64(2 * time.Minute)
 // Latency is a histogram of durations with three significant digits.
 type Latency struct{ h *hdrhistogram.Histogram }
 
-// NewLatency makes an empty Latency.
+// NewLatency returns an empty Latency.
 func NewLatency() *Latency {
 	return &Latency{hdrhistogram.New(int64(time.Microsecond), longest, 3)}
 }

@@ -1,4 +1,4 @@
-// Package ledger checks every message of a benchmark: what was sent, how it was answered,
+// Package ledger checks every message of a benchmark: what was sent, what the response was,
 // and what each member received. It does no I/O and does not depend on a protocol, so
 // that Barrage and the servers it is compared with are checked in the same way.
 //
@@ -44,7 +44,7 @@ type publisher struct {
 	unknown map[uint32]bool
 }
 
-// New makes an empty Ledger.
+// New returns an empty Ledger.
 func New() *Ledger {
 	return &Ledger{refusals: map[string]uint64{}, ack: NewLatency(), delivery: NewLatency()}
 }
@@ -91,7 +91,7 @@ func (l *Ledger) Sent(id int) uint32 {
 }
 
 // Acked records an acknowledgement. sent is when the message was sent, and now is when
-// the answer arrived.
+// the response arrived.
 func (l *Ledger) Acked(id int, n uint32, sent, now int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -128,7 +128,7 @@ type Progress struct {
 	Sent, Acked, Refused, Unknown, Delivered uint64
 }
 
-// Pending returns how many messages have no answer yet.
+// Pending returns how many messages have no response yet.
 func (p Progress) Pending() uint64 { return p.Sent - p.Acked - p.Refused - p.Unknown }
 
 // Progress returns the current progress. It may be called at any time.

@@ -26,9 +26,9 @@ type dialect struct {
 	subprotocol string
 	op          byte
 	hello       func(room string) []byte              // joins the room
-	resume      func(room string, last uint32) []byte // joins it again; the answer has the missed messages
-	ready       []byte                                // part of the answer that confirms the join
-	ping, pong  []byte                                // the server's ping, and the answer that it requires
+	resume      func(room string, last uint32) []byte // joins it again; the response has the missed messages
+	ready       []byte                                // part of the response that confirms the join
+	ping, pong  []byte                                // the server's ping, and the response that it requires
 	publish     func(room string, text []byte) []byte
 }
 

@@ -161,7 +161,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 			room := int(sent.Add(1)) % o.rooms
 			return fmt.Sprintf("s%d.%d", room%o.streams, room)
 		}
-		// Streams answer in any order, so each outstanding message has its own goroutine.
+		// Streams respond in any order, so each outstanding message has its own goroutine.
 		for i := range o.outstanding {
 			all.Go(func() {
 				for ctx.Err() == nil {
@@ -232,7 +232,7 @@ func createStream(ctx context.Context, js jetstream.JetStream, name string) erro
 	}
 }
 
-// publish sends one message and records its answer.
+// publish sends one message and records its response.
 func (p *streamPublisher) publish(subject string, due int64, size int) {
 	n := p.ledger.Sent(p.id)
 	response, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), jetstream.WithRetryAttempts(retries))

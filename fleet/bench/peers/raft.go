@@ -80,7 +80,7 @@ func serveRaft(ctx context.Context, c serverConfig, ready func()) error {
 	return commit(node, client)
 }
 
-// commit puts all bytes that have arrived into one entry, and answers with their number.
+// commit puts all bytes that have arrived into one entry, and responds with their number.
 // One entry at a time makes the fewest entries, and so costs the least.
 func commit(node *raft.Raft, client net.Conn) error {
 	buffer := make([]byte, 1<<20)
@@ -146,10 +146,10 @@ type raftPublisher struct {
 	conn     net.Conn
 	ledger   *ledger.Ledger
 	id, size int
-	acks     chan int // how many messages an answer was for
+	acks     chan int // how many messages a response was for
 
 	mu  sync.Mutex // guards due
-	due []int64    // of the messages without an answer
+	due []int64    // of the messages without a response
 }
 
 func (p *raftPublisher) load(ctx context.Context, o options) {
@@ -195,7 +195,7 @@ func (p *raftPublisher) readResponses() {
 		p.mu.Unlock()
 		select {
 		case p.acks <- messages:
-		default: // at a steady rate, nobody waits for answers
+		default: // at a steady rate, nobody waits for responses
 		}
 	}
 }

@@ -45,7 +45,7 @@ type Issuer struct {
 	algorithm string
 }
 
-// NewIssuer makes an Issuer. It reads the key file, if the flags name one.
+// NewIssuer returns an Issuer. It reads the key file, if the flags name one.
 func NewIssuer(f TokenFlags) (*Issuer, error) {
 	t := &Issuer{flags: f}
 	if f.Key == "" {

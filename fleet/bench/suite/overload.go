@@ -21,7 +21,7 @@ const (
 
 	// maxPublishers bounds the connections of a flood. Only the peers, which have no frame rate, reach it.
 	maxPublishers = 400
-	// drainTimeout bounds the wait for the answers to a flood that has ended.
+	// drainTimeout bounds the wait for the responses to a flood that has ended.
 	drainTimeout = 15 * time.Second
 )
 
@@ -120,7 +120,7 @@ func (l *limited) connectFlood(n int, cpus float64) *crowd.Publishers {
 	return p
 }
 
-// peakGoodput returns the best rate of publishers that wait for their answers, over several windows.
+// peakGoodput returns the best rate of publishers that wait for their responses, over several windows.
 func (s *suite) peakGoodput(l *limited, cpus float64) (peak float64, best period) {
 	const unlimited = 1e8
 	pubs := l.connectFlood(64, cpus)

@@ -15,7 +15,7 @@ import (
 	"k8s.io/streaming/pkg/httpstream/spdy"
 )
 
-// Forward answers a request for port forwarding. Behind each port is a server that
+// Forward serves a request for port forwarding. Behind each port is a server that
 // answers every path with the output of page. If page is nil, connections are
 // refused. It does not support WebSocket.
 func Forward(w http.ResponseWriter, r *http.Request, page func(io.Writer)) {
@@ -32,7 +32,7 @@ func Forward(w http.ResponseWriter, r *http.Request, page func(io.Writer)) {
 	})
 }
 
-// ForwardTo answers a request for port forwarding with a connection to a TCP address.
+// ForwardTo serves a request for port forwarding with a connection to a TCP address.
 func ForwardTo(w http.ResponseWriter, r *http.Request, address string) {
 	ctx := r.Context()
 	serve(w, r, func(s io.ReadWriter) error {

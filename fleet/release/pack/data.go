@@ -49,7 +49,7 @@ const roots = "golang.org/x/crypto/x509roots/fallback"
 //go:embed mpl-2.0.txt
 var mozillaLicense []byte
 
-// certificates describes the result of authorities. The data is Mozilla's; none of the
+// certificates describes the result of rootCAs. The data is Mozilla's; none of the
 // module's code is in an image.
 func certificates() component {
 	c := component{name: roots, module: true, license: "MPL-2.0", texts: map[string][]byte{"Mozilla's root certificates": mozillaLicense}}

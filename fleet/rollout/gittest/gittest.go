@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// New makes an empty bare repository with the branch main, and a clone of it. Until the
+// New returns an empty bare repository with the branch main, and a clone of it. Until the
 // test ends, git ignores the settings of the user and of the machine. With -short, New
 // skips the test.
 func New(t *testing.T) (bare, work string) {

@@ -145,7 +145,7 @@ func startOffice(t *testing.T, dir string, regions ...string) *office {
 	return o
 }
 
-// certificate issues a certificate of the authority in dir.
+// certificate issues a certificate of the CA in dir.
 func certificate(t *testing.T, dir string, role pki.Role) string {
 	t.Helper()
 	ca, err := pki.LoadCA(filepath.Join(dir, "ca"))
@@ -163,7 +163,7 @@ func certificate(t *testing.T, dir string, role pki.Role) string {
 	return to
 }
 
-// doRequest makes a request as a user with a role, and checks the answer against the
+// doRequest makes a request as a user with a role, and checks the response against the
 // OpenAPI document.
 func (o *office) doRequest(t *testing.T, user, role, request, body string) (int, map[string]any) {
 	t.Helper()
@@ -190,7 +190,7 @@ func (o *office) doRequest(t *testing.T, user, role, request, body string) (int,
 	return response.StatusCode, decoded
 }
 
-// dial asks for endpoints with a query, and connects to them as ann.
+// dial requests endpoints with a query, and connects to them as ann.
 func (o *office) dial(t *testing.T, query string) *client.Client {
 	t.Helper()
 	_, discovery := o.doRequest(t, "", "", "GET /v1/endpoints"+query, "")

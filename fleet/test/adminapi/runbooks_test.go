@@ -20,7 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// until repeats an admin's request until the answer has this status and these texts. On a
+// until repeats an admin's request until the response has this status and these texts. On a
 // busy machine, any request may meet an election.
 func (o *office) until(t *testing.T, request, body string, status int, texts ...string) {
 	t.Helper()
@@ -170,7 +170,7 @@ func (s *site) levelAndReplicas(t *testing.T) {
 	s.us.until(t, "GET /v1/replicas", "", http.StatusOK, "checksum:", "state:leader", "unreachable:[]")
 }
 
-// The partition would outlast the test's patience if ending it did not work.
+// The partition would outlast the test's timeout if ending it did not work.
 func (s *site) partition(t *testing.T) {
 	const partitionBody = `{"part":"partition","name":"eu","other":"ap","for_ms":120000}`
 	for body, want := range map[string]string{

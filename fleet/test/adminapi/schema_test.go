@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// conforms checks an answer against the OpenAPI document.
+// conforms checks a response against the OpenAPI document.
 func (o *office) conforms(t *testing.T, request string, code int, decoded any) {
 	t.Helper()
 	method, path, _ := strings.Cut(request, " ")

@@ -136,7 +136,7 @@ func (c *channel) review(t *testing.T) {
 	})
 }
 
-// download returns the status and the body of an answer.
+// download returns the status and the body of a response.
 func download(t *testing.T, method, url, token, body string) string {
 	t.Helper()
 	r, _ := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))

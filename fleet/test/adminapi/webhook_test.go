@@ -62,7 +62,7 @@ func (b *backEnd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			b.seqs[e.Room] = append(b.seqs[e.Room], e.Seq)
 		}
 	}
-	if fault == 1 { // handled, but the sender gets no answer
+	if fault == 1 { // handled, but the sender gets no response
 		panic(http.ErrAbortHandler)
 	}
 }

@@ -26,7 +26,7 @@ import (
 const hookName = "shop"
 
 // A hookReader is two federation processes and the receiver of their webhook. The receiver is
-// "barrage webhook listen", which verifies each request and prints its events before it answers.
+// "barrage webhook listen", which verifies each request and prints its events before it responds.
 type hookReader struct {
 	offices  []*rig.Process
 	receiver *rig.Process
@@ -101,7 +101,7 @@ func (h *hookReader) read(t *testing.T, l *rig.Load) {
 			return
 		}
 		h.offset += int64(len(line))
-		// Other lines are the greeting, or a request or an event that a kill has cut short. Such an
+		// Other lines are the greeting, or a request or an event that a kill has truncated. Such an
 		// event is sent again.
 		if bytes.HasSuffix(line, []byte("}\n")) {
 			h.record(t, l, line)

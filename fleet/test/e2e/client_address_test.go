@@ -132,7 +132,7 @@ func (s *proxiedSite) admits(t *testing.T, url string) bool {
 	return f.GetConnected() != nil
 }
 
-// limited asks up to n times, claiming a new address each time, and reports whether an answer blames the address.
+// limited sends up to n requests, claiming a new address each time, and reports whether a response blames the address.
 func (s *proxiedSite) limited(t *testing.T, url string, n int) bool {
 	t.Helper()
 	for range n {

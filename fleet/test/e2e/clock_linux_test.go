@@ -28,7 +28,7 @@ var clockCode = []byte{
 	0, 0, 0, 0, 0, 0, 0, 0,
 	0, 0, 0, 0, 0, 0, 0, 0,
 	0x57,                   // push rdi: which clock
-	0x56,                   // push rsi: where the answer goes
+	0x56,                   // push rsi: where the response goes
 	0x48, 0x83, 0xec, 0x08, // sub rsp, 8: calls need 16-byte alignment
 	0xff, 0x15, 0xe4, 0xff, 0xff, 0xff, // call the kernel's function
 	0x48, 0x83, 0xc4, 0x08, // add rsp, 8

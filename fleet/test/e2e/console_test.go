@@ -56,7 +56,7 @@ func TestConsole(t *testing.T) {
 }
 
 // TestConsoleForModerators signs in at a real identity provider, which has a private certificate
-// authority. Requests take turns between two federation processes. It also works in a room.
+// CA. Requests take turns between two federation processes. It also works in a room.
 func TestConsoleForModerators(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()

@@ -146,7 +146,7 @@ type expectation struct {
 }
 
 // follows runs a command, and waits until the words have the expected outcomes on each edge.
-// Edges do not poll for rules, so this shows that core has told them. The times are only logged.
+// Edges do not poll for rules, so this shows that core has notified them. The times are only logged.
 func (s *siege) follows(t *testing.T, what string, command func(), wants ...expectation) {
 	t.Helper()
 	began := time.Now()

@@ -143,7 +143,7 @@ func place(t *testing.T, c *rig.Cluster, pattern, placement string) {
 	c.SetPolicies(t, own, rig.KeepEverything())
 }
 
-// splitShardOf asks for a split of a room's shard, unless one is waiting.
+// splitShardOf requests a split of a room's shard, unless one is waiting.
 func splitShardOf(t *testing.T, c *rig.Cluster, room string) {
 	t.Helper()
 	c.MustCall(t, "split the shard of "+room, func(ctx context.Context, op rpc.OperatorClient) error {

@@ -31,7 +31,7 @@ listen edges
 }
 
 // Hidden pages learn the limit of a real proxy, and again when it has fallen to less than half. Pages
-// with the SDK of 0.2.0, which does not report an early cut, learn it too.
+// with the SDK of 0.2.0, which does not report an early disconnect, learn it too.
 func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 	need.Tier(t, need.Long)
 	t.Parallel()

@@ -122,7 +122,7 @@ func refusedAs(name string) string {
 	return fmt.Sprintf(`barrage_edge_refused_total{reason=%q}`, name)
 }
 
-// Users who exceed their rights or limits get an answer that says what is wrong. Other users do
+// Users who exceed their rights or limits get a response that says what is wrong. Other users do
 // not notice.
 func TestHostileUsers(t *testing.T) {
 	need.Tier(t, need.Slow)

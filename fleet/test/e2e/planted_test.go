@@ -120,7 +120,7 @@ func plantedCluster(t *testing.T, plant string) *rig.Cluster {
 }
 
 // play runs the script under load. It returns the checker's result, and the readers that did
-// not reach the end of the log within patience.
+// not reach the end of the log within timeout.
 func (s faultScript) play(t *testing.T, c *rig.Cluster, timeout time.Duration) (report *history.Report, behind []string) {
 	t.Helper()
 	o := s.load
@@ -170,7 +170,7 @@ func dropConnections(t *testing.T, l *rig.Load, witnesses []*witness) {
 
 // restartCores restarts all core nodes, and then sends acknowledged messages again. It first
 // lets the nodes become idle and stops them cleanly, so that all replicas load the same state.
-// Otherwise they would disagree about what a planted bug makes them forget, which would be a
+// Otherwise they would disagree about what a planted bug makes them lose, which would be a
 // different bug.
 func restartCores(t *testing.T, l *rig.Load, _ []*witness) {
 	l.Pause(t)

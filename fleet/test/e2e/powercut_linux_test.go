@@ -21,7 +21,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// ext4Shutdown is EXT4_IOC_SHUTDOWN; noLogFlush makes the file system forget
+// ext4Shutdown is EXT4_IOC_SHUTDOWN; noLogFlush makes the file system discard
 // everything that was not synced, its own journal included, as a power cut
 // does (linux/fs/ext4/ext4.h).
 const (

@@ -24,10 +24,10 @@ type release struct {
 
 	// No test here needs the libraries of Kubernetes and Flux, which take two thirds of the
 	// build time. main is a package that builds without them, with the build tags in tags, once
-	// the matches of unused are cut from its main.go.
+	// the matches of unused are removed from its main.go.
 	main   string
 	tags   string
-	unused *regexp.Regexp // nil: nothing is cut
+	unused *regexp.Regexp // nil: nothing is removed
 
 	own string // the text of a main package that is built in place of the release's; empty: none
 }

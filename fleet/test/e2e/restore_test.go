@@ -26,7 +26,7 @@ func goesOn(t *testing.T, l *rig.Load) {
 }
 
 // checkRestored checks a load that has outlived a restore. What was acknowledged before the time safe must be in the new
-// log at the same seq. Every reader must have been told of the new epoch, and must have followed it exactly.
+// log at the same seq. Every reader must have been notified of the new epoch, and must have followed it exactly.
 func checkRestored(t *testing.T, l *rig.Load, safe time.Duration) {
 	t.Helper()
 	events, epochs, reported := l.Complete(t), map[string]string{}, map[string]bool{}

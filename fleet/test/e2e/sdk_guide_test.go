@@ -91,7 +91,7 @@ func exampleProgram(t *testing.T, folder, name string) string {
 	return path
 }
 
-// TestTokensOfBackEnds lets a real edge judge the tokens that the guide's Node, Python and
+// TestTokensOfBackEnds lets a real edge verify the tokens that the guide's Node, Python and
 // PHP make with a key of "barrage token new-key".
 func TestTokensOfBackEnds(t *testing.T) {
 	need.Tier(t, need.Slow)

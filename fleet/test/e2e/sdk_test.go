@@ -34,7 +34,7 @@ type webCrowd struct {
 	counts webCrowdLine
 }
 
-// A webCrowdLine is one line of the script's output: periodic message counts, or an answer.
+// A webCrowdLine is one line of the script's output: periodic message counts, or a response.
 type webCrowdLine struct {
 	Node, Page, Sent        int
 	Started, Quiet, Written bool
@@ -133,7 +133,7 @@ func (c *webCrowd) tell(t *testing.T, what any) {
 	}
 }
 
-// read keeps the counts and passes the answers on, until the script ends.
+// read keeps the counts and passes the responses on, until the script ends.
 func (c *webCrowd) read(out io.Reader) {
 	defer close(c.lines)
 	for lines := bufio.NewScanner(out); lines.Scan(); {

@@ -59,7 +59,7 @@ func fillDisk(t *testing.T, s *search, p *rig.Process) func() {
 	remove := s.leaveFree(t, p, fullPercent)
 	return func() {
 		remove()
-		p.Kill() // the runbook asks for a restart
+		p.Kill() // the runbook requires a restart
 	}
 }
 

@@ -18,12 +18,12 @@ import (
 )
 
 // A faultClass says which process a fault hits. A round has at most one fault of a class, and they begin in this order.
-// Only one core node and one edge are victims in a round, so a majority and an edge always remain.
+// Only one core node and one edge are victims in a round, so a quorum and an edge always remain.
 type faultClass int
 
 const (
 	onBystander   faultClass = iota // another core node, which must go on working
-	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already cut off
+	onCoreNetwork                   // the victim's links: before onCore, so that a node that starts again is already isolated
 	onCore                          // the victim's process or disk
 	onEdge
 	onCluster // a story, always alone

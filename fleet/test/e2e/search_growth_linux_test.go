@@ -7,7 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// searchChanges are what an operator asks for just before the faults of a round begin, so that they hit its steps.
+// searchChanges are what an operator requests just before the faults of a round begin, so that they hit its steps.
 var searchChanges = []string{"placement", "split", "move"}
 
 // addChanges gives a change to each round of every third seed, except to stories. It has a source of its own, so the
@@ -21,7 +21,7 @@ func addChanges(rounds []faultRound, seed uint64) {
 	}
 }
 
-// change asks for one of searchChanges, and does not wait for it.
+// change requests one of searchChanges, and does not wait for it.
 func (s *search) change(t *testing.T, name string) {
 	t.Helper()
 	room := s.load.Rooms[s.changes.IntN(len(s.load.Rooms))]

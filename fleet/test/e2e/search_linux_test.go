@@ -143,7 +143,7 @@ type search struct {
 	// spoiled is the node whose data may be damaged. That may be noticed much later, so it remains the victim:
 	// otherwise two nodes could be out at once.
 	spoiled *rig.Process
-	outages [][2]time.Time    // when no majority was sound
+	outages [][2]time.Time    // when there was no healthy quorum
 	state   *rpc.ControlState // from the beginning; it says which shard has a room
 
 	changes   *rand.Rand // chooses the rooms of searchChanges

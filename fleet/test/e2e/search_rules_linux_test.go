@@ -87,13 +87,13 @@ func (s *search) addSteadyClients(t *testing.T) (stop func()) {
 	})
 }
 
-// beginOutage begins a time in which a shard has no sound majority, so that no service is owed.
+// beginOutage begins a time in which a shard has no healthy quorum, so that no service is owed.
 func (s *search) beginOutage() (end func()) {
 	began := time.Now()
 	return func() { s.outages = append(s.outages, [2]time.Time{began, time.Now()}) }
 }
 
-// owed is the time between two moments in which the test ran, and a majority was sound.
+// owed is the time between two moments in which the test ran, and a quorum was healthy.
 func (s *search) owed(from, to time.Time) time.Duration {
 	d := s.stalls.awake(from, to)
 	for _, o := range s.outages {
@@ -208,7 +208,7 @@ func (w *faultWatch) evaluate(t *testing.T, lasted time.Duration) {
 	}
 }
 
-// readyNow asks as a load balancer does: on a new connection, and not for long.
+// readyNow probes as a load balancer does: on a new connection, and not for long.
 func readyNow(ctx context.Context, p *rig.Process) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

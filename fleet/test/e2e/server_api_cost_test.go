@@ -74,7 +74,7 @@ func BenchmarkServerAPICost(b *testing.B) {
 	}
 }
 
-// BenchmarkServerAPIBroadcast measures how long a back end waits for the answer, with
+// BenchmarkServerAPIBroadcast measures how long a back end waits for the response, with
 // three core nodes. Every second request creates its rooms.
 func BenchmarkServerAPIBroadcast(b *testing.B) {
 	const rooms, rounds = 1000, 20
@@ -104,7 +104,7 @@ func BenchmarkServerAPIBroadcast(b *testing.B) {
 	reportLatencies(b, "existing", took[1])
 }
 
-// edgeCPU returns the processor time of the second edge, which has the API.
+// edgeCPU returns the CPU time of the second edge, which has the API.
 func (g *target) edgeCPU(b *testing.B) time.Duration {
 	b.Helper()
 	used, err := proc.Read([]int{g.Edges[1].PID()})

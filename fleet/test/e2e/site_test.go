@@ -91,7 +91,7 @@ func (p *person) finish(id uint64) *wire.ServerFrame {
 	}
 }
 
-// does sends a command, and checks the code of its answer. It repeats a publish after settings_changed, as the SDKs do.
+// does sends a command, and checks the code of its response. It repeats a publish after settings_changed, as the SDKs do.
 func (p *person) does(want protocol.Code, format string, args ...any) *wire.ServerFrame {
 	p.t.Helper()
 	for range 100 {
@@ -106,7 +106,7 @@ func (p *person) does(want protocol.Code, format string, args ...any) *wire.Serv
 	return nil
 }
 
-// until repeats a command and its undoing until the answer has a text.
+// until repeats a command and its undoing until the response has a text.
 func (p *person) until(command, undo, text string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), rig.Timeout)
@@ -123,7 +123,7 @@ func (p *person) until(command, undo, text string) {
 	})
 }
 
-// hears waits for a push that fits, and forgets those up to it.
+// hears waits for a push that fits, and discards those up to it.
 func (p *person) hears(fits func(*wire.ServerFrame) bool) {
 	p.t.Helper()
 	for {
@@ -185,7 +185,7 @@ func (s *streamingSite) testSettings(t *testing.T) {
 	bob.does(protocol.Forbidden, `configure {room: "a" set {raid: true}}`)
 	mia.does(protocol.Forbidden, `configure {room: "a" set {moderators: ["mia", "bob"]}}`)
 
-	// The first edge has no member of the room, so nothing but core's answers can tell it.
+	// The first edge has no member of the room, so nothing but core's responses can tell it.
 	stranger, subscriber := s.person(t, 0, "eve", token.Claims{}), s.person(t, 0, "sue", token.Claims{Tags: []string{"sub"}})
 	for range 3 {
 		mia.does(protocol.OK, `configure {room: "a" set {writers: "tags" tags: "sub"}}`)

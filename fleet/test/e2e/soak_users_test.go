@@ -180,7 +180,7 @@ func (c *churn) vanish(ctx context.Context, n int) error {
 	return err
 }
 
-// A browserDialer asks for JSON and compression on WebSocket, as a browser does.
+// A browserDialer requests JSON and compression on WebSocket, as a browser does.
 type browserDialer struct {
 	tls  *tls.Config
 	last atomic.Pointer[transport.ClientConn]

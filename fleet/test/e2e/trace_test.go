@@ -118,7 +118,7 @@ func TestMessageIsFollowedThroughThreeRegions(t *testing.T) {
 	d.operator.Refused(t, []string{"there is no trace of message 999"}, "room", "trace", room, "999")
 }
 
-// With tracing off, no spans are exported, whatever clients ask for.
+// With tracing off, no spans are exported, whatever clients request.
 func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
@@ -140,7 +140,7 @@ func TestWithoutAShareNoTraceLeavesAnybody(t *testing.T) {
 	}
 }
 
-// A speaker publishes one message after the other, without waiting for answers.
+// A speaker publishes one message after the other, without waiting for responses.
 type speaker struct {
 	conn *client.Client
 	stop chan struct{}

@@ -65,7 +65,7 @@ func TestUpgradeOfOlderData(t *testing.T) {
 			for _, p := range slices.Backward(u.All()) {
 				p.Stop(rig.Timeout)
 				p.Program = u.new
-				p.Env = append(p.Env, "BARRAGE_LEVEL_AFTER=1h") // leaves time for the hold
+				p.Env = append(p.Env, "BARRAGE_LEVEL_AFTER=1h") // leaves time for the level pin
 			}
 			rig.Launch(t, u.Cores...)
 			rig.Launch(t, u.Edges...)

@@ -67,7 +67,7 @@ func (s *hookSite) webhook(t *testing.T, args ...string) (out string) {
 	return out
 }
 
-// add returns when the receiver of the new webhook answers.
+// add returns when the receiver of the new webhook responds.
 func (s *hookSite) add(t *testing.T, name, url string, flags ...string) {
 	t.Helper()
 	s.webhook(t, append([]string{"set", name, url, "--headers-file", file(t, "headers", "Authorization: "+hookToken+"\n")}, flags...)...)

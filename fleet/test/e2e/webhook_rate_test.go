@@ -154,7 +154,7 @@ func shardPublishers(t *testing.T, c *rig.Cluster) func(what string, messages in
 	}
 }
 
-// A slowReceiver answers after receiverTakes, and accounts for every message.
+// A slowReceiver responds after receiverTakes, and accounts for every message.
 type slowReceiver struct {
 	down             atomic.Bool
 	requests         atomic.Uint64 // accepted by the receiver

@@ -111,7 +111,7 @@ func churn(t *testing.T, users int) {
 	c := startCluster(t, 1)
 	c.setPolicies(&rpc.Policy{Pattern: "*", IdleMs: 1000})
 	e := c.startEdge(0, func(cfg *edgenode.Config) {
-		// A session that has ended is freed when its next heartbeat, or the answer to it, would be due.
+		// A session that has ended is freed when its next heartbeat, or the response to it, would be due.
 		cfg.Tails.Linger, cfg.Limits.Heartbeat, cfg.Limits.HeartbeatTimeout = time.Second, 10*time.Second, time.Minute
 	})
 	host := e.connect("host")

@@ -25,7 +25,7 @@ import (
 type lightEdge struct {
 	*upstream.Client
 	cluster *cluster
-	pending sync.WaitGroup // its commands without an answer
+	pending sync.WaitGroup // its commands without a response
 }
 
 // startLight starts a light edge. It does not wait for the connection.
@@ -54,7 +54,7 @@ func (e *lightEdge) OnResult(_ *upstream.Publish, r *rpc.Result) {
 
 func (e *lightEdge) Flush() {}
 
-// publish does not wait for the answer: see pending.
+// publish does not wait for the response: see pending.
 func (e *lightEdge) publish(room, user string, n int) {
 	e.pending.Add(1)
 	if err := e.Publish(upstream.Publish{Room: room, Owner: e}, &upstream.Message{User: user, Key: fmt.Append(nil, n), Text: fmt.Append(nil, "text ", n)}); err != nil {

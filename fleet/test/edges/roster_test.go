@@ -11,7 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Core keeps names again only at half the limit, and has forgotten even those of edges where nothing has changed.
+// Core keeps names again only at half the limit, and has dropped even those of edges where nothing has changed.
 func TestRoomThatShrinksGetsItsNamesBack(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A report is what a release said about its data.
+// A report is what a release reported about its data.
 type report struct {
 	Time      time.Time      `json:"time"`      // when the node was killed
 	Responses map[string]any `json:"responses"` // by query

@@ -205,7 +205,7 @@ func (f *fleet) pointNames() {
 // incarnation ends the id of a node that has joined again.
 var incarnation = regexp.MustCompile(`\.\d+`)
 
-// hasMembers waits until exactly these core nodes answer, and each shard of each has them as its members.
+// hasMembers waits until exactly these core nodes respond, and each shard of each has them as its members.
 func (f *fleet) hasMembers(voters, learners string) {
 	f.t.Helper()
 	sorted := func(nodes []string) string {

@@ -24,7 +24,7 @@ core: {storage: 1GiB, cpu: 50m, memory: 512MiB}
 edge: {cpu: 50m, memory: 256MiB, drain: 5s}
 `
 
-// gate is patient, because three regions and their control planes share two processors.
+// gate has long timeouts, because three regions and their control planes share two processors.
 const gate = "gate: {errors: 0.5, latency: 3s, reconnects: 50, canary: true}"
 
 // perAddress is how many connections each edge of ap accepts from one address.

@@ -17,7 +17,7 @@ import (
 // asOperator is the section of the guide after which an operator's commands work.
 const asOperator = "Connect as an operator"
 
-// directs asks a federation process for endpoints, as a client does, and for the console.
+// directs queries a federation process for endpoints, as a client does, and for the console.
 func (f *fleet) directs() {
 	f.follow(asOperator)
 	listed := f.sh(`curl -fsS "$BARRAGE_ADMIN_API/v1/endpoints?region=us"`)
@@ -72,7 +72,7 @@ func (f *fleet) seesAddresses() {
 	url := "https://" + f.point("ap.example.com", "ap", "barrage", "edge") + "/v1/rooms/lobby/events?token=" + f.token("eve", "chat")
 	config := &tls.Config{ServerName: "ap.example.com", RootCAs: x509.NewCertPool()}
 	config.RootCAs.AppendCertsFromPEM([]byte(f.text(filepath.Join(f.dir, "keys/public/ca.crt"))))
-	// enter returns an answer up to the first event. The stream stays open.
+	// enter returns a response up to the first event. The stream stays open.
 	enter := func(from string) (response string) {
 		req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, url, nil)
 		if err != nil {

@@ -42,7 +42,7 @@ regions: [{name: us, clusters: [{name: us-1, autoscaler: adapter}]}]
 `
 
 // A supply has what the fleet tests need from outside the lab. It is built before the
-// clusters start, because they would use half of the processor time.
+// clusters start, because they would use half of the CPU time.
 type supply struct {
 	planted     string   // a Barrage binary with planted bugs that can be switched on
 	released    string   // the binary of the last release

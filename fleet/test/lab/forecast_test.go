@@ -195,7 +195,7 @@ func (f *fleet) crowds() {
 
 var connectionCount = regexp.MustCompile(`(?m)^barrage_edge_connections(?:\{.*\})? (\d+)$`)
 
-// connections returns the number of clients of each edge. It asks from the pod's node, which no policy stops.
+// connections returns the number of clients of each edge. It queries from the pod's node, which no policy stops.
 func (f *fleet) connections(region string) (counts []int) {
 	f.t.Helper()
 	for pod := range strings.FieldsSeq(f.read(region, fleetPods+ofEdge, `{range .items[?(@.status.podIP)]}{.spec.nodeName},{.status.podIP} {end}`)) {

@@ -52,7 +52,7 @@ func (c chartUser) changesCore() {
 	c.sh("unset BARRAGE_CORE_SERVER; sed -i '/^core:/d' values.yaml")
 }
 
-// addsShard asks for a second shard, and three replicas of each, in a release of five core nodes.
+// addsShard requests a second shard, and three replicas of each, in a release of five core nodes.
 func (c chartUser) addsShard() {
 	core := localAddress.FindString(c.serve("barrage fleet connect --release barrage --namespace barrage --listen 127.0.0.1:0")())
 	c.sh("sed -i 's/^core: {/core: {placements: {default: {voters: 3, shards: 2}}, /' values.yaml")

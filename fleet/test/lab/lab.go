@@ -52,7 +52,7 @@ type Lab struct {
 	log    io.Writer
 }
 
-// ErrDown says that there is no lab in the state directory.
+// ErrDown means that there is no lab in the state directory.
 var ErrDown = errors.New("the lab is down; bring it up with: lab up")
 
 // grace is how long processes may take to exit when the lab is stopped.
@@ -364,7 +364,7 @@ func (l *Lab) Power(ctx context.Context, region, name string, on bool) error {
 	return nil
 }
 
-// fresh waits for a new report that the node is ready. The API server's first answer may
+// fresh waits for a new report that the node is ready. The API server's first response may
 // be from before the power cut.
 func (l *Lab) fresh(ctx context.Context, plane control.Plane, n plan.Node) error {
 	since := time.Now().Truncate(time.Second)

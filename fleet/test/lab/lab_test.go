@@ -259,7 +259,7 @@ func (h *harness) survives() {
 	})
 }
 
-// spreadsDNS says whether each node of a region has a DNS server. After a power cut both
+// spreadsDNS reports whether each node of a region has a DNS server. After a power cut both
 // servers are on the other node and would stay there, so it moves one.
 func (h *harness) spreadsDNS(region string) bool {
 	h.t.Helper()

@@ -59,7 +59,7 @@ kubectl --context ap-1 wait --for=condition=Ready --timeout=3m -f sync.yaml
 ` + neighboursObjects + ` > ../shop.before)`)
 }
 
-// servesMetrics says whether a cluster has an external metrics API.
+// servesMetrics reports whether a cluster has an external metrics API.
 func (f *fleet) servesMetrics(region string) bool {
 	f.t.Helper()
 	return f.read(region, "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.external.metrics.k8s.io", "{.metadata.name}") != ""

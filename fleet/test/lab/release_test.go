@@ -53,7 +53,7 @@ waves: [{regions: [eu], %s}]
 // upgrades starts a fleet of one cluster with the last release's program, description and image.
 // Today's program then rolls out today's image. The cluster eu must be empty.
 func (f *fleet) upgrades() {
-	f.lab("power-off", "us") // the others would only take processor time
+	f.lab("power-off", "us") // the others would only take CPU time
 	f.lab("power-off", "ap")
 	url := strings.TrimSpace(f.lab("repository", "released"))
 	f.sh("cd " + f.dir + " && git clone --quiet " + url + " released && cd released")

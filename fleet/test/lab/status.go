@@ -35,7 +35,7 @@ type RegionStatus struct {
 	Nodes   []NodeStatus `json:"nodes"`
 }
 
-// A NodeStatus says whether a node has power, and whether the API server considers it
+// A NodeStatus reports whether a node has power, and whether the API server considers it
 // ready.
 type NodeStatus struct {
 	Name  string `json:"name"`
@@ -44,7 +44,7 @@ type NodeStatus struct {
 	Ready bool   `json:"ready"`
 }
 
-// Status checks all parts of the lab. A part that does not answer counts as not ready.
+// Status checks all parts of the lab. A part that does not respond counts as not ready.
 func (l *Lab) Status(ctx context.Context) (Status, error) {
 	lab, err := l.load()
 	if err != nil {

@@ -31,7 +31,7 @@ func (p Program) disk(t *testing.T) (lines []string) {
 	return lines
 }
 
-// certificates makes an authority in dir, and for each role a folder with a certificate.
+// certificates makes a CA in dir, and for each role a folder with a certificate.
 // The role is also the name of the folder and of the process.
 func (p Program) certificates(t *testing.T, dir string, roles ...string) {
 	t.Helper()

@@ -66,7 +66,7 @@ func (p Program) dev(t *testing.T, data string) string {
 	return p.start(t, regexp.MustCompile("Ctrl-C"), "dev", "--data", data, "--http", anyPort, "--tcp", anyPort, "--quic", anyPort)
 }
 
-// request sends a request without a body. It copies the answer to a buffer, if there is one.
+// request sends a request without a body. It copies the response to a buffer, if there is one.
 func request(t *testing.T, method, url string, response *bytes.Buffer) (status int) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url, nil)

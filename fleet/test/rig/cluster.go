@@ -55,7 +55,7 @@ type ClusterOptions struct {
 	AnyDay  bool // certificates and tokens are valid for a month before and after today
 
 	// FirstAlone starts the first core node before the others, which releases before 0.3.0 need.
-	// Later ones create a cluster only when the other nodes have said that they have no data.
+	// Later ones create a cluster only when the other nodes have reported that they have no data.
 	FirstAlone bool
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// callTimeout bounds a request to one core node, which may be frozen or cut off.
+// callTimeout bounds a request to one core node, which may be frozen or isolated.
 const callTimeout = 5 * time.Second
 
 // An OperatorFunc makes requests to the operator service of a core node.

@@ -50,7 +50,7 @@ func TestTimesAreShownWithTheirZone(t *testing.T) {
 	}
 }
 
-// withoutZone says whether a layout has a time of day and no zone.
+// withoutZone reports whether a layout has a time of day and no zone.
 func withoutZone(layout ast.Expr) bool {
 	switch l := layout.(type) {
 	case *ast.BasicLit:

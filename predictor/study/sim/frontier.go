@@ -19,7 +19,7 @@ func Sweep(t *Trace, capacity float64, s Settings, settings []float64, policy fu
 	return NewFrontier(t, capacity, s, ReplayAll(t, capacity, s, policies...))
 }
 
-// NewFrontier makes a frontier from replays of one policy at several settings.
+// NewFrontier returns a frontier from replays of one policy at several settings.
 func NewFrontier(t *Trace, capacity float64, s Settings, replays []Replayed) Frontier {
 	best := Oracle(t, capacity, s, 1)
 	var f Frontier

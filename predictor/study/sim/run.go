@@ -33,7 +33,7 @@ func Reactive(h *HPA) Policy {
 
 // Predictive is the HPA with two metrics: the current load, and the load for which a
 // predictor wants capacity. The higher recommendation counts. If the predictor has no
-// answer (ok is false), the HPA uses only the current load.
+// response (ok is false), the HPA uses only the current load.
 func Predictive(h *HPA, load func(v View) (x float64, ok bool)) Policy {
 	return func(v View) (int, bool) {
 		usage := v.Metric

@@ -20,7 +20,7 @@ type Trace struct {
 	PerStep     int       // ticks per step
 }
 
-// NewTrace makes a trace of steps; the last "test" steps are replayed. Noise of 2 % is
+// NewTrace returns a trace of steps; the last "test" steps are replayed. Noise of 2 % is
 // added to the ticks, with the name as the seed.
 func NewTrace(name string, steps []float64, stepSeconds, test int, seasons []int) (*Trace, error) {
 	per := stepSeconds / TickSeconds

@@ -43,8 +43,8 @@ func openJSON(text []byte) (*sheet, error) {
 	return nil, fmt.Errorf("the JSON has %d series: export only their sum, such as sum(…), or one of them", len(tables))
 }
 
-// exceedsElements reports whether a list in a JSON text has more than most elements, or more than
-// most values follow each other. It does not decode them.
+// exceedsElements reports whether a list in a JSON text has more than limit elements, or more than
+// limit values follow each other. It does not decode them.
 func exceedsElements(text []byte, limit int) bool {
 	var counts [maxDepth + 2]int // by depth
 	depth, quoted := 0, false

@@ -197,7 +197,7 @@ func (s *sheet) times(o Options, width int) (best fit, err error) {
 	return best, nil
 }
 
-// clocks says whether a column has times of day, which belong to the dates in the column
+// clocks reports whether a column has times of day, which belong to the dates in the column
 // before it.
 func (s *sheet) clocks(index int) bool {
 	n, rows := 0, 0

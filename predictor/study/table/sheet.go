@@ -30,7 +30,7 @@ const sampled = 400
 
 var errTooLong = fmt.Errorf("the table has more than %d rows: export a shorter time, or use longer steps", series.MaxSamples)
 
-// moreLines reports whether a text has more than most lines that are not blank. Cells take ten
+// moreLines reports whether a text has more than limit lines that are not blank. Cells take ten
 // times the memory of their text, so the lines are counted first.
 func moreLines(text []byte, limit int) bool {
 	for line := range bytes.Lines(text) {
@@ -77,7 +77,7 @@ func open(text []byte) (*sheet, error) {
 	return split(text, best, -1, 0)
 }
 
-// split reads up to most rows, or all if most is negative. before is the number of lines
+// split reads up to limit rows, or all if limit is negative. before is the number of lines
 // before text.
 func split(text []byte, separator rune, limit, before int) (*sheet, error) {
 	s := &sheet{separator: separator}

@@ -18,7 +18,7 @@ const (
 	Silent    NAT = iota // drops the packets
 	Reviving             // the client's next packet creates the same mapping again
 	Rebinding            // the client's next packet creates another mapping: the server resets TCP, and QUIC continues
-	Resetting            // answers with a reset; QUIC continues
+	Resetting            // responds with a reset; QUIC continues
 	nats
 )
 
@@ -97,7 +97,7 @@ func spread(r *rand.Rand, from, to time.Duration) time.Duration {
 const (
 	pingTimeout = 8 * time.Second // until an unanswered ping is given up
 	reconnect   = 2 * time.Second
-	roundTrip   = 300 * time.Millisecond // at most; a client sees a cut this much later
+	roundTrip   = 300 * time.Millisecond // at most; a client sees a disconnect this much later
 )
 
 // A network is the path between one client and the server.

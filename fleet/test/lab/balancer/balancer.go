@@ -90,7 +90,7 @@ func Serve(ctx context.Context, dir string, log io.Writer) error {
 	l := balancer{region: s.Region, client: client, proxies: map[string]*proxy{}}
 	defer l.running.Wait()
 	for lastLogged := ""; ; {
-		// If the API server does not answer, the last known ports are still sent to the
+		// If the API server does not respond, the last known ports are still sent to the
 		// healthy nodes.
 		if err := l.look(ctx); err != nil && err.Error() != lastLogged && ctx.Err() == nil {
 			lastLogged = err.Error()

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// connectLimit is how long a client waits for a node that does not answer. No other node is tried.
+// connectLimit is how long a client waits for a node that does not respond. No other node is tried.
 const connectLimit = 10 * time.Second
 
 // A route leads from one port of a Service's address to the nodes.

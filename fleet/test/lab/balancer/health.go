@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// healthChangeDelay is how long a node must be healthy, or unhealthy, before a balancer believes it.
+// healthChangeDelay is how long a node must be healthy, or unhealthy, before a balancer changes its state.
 // On AWS, two checks that are ten seconds apart must fail.
 const healthChangeDelay = 20 * time.Second
 
 // checkTimeout is the timeout of a node's health check.
 const checkTimeout = 500 * time.Millisecond
 
-// A pool has what the balancer of a Service believes about the nodes, by their addresses.
+// A pool has the health of a Service's nodes as its balancer sees it, by their addresses.
 type pool map[string]nodeHealth
 
 type nodeHealth struct {
@@ -25,7 +25,7 @@ type nodeHealth struct {
 	confirmed time.Time // when a check last agreed
 }
 
-// record takes the result of a check. The first one is believed at once.
+// record takes the result of a check. The first one applies at once.
 func (p pool) record(node string, healthy bool, now time.Time) {
 	if b, known := p[node]; !known || b.healthy == healthy || now.Sub(b.confirmed) >= healthChangeDelay {
 		p[node] = nodeHealth{healthy, now}

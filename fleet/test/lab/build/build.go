@@ -106,7 +106,7 @@ func All(ctx context.Context, dir, cache string, log io.Writer) (Output, error) 
 		}
 		layout := filepath.Join(filepath.Dir(binaries[t.name]), "image")
 		if _, err := os.Stat(layout); err != nil {
-			// Their manifests limit their memory. Processor time is scarce, because three
+			// Their manifests limit their memory. CPU time is scarce, because three
 			// regions share it.
 			if err := image.Layout(layout, binaries[t.name], "GOGC=400"); err != nil {
 				return Output{}, fmt.Errorf("image of %s: %w", t.name, err)

@@ -65,7 +65,7 @@ func (p Plane) Up(ctx context.Context) error {
 	if err := p.ready(ctx); err != nil {
 		return err
 	}
-	// These processes exit if the API server does not answer within ten seconds.
+	// These processes exit if the API server does not respond within ten seconds.
 	return start(names[2:])
 }
 

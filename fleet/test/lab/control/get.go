@@ -24,7 +24,7 @@ const requestTimeout = 30 * time.Second
 
 // Get requests a path from the API server. Like Kubectl, it acts as the region's
 // administrator and connects from the router. Use it for polling, because starting
-// kubectl takes far more processor time than a request.
+// kubectl takes far more CPU time than a request.
 func (p Plane) Get(ctx context.Context, path string) ([]byte, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", p.Kubeconfig())
 	if err != nil {

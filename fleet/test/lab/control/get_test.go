@@ -19,7 +19,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
 
-// Requests use the administrator's certificate and the region's network, and the answer
+// Requests use the administrator's certificate and the region's network, and the response
 // is formatted as by kubectl.
 func TestRead(t *testing.T) {
 	if os.Getenv("BARRAGE_LAB") == "" || os.Geteuid() != 0 {

@@ -14,7 +14,7 @@ import (
 )
 
 // Kubectl runs kubectl against the region, as its administrator and from its
-// router: it works while the region is cut off from everything else.
+// router: it works while the region is isolated from everything else.
 func (p Plane) Kubectl(ctx context.Context, stdin []byte, args ...string) (stdout string, err error) {
 	var out, complaint bytes.Buffer
 	cmd := p.command(ctx, args)

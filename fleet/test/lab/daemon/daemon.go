@@ -68,7 +68,7 @@ func Ensure(spec Spec) (started bool, err error) {
 	return true, os.WriteFile(pidFile(spec.Dir, spec.Name), fmt.Appendf(nil, "%d %s\n", pid, start), 0o644)
 }
 
-// Alive says whether the process runs.
+// Alive reports whether the process runs.
 func Alive(dir, name string) bool { return PID(dir, name) != 0 }
 
 // PID returns the id of the process, or 0 if it is not running.

@@ -39,7 +39,7 @@ func Up(self, dir string) error {
 	return err
 }
 
-// Running says whether the server is running.
+// Running reports whether the server is running.
 func Running(dir string) bool { return daemon.Alive(dir, name) }
 
 // Down stops the server.

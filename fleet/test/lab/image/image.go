@@ -223,7 +223,7 @@ func (p pusher) blob(d Descriptor) string {
 	return filepath.Join(p.layout, "blobs", "sha256", filepath.Base(strings.TrimPrefix(d.Digest, "sha256:")))
 }
 
-// do sends a request. It returns the answer's Location, or without one the address that answered.
+// do sends a request. It returns the response's Location, or without one the address that responded.
 func (p pusher) do(ctx context.Context, method, target, kind string, body []byte) (location *url.URL, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {

@@ -79,16 +79,16 @@ func enforce(config *options.KubeRouterConfig) error {
 	return nil
 }
 
-// remembered caches the answers about permanent rules. The controller checks these rules
+// remembered caches the responses about permanent rules. The controller checks these rules
 // whenever a pod changes, and each check starts a process. Without the cache, this takes
 // a quarter of the machine's time during a rollout.
 type remembered struct {
 	utils.IPTablesHandler
 	known map[string][]string
-	until time.Time // answers expire, because other programs change the table too
+	until time.Time // responses expire, because other programs change the table too
 }
 
-// once returns the cached answer, or asks for a new one. An empty answer is not cached.
+// once returns the cached response, or requests a new one. An empty response is not cached.
 func (r *remembered) once(fetch func() ([]string, error), question ...string) ([]string, error) {
 	if now := time.Now(); now.After(r.until) {
 		r.known, r.until = map[string][]string{}, now.Add(time.Minute)

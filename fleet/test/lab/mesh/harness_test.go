@@ -31,7 +31,7 @@ const (
 	// Here it is short, because each new connection is one sample of the control plane's
 	// weights.
 	age = 100 * time.Millisecond
-	// patience is the timeout for quick operations on a busy machine.
+	// timeout limits quick operations on a busy machine.
 	timeout = time.Minute
 	room    = "lobby"
 )

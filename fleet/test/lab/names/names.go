@@ -65,7 +65,7 @@ func Serve(ctx context.Context, dir string) error {
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	err = dns.ActivateAndServe(nil, conn, dns.HandlerFunc(func(w dns.ResponseWriter, query *dns.Msg) {
-		_ = w.WriteMsg(respond(dir, query)) // the client asks again
+		_ = w.WriteMsg(respond(dir, query)) // the client retries
 	}))
 	if ctx.Err() != nil {
 		return nil

@@ -49,7 +49,7 @@ func List(prefix string) ([]string, error) {
 	return names, err
 }
 
-// Exists says whether a namespace can be entered: a name without one behind
+// Exists reports whether a namespace can be entered: a name without one behind
 // it, left by a crash, does not count.
 func Exists(name string) bool {
 	var st unix.Statfs_t

@@ -120,7 +120,7 @@ func (s *supervisor) start(svc service) {
 	s.services[p.Pid] = svc
 }
 
-// load imports the image archives into containerd, once it answers.
+// load imports the image archives into containerd, once it responds.
 func (s *supervisor) load(dir string) error {
 	archives, err := filepath.Glob(filepath.Join(dir, "*.tar"))
 	if err != nil {

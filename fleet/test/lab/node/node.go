@@ -78,7 +78,7 @@ func (m Machine) Off() error {
 	return errors.Join(err, daemon.Stop(m.Dir, process, 0), m.clear())
 }
 
-// Running says whether the machine has power.
+// Running reports whether the machine has power.
 func (m Machine) Running() bool { return daemon.Alive(m.Dir, process) }
 
 // Log returns the end of the output of process 1.

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package pki creates the credentials of a cluster's processes: its two authorities,
+// Package pki creates the credentials of a cluster's processes: its two CAs,
 // serving and client certificates, the key that signs service account tokens, and a
 // kubeconfig for each user.
 package pki

@@ -61,7 +61,7 @@ type Node struct {
 // Names become interface names (15 bytes) and parts of host names.
 var name = regexp.MustCompile(`^[a-z][a-z0-9]{0,7}$`)
 
-// New makes the plan of a lab. It returns an error if the regions or the number of nodes
+// New returns the plan of a lab. It returns an error if the regions or the number of nodes
 // are invalid.
 func New(regions []string, nodes int) (Lab, error) {
 	if len(regions) == 0 || len(regions) > MaxRegions {
@@ -83,7 +83,7 @@ func New(regions []string, nodes int) (Lab, error) {
 	return lab, nil
 }
 
-// ErrUnknown says that the lab has no such region or node.
+// ErrUnknown means that the lab has no such region or node.
 var ErrUnknown = errors.New("not in this lab")
 
 // Region finds a region by name.
@@ -96,7 +96,7 @@ func (l Lab) Region(name string) (Region, error) {
 	return Region{}, fmt.Errorf("region %q: %w", name, ErrUnknown)
 }
 
-// Equal says whether two plans are the same lab.
+// Equal reports whether two plans are the same lab.
 func (l Lab) Equal(other Lab) bool { return slices.Equal(l.Regions, other.Regions) }
 
 // At says which region an address (a node's, a router's or a pod's) is in.

@@ -5,7 +5,7 @@
 //
 //	GET /            the pod's host name
 //	GET /resolve?name=N   N's addresses, one a line
-//	GET /fetch?url=U      what U answers
+//	GET /fetch?url=U      the response of U
 package main
 
 import (

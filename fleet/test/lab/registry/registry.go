@@ -44,13 +44,13 @@ http: {addr: %q}
 	return err
 }
 
-// Running says whether the registry is running.
+// Running reports whether the registry is running.
 func Running(dir string) bool { return daemon.Alive(dir, name) }
 
 // Down stops the registry.
 func Down(dir string) error { return daemon.Stop(dir, name, 2*time.Second) }
 
-// Wait waits until the registry answers.
+// Wait waits until the registry responds.
 func Wait(ctx context.Context, dir string) error {
 	client := Client()
 	for {

@@ -2,7 +2,7 @@
 
 // Package volumes takes the place of a cloud's disks. It makes a volume for each claim of
 // the storage class, expands it, and destroys it when the claim is deleted. A volume is a
-// folder of one node. Its size is only a number: nothing holds a pod to it.
+// folder of one node. Its size is only a number: nothing enforces it.
 package volumes
 
 import (
@@ -85,7 +85,7 @@ type disks struct {
 	dir string
 }
 
-// provide gives each claim what it asks for.
+// provide gives each claim what it requests.
 func (d disks) provide(ctx context.Context) error {
 	claims, err := d.api.PersistentVolumeClaims("").List(ctx, metav1.ListOptions{})
 	if err != nil {

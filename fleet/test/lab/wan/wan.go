@@ -41,7 +41,7 @@ const (
 	maxTable = 1 << 20
 )
 
-// A Table has the rule of each direction, and the regions that are cut off from all
+// A Table has the rule of each direction, and the regions that are isolated from all
 // others. A direction without a rule forwards everything at once.
 type Table struct {
 	Rules map[string]Rule `json:"links,omitempty"` // by Direction
@@ -56,11 +56,11 @@ func Direction(from, to string) string { return from + ">" + to }
 type Count struct {
 	Packets uint64 `json:"packets"`
 	Bytes   uint64 `json:"bytes"`
-	Lost    uint64 `json:"lost"`    // by rule or cut
+	Lost    uint64 `json:"lost"`    // by rule or partition
 	Dropped uint64 `json:"dropped"` // because the queue was full
 }
 
-// Status is what the router answers.
+// Status is the router's response.
 type Status struct {
 	Table  Table            `json:"table"`
 	Counts map[string]Count `json:"counts"`
@@ -198,7 +198,7 @@ func (d *direction) accept(data []byte, now time.Time) {
 }
 
 // deliver writes each packet to the destination region when it is due. Packets that are
-// on their way when a region is cut off are lost.
+// on their way when a region is isolated are lost.
 func (d *direction) deliver(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
