@@ -31,7 +31,7 @@ func TestFleetPageIsCurrent(t *testing.T) {
 			} else if p.Keys == nil {
 				t.Errorf("%s has no help", key)
 			}
-			if each, is := p.Additional.(*config.Schema); is {
+			if each, ok := p.Additional.(*config.Schema); ok {
 				key, p = key+".NAME", each
 			} else if p.Items != nil {
 				key, p = key+"[]", p.Items

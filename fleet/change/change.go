@@ -115,10 +115,10 @@ func (c *Change) earlier(fits func(*spec.Fleet) bool) *spec.Fleet {
 // findLeaving adds the clusters that the description no longer has to c.all.
 func (c *Change) findLeaving() {
 	for _, file := range sorted(c.in.Files) {
-		dir, is := strings.CutSuffix(file, "/barrage.yaml")
+		dir, ok := strings.CutSuffix(file, "/barrage.yaml")
 		name := path.Base(dir)
 		justEmptied := c.in.Began != nil && !bytes.Equal(c.in.Began[file], c.in.Files[file])
-		if !is || c.want[name] != nil || c.have[name] == nil && !justEmptied {
+		if !ok || c.want[name] != nil || c.have[name] == nil && !justEmptied {
 			continue
 		}
 		old := c.earlier(func(f *spec.Fleet) bool { r, _ := f.Cluster(name); return r != nil })

@@ -42,8 +42,8 @@ const (
 func Read(files render.Files) (Layout, error) {
 	l := Layout{}
 	for _, name := range sorted(files) {
-		dir, is := strings.CutSuffix(name, coreFile)
-		if !is || strings.Count(dir, "/") != 2 {
+		dir, ok := strings.CutSuffix(name, coreFile)
+		if !ok || strings.Count(dir, "/") != 2 {
 			continue
 		}
 		f := &folder{region: path.Base(path.Dir(dir)), dir: dir, objects: map[string]object{}, fixed: map[string]string{}}

@@ -177,7 +177,7 @@ func image(deployment *object) string { return observe.Text(manager(deployment),
 func flag(deployment *object, name string) (value string) {
 	args, _ := manager(deployment).Object["args"].([]any)
 	for i, arg := range args {
-		if v, is := strings.CutPrefix(fmt.Sprint(arg), name+"="); is || i > 0 && args[i-1] == name {
+		if v, ok := strings.CutPrefix(fmt.Sprint(arg), name+"="); ok || i > 0 && args[i-1] == name {
 			value = v
 		}
 	}

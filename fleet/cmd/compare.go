@@ -69,7 +69,7 @@ func compare(dir string, had, made render.Files) *comparison {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.had)) {
-		if _, is := made[name]; !is {
+		if _, ok := made[name]; !ok {
 			c.stale = append(c.stale, name)
 		}
 	}
@@ -79,8 +79,8 @@ func compare(dir string, had, made render.Files) *comparison {
 // changedFlux returns the folders of the clusters that gain or lose a Flux of their own.
 func (c *comparison) changedFlux() (dirs []string) {
 	for _, name := range slices.Concat(c.added, c.stale) {
-		dir, is := strings.CutSuffix(name, "/flux-system/gotk-components.yaml")
-		if is && slices.Contains(c.changed, dir+"/flux-system/gotk-sync.yaml") {
+		dir, ok := strings.CutSuffix(name, "/flux-system/gotk-components.yaml")
+		if ok && slices.Contains(c.changed, dir+"/flux-system/gotk-sync.yaml") {
 			dirs = append(dirs, dir)
 		}
 	}

@@ -251,8 +251,8 @@ func table(stdout io.Writer, f *spec.Fleet, rows []row) error {
 
 // short shortens the commit of a revision.
 func short(revision string) string {
-	branch, commit, is := strings.Cut(revision, "@sha1:")
-	if !is || len(commit) < 8 {
+	branch, commit, ok := strings.Cut(revision, "@sha1:")
+	if !ok || len(commit) < 8 {
 		return revision
 	}
 	return branch + "@" + commit[:8]

@@ -119,7 +119,7 @@ func (w *world) head() string {
 func (w *world) runs(cluster string) string {
 	head := w.head() // read once, because a rollout may push meanwhile
 	key := head + cluster
-	if digest, is := w.digests.Load(key); is {
+	if digest, ok := w.digests.Load(key); ok {
 		return digest.(string)
 	}
 	cmd := exec.CommandContext(context.WithoutCancel(w.t.Context()), "git", "show", head+":clusters/"+cluster[:2]+"/"+cluster+"/edge/objects.yaml")

@@ -12,7 +12,7 @@ func Text(o *unstructured.Unstructured, path ...string) string {
 func Objects(o *unstructured.Unstructured, path ...string) (list []*unstructured.Unstructured) {
 	items, _, _ := unstructured.NestedSlice(o.Object, path...)
 	for _, item := range items {
-		if m, is := item.(map[string]any); is {
+		if m, ok := item.(map[string]any); ok {
 			list = append(list, &unstructured.Unstructured{Object: m})
 		}
 	}

@@ -229,8 +229,8 @@ func part(k *unstructured.Unstructured, services map[string]Service) rollout.Par
 func condition(o *unstructured.Unstructured) (ready bool, reason, message string) {
 	list, _, _ := unstructured.NestedSlice(o.Object, "status", "conditions")
 	for _, c := range list {
-		m, is := c.(map[string]any)
-		if !is || m["type"] != "Ready" {
+		m, ok := c.(map[string]any)
+		if !ok || m["type"] != "Ready" {
 			continue
 		}
 		reason, _ = m["reason"].(string)

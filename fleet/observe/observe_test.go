@@ -33,12 +33,12 @@ func api(t *testing.T, responses map[string]string, code int) *Cluster {
 	t.Helper()
 	return served(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		body, is := responses[r.URL.Path]
+		body, ok := responses[r.URL.Path]
 		switch {
 		case code != 0:
 			w.WriteHeader(code)
 			body = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"no","code":` + map[int]string{401: `401,"reason":"Unauthorized"`, 403: `403,"reason":"Forbidden"`}[code] + `}`
-		case !is:
+		case !ok:
 			w.WriteHeader(http.StatusNotFound)
 			body = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"not found","reason":"NotFound","code":404}`
 		}

@@ -143,7 +143,7 @@ func TestCommandReachesBestLivePod(t *testing.T) {
 func TestConnectionFailsOverToAnotherCluster(t *testing.T) {
 	w := newWorld(t, "mortal", "unready")
 	core := rpc.NewOperatorClient(w.dial(t))
-	moved := func() bool { _, is := w.forwarded.Load("unready"); return is }
+	moved := func() bool { _, ok := w.forwarded.Load("unready"); return ok }
 	if err := request(t.Context(), core); err != nil || moved() {
 		t.Fatalf("the first call: %v; moved: %v", err, moved())
 	}

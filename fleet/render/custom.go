@@ -127,7 +127,7 @@ func applyPatch(stream []byte, p spec.Patch) (changed []byte, matched bool, err 
 // readPatch returns a patch and its target as Kustomize wants them.
 func readPatch(p spec.Patch) (body any, target types.Selector, err error) {
 	body, t := p.Patch, p.Target
-	if s, is := body.(string); is {
+	if s, ok := body.(string); ok {
 		if regexp.MustCompile(`\S\s*\n---\s+\S`).MatchString(s) {
 			return nil, target, errors.New("the patch has several YAML documents: make one patch of each")
 		}

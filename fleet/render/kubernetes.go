@@ -12,7 +12,7 @@ import (
 // made returns an object. spec has Kubernetes' own type, or is an object if the kind
 // belongs to another project.
 func made(apiVersion, kind, name string, spec any) object {
-	if _, is := spec.(object); !is {
+	if _, ok := spec.(object); !ok {
 		spec = plain(spec)
 	}
 	return object{"apiVersion": apiVersion, "kind": kind, "metadata": object{"name": name}, "spec": spec}
@@ -43,8 +43,8 @@ func prune(v any) {
 	case object:
 		maps.DeleteFunc(v, func(_ string, field any) bool {
 			prune(field)
-			inner, is := field.(object)
-			return field == nil || is && len(inner) == 0
+			inner, ok := field.(object)
+			return field == nil || ok && len(inner) == 0
 		})
 	}
 }

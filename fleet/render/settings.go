@@ -57,8 +57,8 @@ var (
 func (p *process) conflicts() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	inEnv := func(key string) bool {
-		_, is := p.own.Env[config.Variable(key)]
-		return is || p.own.SecretEnv[config.Variable(key)] != ""
+		_, ok := p.own.Env[config.Variable(key)]
+		return ok || p.own.SecretEnv[config.Variable(key)] != ""
 	}
 	for _, keys := range []map[string]string{fixed[""], fixed[p.part]} {
 		for _, key := range slices.Sorted(maps.Keys(keys)) {
@@ -87,8 +87,8 @@ func (p *process) conflicts() (errs []error) {
 		}
 	}
 	eachText(p.own.Config, "", func(key, value string) {
-		_, file, is := strings.Cut(value, secretsDir)
-		if name, _, _ := strings.Cut(file, "/"); is && !slices.Contains(p.own.Secrets, name) {
+		_, file, ok := strings.Cut(value, secretsDir)
+		if name, _, _ := strings.Cut(file, "/"); ok && !slices.Contains(p.own.Secrets, name) {
 			bad("%s: the Secret %s is not mounted; add it to %s.secrets", key, name, p.part)
 		}
 	})

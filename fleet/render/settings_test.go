@@ -17,7 +17,7 @@ func TestReleasedDescriptionsGiveOnlyReleasedKeys(t *testing.T) {
 	var check func(prefix string, section object)
 	check = func(prefix string, section object) {
 		for name, value := range section {
-			if inner, is := value.(object); is {
+			if inner, ok := value.(object); ok {
 				check(prefix+name+".", inner)
 			} else if !strings.Contains(strings.ReplaceAll(string(released), "[]", ""), prefix+name+" ") {
 				t.Errorf("the last release refuses %s", prefix+name)

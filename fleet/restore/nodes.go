@@ -74,7 +74,7 @@ func (n *node) votes() bool {
 
 func (n *node) address() string {
 	for _, arg := range ownContainer(&n.set.Spec.Template).Args {
-		if address, is := strings.CutPrefix(arg, "--advertise="); is {
+		if address, ok := strings.CutPrefix(arg, "--advertise="); ok {
 			return strings.ReplaceAll(address, "$(POD_NAME)", n.name)
 		}
 	}

@@ -131,7 +131,7 @@ func (w *world) react(a k8stesting.Action) (bool, runtime.Object, error) {
 	if err := w.step(a.GetVerb() != "get" && a.GetVerb() != "list" && a.GetResource() != pods && a.GetResource() != claims); err != nil {
 		return true, nil, err
 	}
-	if create, is := a.(k8stesting.CreateAction); is {
+	if create, ok := a.(k8stesting.CreateAction); ok {
 		w.admit(create.GetObject().(*unstructured.Unstructured))
 	}
 	_, o, err := k8stesting.ObjectReaction(w.store)(a)

@@ -111,7 +111,7 @@ func run(ctx context.Context, dir string, stdin io.Reader, args ...string) ([]by
 		if errors.Is(err, exec.ErrNotFound) {
 			return nil, errors.New("git is not installed")
 		}
-		if exit, is := errors.AsType[*exec.ExitError](err); is {
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			err = errors.New(exit.Error()) // git's exit code must not become ours
 		}
 		return nil, fmt.Errorf("git %s: %w: %s", args[0], err, strings.TrimSpace(stderr.String()))
@@ -196,7 +196,7 @@ func (r *Repo) Matches(folders []string, files map[string][]byte) (bool, error) 
 				return err
 			}
 			b, err := os.ReadFile(name)
-			if want, is := files[filepath.ToSlash(rel)]; err == nil && (!is || !bytes.Equal(b, want)) {
+			if want, ok := files[filepath.ToSlash(rel)]; err == nil && (!ok || !bytes.Equal(b, want)) {
 				return errDiffers
 			}
 			n++

@@ -161,7 +161,7 @@ func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[str
 	}
 	for c, o := range seen {
 		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
-		if _, is := j.unsuspended[c]; blocked || !is {
+		if _, ok := j.unsuspended[c]; blocked || !ok {
 			j.unsuspended[c] = now
 		}
 		o.UnsuspendedSince = j.unsuspended[c]
@@ -320,7 +320,7 @@ func (j *Job) within(wave int) map[string][]byte {
 		}
 	}
 	for name, b := range j.LevelPins {
-		if _, is := files[name]; is {
+		if _, ok := files[name]; ok {
 			files[name] = b
 		}
 	}

@@ -52,7 +52,7 @@ func (m memory) ensure(t *testing.T, nodes int) string {
 		t.Fatal(err)
 	}
 	for name, s := range m {
-		if holder, is := strings.CutSuffix(name, "-tls"); is {
+		if holder, ok := strings.CutSuffix(name, "-tls"); ok {
 			c, err := (&pki.Certificate{CA: m["b-ca"].Data[pki.FileCA], Cert: s.Data[pki.FileCert], Key: s.Data[pki.FileKey]}).Credentials()
 			if err != nil || c.Identity().Name != holder {
 				t.Fatalf("%s: %v", name, err)

@@ -121,7 +121,7 @@ func Merge(base, over map[string]any) map[string]any {
 	merged := union(base, over)
 	for key, value := range over {
 		below, _ := base[key].(map[string]any)
-		if section, is := value.(map[string]any); is {
+		if section, ok := value.(map[string]any); ok {
 			merged[key] = Merge(below, section)
 		}
 	}

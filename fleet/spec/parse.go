@@ -281,7 +281,7 @@ func (c *checker) edge() {
 		c.bad("edge.before_drain", "%s: use whole seconds, %s to %s", e.BeforeDrain, minDrain, maxDrain)
 	}
 	for i, k := range e.FilterKeys {
-		if _, is := publicKey(k).(ed25519.PublicKey); !is {
+		if _, ok := publicKey(k).(ed25519.PublicKey); !ok {
 			c.bad(fmt.Sprintf("edge.filter_keys[%d]", i), "want the contents of filter.pub, from barrage filter key")
 		}
 	}

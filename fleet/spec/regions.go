@@ -170,7 +170,7 @@ func (c *checker) waves() {
 		}
 	}
 	for i, r := range f.Regions {
-		if _, is := in[r.Name]; !is && r.Name != "" {
+		if _, ok := in[r.Name]; !ok && r.Name != "" {
 			c.bad(fmt.Sprintf("regions[%d].name", i), "region %s is in no wave: it would never get a new version", r.Name)
 		}
 	}

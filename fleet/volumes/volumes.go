@@ -53,7 +53,7 @@ func New(cfg *rest.Config, namespace string) (*Cluster, error) {
 func (c *Cluster) Read(ctx context.Context) (*change.Storage, error) {
 	s := &change.Storage{Claims: map[string]change.Claim{}, Sets: map[string]int64{}}
 	if err := each(ctx, c.claims, "", func(claim *corev1.PersistentVolumeClaim) {
-		if node, is := strings.CutPrefix(claim.Name, claimPrefix); is {
+		if node, ok := strings.CutPrefix(claim.Name, claimPrefix); ok {
 			s.Claims[node] = change.Claim{
 				Requested: claim.Spec.Resources.Requests.Storage().Value(), Capacity: claim.Status.Capacity.Storage().Value(),
 				Fixed: c.whyFixed(ctx, claim.Spec.StorageClassName), Leaving: claim.Annotations[leavingMark],

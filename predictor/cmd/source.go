@@ -80,7 +80,7 @@ func (o *sourceOptions) names(c *cli.Call) ([]string, error) {
 func (o *sourceOptions) read(ctx context.Context, c *cli.Call, name string, events *eventOptions) (y series.Series, err error) {
 	var repairs series.Repairs
 	var notes table.Notes
-	if made, is := strings.CutPrefix(name, madePrefix); is && o.Prometheus == "" {
+	if made, ok := strings.CutPrefix(name, madePrefix); ok && o.Prometheus == "" {
 		return makeLoad(made)
 	}
 	if o.Prometheus != "" {

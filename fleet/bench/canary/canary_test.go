@@ -21,8 +21,8 @@ const eu, us = "tcp://eu:1", "tcp://us:1"
 // changed replaces the text of every message that the server delivers.
 func changed(s *clienttest.Server, text func(string) string) {
 	s.Deliver = func(f *wire.ServerFrame) *wire.ServerFrame {
-		other, is := proto.Clone(f).(*wire.ServerFrame)
-		if !is || f.GetBatch() == nil {
+		other, ok := proto.Clone(f).(*wire.ServerFrame)
+		if !ok || f.GetBatch() == nil {
 			return f
 		}
 		for _, m := range other.GetBatch().GetMessages() {

@@ -110,7 +110,7 @@ func (r *regions) UnmarshalText(text []byte) error {
 		if err := transport.CheckURL(u.String()); err != nil {
 			return err
 		}
-		if path, is := paths[u.Scheme]; is && strings.TrimSuffix(u.Path, "/") == "" {
+		if path, ok := paths[u.Scheme]; ok && strings.TrimSuffix(u.Path, "/") == "" {
 			u.Path = path
 		}
 		list = append(list, u.String())

@@ -104,7 +104,7 @@ func facts(path string, v any) (lines []string) {
 		}
 	default:
 		var file object
-		if text, is := v.(string); is && strings.HasSuffix(path, ".yaml") && yaml.Unmarshal([]byte(text), &file) == nil {
+		if text, ok := v.(string); ok && strings.HasSuffix(path, ".yaml") && yaml.Unmarshal([]byte(text), &file) == nil {
 			return facts(path, file)
 		}
 		return []string{fmt.Sprint(path, "=", v)}

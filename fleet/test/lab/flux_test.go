@@ -335,8 +335,8 @@ func (f *fleet) applications() *applications {
 		go func() {
 			have := map[string]string{}
 			for event := range watch.ResultChan() {
-				o, is := event.Object.(*unstructured.Unstructured)
-				if !is || r == shared && o.GetName() == neighbours {
+				o, ok := event.Object.(*unstructured.Unstructured)
+				if !ok || r == shared && o.GetName() == neighbours {
 					continue
 				}
 				have[o.GetName()], _, _ = unstructured.NestedString(o.Object, "status", "lastAppliedRevision")

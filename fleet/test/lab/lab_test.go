@@ -267,8 +267,8 @@ func (h *harness) spreadsDNS(region string) bool {
 		`{range .items[*]}{.metadata.deletionTimestamp}:{.status.conditions[?(@.type=="Ready")].status}:{.spec.nodeName}:{.metadata.name}{"\n"}{end}`)
 	on := map[string]string{} // the ready server of each node
 	for line := range strings.Lines(out) {
-		ready, is := strings.CutPrefix(strings.TrimSpace(line), ":True:")
-		if !is {
+		ready, ok := strings.CutPrefix(strings.TrimSpace(line), ":True:")
+		if !ok {
 			continue
 		}
 		node, pod, _ := strings.Cut(ready, ":")

@@ -72,11 +72,11 @@ func (u *tutorial) follow(section string) string {
 			continue
 		}
 		ran++
-		if file, is := strings.CutPrefix(c.text, "$EDITOR "); is {
+		if file, ok := strings.CutPrefix(c.text, "$EDITOR "); ok {
 			u.edit(filepath.Join(u.where(), file))
 			continue
 		}
-		if server, is := strings.CutSuffix(c.text, " &"); is {
+		if server, ok := strings.CutSuffix(c.text, " &"); ok {
 			u.serve(server)
 			continue
 		}

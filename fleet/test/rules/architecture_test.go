@@ -141,7 +141,7 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 			}
 		}
 		for _, path := range p.Imports {
-			if may, is := light[p.folder()]; is && ours(path) && !slices.Contains(may, folderOf(path)) {
+			if may, ok := light[p.folder()]; ok && ours(path) && !slices.Contains(may, folderOf(path)) {
 				t.Errorf("%s imports %s, so every application that uses it would too", p.folder(), folderOf(path))
 			}
 			if folderOf(path) == coretest {

@@ -89,8 +89,8 @@ func findTables(value any, tables []*sheet, depth int) []*sheet {
 		if s := fromList(v); s != nil {
 			return append(tables, s)
 		}
-		for _, each := range v {
-			tables = findTables(each, tables, depth+1)
+		for _, item := range v {
+			tables = findTables(item, tables, depth+1)
 		}
 	case map[string]any:
 		if s := fromColumns(v); s != nil {
@@ -110,9 +110,9 @@ func fromList(list []any) *sheet {
 	}
 	s := &sheet{separator: '{'}
 	names := map[string]int{}
-	for i, each := range list {
+	for i, item := range list {
 		var row []string
-		switch e := each.(type) {
+		switch e := item.(type) {
 		case []any:
 			for _, cell := range e {
 				text, simple := scalarText(cell)

@@ -47,7 +47,7 @@ func TestPushTakesTheFirstEntry(t *testing.T) {
 
 	var manifests []string
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, name, is := strings.Cut(r.URL.Path, "/manifests/"); is {
+		if _, name, ok := strings.Cut(r.URL.Path, "/manifests/"); ok {
 			manifests = append(manifests, name)
 			w.WriteHeader(http.StatusCreated)
 		}
