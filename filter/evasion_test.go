@@ -98,8 +98,8 @@ func TestEvasionsAreSeenThrough(t *testing.T) {
 // Ordinary chat has almost no matches.
 func TestOrdinaryChatIsLeftAlone(t *testing.T) {
 	const (
-		messages = 100_000
-		most     = 0.001
+		messages    = 100_000
+		maxHitRatio = 0.001
 	)
 	entries := corpus.List()
 	f := compile(t, entries, "")
@@ -121,8 +121,8 @@ func TestOrdinaryChatIsLeftAlone(t *testing.T) {
 	for w, n := range words {
 		t.Logf("%4d %q, such as %q", n, w, example[w])
 	}
-	if float64(hits) > most*messages {
-		t.Errorf("%d of %d ordinary messages are hit, want at most %.1f %%", hits, messages, 100*most)
+	if float64(hits) > maxHitRatio*messages {
+		t.Errorf("%d of %d ordinary messages are hit, want at most %.1f %%", hits, messages, 100*maxHitRatio)
 	}
 }
 

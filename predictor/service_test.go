@@ -195,7 +195,7 @@ func TestForecastOnlyTellsNothing(t *testing.T) {
 
 // Without new data, the published load is only lowered by its age, whatever the
 // source does.
-func TestMissingDataNeverLowersWhatIsTold(t *testing.T) {
+func TestMissingDataNeverLowersPublishedLoad(t *testing.T) {
 	need.Tier(t, need.Slow)
 	for name, err := range map[string]error{"down": errDown, "garbage": &demand.Error{Kind: demand.Garbage, Err: errors.New("garbage")}, "slow": context.DeadlineExceeded} {
 		t.Run(name, func(t *testing.T) {

@@ -47,7 +47,7 @@ func TestChatAsSitesExportIt(t *testing.T) {
 	}
 }
 
-func TestChatThatCannotBeReadIsTold(t *testing.T) {
+func TestUnreadableChatIsReported(t *testing.T) {
 	long := strings.Repeat("x", 2*maxLine)
 	for chat, want := range map[string]string{
 		"":                                   "no messages",

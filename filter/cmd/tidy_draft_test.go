@@ -67,7 +67,7 @@ func TestShortListInCodePage(t *testing.T) {
 	}
 }
 
-func TestMarksWithoutEffectAreTold(t *testing.T) {
+func TestIneffectiveMarksAreReported(t *testing.T) {
 	for body, want := range map[string]string{
 		"|バカ|\n":      `| does not keep "バカ" from matching`,
 		"バカ\n！バカンス\n": "if it is meant as a mark, write !",

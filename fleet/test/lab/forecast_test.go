@@ -152,7 +152,7 @@ func (f *fleet) announces() {
 func (f *fleet) crowds() {
 	f.suspend("us", "barrage-edge", true)
 	defer f.suspend("us", "barrage-edge", false)
-	const people, mean = 400, 400 / most
+	const people, mean = 400, 400 / maxEdges
 	crowd := f.background(f.clientsOf("us", "10m") + fmt.Sprintf(" --clients %d --rate 1", people))
 	f.wait("the crowd is on the old edges", func() bool {
 		sum := 0
@@ -164,7 +164,7 @@ func (f *fleet) crowds() {
 	before := f.connections("us")
 	f.scalesBy("barrage_load")
 	f.step("edges come with a crowd", func() {
-		f.within(2*time.Minute, "there are more edges", func() bool { return f.edges("us") == most })
+		f.within(2*time.Minute, "there are more edges", func() bool { return f.edges("us") == maxEdges })
 	})
 	f.step("the crowd spreads over them", func() {
 		var now []int
@@ -173,7 +173,7 @@ func (f *fleet) crowds() {
 			f.sleep(time.Second)
 			now = f.connections("us")
 			// Edges tolerate 3√mean too many, which is a third in so small a crowd.
-			return len(now) == most && slices.Max(now) <= mean*4/3 && slices.Min(now) >= mean/2
+			return len(now) == maxEdges && slices.Max(now) <= mean*4/3 && slices.Min(now) >= mean/2
 		})
 	})
 	// The clients that send messages connect now, to old and new edges, and stay when the
@@ -212,8 +212,8 @@ func (f *fleet) connections(region string) (counts []int) {
 }
 
 const (
-	fewest = 2 // the min of each cluster's edges
-	most   = 4 // the max after scalesBy; even, because balancers give both nodes as many clients
+	fewest   = 2 // the min of each cluster's edges
+	maxEdges = 4 // the max after scalesBy; even, because balancers give both nodes as many clients
 )
 
 func (f *fleet) shrinks() {
@@ -226,7 +226,7 @@ func (f *fleet) shrinks() {
 // missing metric never scales down. The test also cannot wait the usual five minutes.
 func (f *fleet) scalesBy(metric string) {
 	f.t.Helper()
-	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", `{"spec":{"maxReplicas":`+strconv.Itoa(most)+`,
+	f.kubectl("us", "", "-n", "barrage", "patch", "horizontalpodautoscaler", "edge", "--type=merge", "-p", `{"spec":{"maxReplicas":`+strconv.Itoa(maxEdges)+`,
 "metrics":[{"type":"External","external":{"metric":{"name":"`+metric+`","selector":{"matchLabels":{"region":"us"}}},"target":{"type":"AverageValue","averageValue":"10"}}}],
 "behavior":{"scaleDown":{"stabilizationWindowSeconds":0,"policies":[{"type":"Percent","value":100,"periodSeconds":5}]}}}}`)
 }
