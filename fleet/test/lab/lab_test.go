@@ -208,7 +208,7 @@ func (h *harness) survives() {
 				t.Errorf("%s reaches a region that is cut", from)
 			}
 		}
-		h.fetch("us", pods["us"], "/", "probe-")       // traffic inside the region still works
+		h.awaitResponse("us", pods["us"], "/", "probe-")       // traffic inside the region still works
 		h.handshake("eu", public["ap"])                // so does traffic between the other regions
 		h.kubectl("us", "", "get", "--raw", "/readyz") // from the region's own router
 		h.lab("restore", "us")
