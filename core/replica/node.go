@@ -83,7 +83,8 @@ func Open(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, err
 			}
 		}
 	}
-	n.run(n.watch)
+	n.run(n.watchWrites)
+	n.run(n.watchDisk)
 	n.run(n.persistClocks)
 	n.run(n.scrubDaily)
 	n.run(n.reclaimWhenFull)
@@ -295,8 +296,22 @@ func (n *Node) SetClusterID(id string) error {
 	return durable.Write(filepath.Join(n.cfg.Dir, clusterFile), 0o600, []byte(id+"\n"))
 }
 
-// watch is the goroutine that checks the disk, and writes that hang.
-func (n *Node) watch(ctx context.Context) {
+// watchDisk checks the data directory and its free space. That blocks on a hanging disk, so it must not delay watchWrites.
+func (n *Node) watchDisk(ctx context.Context) {
+	tick := time.NewTicker(diskEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			n.disk.check()
+		}
+	}
+}
+
+// watchWrites stops the node if a write hangs.
+func (n *Node) watchWrites(ctx context.Context) {
 	writes := watchdog{interval: min(diskEvery, n.cfg.WriteTimeout/2), hung: map[uint32]time.Duration{}}
 	tick := time.NewTicker(writes.interval)
 	defer tick.Stop()
@@ -315,7 +330,6 @@ func (n *Node) watch(ctx context.Context) {
 				}
 				s.reportProblem(now)
 			}
-			n.disk.check()
 		}
 	}
 }
