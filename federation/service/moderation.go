@@ -71,11 +71,8 @@ func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*r
 }
 
 func checkModerate(m *rpc.Moderate) error {
-	if rpc.IsPattern(m.GetRoom()) {
-		if err := rpc.CheckModerate(m); err != nil {
-			return err
-		}
-	} else if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil {
+	pattern := rpc.IsPattern(m.GetRoom())
+	if _, err := protocol.CanonicalRoom(m.GetRoom()); err != nil && !pattern {
 		return err
 	}
 	a, _ := rpc.ActionOf(m.GetAction())
@@ -85,9 +82,13 @@ func checkModerate(m *rpc.Moderate) error {
 	case a.Target == action.Item && (m.GetItem() == 0 || m.GetSeq() != 0):
 		return protocol.Errorf(protocol.BadArgument, "%s needs the id of an item of the review queue, and takes no seq", a.Name)
 	}
-	return protocol.CheckModerateCommand(&wire.Moderate{
+	err := protocol.CheckModerateCommand(&wire.Moderate{
 		Action: m.GetAction(), User: m.GetUser(), Seq: m.GetSeq(), DurationMs: m.GetDurationMs(), Reason: m.GetReason(), Purge: m.GetPurge(), Item: m.GetItem(),
 	})
+	if err == nil && pattern {
+		return rpc.CheckModerate(m)
+	}
+	return err
 }
 
 func sendModerate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*rpc.Result, error) {
