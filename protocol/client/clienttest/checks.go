@@ -3,6 +3,7 @@ package clienttest
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol"
@@ -138,10 +139,22 @@ func (e *session) checkModerateLocked(m *wire.Moderate) *wire.ServerFrame {
 		return r.checkVisible(m.GetSeq())
 	case action == protocol.Purge && !r.exists:
 		return noSuchRoom()
-	case (action == protocol.Mute || action == protocol.Ban) && !outranks(role, e.s.roleLocked(name, m.GetUser())):
+	case (action == protocol.Mute || action == protocol.Ban) && !outranks(role, e.knownRoleLocked(name, m.GetUser())):
 		return refuse(protocol.Forbidden, "a sanction applies only to users with a lower role than yours")
 	case !expired(earlier) && outranks(earlier.GetRole(), role):
 		return refuse(protocol.Forbidden, "a user with a higher role has given this sanction")
 	}
 	return nil
+}
+
+// knownRoleLocked returns the role of a sanction's target. An edge sees the role in a token only while its user is in the room.
+func (e *session) knownRoleLocked(room, user string) string {
+	known := user == e.user || slices.Contains(e.s.roomLocked(room).settings.GetModerators(), user)
+	for other := range e.s.sessions {
+		known = known || other.user == user && other.joined[room]
+	}
+	if !known {
+		return protocol.RoleMember
+	}
+	return e.s.roleLocked(room, user)
 }

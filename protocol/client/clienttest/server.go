@@ -32,7 +32,7 @@ type Server struct {
 	// Deliver may change a frame before it is sent to a session; if it returns nil,
 	// nothing is sent.
 	Deliver func(f *wire.ServerFrame) *wire.ServerFrame
-	// Role returns a user's role in a room; nil makes everybody a member.
+	// Role returns a user's role in a room, as a token would grant it; nil makes everybody a member.
 	Role func(user, room string) string
 	// Profiles and Tags are what the users' tokens say, by user.
 	Profiles map[string]*wire.Profile
