@@ -61,8 +61,9 @@ func (s *Shard) laneCommand(l *lanes.Lane, c command, res *rpc.Result, effects *
 		return s.lanes.Renew(l, c.body)
 	case opRelease:
 		return s.lanes.Release(l, c.body)
+	default:
+		return protocol.BadCommand
 	}
-	return protocol.BadCommand
 }
 
 // leaderCommand applies a command of the shard's leader.
@@ -103,6 +104,7 @@ func (s *Shard) leaderCommand(c command, res *rpc.Result) protocol.Code {
 	case opReshard:
 		s.resharder.request(c.body, res) // the end of the entry sets the result
 		return protocol.OK
+	default:
+		return protocol.BadCommand
 	}
-	return protocol.BadCommand
 }

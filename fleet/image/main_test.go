@@ -49,8 +49,8 @@ func small(t *testing.T) (dir, digest string) {
 		t.Skip("SKIPPED with -short: compiles programs")
 	}
 	made.once.Do(func() {
-		made.dir, made.err = os.MkdirTemp("", "barrage-image-test-")
-		if made.err == nil { //nolint:usetesting // shared by all tests
+		made.dir, made.err = os.MkdirTemp("", "barrage-image-test-") //nolint:usetesting // shared by all tests
+		if made.err == nil {
 			made.digest, made.err = build(t, "--tag", "1.2.3", "--out", made.dir)
 		}
 	})

@@ -167,7 +167,7 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 		return nil, errors.Join(err, conn.Close())
 	}
 	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err == nil {
-		_, err = conn.Write(appendHeader(nil, uint64(l.shard), id))
+		_, err = conn.Write(encodeHeader(uint64(l.shard), id))
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("open Raft connection to %s: %w", address, err), c.Close())
 		}
@@ -175,8 +175,8 @@ func (l *streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (n
 	return c, conn.SetWriteDeadline(time.Time{})
 }
 
-func appendHeader(dst []byte, shard uint64, node string) []byte {
-	return append(binary.AppendUvarint(binary.AppendUvarint(dst, shard), uint64(len(node))), node...)
+func encodeHeader(shard uint64, node string) []byte {
+	return append(binary.AppendUvarint(binary.AppendUvarint(nil, shard), uint64(len(node))), node...)
 }
 
 // memberAt returns the ID of the member with an address.

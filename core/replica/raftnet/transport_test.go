@@ -46,10 +46,10 @@ func TestAcceptRefusesBadHeaders(t *testing.T) {
 		want   string
 	}{
 		{nil, "no_header"},
-		{appendHeader(nil, 1, strings.Repeat("a", maxID+1)), "no_header"},
-		{appendHeader(nil, 2, "a"), "unknown_shard"},
-		{appendHeader(nil, 1<<32+1, "a"), "unknown_shard"},
-		{appendHeader(nil, 1, "b"), "other_node"},
+		{encodeHeader(1, strings.Repeat("a", maxID+1)), "no_header"},
+		{encodeHeader(2, "a"), "unknown_shard"},
+		{encodeHeader(1<<32+1, "a"), "unknown_shard"},
+		{encodeHeader(1, "b"), "other_node"},
 	} {
 		var got string
 		n := New(t.Context(), Config{Node: "a", Refused: func(reason string) { got = reason }})

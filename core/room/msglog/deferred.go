@@ -95,7 +95,6 @@ func (s *Set) WriteDeferred(b machine.Batch) {
 	d.written = s.tx.Time
 	clear(d.rooms)
 	d.rooms, d.blocks, d.values = d.rooms[:0], d.blocks[:0], d.values[:0]
-
 }
 
 // storeBlocks writes a room's new blocks, and then deletes the swept ones. The order matters: a block may have been

@@ -208,9 +208,9 @@ func (h *harness) survives() {
 				t.Errorf("%s reaches a region that is cut", from)
 			}
 		}
-		h.awaitResponse("us", pods["us"], "/", "probe-")       // traffic inside the region still works
-		h.handshake("eu", public["ap"])                // so does traffic between the other regions
-		h.kubectl("us", "", "get", "--raw", "/readyz") // from the region's own router
+		h.awaitResponse("us", pods["us"], "/", "probe-") // traffic inside the region still works
+		h.handshake("eu", public["ap"])                  // so does traffic between the other regions
+		h.kubectl("us", "", "get", "--raw", "/readyz")   // from the region's own router
 		h.lab("restore", "us")
 		for _, from := range []string{"eu", "wan"} {
 			h.handshake(from, public["us"])
