@@ -371,7 +371,7 @@ func (e *Edge) Endpoints() []string {
 // Ready returns why clients could not be served well, or nil if they can.
 func (e *Edge) Ready() error {
 	s := e.core.Service()
-	if s.Everywhere || s.Lost > 0 && s.Lost < session.LostGrace {
+	if s.Useless || s.Lost > 0 && s.Lost < session.LostGrace {
 		return errLost{s.Problem}
 	}
 	return s.Problem
@@ -386,8 +386,8 @@ func (e *Edge) readyForRequests() error {
 }
 
 // errLost makes an edge that has lost core count as draining: for session.LostGrace, so
-// that it can still ask its clients to move, and while no other edge would serve them
-// better, so that they can still read.
+// that it can still ask its clients to move, and while it has a core node, so that they can
+// still read. It cannot tell a partition from a lost quorum, in which no edge would be ready.
 type errLost struct{ error }
 
 func (errLost) Is(target error) bool { return target == ops.ErrDraining }

@@ -125,3 +125,17 @@ func TestDrainingEdgeIsReadyForKubernetes(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A Kubernetes Service has no fallback if no pod is ready.
+func TestEdgeWithoutQuorumStaysInService(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	core := startCore(t)
+	core.Member("test", "a", "a", "b", "c")
+	e := startEdge(t, core, func(c *Config) { c.Listen = Listen{TCP: "127.0.0.1:0"} })
+	core.Problems(1)
+	await.True(t, "the grace period is over", func() bool { return e.core.Service().Lost > session.LostGrace })
+	if err := e.Ready(); !errors.Is(err, ops.ErrDraining) {
+		t.Errorf("readiness %v, want a problem that draining=ok tolerates", err)
+	}
+}

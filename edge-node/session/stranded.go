@@ -1,13 +1,14 @@
 package session
 
 import (
+	"slices"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// An edge that has lost core keeps its connections, but asks its clients to move. Behind
-// Kubernetes it is no longer ready, so packets from clients over UDP are sent to another edge, which does not
+// An edge that has lost core keeps its connections, but asks its clients to move. Without any core
+// node it is not ready in Kubernetes, so packets from clients over UDP are sent to another edge, which does not
 // know these connections. The clients would notice that only after most of a minute.
 // Therefore this edge asks them in time, and with a delay, so that they reconnect
 // when the load balancer already uses other edges.
@@ -29,6 +30,13 @@ const (
 	// repeatRequestAfter is when clients are asked a second time, including those who have come
 	// since. It doubles each time: if all edges are lost, moving helps nobody.
 	repeatRequestAfter = 10 * time.Second
+
+	// A client that arrives in between is asked after a quarter of the outage so far, within these bounds. Without a
+	// quorum, clients only circle between edges, so the rate is limited too.
+	minArrivalDelay = 2 * time.Second
+	maxArrivalDelay = 30 * time.Second
+	arrivalsPerScan = 50
+	scanEvery       = time.Second
 )
 
 // watchCore runs in its own goroutine. It asks clients to move when core does not serve
@@ -36,8 +44,7 @@ const (
 func (s *Server) watchCore() {
 	tick := time.NewTicker(lostEvery)
 	defer tick.Stop()
-	var next time.Time
-	interval := repeatRequestAfter
+	var schedule moveSchedule
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -46,15 +53,18 @@ func (s *Server) watchCore() {
 		}
 		core, now := s.Core.Service(), time.Now()
 		if core.Problem == nil {
-			next, interval = time.Time{}, repeatRequestAfter
+			schedule = moveSchedule{}
 		}
-		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(next) || len(s.Router.OtherEndpoints(true)) == 0 {
+		if core.Everywhere || !core.Useless && core.Lost < lostAfter || now.Before(schedule.nextScan) || len(s.Router.OtherEndpoints(true)) == 0 {
 			continue
 		}
-		next, interval = now.Add(interval), 2*interval
-		s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", s.Count(), "reason", core.Problem)
+		sessions := slices.DeleteFunc(s.wheel.all(), func(c *Session) bool { return !c.is(connected) })
+		due, everybody := schedule.scan(sessions, core.Lost, now)
+		if everybody {
+			s.Log.Warn("core does not serve this edge; asking its clients to move", "sessions", len(due), "reason", core.Problem)
+		}
 		overTCP, balanced := len(s.Router.OtherEndpoints(false)) > 0, s.Router.Balanced()
-		for _, c := range s.wheel.all() {
+		for _, c := range due {
 			if c.udp && balanced {
 				c.requestReconnect("unavailable", lostWaitMin, lostWaitMax)
 			} else if c.udp || overTCP {
@@ -64,7 +74,37 @@ func (s *Server) watchCore() {
 	}
 }
 
-// requestReconnect asks the client to reconnect elsewhere, after a random time between least and most.
+// A moveSchedule decides when each client of a stranded edge is asked to move.
+type moveSchedule struct {
+	nextScan, nextRound time.Time
+	backoff             time.Duration          // between two rounds, which ask everybody
+	askAt               map[*Session]time.Time // zero: it was asked
+}
+
+// scan returns the sessions to ask now. lost is the duration of the outage so far.
+func (m *moveSchedule) scan(sessions []*Session, lost time.Duration, now time.Time) (due []*Session, everybody bool) {
+	m.nextScan = now.Add(scanEvery)
+	everybody = !now.Before(m.nextRound)
+	if everybody {
+		m.backoff = max(2*m.backoff, repeatRequestAfter)
+		m.nextRound = now.Add(m.backoff)
+	}
+	askAt := make(map[*Session]time.Time, len(sessions))
+	for _, c := range sessions {
+		at, known := m.askAt[c]
+		if !known {
+			at = now.Add(min(max(lost/4, minArrivalDelay), maxArrivalDelay))
+		}
+		if everybody || !at.IsZero() && !now.Before(at) && len(due) < arrivalsPerScan {
+			due, at = append(due, c), time.Time{}
+		}
+		askAt[c] = at
+	}
+	m.askAt = askAt
+	return due, everybody
+}
+
+// requestReconnect asks the client to reconnect elsewhere, after a random time between the two delays.
 func (s *Session) requestReconnect(reason string, minDelay, maxDelay time.Duration) {
 	s.sendReconnect(reason, minDelay, maxDelay, s.srv.Router.OtherEndpoints(s.udp))
 }
