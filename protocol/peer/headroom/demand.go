@@ -1,0 +1,33 @@
+package headroom
+
+// A Demand is the number of clients for which an active region should have capacity. Federation
+// processes serve it to predictors.
+type Demand struct {
+	Clients  uint64 `json:"clients"`  // that it has
+	Incoming uint64 `json:"incoming"` // its share of the clients of the draining regions
+	Reserve  uint64 `json:"reserve"`  // Incoming, if the largest other region were lost too
+}
+
+// Demands returns the demand of each region that accepts clients. The regions take equal shares.
+func (t *Table) Demands() map[string]Demand {
+	demands := map[string]Demand{}
+	for name, r := range t.regions {
+		if r.Edges > 0 {
+			demands[name] = Demand{Clients: r.Clients}
+		}
+	}
+	n := uint64(len(demands))
+	for name, d := range demands {
+		d.Incoming = divideUp(t.total.Clients, n)
+		d.Reserve = d.Incoming
+		for other := range demands {
+			if other != name {
+				d.Reserve = max(d.Reserve, divideUp(t.Without(other).Clients, n-1))
+			}
+		}
+		demands[name] = d
+	}
+	return demands
+}
+
+func divideUp(a, b uint64) uint64 { return (a + b - 1) / b }

@@ -1,0 +1,134 @@
+// Package headroom calculates whether the clients of a region fit into the other regions. Drains,
+// drills, the status and the predictors all use this calculation. The package is pure.
+package headroom
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// maxTargets is how many edges one quota names, however large the cluster is.
+	maxTargets = 8
+	// unlimitedWeight is the weight of an edge without a limit when targets are drawn. It is an
+	// edge's default limit.
+	unlimitedWeight = 100_000
+)
+
+// A Balance compares the clients that would have to move without a region with the room for them.
+type Balance struct {
+	Clients   uint64 // of the region, and of all other regions that are draining
+	Edges     int    // that accept clients in the other active regions
+	Free      uint64 // connections that those with a limit can still accept
+	Unlimited int    // those that have no limit, or are too old to report it
+}
+
+// Missing returns the number of clients for which there is no room.
+func (b Balance) Missing() uint64 {
+	if b.Unlimited > 0 {
+		return 0
+	}
+	return b.Clients - min(b.Clients, b.Free)
+}
+
+// A Table has the load and the capacity of all regions in one control state. It is never changed.
+type Table struct {
+	regions map[string]*region
+	total   Balance         // the clients of the draining regions, and the room in the active ones
+	leaving map[uint64]span // the edges of the draining regions, by incarnation
+
+	targets []uint64 // incarnations of the edges that have room
+	weights []uint64 // room of the targets up to this index together
+}
+
+type region struct {
+	Balance  // its own clients and room
+	draining bool
+}
+
+// A span is the position of an edge's clients among all clients of the draining regions.
+type span struct{ from, to uint64 }
+
+// New sums up the edges' last reports.
+func New(state *rpc.ControlState) *Table {
+	t := &Table{regions: map[string]*region{}, leaving: map[uint64]span{}}
+	for _, e := range state.GetEdges() {
+		r := t.regions[e.GetRegion()]
+		if r == nil {
+			r = &region{draining: rpc.RegionOf(state, e.GetRegion()).GetState() == rpc.RegionDraining}
+			t.regions[e.GetRegion()] = r
+		}
+		sessions := uint64(e.GetSessions())
+		r.Clients += sessions
+		if r.draining {
+			t.leaving[e.GetIncarnation()] = span{t.total.Clients, t.total.Clients + sessions}
+			t.total.Clients += sessions
+		}
+		if e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
+			continue
+		}
+		free, unlimited := room(e, state.GetLevel())
+		r.addEdge(free, unlimited)
+		t.total.addEdge(free, unlimited)
+		if free > 0 || unlimited {
+			t.targets = append(t.targets, e.GetIncarnation())
+			t.weights = append(t.weights, t.total.Free+uint64(t.total.Unlimited)*unlimitedWeight)
+		}
+	}
+	return t
+}
+
+func (b *Balance) addEdge(free uint64, unlimited bool) {
+	b.Edges++
+	b.Free += free
+	if unlimited {
+		b.Unlimited++
+	}
+}
+
+// room returns how many more clients an edge can serve.
+func room(e *rpc.Edge, level uint32) (free uint64, unlimited bool) {
+	switch load := e.GetLoad(); {
+	case load == nil && level >= rpc.LevelRebalancing && e.GetLevel() >= rpc.LevelOverload:
+		return 0, false // it has just started, and reports its limit within a second
+	case load.GetCapacity() == 0:
+		return 0, true
+	case load.GetBusy(), load.GetState() == rpc.EdgeLoad_UNAVAILABLE:
+		return 0, false
+	default:
+		return uint64(load.GetCapacity() - min(load.GetCapacity(), e.GetSessions())), false
+	}
+}
+
+// Without returns the balance of the cluster without a region.
+func (t *Table) Without(name string) Balance {
+	b := t.total
+	if r := t.regions[name]; r != nil && !r.draining {
+		b.Clients += r.Clients
+		b.Edges -= r.Edges
+		b.Free -= r.Free
+		b.Unlimited -= r.Unlimited
+	}
+	return b
+}
+
+// Quota returns what an edge may do while its region drains. If not all clients fit, the edges of
+// all draining regions divide the free connections in proportion to their clients.
+func (t *Table) Quota(region string, incarnation uint64, random *rand.Rand) *rpc.DrainQuota {
+	b := t.Without(region)
+	q := &rpc.DrainQuota{Limited: b.Missing() > 0}
+	own, draining := t.leaving[incarnation]
+	if !draining || len(t.targets) == 0 {
+		return q
+	}
+	if q.Limited { // rounding both ends makes the quotas add up to exactly Free
+		q.Clients = uint32(own.to*b.Free/b.Clients - own.from*b.Free/b.Clients)
+	}
+	for range maxTargets {
+		i, _ := slices.BinarySearch(t.weights, 1+random.Uint64N(t.weights[len(t.weights)-1]))
+		q.Targets = append(q.Targets, t.targets[i])
+	}
+	return q
+}
