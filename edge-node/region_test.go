@@ -94,3 +94,40 @@ func TestRestoredRegionKeepsRemainingClients(t *testing.T) {
 		await.True(t, "the region is lost", func() bool { return e.RedirectsClients() != nil })
 	}
 }
+
+func TestLimitedDrainMovesOnlyItsQuota(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	core := startCore(t)
+	e := startEdge(t, core, func(c *Config) { c.Drain = 100 * time.Millisecond })
+	core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "full", Region: "us", Endpoints: []string{"ws://full.example"}})
+	core.PutEdge(&rpc.Edge{Incarnation: 8, Name: "free", Region: "us", Endpoints: []string{"ws://free.example"}})
+	core.SetDrainQuota(&rpc.DrainQuota{Limited: true})
+	core.PutRegions(inState("eu", rpc.RegionDraining))
+	await.True(t, "the drain is limited", e.router.DrainLimited)
+	var all []*peer
+	for i := range 10 {
+		all = append(all, enter(t, e, "tcp", fmt.Sprint("user-", i)))
+	}
+	requests := func() (list []*wire.ServerFrame) {
+		for _, c := range all {
+			list = append(list, c.received(isReconnect)...)
+		}
+		return list
+	}
+	core.SetDrainQuota(&rpc.DrainQuota{Limited: true, Clients: 3, Targets: []uint64{8}})
+	await.True(t, "three clients are asked to move", func() bool { return len(requests()) >= 3 })
+
+	core.SetDrainQuota(&rpc.DrainQuota{Targets: []uint64{8}}) // the rest seem to fit, because us has not reported yet
+	time.Sleep(500 * time.Millisecond)                        // nothing may happen
+	if n := len(requests()); n != 3 || e.RedirectsClients() != nil || core.Edge(e.core.Incarnation()).GetDraining() {
+		t.Errorf("%d clients were asked to move, want 3; redirects: %v", n, e.RedirectsClients())
+	}
+	if urls := requests()[0].GetReconnect().GetEndpoints(); urls[0] != "ws://free.example" || slices.Contains(urls, "ws://full.example") {
+		t.Errorf("a client was sent to %v", urls)
+	}
+
+	core.SetDrainQuota(&rpc.DrainQuota{Limited: true})
+	core.PutRegions(inState("eu", rpc.RegionLost))
+	await.True(t, "a lost region asks all clients to move", func() bool { return len(requests()) >= 13 })
+}

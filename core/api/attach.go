@@ -67,7 +67,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 	state := stateCursor{changes: e.stateChanges}
 	state.sent, state.moved = s.shards.ForEdges()
 	survive := s.directory.PlacementSurvives(state.sent.State)
-	err = stream.Send(s.welcome(state.sent.State, survive, problems))
+	err = stream.Send(withQuota(s.welcome(state.sent.State, survive, problems), s.headroom.Load(), hello))
 	sent := disconnectCursor{moved: ready}
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
@@ -75,7 +75,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		select {
 		case <-beat.C:
 			if err = s.reportHealth(stream, &reported); err == nil {
-				err = stream.Send(s.beat(hello.GetIncarnation()))
+				err = stream.Send(withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello))
 			}
 			if now := s.directory.PlacementSurvives(state.sent.State); err == nil && now != survive {
 				survive = now

@@ -9,11 +9,12 @@ import (
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/peer/share"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// followShares calculates the shares once for all edges, until ctx ends. It has its own goroutine,
+// followShares calculates the shares and the headroom once for all edges, until ctx ends. It has its own goroutine,
 // because a beat must not wait for the control replica.
 func (s *Server) followShares(ctx context.Context) {
 	tick := time.NewTicker(beatEvery / 2)
@@ -27,6 +28,7 @@ func (s *Server) followShares(ctx context.Context) {
 		var state *rpc.ControlState // shards.State does not follow the numbers of sessions
 		s.shards.ViewControl(func(c *control.Control) { state = c.State() })
 		s.shares.Store(share.New(state))
+		s.headroom.Store(headroom.New(state))
 	}
 }
 
@@ -38,6 +40,14 @@ func (s *Server) beat(incarnation uint64) *rpc.AttachResponse {
 		}
 	}
 	return &rpc.AttachResponse{}
+}
+
+// withQuota adds an edge's drain quota to a beat or a welcome.
+func withQuota(m *rpc.AttachResponse, table *headroom.Table, e *rpc.Edge) *rpc.AttachResponse {
+	if table != nil {
+		m.DrainQuota = table.Quota(e.GetRegion(), e.GetIncarnation(), rand.New(rand.NewPCG(rand.Uint64(), 0)))
+	}
+	return m
 }
 
 // SetRebalancing pauses or resumes rebalancing. It checks the level first, because older replicas would stop at the command.

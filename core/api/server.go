@@ -35,6 +35,7 @@ import (
 	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/peer/share"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -96,7 +97,8 @@ type Server struct {
 	coordinator *reshard.Coordinator
 	reconciler  *reshard.Reconciler
 
-	shares atomic.Pointer[share.Table] // nil until followShares has run
+	shares   atomic.Pointer[share.Table]    // nil until followShares has run
+	headroom atomic.Pointer[headroom.Table] // likewise
 
 	historyReads, trackReads, fetches, pushes, backups call.Slots
 }

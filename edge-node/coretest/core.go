@@ -35,6 +35,7 @@ type Core struct {
 	attach      []*attachment
 	refuse      func(*rpc.Publish) protocol.Code
 	beat        time.Duration
+	quota       *rpc.DrainQuota
 	node        string
 	health      *rpc.Health
 	silent      bool

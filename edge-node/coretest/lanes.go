@@ -28,6 +28,16 @@ func (c *Core) SendShare(share *rpc.Share) {
 	}
 }
 
+// SetDrainQuota sets the quota of the following heartbeats, and sends one to all edges.
+func (c *Core) SetDrainQuota(quota *rpc.DrainQuota) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.quota = quota
+	for _, a := range c.attach {
+		a.send(&rpc.AttachResponse{DrainQuota: quota})
+	}
+}
+
 type attachment struct {
 	edge   uint64
 	out    chan *rpc.AttachResponse
@@ -90,6 +100,9 @@ func (c *Core) Attach(stream grpc.BidiStreamingServer[rpc.AttachRequest, rpc.Att
 		select {
 		case m = <-a.out:
 		case <-beats.C:
+			c.mu.Lock()
+			m.DrainQuota = c.quota
+			c.mu.Unlock()
 		case err := <-ended:
 			return err
 		case <-ctx.Done():

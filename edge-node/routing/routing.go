@@ -33,6 +33,7 @@ const (
 type Cluster interface {
 	State() *rpc.ControlState
 	Incarnation() uint64 // identifies this edge in State
+	DrainQuota() *rpc.DrainQuota
 }
 
 // A Router knows where the clients of one edge can go. Any goroutine may use it.
@@ -43,6 +44,7 @@ type Router struct {
 
 	last   atomic.Pointer[routes] // result for the last state that was checked
 	closes closeRate
+	held   atomic.Bool // see HoldDrain
 }
 
 // New returns the Router of an edge in region. reg may be nil.
@@ -65,8 +67,11 @@ func New(cluster Cluster, region string, reg prometheus.Registerer) (*Router, er
 }
 
 // RedirectsClients reports whether clients must go to other regions: operators have taken
-// this region out of service, and another region can accept clients.
-func (r *Router) RedirectsClients() bool { return r.routes().left }
+// this region out of service, and the other regions can accept its clients.
+func (r *Router) RedirectsClients() bool {
+	o := r.routes()
+	return o.left && !r.limited(o)
+}
 
 // OtherEndpoints lists URLs of other edges, first those in this region. The order starts
 // at a random URL for each client, so that the clients of a drained region do not all
@@ -109,6 +114,7 @@ func (r *Router) Hint(udp bool, reason string, minMS int64) *wire.Reconnect {
 type routes struct {
 	state    *rpc.ControlState
 	left     bool     // the clients must move to other regions
+	draining bool     // they move only as far as there is room
 	own      []string // URLs of other edges in this region
 	others   []string // URLs of edges in other regions
 	balanced bool     // this edge shares a URL with others, so it is behind a load balancer
@@ -129,7 +135,7 @@ func (r *Router) routes() *routes {
 // are left out, unless no active region has an edge: then all are used, because any edge
 // is better than none. Every edge gets the same result from the same state.
 func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
-	o := &routes{state: state}
+	o := &routes{state: state, draining: rpc.RegionOf(state, region).GetState() == rpc.RegionDraining}
 	anywhere := !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool {
 		return !e.GetDraining() && rpc.InActiveRegion(state, e.GetRegion())
 	})

@@ -1,10 +1,8 @@
 package routing
 
 import (
-	"math/rand/v2"
 	"slices"
 
-	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
@@ -16,20 +14,9 @@ type Targets map[string][][]string
 // URLs: a client that cannot reach its target then comes back, instead of trying other regions.
 func (r *Router) Targets(incarnations []uint64) Targets {
 	o := r.routes()
-	urlsOf := func(incarnation uint64) []string {
-		i := slices.IndexFunc(o.state.GetEdges(), func(e *rpc.Edge) bool { return e.GetIncarnation() == incarnation })
-		if i < 0 || o.state.Edges[i].GetDraining() {
-			return nil
-		}
-		if balancers := slices.Clone(rpc.RegionOf(o.state, r.region).GetEndpoints()); len(balancers) > 0 {
-			rand.Shuffle(len(balancers), func(a, b int) { balancers[a], balancers[b] = balancers[b], balancers[a] })
-			return balancers
-		}
-		return o.state.Edges[i].GetEndpoints()
-	}
-	targets, own := Targets{}, urlsOf(r.cluster.Incarnation())
+	targets, own := Targets{}, o.urlsOf(r.cluster.Incarnation())
 	for _, incarnation := range incarnations {
-		urls := urlsOf(incarnation)
+		urls := o.urlsOf(incarnation)
 		for _, kind := range transport.Kinds() {
 			list := usable(urls, kind)
 			if len(list) == 0 || kind.UDP && slices.Contains(own, list[0]) { // a balancer sends all datagrams of an address to one edge

@@ -10,8 +10,9 @@ import (
 
 type firstEdge struct{ state *rpc.ControlState }
 
-func (c firstEdge) State() *rpc.ControlState { return c.state }
-func (firstEdge) Incarnation() uint64        { return 1 }
+func (c firstEdge) State() *rpc.ControlState  { return c.state }
+func (firstEdge) DrainQuota() *rpc.DrainQuota { return nil }
+func (firstEdge) Incarnation() uint64         { return 1 }
 
 func TestMovedClientsKeepTheirTransportAndRegion(t *testing.T) {
 	for name, c := range map[string]struct{ own, target, balancer, want string }{

@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/routing"
@@ -66,7 +67,13 @@ func (s *Server) requestMoves(ctx context.Context, all []*Session, window time.D
 
 // move asks one client to reconnect elsewhere. The client waits a random time of up to a
 // second, so that clients asked together do not reconnect together.
-func (s *Session) move() { s.requestReconnect("draining", 0, routing.MinWait) }
+func (s *Session) move() {
+	endpoints := s.srv.Router.DrainEndpoints
+	if s.srv.draining.Load() { // the client cannot come back, but may stay in this region
+		endpoints = s.srv.Router.OtherEndpoints
+	}
+	s.sendReconnect("draining", 0, routing.MinWait, endpoints(s.udp))
+}
 
 // until waits until done returns true, for at most limit.
 func until(ctx context.Context, limit time.Duration, done func() bool) {
@@ -111,12 +118,43 @@ func (s *Server) watchRegion() {
 			s.drainRegion()
 			s.Core.SetRedirecting(s.Router.RedirectsClients()) // core learns that this region is empty, which operators wait for
 		}
+		if s.Router.DrainLimited() && !s.draining.Load() {
+			s.moveQuota()
+		}
 	}
+}
+
+// reportDelay is how long it takes until a quota includes the clients that were asked to move: they
+// wait up to 1 s, their new edge reports within 6.5 s, and core sends the result within 2 s.
+const reportDelay = 10 * time.Second
+
+// moveQuota asks as many clients to move as the other regions have room for, and waits until
+// core has counted them. It closes no connection.
+func (s *Server) moveQuota() {
+	n := int(s.Core.DrainQuota().GetClients())
+	if n == 0 {
+		return
+	}
+	release := s.Router.HoldDrain()
+	defer release()
+	all := s.wheel.all()
+	rand.Shuffle(len(all), func(a, b int) { all[a], all[b] = all[b], all[a] }) // some clients ignore every request
+	all = all[:min(n, len(all))]
+	s.Log.Info("the other regions have no room for all clients; asking some to move", "sessions", s.Count(), "moving", len(all))
+	ended := func() bool { return !s.Router.DrainLimited() || s.draining.Load() }
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	s.done.Go(func() {
+		defer cancel()
+		until(ctx, forever, func() bool { return ended() || len(s.Core.DrainQuota().GetTargets()) == 0 })
+	})
+	s.requestMoves(ctx, all, s.RegionDrain)
+	until(s.ctx, reportDelay, ended)
 }
 
 // drainRegion asks the clients to move, over the same time as when this edge stops. Later
 // it closes the remaining connections. It ends early when the region is returned to
-// service or the edge stops.
+// service, the other regions run out of room, or the edge stops.
 func (s *Server) drainRegion() {
 	ctx, back := context.WithCancel(s.ctx)
 	defer back()

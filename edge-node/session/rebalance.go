@@ -37,7 +37,8 @@ func (s *Server) plan(f func(*rebalance.Planner)) {
 	f(&s.balance.planner)
 }
 
-// watchShare runs in its own goroutine. It asks clients to move while this edge has too many.
+// watchShare runs in its own goroutine. It reports this edge's load, which drains need even if
+// rebalancing is off, and asks clients to move while this edge has too many.
 func (s *Server) watchShare() {
 	tick := time.NewTicker(rebalance.StepEvery)
 	defer tick.Stop()
@@ -51,8 +52,13 @@ func (s *Server) watchShare() {
 		if !served || s.draining.Load() {
 			share = nil
 		}
-		load := s.rebalance(share)
+		load := &rpc.EdgeLoad{}
+		if s.Rebalance {
+			load = s.rebalance(share)
+		}
 		switch {
+		case !s.Rebalance:
+			load.State = rpc.EdgeLoad_OFF
 		case !served:
 			load.State = rpc.EdgeLoad_UNAVAILABLE
 		case s.Core.State().GetLevel() < rpc.LevelRebalancing:

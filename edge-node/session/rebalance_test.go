@@ -15,7 +15,8 @@ import (
 
 type twoEdges struct{}
 
-func (twoEdges) Incarnation() uint64 { return 1 }
+func (twoEdges) DrainQuota() *rpc.DrainQuota { return nil }
+func (twoEdges) Incarnation() uint64         { return 1 }
 
 func (twoEdges) State() *rpc.ControlState {
 	return &rpc.ControlState{Edges: []*rpc.Edge{{Incarnation: 1, Endpoints: []string{"tcp://a"}}, {Incarnation: 2, Endpoints: []string{"tcp://b"}}}}

@@ -111,9 +111,7 @@ func New(cfg Config, o Options) (_ *Server, err error) {
 	s.done.Go(s.watchPolicies)
 	s.done.Go(s.watchCore)
 	s.done.Go(s.watchDisconnects)
-	if o.Rebalance {
-		s.done.Go(s.watchShare)
-	}
+	s.done.Go(s.watchShare)
 	if o.Outage != nil {
 		o.Outage.After(s.restored)
 	}

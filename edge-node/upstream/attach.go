@@ -98,6 +98,9 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 			return fmt.Errorf("receive from core: %w", err)
 		}
 		l.hears()
+		if m.GetFrame() == nil || m.GetShare() != nil { // a beat
+			c.load.setQuota(m.GetDrainQuota())
+		}
 		switch f := m.GetFrame().(type) {
 		case *rpc.AttachResponse_Health:
 			l.hearsHealth(f.Health, time.Now())

@@ -212,6 +212,9 @@ func (c *Client) attach(ctx context.Context, l *link, maxProblems int) (err erro
 	if err := c.accept(l.welcome.GetState()); err != nil {
 		return err
 	}
+	if q := first.GetDrainQuota(); q != nil { // a node that has just started has none yet
+		c.load.setQuota(q)
+	}
 	l.hears()
 	l.state, l.welcomed = l.welcome.GetState(), time.Now()
 	l.hearsHealth(l.welcome.GetHealth(), l.welcomed)

@@ -15,7 +15,7 @@ const (
 	loadAge = 5500 * time.Millisecond
 )
 
-// load is what the edge and core tell each other for rebalancing.
+// load is what the edge and core tell each other for rebalancing and drains.
 type load struct {
 	mu      sync.Mutex // guards the fields below
 	own     *rpc.EdgeLoad
@@ -23,6 +23,8 @@ type load struct {
 	sentAt  time.Time
 	share   *rpc.Share
 	shareAt time.Time
+	quota   *rpc.DrainQuota
+	quotaAt time.Time
 }
 
 // Share returns this edge's share of its region's clients; nil if core has not sent one lately.
@@ -41,6 +43,23 @@ func (l *load) setShare(s *rpc.Share) {
 	l.share, l.shareAt = s, time.Now()
 }
 
+// DrainQuota returns what this edge may do while its region drains; nil if core sets no limit.
+// While core is silent, a limited drain stays limited and moves nobody.
+func (c *Client) DrainQuota() *rpc.DrainQuota {
+	c.load.mu.Lock()
+	defer c.load.mu.Unlock()
+	if c.load.quota != nil && time.Since(c.load.quotaAt) > shareLife {
+		return &rpc.DrainQuota{Limited: c.load.quota.GetLimited()}
+	}
+	return c.load.quota
+}
+
+func (l *load) setQuota(q *rpc.DrainQuota) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.quota, l.quotaAt = q, time.Now()
+}
+
 // ReportLoad sets the load that goes to core with the renewals of the lease. A new state is sent at once.
 func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	if c.State().GetLevel() < rpc.LevelRebalancing {
@@ -50,9 +69,13 @@ func (c *Client) ReportLoad(own *rpc.EdgeLoad) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.own = own
+	if l.sent == nil { // the first hello will have it
+		return
+	}
 	sent, prev, current := l.sent.GetLoad(), int(l.sent.GetSessions()), c.cfg.Sessions()
 	changed := own.GetLeft() != sent.GetLeft() || own.GetArrived() != sent.GetArrived() || max(current-prev, prev-current) > prev/20
-	if own.GetState() != sent.GetState() || own.GetBusy() != sent.GetBusy() || own != nil && changed && time.Since(l.sentAt) > loadAge {
+	first := own != nil && sent == nil
+	if first || own.GetState() != sent.GetState() || own.GetBusy() != sent.GetBusy() || own != nil && changed && time.Since(l.sentAt) > loadAge {
 		c.sendHello()
 	}
 }
