@@ -41,6 +41,9 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	if err := service.CheckDrillReady(st); err != nil {
 		return nil, err
 	}
+	if err := in.CheckRoom(st.GetState()); err != nil {
+		return nil, err
+	}
 	if err := service.StartDrill(ctx, a.core, *in); err != nil {
 		return nil, err
 	}

@@ -2,7 +2,11 @@ package admin
 
 import (
 	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/region"
@@ -33,3 +37,40 @@ func TestDrillsWhileANodeIsOffTheNetwork(t *testing.T) {
 }
 
 func (fixedStatus) Activity(context.Context) *region.Activity { return nil }
+
+// tooSmall has 60 clients in eu, and room for 20 in us.
+func tooSmall(euState string) fixedStatus {
+	return fixedStatus{&rpc.ClusterStatusResponse{State: &rpc.ControlState{
+		Cluster: "c", Regions: []*rpc.Region{{Name: "eu", State: euState}},
+		Edges: []*rpc.Edge{
+			{Region: "eu", Endpoints: []string{"wss://eu"}, Sessions: 60},
+			{Region: "us", Endpoints: []string{"wss://us"}, Load: &rpc.EdgeLoad{Capacity: 20}},
+		},
+	}}}
+}
+
+func TestRegionDrillNeedsRoom(t *testing.T) {
+	st := tooSmall(rpc.RegionActive)
+	_, err := (&API{cluster: st}).startDrill(t.Context(), &service.Drill{Part: rpc.PartRegion, Name: "eu", ForMS: 1000})
+	if p := problemOf(err); p.Code != "no_room" || !strings.Contains(p.Message, "40 too few") {
+		t.Errorf("a drill without room: %v", err)
+	}
+	for _, d := range []service.Drill{{Part: rpc.PartRegion, Name: "eu", Force: true}, {Part: rpc.PartRegion, Name: "us"}, {Part: rpc.PartSlow, Name: "eu"}} {
+		if err := d.CheckRoom(st.State); err != nil {
+			t.Errorf("%+v: %v", d, err)
+		}
+	}
+}
+
+func TestWaitingDrainIsAnnouncedAndDiscoverable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		st := tooSmall(rpc.RegionDraining)
+		body, err := (&API{cluster: st, core: &slowCore{}}).encodeEvents(t.Context())
+		if err != nil || string(body) != `{"events":[],"regions":{"us":{"clients":0,"incoming":60,"reserve":60}}}` {
+			t.Errorf("predictors get %s, %v", body, err)
+		}
+		if urls := region.NewView(st.State, nil).Endpoints("eu", rand.New(rand.NewPCG(1, 1))); !slices.Equal(urls, []string{"wss://us", "wss://eu"}) {
+			t.Errorf("clients get %v", urls)
+		}
+	})
+}

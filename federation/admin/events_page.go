@@ -8,6 +8,7 @@ import (
 
 	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
 )
 
 // eventsCacheTime is how long all requests for /events get the same response, also if it is an error.
@@ -23,8 +24,8 @@ type eventsPage struct {
 	err  error
 }
 
-// ServeEvents serves the events to predictors, on the ops listener. It requires no token, so it
-// leaves out the names.
+// ServeEvents serves the events and the regions' demands to predictors, on the ops listener.
+// It requires no token, so it leaves out the names.
 func (a *API) ServeEvents(w http.ResponseWriter, r *http.Request) {
 	body, err := a.cachedEvents(r.Context())
 	if err != nil {
@@ -64,5 +65,13 @@ func (a *API) encodeEvents(ctx context.Context) ([]byte, error) {
 	for i := range stored {
 		list.Events[i].Details = stored[i].Details
 	}
-	return json.Marshal(list)
+	page := struct {
+		schedule.List
+
+		Regions map[string]headroom.Demand `json:"regions,omitempty"`
+	}{List: list}
+	if s := a.cluster.Latest(); s.Err == nil {
+		page.Regions = headroom.New(s.State).Demands()
+	}
+	return json.Marshal(page)
 }

@@ -17,7 +17,7 @@ const (
 // Endpoints returns the URLs that a client should try, in this order: first those of
 // its own region, if that is active, then those of the others. Edges of a region, and
 // equally good regions, are in random order, so that the clients of a lost edge or
-// region do not all move to the same place.
+// region do not all move to the same place. Regions whose drain waits for room come last.
 func (v *View) Endpoints(from string, dice *rand.Rand) []string {
 	order := dice.Perm(len(v.Regions))
 	if i := slices.IndexFunc(v.Regions, func(r Region) bool { return r.Name == from }); i >= 0 {
@@ -25,13 +25,18 @@ func (v *View) Endpoints(from string, dice *rand.Rand) []string {
 		order = slices.Insert(slices.Delete(order, at, at+1), 0, i)
 	}
 	urls := []string{}
+	var waiting []string
 	for _, i := range order {
 		r := &v.Regions[i]
 		if r.State == rpc.RegionActive && r.liveEdges() > 0 {
 			urls = append(urls, r.pickEndpoints(dice)...)
 		}
+		if r.WaitsForRoom() && r.liveEdges() > 0 {
+			waiting = append(waiting, r.pickEndpoints(dice)...)
+		}
 	}
-	return urls[:min(len(urls), MaxEndpoints)]
+	waiting = waiting[:min(len(waiting), perRegion)]
+	return append(urls[:min(len(urls), MaxEndpoints-len(waiting))], waiting...)
 }
 
 // pickEndpoints returns some of a region's URLs. Those of load balancers keep their

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -28,6 +29,7 @@ type Region struct {
 	Sessions  uint64     `json:"sessions" doc:"clients connected to its edges"`
 	Leads     int        `json:"leads" doc:"number of shards whose leader is in this region"`
 	Obstacles []Obstacle `json:"obstacles" doc:"reasons not to drain it or switch it off"`
+	Failover  Failover   `json:"failover"`
 	Emptied   bool       `json:"emptied" doc:"it is draining, and has no clients and leaders left"`
 	Nodes     []Node     `json:"nodes"`
 	Edges     []Edge     `json:"edges"`
@@ -136,9 +138,11 @@ func NewView(state *rpc.ControlState, responses []*rpc.NodeStatus) *View {
 		v.Regions = append(v.Regions, *r)
 	}
 	slices.SortFunc(v.Regions, func(a, b Region) int { return cmp.Compare(a.Name, b.Name) })
+	room := headroom.New(state)
 	for i := range v.Regions {
 		r := &v.Regions[i]
 		r.Obstacles = append(r.Obstacles, v.obstacles(r)...)
+		r.Failover = newFailover(room.Without(r.Name), r)
 		r.Emptied = v.isEmpty(r)
 	}
 	return v

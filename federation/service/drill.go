@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/human"
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
@@ -24,6 +26,7 @@ type Drill struct {
 	ForMS   uint32 `json:"for_ms" doc:"1000 to 120000"`
 	DelayMS uint32 `json:"delay_ms,omitempty" doc:"for slow: added to each round trip, 1 to 2000"`
 	Reason  string `json:"reason,omitempty" doc:"why, for people"`
+	Force   bool   `json:"force,omitempty" doc:"for region: start even if its clients do not fit into the other regions"`
 }
 
 func (d Drill) wire() *rpc.Drill {
@@ -41,6 +44,8 @@ func (d Drill) Check() error {
 		return ops.Usagef("other: partition and slow need a second region, and the other parts have none")
 	case (d.Part == rpc.PartSlow) != (d.DelayMS > 0):
 		return ops.Usagef("delay_ms: slow needs a delay, and the other parts have none")
+	case d.Force && d.Part != rpc.PartRegion:
+		return ops.Usagef("force: only the drill of a region can be forced")
 	}
 	return nil
 }
@@ -52,6 +57,19 @@ func CheckDrillReady(st *rpc.ClusterStatusResponse) error {
 	}
 	if err := survey.FitForDrill(st); err != nil {
 		return conflictf(NodesDown, "%v", err)
+	}
+	return nil
+}
+
+// CheckRoom returns a conflict if the drill would cut off a region whose clients do not fit into the
+// others. An unknown region and a cluster without other edges are left to core, which rejects them.
+func (d Drill) CheckRoom(state *rpc.ControlState) error {
+	hasEdges := slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == d.Name })
+	if d.Part != rpc.PartRegion || d.Force || !hasEdges {
+		return nil
+	}
+	if b := headroom.New(state).Without(d.Name); b.Edges > 0 && b.Missing() > 0 {
+		return conflictf(NoRoom, "losing region %s would lock clients out: %s", d.Name, region.DescribeBalance(b))
 	}
 	return nil
 }

@@ -52,6 +52,9 @@ func drain(ctx context.Context, c operator.Call, o *drainOptions) error {
 		c.Ignoref([]string{"reason"}, "on a region that is already drained")
 		return printResult(ctx, c, "%s is already drained", name)
 	}
+	if o.NoWait && v.Failover.Missing > 0 {
+		return printResult(ctx, c, "%s is being drained, and is %s; barrage region drain %s waits until it is empty", name, waitingForRoom(v), name)
+	}
 	if o.NoWait {
 		return printResult(ctx, c, "%s is being drained; barrage region show %s shows the progress, and barrage region drain %s waits until it is empty", name, name, name)
 	}
@@ -129,11 +132,14 @@ func remains(v regionView) string {
 		return ""
 	}
 	var left []string
+	if v.Failover.Missing > 0 {
+		left = append(left, waitingForRoom(v))
+	}
 	for _, e := range v.Edges {
 		name := operator.Printable(e.Edge)
 		switch {
-		case !e.Draining:
-			left = append(left, fmt.Sprintf("%s keeps its clients: it has not received the change yet, or no other active region has an edge", name))
+		case !e.Draining && v.Failover.Missing == 0:
+			left = append(left, fmt.Sprintf("%s keeps its clients: it has not received the change yet, waits until moved clients are counted, or no other active region has an edge", name))
 		case e.Sessions > 0:
 			left = append(left, human.Count(e.Sessions, "session", "sessions")+" on "+name)
 		}
@@ -148,4 +154,8 @@ func remains(v regionView) string {
 		left = append(left, human.Count(v.leaderless, "shard has", "shards have")+" no known leader, which may still be in this region")
 	}
 	return cmp.Or(strings.Join(left, ", "), "no core node has reported its shards yet")
+}
+
+func waitingForRoom(v regionView) string {
+	return "waiting for more edges in other regions (" + v.Failover.Message + ")"
 }

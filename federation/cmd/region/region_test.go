@@ -130,6 +130,7 @@ func TestRegionsAreShown(t *testing.T) {
 	want = []string{
 		"region eu", "state active", "since -", "reason -", "endpoints those of its edges", "rebalance off", "node c-eu, voter, leads 2 shards",
 		"edge e-eu-1, 4 sessions, accepts clients", "edge e-eu-2, 0 sessions, accepts clients",
+		"can lose no, because of its obstacles; 4 clients to move, and the other regions have 1 edge without a known limit",
 		"obstacle control and shard 1 would have no majority without this region and the inactive ones: clients can move away, but its core nodes must keep running",
 	}
 	if err != nil || !slices.Equal(lines(out), want) {
@@ -278,5 +279,23 @@ func TestRefusals(t *testing.T) {
 	}
 	if _, err := run(t, flags, "drain", "us"); !errors.Is(err, &protocol.Error{Code: protocol.Forbidden}) || !strings.Contains(err.Error(), "last active") {
 		t.Errorf("the last region: %v", err)
+	}
+}
+
+func TestMissingRoomIsReportedWithNumbers(t *testing.T) {
+	t.Parallel()
+	f := newFleet()
+	f.stuck, f.state.Edges[2].Load = true, &rpc.EdgeLoad{Capacity: 8}
+	flags := operatortest.Serve(t, f)
+	const want = "4 clients to move, but the other regions have room for 1, which is 3 too few"
+	for _, args := range []string{"list", "show eu", "drain eu --no-wait"} {
+		out, err := run(t, flags, strings.Fields(args)...)
+		if err != nil || !strings.Contains(out, want) {
+			t.Errorf("%s: %v\n%s", args, err, out)
+		}
+	}
+	_, err := run(t, flags, "drain", "eu", "--timeout", "1s")
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the drain ended with %v", err)
 	}
 }

@@ -31,6 +31,7 @@ type regionView struct {
 
 	Rebalancing string             `json:"rebalancing"`
 	Obstacles   []regions.Obstacle `json:"obstacles"` // reasons not to drain it
+	Failover    regions.Failover   `json:"failover"`
 
 	source     service.Region // for changes; set by find
 	emptied    bool           // it is draining, and nothing is left
@@ -72,7 +73,7 @@ func viewRegion(now *regions.View, state *rpc.ControlState, r *regions.Region) r
 		Region: r.Name, State: r.State, Since: r.Since, Reason: r.Reason, Sessions: uint32(r.Sessions),
 		Endpoints: append([]string{}, rpc.RegionOf(state, r.Name).GetEndpoints()...),
 		Leads:     []uint32{}, Bound: []uint32{}, Nodes: []nodeView{}, Edges: []edgeView{},
-		Rebalancing: r.Rebalancing, Obstacles: r.Obstacles, emptied: r.Emptied, leaderless: leaderless,
+		Rebalancing: r.Rebalancing, Obstacles: r.Obstacles, Failover: r.Failover, emptied: r.Emptied, leaderless: leaderless,
 	}
 	for _, n := range r.Nodes {
 		node := nodeView{Node: n.ID, Votes: n.Voter, Leads: []uint32{}}
@@ -109,7 +110,23 @@ func writeRegions(w io.Writer, views []regionView) error {
 		_, _ = fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%d\t%s\n", operator.Printable(v.Region), v.State, since(v), len(v.Nodes), len(v.Leads),
 			len(v.Edges), v.Sessions, cmp.Or(operator.Printable(v.Reason), "-"))
 	}
+	for _, v := range views {
+		if v.Failover.Missing > 0 && len(views) > 1 {
+			_, _ = fmt.Fprintf(t, "note: without %s: %s\n", operator.Printable(v.Region), v.Failover.Message)
+		}
+	}
 	return t.Flush()
+}
+
+// canLose says whether the cluster could lose the region right now.
+func canLose(f regions.Failover) string {
+	switch {
+	case f.Safe:
+		return "yes: " + f.Message
+	case f.Missing > 0:
+		return "no: " + f.Message
+	}
+	return "no, because of its obstacles; " + f.Message
 }
 
 func since(v regionView) string {
@@ -153,6 +170,7 @@ func writeRegion(w io.Writer, v regionView) error {
 		}
 		row("edge", "%s, %s, %s", operator.Printable(e.Edge), human.Count(e.Sessions, "session", "sessions"), takes)
 	}
+	row("can lose", "%s", canLose(v.Failover))
 	for _, o := range v.Obstacles {
 		row("obstacle", "%s", operator.Printable(o.Message))
 	}

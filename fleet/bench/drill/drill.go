@@ -77,6 +77,12 @@ func (o *options) Validate() error {
 	return errors.Join(o.tokens("").Check(), o.Options.Validate())
 }
 
+type regionOptions struct {
+	options `yaml:",inline"`
+
+	Force bool `yaml:"force" help:"start even if the region's clients do not fit into the other regions"`
+}
+
 type slowOptions struct {
 	options `yaml:",inline"`
 
@@ -111,6 +117,7 @@ type report struct {
 type drill struct {
 	options
 	Delay   time.Duration // of a slow link
+	force   bool          // skip the check for room in the other regions
 	rpc     rpc.OperatorClient
 	part    string
 	name    string
@@ -135,10 +142,14 @@ func Command() *cli.Command {
 			}),
 		}
 	}
+	region := outage(rpc.PartRegion, "REGION", "Take a region off the network, as in a power failure", "barrage drill region eu --for 30s")
+	region.Action = cli.Do(func() regionOptions { return regionOptions{options: defaults} }, func(ctx context.Context, c *cli.Call, o *regionOptions) error {
+		return start(ctx, c, &drill{options: o.options, part: rpc.PartRegion, force: o.Force})
+	})
 	return &cli.Command{
 		Name: "drill", Summary: "Cause a short outage, and check that no message is lost", About: about + "\n" + operator.About,
 		Commands: []*cli.Command{
-			outage(rpc.PartRegion, "REGION", "Take a region off the network, as in a power failure", "barrage drill region eu --for 30s"),
+			region,
 			outage(rpc.PartCore, "NODE", "Take a core node off the network", "barrage drill core c1 --recovery 5s"),
 			outage(rpc.PartEdge, "EDGE", "Take an edge off the network", "barrage drill edge e1 --token-key key.pem"),
 			outage(rpc.PartPartition, "REGION REGION", "Cut the link between two regions", "barrage drill partition eu us"),
@@ -232,6 +243,10 @@ func (d *drill) prepare(ctx context.Context) error {
 	}
 	if err := d.known(st.GetState()); err != nil {
 		return err
+	}
+	planned := service.Drill{Part: d.part, Name: d.name, Force: d.force}
+	if err := planned.CheckRoom(st.GetState()); err != nil {
+		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
 	d.votes = d.hitsVoter(st) || d.hitsReplication(st)
 	found := map[string][]string{}
