@@ -45,6 +45,7 @@ type Config struct {
 	Events      string  `yaml:"events" value:"FILE" help:"YAML or JSON file with announced events; it is read again when it changes; empty: none"`
 	EventsURL   string  `yaml:"events_url" value:"URL" help:"where the admin API's events are read: /events on the ops listener of barrage federation, such as http://127.0.0.1:8090/events; empty: nowhere"`
 	EventsShare float64 `yaml:"events_share" help:"share of an event's size that these edges carry, if the region has edges of several autoscalers"`
+	Failover    string  `yaml:"failover" value:"MODE" help:"capacity for other regions' clients, read from events_url: drains (those of draining regions), reserve (also for the loss of any other region) or none; empty: drains"`
 
 	Forecast Forecast `yaml:"forecast"`
 
@@ -135,6 +136,15 @@ func (c Config) Validate() error {
 	}
 	if u, err := url.Parse(c.EventsURL); c.EventsURL != "" && (err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 		bad("events_url: use a URL such as http://127.0.0.1:8090/events")
+	}
+	switch c.Failover {
+	case "", failoverNone:
+	case failoverDrains, failoverReserve:
+		if c.EventsURL == "" {
+			bad("failover: %s needs events_url, which reports the load of the other regions", c.Failover)
+		}
+	default:
+		bad("failover %q: use drains, reserve or none", c.Failover)
 	}
 	if !(c.EventsShare > 0 && c.EventsShare <= 1) {
 		bad("events_share %v: use more than 0, and at most 1", c.EventsShare)

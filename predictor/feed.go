@@ -34,7 +34,8 @@ type feed struct {
 	inForce, stored []byte // responses
 	failures        int    // in a row
 
-	read atomic.Pointer[time.Time] // when the last good response came
+	read     atomic.Pointer[time.Time] // when the last good response came
+	failover failover
 }
 
 // age returns the seconds since the events were last read; 0 if there is no feed.
@@ -77,6 +78,9 @@ func (f *feed) Run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		text, err := f.get(ctx, client)
+		if err == nil {
+			text, err = f.failover.update(text, f.cfg, f.log)
+		}
 		if err == nil {
 			err = f.use(text, "events_url")
 		}

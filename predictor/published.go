@@ -22,7 +22,7 @@ func (s *service) wantedLoad() (a wantedLoad) {
 	newest, ahead, more := s.newest, s.ahead, s.more
 	s.mu.Unlock()
 	now := steadyNow()
-	a.announced = s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead) * more
+	a.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead)) * more
 	a.load, a.fresh = s.cfg.Ageing.Value(newest, now)
 	if limit := s.cfg.Plan.Max; limit > 0 {
 		a.capped = max(a.load, a.announced, limit) - limit

@@ -1,0 +1,81 @@
+package predictor
+
+import (
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
+)
+
+// Values of Config.Failover.
+const (
+	failoverDrains  = "drains"
+	failoverReserve = "reserve"
+	failoverNone    = "none"
+)
+
+// demandLife is how long the last demand is used while no federation process reports one. It
+// outlasts the failover of a region, which may take that process down.
+const demandLife = 10 * time.Minute
+
+// failover adds the clients of other regions to the announced load. They are not events, because
+// the forecast must not learn from them.
+type failover struct {
+	mu      sync.Mutex // guards the fields below
+	own     float64    // clients of these edges
+	extra   float64    // clients that they should have room for besides
+	at      time.Time
+	missing bool // the last response had no demand for this region
+}
+
+// update takes this region's demand from a response of events_url. It returns the response without
+// the demands, which change all the time and are not stored.
+func (f *failover) update(text []byte, cfg Config, log *slog.Logger) ([]byte, error) {
+	var members map[string]json.RawMessage
+	if json.Unmarshal(text, &members) != nil {
+		return text, nil //nolint:nilerr // the parser of the events reports it
+	}
+	var demands map[string]headroom.Demand
+	if raw := members["regions"]; raw != nil {
+		if err := json.Unmarshal(raw, &demands); err != nil {
+			return nil, fmt.Errorf("regions: %w", err)
+		}
+	}
+	f.set(demands, cfg, log)
+	delete(members, "regions")
+	return json.Marshal(members)
+}
+
+func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog.Logger) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	d, found := demands[cfg.Region]
+	if !found && !f.missing && cfg.Failover == failoverReserve {
+		log.Warn("events_url reports no load for this region, so the reserve is not known; check that the region is active and named as on its edges, and upgrade barrage federation", "region", cfg.Region)
+	}
+	f.missing = !found
+	if demands == nil || cfg.Failover == failoverNone {
+		return
+	}
+	extra := d.Incoming
+	if cfg.Failover == failoverReserve {
+		extra = d.Reserve
+	}
+	if (extra > 0) != (f.extra > 0) {
+		log.Info("capacity for the clients of other regions", "clients", extra, "from_drains", d.Incoming)
+	}
+	f.own, f.extra, f.at = float64(d.Clients)*cfg.EventsShare, float64(extra)*cfg.EventsShare, time.Now()
+}
+
+// addTo raises the load of the announced events, which includes the region's own clients.
+func (f *failover) addTo(announced float64) float64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.extra == 0 || time.Since(f.at) > demandLife {
+		return announced
+	}
+	return max(announced, f.own) + f.extra
+}

@@ -1,0 +1,46 @@
+package predictor
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestFailoverRaisesFloor(t *testing.T) {
+	for mode, want := range map[string]float64{"": 14000, failoverDrains: 14000, failoverReserve: 29000, failoverNone: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := testConfig()
+			cfg.Region, cfg.EventsShare = "us", 0.5
+			s := serviceOf(t, cfg, &fake{load: flat})
+			cfg.Failover = mode
+			expect := func(regions string, want float64) {
+				t.Helper()
+				rest, err := s.feed.failover.update([]byte(`{"events":[]`+regions+`}`), cfg, s.log)
+				if err != nil || string(rest) != `{"events":[]}` || s.published() != want {
+					t.Errorf("%q with %q: published %v, want %v; %s, %v", mode, regions, s.published(), want, rest, err)
+				}
+			}
+			const draining = `,"regions":{"us":{"clients":8000,"incoming":20000,"reserve":50000}}`
+			expect(draining, want)
+			expect(`,"regions":{"us":{"clients":28000}}`, 0)
+			expect(draining, want)
+			if got := s.feed.failover.addTo(5000); want > 0 && got != want+1000 {
+				t.Errorf("%q: %v during an event", mode, got)
+			}
+			expect("", want) // from an older federation process
+			time.Sleep(demandLife + time.Second)
+			expect("", 0)
+		})
+	}
+}
+
+func TestFailoverIsValidated(t *testing.T) {
+	for mode, want := range map[string]string{"reserv": "use drains, reserve or none", failoverReserve: "needs events_url"} {
+		cfg := testConfig()
+		cfg.Failover = mode
+		if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", mode, err)
+		}
+	}
+}
