@@ -113,8 +113,9 @@ type Client struct {
 	known          IdleLimits // of the current network
 	networkChanged time.Time  // when the network changed last
 	lost           *loss      // how the last connection ended, for the server; nil: already reported, or of no interest
-	probing        bool       // a probe connection is open
-	tryingSince    time.Time  // when the first attempt after the last connection began
+	stall          stallDetector
+	probing        bool      // a probe connection is open
+	tryingSince    time.Time // when the first attempt after the last connection began
 
 	rooms map[string]*Room
 	calls map[*call]struct{}

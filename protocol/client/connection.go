@@ -57,6 +57,8 @@ type connection struct {
 	waitingSince time.Time     // since when replies have been outstanding
 	checkAt      time.Time     // when to check for overdue responses; zero: none were expected at the last check
 	pingedAt     time.Time     // when the last ping was sent
+	stalledAt    time.Time     // when the stall detector last sent a ping
+	hedgeAt      time.Time     // when that ping times out; zero once it has
 	epoch        string        // of the last acknowledgement
 	survive      string        // likewise
 	interval     time.Duration // interval of the server's heartbeats
@@ -276,6 +278,9 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 	}
 	switch body := f.GetBody().(type) {
 	case *wire.ServerFrame_Batch:
+		if c.stall.batch(now, c.cfg.Rand) {
+			c.wake()
+		}
 		return c.batchLocked(l, body.Batch, size)
 	case *wire.ServerFrame_Gap:
 		return c.gapLocked(l, body.Gap)

@@ -68,6 +68,9 @@ func (c *Client) tickLocked(now time.Time) {
 			c.checkResponsesLocked(l, now)
 		}
 	}
+	if due(c.stallCheckAtLocked(), now) {
+		c.checkStallLocked(now)
+	}
 	c.promoteLocked(now)
 	c.expireLocked(now)
 	c.resumeLocked(now)
@@ -82,7 +85,7 @@ func (c *Client) tickLocked(now time.Time) {
 		l := c.current
 		c.wg.Go(func() { c.renew(l) })
 	}
-	if c.hedging && !c.dialAt.IsZero() && c.current != nil && !c.current.unresponsive() {
+	if c.hedging && !c.dialAt.IsZero() && c.current != nil && !c.current.suspect() {
 		c.hedging, c.dialAt = false, time.Time{} // current is responding again, so no other edge is needed
 	}
 	if due(c.homeAt, now) {
@@ -117,6 +120,7 @@ func (c *Client) alarmLocked() time.Time {
 	if !c.dialing {
 		consider(c.dialAt)
 	}
+	consider(c.stallCheckAtLocked())
 	consider(c.renewAt)
 	consider(c.homeAt)
 	consider(c.deadlines.first())
@@ -139,6 +143,8 @@ func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 		c.tryingSince = time.Now()
 	}
 	resume, reconnects := c.resume, c.reconnects
+	old := c.current
+	stalled := old != nil && old.stalled()
 	c.wg.Go(func() {
 		last, round := c.connectAny(endpoint, round, limit, resume)
 		l, err, endpoint := last.conn, last.err, last.endpoint
@@ -153,6 +159,9 @@ func (c *Client) dialLocked(endpoint string, round bool, limit int) {
 			l.conn.Close()
 			c.routes.prefer(endpoint)
 			c.dialAt = time.Now()
+		case err == nil && stalled && c.hedging && old == c.current && !old.suspect(): // it was only slow
+			l.conn.Close()
+			c.hedging, c.tryingSince = false, time.Time{}
 		case err == nil:
 			c.adoptLocked(l)
 		case c.err == nil:
@@ -268,7 +277,7 @@ func (c *Client) promoteLocked(now time.Time) {
 				return
 			}
 		}
-		if old.inFlight > 0 && !old.unresponsive() {
+		if old.inFlight > 0 && !old.suspect() {
 			if soon := now.Add(handoverTimeout); soon.Before(c.takeOverAt) {
 				c.takeOverAt = soon
 				c.wake()

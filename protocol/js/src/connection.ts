@@ -10,6 +10,7 @@ import type { Link, OpenRoom } from "./link.js";
 import { Outbox } from "./publish.js";
 import type { Frame } from "./read.js";
 import { Session } from "./session.js";
+import { StallDetector } from "./stall.js";
 import { handoverTimeout } from "./times.js";
 import { Tokens } from "./token.js";
 import type { ClientOptions, ConnectionState } from "./types.js";
@@ -29,6 +30,7 @@ export class Connection implements Link {
   readonly outbox = new Outbox(this);
   readonly calls = new Calls(this);
   private readonly heartbeat = new Heartbeat();
+  private readonly stalls = new StallDetector();
   private readonly ticker = new Ticker((due) => this.work(due));
   private readonly tokens: Tokens;
   private readonly dialer: Dialer;
@@ -114,6 +116,7 @@ export class Connection implements Link {
       return;
     }
     this.session?.checkSilence(due, this.heartbeat.policy);
+    if (this.session) this.stalls.check(due, this.session, this.heartbeat.background);
     if (this.session && due(this.tokens.renewAt)) this.renewToken(this.session);
     if (!this.endedBy) this.dialer.check(due, this.session);
   }
@@ -121,7 +124,7 @@ export class Connection implements Link {
   /** Closes the previous session once it has no replies outstanding, or will not send them. */
   private finishHandover(due: Due): void {
     const { session, oldSession: old } = this;
-    if (session && old && (!old.waitingSince || old.pingedAt || due(session.startedAt + handoverTimeout))) old.end();
+    if (session && old && (!old.waitingSince || old.pingedAt || old.stall || due(session.startedAt + handoverTimeout))) old.end();
   }
 
   private async renewToken(session: Session): Promise<void> {
@@ -163,6 +166,8 @@ export class Connection implements Link {
       this.failed(session, edgeAsksToMove(), frame.reconnect);
     } else if (!push) this.heartbeat.listen(session, frame);
     else if (session === this.session) this.rooms.get(push.room ?? "")?.receive(frame);
+    const becameBusy = frame.batch && this.stalls.batch();
+    if (becameBusy || session === this.dialer.stalled) this.tick();
   }
 
   /** Switches to a new session and rejoins the rooms on it. The old session stays open for its outstanding replies. */

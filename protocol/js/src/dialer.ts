@@ -47,6 +47,8 @@ export class Dialer {
   private serverChoseDelay = false;
   /** Failures since the last stable connection. */
   failures = 0;
+  /** The current session, while attempts are made because it has stalled. */
+  stalled?: Session;
 
   constructor(
     private readonly options: ClientOptions,
@@ -55,8 +57,9 @@ export class Dialer {
 
   /** Starts the attempts that are due, and ends one that has taken too long. */
   check(due: Due, current?: Session): void {
+    this.followStall(current);
     if (!this.newest) this.startIfDue(due, current);
-    if (!current || current.leaving || current.pingedAt) this.raceIfDue(due);
+    if (!current || current.leaving || current.pingedAt || this.stalled) this.raceIfDue(due);
     const attempt = this.newest;
     if (attempt && due(attempt.startedAt + this.timeoutOf(attempt))) attempt.end(this.host.timeoutError(attempt));
   }
@@ -95,7 +98,8 @@ export class Dialer {
 
     // After losing a stable connection, retry the same edge first, unless it stopped responding or closed the connection itself.
     const closedByEdge = !!error.status && !needsNewToken(error);
-    if (session.endpoint && (this.failures > 0 || session.pingedAt || closedByEdge)) this.tryLast(session.endpoint);
+    if (session.endpoint && (this.failures > 0 || session.pingedAt || session.stall || closedByEdge))
+      this.tryLast(session.endpoint);
     this.urls = merge(hint.endpoints ?? [], this.urls);
 
     const { retryAfter = 0 } = error;
@@ -132,6 +136,17 @@ export class Dialer {
     this.failures = 0;
   }
 
+  /** Prefers other edges when the session stalls, and aborts the attempts if it was only slow. */
+  private followStall(current?: Session): void {
+    const before = this.stalled;
+    this.stalled = current?.stall === "timedOut" ? current : undefined;
+    if (this.stalled === before) return;
+    if (this.stalled) {
+      this.urls = merge(this.stalled.hello?.endpoints ?? [], this.urls); // the edge's order soon leads to another region
+      this.tryLast(this.stalled.endpoint);
+    } else if (current === before && !current?.leaving) this.endAttempts();
+  }
+
   private startIfDue(due: Due, current?: Session): void {
     if (current && due(this.homeAt)) {
       this.homeAt = after(failbackAfter);
@@ -139,7 +154,7 @@ export class Dialer {
       return;
     }
     const silent = !!current?.pingedAt && due(current.pingedAt + failoverAfter);
-    if ((!current || current.leaving || silent) && due(this.dialAt)) this.dial();
+    if ((!current || current.leaving || silent || this.stalled) && due(this.dialAt)) this.dial();
   }
 
   /** Without this, each endpoint of a hung edge or a failed region would cost a full connect timeout. */

@@ -9,7 +9,7 @@ export class Heartbeat {
   policy: Read<wire.HeartbeatPolicy> = {};
   /** The previous session, if it ended without a close code from the server. */
   broken?: Session;
-  private background = false;
+  background = false;
   private networkChangedAt = 0;
 
   /** The heartbeat part of `connect`. It reports the previous session if that went silent or broke unexpectedly. */

@@ -43,6 +43,10 @@ export class Session {
   waitingSince = 0;
   /** When the edge was pinged; reset to 0 by any frame from it. */
   pingedAt = 0;
+  /** When the last frame was received. */
+  receivedAt = now();
+  /** The state of the stall detector's ping; reset by any frame from the edge. */
+  stall?: "pinged" | "timedOut";
   /** The server has asked the client to reconnect elsewhere. */
   leaving = false;
   /** When the session ended; 0 while it is open. */
@@ -90,9 +94,14 @@ export class Session {
       this.answers.set(id, answer);
       this.waitingSince ||= this.lastAt;
     }
-    const frame = { id, ...command };
-    this.owner.log?.(`sent ${describeFrame(frame)}`);
-    this.socket?.send(JSON.stringify(frame));
+    this.write({ id, ...command });
+  }
+
+  /** Sends a ping whose reply is not awaited, because a late one is no reason to end the session. */
+  pingStalled(): void {
+    this.stall = "pinged";
+    this.lastAt = now();
+    this.write({ id: ++this.lastId, ping: {} });
   }
 
   ping(): void {
@@ -121,6 +130,11 @@ export class Session {
     this.answers.clear();
   }
 
+  private write(frame: wire.ClientFrame): void {
+    this.owner.log?.(`sent ${describeFrame(frame)}`);
+    this.socket?.send(JSON.stringify(frame));
+  }
+
   private lost(cause: string): void {
     const what = this.hello ? `The connection to ${this.endpoint} was lost` : `Cannot connect to ${this.endpoint}`;
     this.end(temporary("unreachable", cause ? `${what}: ${cause}` : what));
@@ -130,7 +144,9 @@ export class Session {
     if (this.endedAt) return;
     this.quiet = now() - this.lastAt;
     this.lastAt = now();
+    this.receivedAt = this.lastAt;
     this.pingedAt = 0;
+    this.stall = undefined;
     if (this.waitingSince) this.waitingSince = this.lastAt;
     for (const line of text.split("\n")) if (line && !this.endedAt) this.receiveLine(line);
   }

@@ -439,3 +439,24 @@ test("a failed attempt without a close event is reported at once, and in publish
   await pass(2000);
   assert.match((await outcome).message, /There is no connection/);
 });
+
+test("a viewer stays if its slow edge responds before another one", async (t) => {
+  const { server, client, pass } = setup(t);
+  const ada = client();
+  const lines = record(ada.room("lobby"));
+  for (let i = 0; i < 3; i++) {
+    await pass(1000);
+    server.room("lobby").publish("goal");
+  }
+  server.hold("ping");
+  const accept = server.hold("connect");
+  await pass(3600);
+  const states = ada.states.length;
+  server.room("lobby").publish("late");
+  await pass(100);
+  accept();
+  await pass(1000);
+  assert.equal(ada.states.length, states);
+  assert.equal(server.connections.length, 1);
+  assert.equal(lines.at(-1), "late");
+});

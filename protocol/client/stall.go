@@ -1,0 +1,107 @@
+package client
+
+import "time"
+
+const (
+	// A client is busy after three batches within busyWindow. Batches less than busyStep apart count as one.
+	busyWindow = 5 * time.Second
+	busyStep   = 500 * time.Millisecond
+	// A busy client pings after a random silence in this range, so that a room's viewers do not ping at once.
+	minStall = 1500 * time.Millisecond
+	maxStall = 2500 * time.Millisecond
+	// A token bucket limits these pings to about the rate of heartbeats.
+	stallPingBurst    = 5
+	stallPingInterval = 30 * time.Second
+	// The wait for a response doubles each time it runs out, up to maxStallTimeout, so that clients do not keep
+	// moving between slow edges. It is reset when it has not run out for stallTimeoutReset.
+	maxStallTimeout   = 32 * time.Second
+	stallTimeoutReset = 2 * time.Minute
+)
+
+// A stallDetector decides when a client that only reads should check its edge
+// (docs/reference/protocol.md, section 8.4). Its limits apply across connections.
+type stallDetector struct {
+	batches    [2]time.Time  // the last two that counted, oldest first
+	silence    time.Duration // after which to ping; 0: the client is not busy
+	refilledAt time.Time     // when the token bucket is full again
+	timeout    time.Duration // of the last ping
+	timedOutAt time.Time
+}
+
+// batch records a batch of messages, and reports whether the client has become busy.
+func (d *stallDetector) batch(now time.Time, random func() float64) bool {
+	if now.Sub(d.batches[1]) < busyStep {
+		return false
+	}
+	becameBusy := d.silence == 0 && now.Sub(d.batches[0]) <= busyWindow
+	d.batches = [2]time.Time{d.batches[1], now}
+	if becameBusy {
+		d.silence = within(minStall, maxStall, random)
+	}
+	return becameBusy
+}
+
+// pingAt returns when to ping, or zero if the client is not busy.
+func (d *stallDetector) pingAt(lastReceived time.Time) time.Time {
+	if d.silence == 0 {
+		return time.Time{}
+	}
+	return latest(lastReceived.Add(d.silence), d.refilledAt.Add(-(stallPingBurst-1)*stallPingInterval))
+}
+
+// pinged records a ping, and returns the deadline of its response.
+func (d *stallDetector) pinged(now time.Time) time.Time {
+	d.silence = 0
+	d.refilledAt = latest(d.refilledAt, now).Add(stallPingInterval)
+	if now.Sub(d.timedOutAt) > stallTimeoutReset {
+		d.timeout = hedgeAfter
+	}
+	return now.Add(d.timeout)
+}
+
+func (d *stallDetector) timedOut(now time.Time) {
+	d.timeout, d.timedOutAt = min(2*d.timeout, maxStallTimeout), now
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// stalled reports whether nothing has arrived since the stall detector's ping.
+func (l *connection) stalled() bool { return l.stalledAt.After(l.lastReceived) }
+
+// suspect reports whether a ping of any kind has no response yet.
+func (l *connection) suspect() bool { return l.unresponsive() || l.stalled() }
+
+// stallCheckAtLocked returns when checkStallLocked is due, or zero if it is not.
+func (c *Client) stallCheckAtLocked() time.Time {
+	switch l := c.current; {
+	case l == nil || c.next != nil:
+		return time.Time{}
+	case l.stalled():
+		return l.hedgeAt
+	default:
+		return c.stall.pingAt(l.lastReceived)
+	}
+}
+
+// checkStallLocked pings a busy connection that has gone silent, and tries another edge if that times out.
+func (c *Client) checkStallLocked(now time.Time) {
+	switch l := c.current; {
+	case c.queue.full():
+		l.lastReceived = now // the client itself is not reading
+	case l.stalled():
+		l.hedgeAt = time.Time{}
+		c.stall.timedOut(now)
+		c.hedgeLocked(l, now)
+	case c.background || len(c.rooms) == 0 || l.unresponsive():
+		c.stall.silence = 0
+	default:
+		l.stalledAt, l.hedgeAt = now, c.stall.pinged(now)
+		c.sendLocked(l, pingFrame(), response{})
+		delete(l.responses, l.lastID) // a late response is no reason to drop the connection
+	}
+}
