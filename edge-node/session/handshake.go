@@ -81,7 +81,7 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 			FrameRate: uint32(cfg.FrameRate), FrameBurst: uint32(cfg.FrameBurst),
 		},
 		Heartbeat: beat,
-		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.OtherEndpoints(s.udp), Resume: next.String(), TimeMs: time.Now().UnixMilli(),
+		ExpiresMs: expiresMS(claims), Endpoints: s.srv.Router.FailoverEndpoints(s.udp), Resume: next.String(), TimeMs: time.Now().UnixMilli(),
 	}}})
 	s.mu.Lock()
 	s.greeted, s.mark = true, mark
