@@ -38,7 +38,7 @@ func TestDrillTakesRegionAway(t *testing.T) {
 
 	// The outage must be noticeable: an objective of one millisecond is missed.
 	out, err := run("region", "eu", "--for", "6s", "--recovery", "1ms", "--json")
-	if !errors.Is(err, drill.ErrMissed) || !strings.Contains(err.Error(), "a client waited") {
+	if !errors.Is(err, drill.ErrMissed) || !strings.Contains(err.Error(), "a client waited") || !strings.Contains(err.Error(), "a viewer received no message") {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var r struct {
@@ -51,17 +51,21 @@ func TestDrillTakesRegionAway(t *testing.T) {
 			Errors, Broken                []string
 			Regions                       []struct {
 				Silence float64 `json:"silence_ms"`
+				Viewer  float64 `json:"viewer_silence_ms"`
 			}
 		}
 	}
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		t.Fatal(err)
 	}
-	if a := r.Account; r.Held || a.Sent < 100 || a.Acknowledged != a.Sent || a.Delivered != 6*a.Sent || len(a.Errors)+len(a.Broken) > 0 {
+	if a := r.Account; r.Held || a.Sent < 100 || a.Acknowledged != a.Sent || a.Delivered != 12*a.Sent || len(a.Errors)+len(a.Broken) > 0 {
 		t.Errorf("the account: %s", out)
 	}
 	if r.Recovery < 1000 || strings.Join(r.Regions, " ") != "ap eu us" || r.Account.Regions[1].Silence < 1000 {
 		t.Errorf("eu was away for 6 s, and the longest wait was %.0f ms: %s", r.Recovery, out)
+	}
+	if silence := r.Account.Regions[1].Viewer; silence < 1000 || silence > r.Recovery {
+		t.Errorf("the viewers of eu were silent for %.0f ms: %s", silence, out)
 	}
 	if r.Account.Moves+r.Account.Reconnects == 0 {
 		t.Error("the clients of eu stayed where they were: its edge did not go off the network")

@@ -48,7 +48,7 @@ type Config struct {
 	Dialer  client.Dialer // nil: real connections, with TLS
 }
 
-// A Canary runs one client in each region, all in the same room. Account is safe for
+// A Canary runs a publisher and a read-only viewer in each region, all in the same room. Account is safe for
 // concurrent use.
 type Canary struct {
 	cfg    Config
@@ -71,12 +71,13 @@ type regionClient struct {
 
 // sentMessage records the delivery of one message.
 type sentMessage struct {
-	sent  time.Time
-	err   error           // why it was refused; nil if it was not
-	home  time.Duration   // time until its own region received it; 0: not yet
-	away  time.Duration   // time until another region received it; 0: not yet
-	got   map[string]bool // regions that have received it
-	twice bool            // a region has received it twice
+	sent   time.Time
+	err    error           // why it was refused; nil if it was not
+	home   time.Duration   // time until its own region received it; 0: not yet
+	away   time.Duration   // time until another region received it; 0: not yet
+	got    map[string]bool // regions that have received it
+	viewed time.Time       // when its own region's viewer received it; zero: not yet
+	twice  bool            // a region has received it twice
 }
 
 var errStarting = errors.New("no connection yet")
@@ -126,11 +127,16 @@ func (c *Canary) run(ctx context.Context, region string) {
 	}
 }
 
-// runClient connects one client and sends messages until the client is closed
+// runClient connects a region's clients and sends messages until one of them is closed
 // permanently.
 func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config) error {
 	dialing, cancel := context.WithTimeout(ctx, late)
 	defer cancel()
+	viewer, err := c.dialViewer(dialing, region, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = viewer.Close() }() // it has sent nothing
 	conn, err := client.Dial(dialing, cfg)
 	if err != nil {
 		return err
@@ -152,8 +158,10 @@ func (c *Canary) runClient(ctx context.Context, region string, cfg client.Config
 			return nil
 		case <-ticks.C:
 		}
-		if conn.State().Phase == client.Closed {
-			return conn.State().Err
+		for _, state := range []client.State{conn.State(), viewer.State()} {
+			if state.Phase == client.Closed {
+				return state.Err
+			}
 		}
 		number, f := c.send(b)
 		settle := func(_ client.Ack, err error) {
@@ -181,25 +189,31 @@ func (c *Canary) send(b *regionClient) (number int, f *sentMessage) {
 	return b.first + len(b.messages) - 1, f
 }
 
+// findLocked returns the sender and the record of a message, or nil if it has none.
+func (c *Canary) findLocked(m client.Message) (*regionClient, *sentMessage) {
+	var from string
+	var number int
+	_, err := fmt.Sscanf(m.Text, "%s %d", &from, &number)
+	b := c.clients[from]
+	if err != nil || b == nil || number < b.first || number >= b.first+len(b.messages) {
+		return nil, nil
+	}
+	return b, b.messages[number-b.first]
+}
+
 func (c *Canary) receive(region string, list []client.Message) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range list {
-		var from string
-		var number int
-		if _, err := fmt.Sscanf(m.Text, "%s %d", &from, &number); err != nil {
+		b, f := c.findLocked(m)
+		if f == nil {
 			continue
 		}
-		b := c.clients[from]
-		if b == nil || number < b.first || number >= b.first+len(b.messages) {
-			continue
-		}
-		f := b.messages[number-b.first]
 		took := max(time.Since(f.sent), 1)
 		switch {
 		case f.got[region]:
 			f.twice = true
-		case region == from:
+		case region == b.region:
 			f.home, b.heard = took, f.sent
 		case f.away == 0:
 			f.away = took
@@ -261,6 +275,9 @@ func (c *Canary) Account(region string, since time.Time) (known bool, figures st
 		if bad.n > bad.tolerated {
 			broken = append(broken, fmt.Sprintf("%d of %d canary messages %s", bad.n, sent, bad.what))
 		}
+	}
+	if silence := b.viewerSilence(since, now); silence > late {
+		broken = append(broken, fmt.Sprintf("the canary's viewer waited %.1f s for a message; the limit is %s", silence.Seconds(), late))
 	}
 	return inTime >= enough || len(broken) > 0, figures, broken
 }

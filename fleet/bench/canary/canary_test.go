@@ -1,9 +1,11 @@
 package canary
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/client/clienttest"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -127,4 +130,31 @@ func TestOpen(t *testing.T) {
 			t.Errorf("%+v was accepted", o)
 		}
 	}
+}
+
+// splitDialer sends the first connection, which is the viewer's, to another server.
+type splitDialer struct {
+	first, rest client.Dialer
+	used        atomic.Bool
+}
+
+func (d *splitDialer) Dial(ctx context.Context, endpoint string) (client.Conn, error) {
+	used := d.used.Swap(true)
+	if used {
+		return d.rest.Dial(ctx, endpoint)
+	}
+	return d.first.Dial(ctx, endpoint)
+}
+
+func TestAccountReportsFrozenViewer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		all := start(t.Context(), Config{Regions: map[string][]string{"eu": {eu}}, Dialer: &splitDialer{first: clienttest.New(), rest: clienttest.New()}})
+		defer all.Close()
+		time.Sleep(late + time.Second)
+		_, _, broken := all.Account("eu", began)
+		if len(broken) != 1 || !strings.Contains(broken[0], "viewer waited") {
+			t.Errorf("broken: %q; want only the viewer's wait", broken)
+		}
+	})
 }

@@ -48,9 +48,9 @@ type options struct {
 	operator.Options `yaml:",inline"`
 
 	For      time.Duration `yaml:"for" help:"duration of the outage, 1s to 2m"`
-	Recovery time.Duration `yaml:"recovery" help:"recovery objective: the longest that a client may wait for an acknowledgement"`
+	Recovery time.Duration `yaml:"recovery" help:"recovery objective: the longest that a client may wait for an acknowledgement or a message"`
 	Reason   string        `yaml:"reason" help:"reason, for the audit log"`
-	Clients  int           `yaml:"clients" help:"number of clients in each region"`
+	Clients  int           `yaml:"clients" help:"number of publishers in each region, and of read-only viewers"`
 	Edges    []string      `yaml:"edges" value:"REGION=URL,..." help:"edge URLs that this machine can reach; clients try them in order (default: the URLs that the edges advertise)"`
 	CA       string        `yaml:"ca" value:"FILE" help:"CA certificates for verifying the edges (default: the system's)"`
 	Key      string        `yaml:"token_key" value:"FILE" help:"private key that signs the clients' tokens (default: anonymous clients)"`
@@ -105,7 +105,7 @@ type report struct {
 	Other     string       `json:"other,omitempty"` // for a link: its second region
 	Delay     int64        `json:"delay_ms,omitempty"`
 	For       int64        `json:"for_ms"`
-	Recovery  float64      `json:"recovery_ms"` // the longest wait for an acknowledgement
+	Recovery  float64      `json:"recovery_ms"` // the longest wait of a publisher or a viewer
 	Objective int64        `json:"objective_ms"`
 	Touched   bool         `json:"touched"` // the clients depended on the part that was isolated
 	Held      bool         `json:"held"`
@@ -192,7 +192,7 @@ func (d *drill) run(ctx context.Context) error {
 		return err
 	}
 	cfg := soak.Config{
-		Regions: d.urls, Clients: d.Clients, Rate: min(float64(rate*d.Clients*len(d.urls)), maxRate),
+		Regions: d.urls, Clients: d.Clients, Viewers: d.Clients, Rate: min(float64(rate*d.Clients*len(d.urls)), maxRate),
 		Room: "drill-" + rand.Text()[:6] + "-", Duration: beforeOutage + d.For + afterOutage,
 	}
 	var err error
@@ -330,7 +330,7 @@ func (d *drill) known(state *rpc.ControlState) error {
 
 // startOutage starts the outage after the clients have exchanged messages for a while.
 func (d *drill) startOutage(ctx context.Context) error {
-	d.logf("%d clients exchange messages in %s", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
+	d.logf("%d clients exchange messages in %s, and as many only read", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
 	if !sleep(ctx, beforeOutage) {
 		return nil
 	}
@@ -377,7 +377,8 @@ func (d *drill) awaitNodes(ctx context.Context) error {
 
 func (d *drill) evaluate(account *soak.Report) error {
 	r := report{
-		Part: d.part, Name: d.name, Other: d.other, Delay: d.Delay.Milliseconds(), For: d.For.Milliseconds(), Recovery: account.Max, Objective: d.Recovery.Milliseconds(),
+		Part: d.part, Name: d.name, Other: d.other, Delay: d.Delay.Milliseconds(), For: d.For.Milliseconds(),
+		Recovery: max(account.Max, account.ViewerSilence), Objective: d.Recovery.Milliseconds(),
 		Touched: d.touched(account), Regions: d.regions, Account: account,
 	}
 	r.Held = r.Touched && r.Recovery <= float64(r.Objective) && len(account.Errors)+len(account.Broken) == 0
@@ -388,8 +389,11 @@ func (d *drill) evaluate(account *soak.Report) error {
 		return nil
 	}
 	why := append(slices.Clone(account.Broken), account.Errors...)
-	if r.Recovery > float64(r.Objective) {
-		why = append(why, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(r.Recovery), human.Duration(d.Recovery)))
+	if account.Max > float64(r.Objective) {
+		why = append(why, fmt.Sprintf("a client waited %s for an acknowledgement; the objective is %v", seconds(account.Max), human.Duration(d.Recovery)))
+	}
+	if account.ViewerSilence > float64(r.Objective) {
+		why = append(why, fmt.Sprintf("a viewer received no message for %s; the objective is %v", seconds(account.ViewerSilence), human.Duration(d.Recovery)))
 	}
 	if !r.Touched {
 		why = append(why, d.untouched())
@@ -405,9 +409,9 @@ func (d *drill) print(r *report) error {
 
 func (d *drill) write(out io.Writer, r *report) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\nclients of\tacknowledged\tlongest silence")
+	fmt.Fprintln(w, "\nclients of\tacknowledged\tlongest silence\tof a viewer")
 	for i, region := range r.Account.Regions {
-		fmt.Fprintf(w, "%s\t%d\t%s\n", operator.Printable(r.Regions[i]), region.Acknowledged, seconds(region.Silence))
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\n", operator.Printable(r.Regions[i]), region.Acknowledged, seconds(region.Silence), seconds(region.ViewerSilence))
 	}
 	fmt.Fprintf(w, "\n%d sent, %d acknowledged, %d delivered; %d guarantees violated, %d errors\n", r.Account.Sent, r.Account.Acknowledged, r.Account.Delivered, len(r.Account.Broken), len(r.Account.Errors))
 	if r.Touched {

@@ -33,10 +33,11 @@ type options struct {
 	JSON           string        `yaml:"json" value:"FILE" help:"file for the report; - is standard output"`
 	History        string        `yaml:"history" value:"FILE" help:"file for all events that the clients saw, one JSON object per line"`
 
-	filler string
-	tls    *tls.Config
-	issuer *Issuer
-	beside func() // runs while the clients send messages; may be nil
+	filler  string
+	tls     *tls.Config
+	issuer  *Issuer
+	viewers int    // read-only clients, in addition to Clients
+	beside  func() // runs while the clients send messages; may be nil
 }
 
 // Command returns the command "barrage bench soak".

@@ -12,6 +12,7 @@ import (
 type Config struct {
 	Regions  [][]string // URLs of each region
 	Clients  int        // of each region
+	Viewers  int        // additional clients of each region that only read
 	Rate     float64    // messages per second, of all clients together
 	Room     string
 	Duration time.Duration
@@ -25,6 +26,7 @@ func Run(ctx context.Context, cfg Config, beside func()) (*Report, error) {
 	opt := options{
 		Regions: regions{cfg.Regions}, Clients: cfg.Clients * len(cfg.Regions), Rooms: 1, Rate: cfg.Rate, Prefix: cfg.Room,
 		Duration: cfg.Duration, ConnectTimeout: defaultTimeout, tls: cfg.TLS, issuer: cfg.Tokens, beside: beside,
+		viewers: cfg.Viewers * len(cfg.Regions),
 	}
 	return account(ctx, opt, io.Discard)
 }

@@ -53,6 +53,9 @@ type Report struct {
 	P99        float64  `json:"ack_p99_ms"`
 	Max        float64  `json:"ack_max_ms"` // the longest wait for an acknowledgement
 	Regions    []Region `json:"regions"`
+	// Viewers is how many of the clients only read. ViewerSilence is the longest time that one of them got no message.
+	Viewers       int     `json:"viewers,omitempty"`
+	ViewerSilence float64 `json:"viewer_silence_ms,omitempty"`
 }
 
 // Region is the result for the clients that first connected to one of the named servers.
@@ -64,6 +67,8 @@ type Region struct {
 	// Silence is the longest time without an acknowledgement for any of the region's
 	// clients.
 	Silence float64 `json:"silence_ms"`
+	// ViewerSilence is the longest time that one of its read-only clients got no message.
+	ViewerSilence float64 `json:"viewer_silence_ms,omitempty"`
 	// Ends are the servers that its clients are connected to at the end.
 	Ends []string `json:"ends"`
 }
@@ -119,6 +124,7 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 	defer cancel()
 	r.finish(end)
 	report := r.report(elapsed)
+	r.reportViewers(report, talked, elapsed)
 	if opt.History != "" {
 		if err := checked.Save(opt.History, r.group.History.Events()); err != nil {
 			return report, err
@@ -133,7 +139,7 @@ func (r *run) age() float64 { return time.Since(r.group.Begin).Seconds() }
 func (r *run) enter(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.opt.ConnectTimeout)
 	defer cancel()
-	members := make([]checked.MemberConfig, r.opt.Clients)
+	members := make([]checked.MemberConfig, r.opt.Clients+r.opt.viewers)
 	for i := range members {
 		members[i] = r.memberConfig(i)
 	}
@@ -205,7 +211,7 @@ func (r *run) talk(ctx context.Context) {
 			fmt.Fprintf(r.stderr, "%6.1fs  %d sent, %d acknowledged, %d delivered\n", r.age(), r.group.Sent.Load(), r.group.Acked.Load(), r.group.Delivered.Load())
 		case <-ticks.C:
 			if r.group.Sent.Load() < maxSent {
-				r.group.Members[i%len(r.group.Members)].Publish(ctx)
+				r.group.Members[i%r.opt.Clients].Publish(ctx)
 				i++
 			}
 		}

@@ -176,6 +176,7 @@ func runSeed(t *testing.T) {
 		s.slowCopies(t)
 	}
 	s.load = rig.StartLoad(t, s.Cluster, load)
+	s.addViewers(t)
 	stopSteady := s.addSteadyClients(t)
 	defer stopSteady()
 	for _, m := range s.load.Members {
@@ -185,6 +186,7 @@ func runSeed(t *testing.T) {
 	rest := visitors.roam(t.Context(), n)
 	defer rest()
 	s.progress(t, 50)
+	s.pass(viewerWarmUp)
 	from := time.Now()
 	for _, r := range rounds {
 		s.play(t, r)

@@ -87,6 +87,20 @@ func (s *search) addSteadyClients(t *testing.T) (stop func()) {
 	})
 }
 
+const (
+	viewerPrefix = "viewer-"
+	// viewerWarmUp lets the viewers see that their rooms are busy before the first fault.
+	viewerWarmUp = 2 * time.Second
+)
+
+// addViewers adds a client for each endpoint that only reads.
+func (s *search) addViewers(t *testing.T) {
+	t.Helper()
+	for i := range s.Endpoints {
+		s.load.AddMember(t, fmt.Sprint(viewerPrefix, i), s.load.Rooms[i%len(s.load.Rooms)], i)
+	}
+}
+
 // beginOutage begins a time in which a shard has no healthy quorum, so that no service is owed.
 func (s *search) beginOutage() (end func()) {
 	began := time.Now()
@@ -128,6 +142,9 @@ func (s *search) checkService(t *testing.T, events []history.Event, from, to tim
 	var what string
 	for _, m := range s.load.Members {
 		for kind, name := range map[history.Kind]string{history.Ack: "acknowledgement", history.Deliver: "message"} {
+			if kind == history.Ack && strings.HasPrefix(m.Name, viewerPrefix) {
+				continue
+			}
 			times := []time.Time{from, to}
 			for _, e := range events {
 				if at := s.load.Begin.Add(time.Duration(e.At)); e.Kind == kind && e.Client == m.Name && at.After(from) && at.Before(to) {

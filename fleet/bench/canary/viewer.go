@@ -1,0 +1,52 @@
+package canary
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/client"
+)
+
+// dialViewer connects the region's read-only client. The caller must close it.
+func (c *Canary) dialViewer(ctx context.Context, region string, cfg client.Config) (*client.Client, error) {
+	if c.cfg.Token != nil {
+		cfg.Token = func(context.Context) (string, error) { return c.cfg.Token("canary-"+region+"-viewer", c.room) }
+	}
+	conn, err := client.Dial(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	_, err = conn.Join(ctx, c.room, client.JoinOptions{}, client.Events{OnMessages: func(list []client.Message) { c.view(region, list) }})
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+// view records when a region's viewer received that region's messages.
+func (c *Canary) view(region string, list []client.Message) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range list {
+		if from, f := c.findLocked(m); f != nil && from.region == region && f.viewed.IsZero() {
+			f.viewed = time.Now()
+		}
+	}
+}
+
+// viewerSilence returns the longest time that the viewer waited for a message which the publisher
+// had already received. Delays that affect both count as late messages instead.
+func (b *regionClient) viewerSilence(since, now time.Time) (longest time.Duration) {
+	for _, f := range b.messages {
+		if f.sent.Before(since) || f.home == 0 {
+			continue
+		}
+		until := f.viewed
+		if until.IsZero() {
+			until = now
+		}
+		longest = max(longest, until.Sub(f.sent)-f.home)
+	}
+	return longest
+}
