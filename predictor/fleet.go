@@ -13,16 +13,16 @@ import (
 // A fleet reads the state of the edges: how many serve, and whether one of them is
 // overloaded. From that it learns the load per pod.
 type fleet struct {
-	ready, overloaded demand.Source
+	ready, overloaded demand.Source // overloaded is nil if the load per pod is not learnt
 	perPod            *capacity.PerPod
 }
 
 // maxRecall is how much history is used, because the load per pod changes over time.
 const maxRecall = week
 
-// openFleet returns nil if plan.overloaded is not set.
+// openFleet returns nil if there is nothing to query.
 func openFleet(cfg Config) (*fleet, error) {
-	if cfg.Plan.Overloaded == "" {
+	if cfg.Demand.Prometheus == "" || cfg.Plan.PerPod == 0 || cfg.Plan.Ready == "" {
 		return nil, nil
 	}
 	open := func(query string) (demand.Source, error) {
@@ -38,6 +38,9 @@ func openFleet(cfg Config) (*fleet, error) {
 	if f.ready, err = open(cfg.Plan.Ready); err != nil {
 		return nil, err
 	}
+	if cfg.Plan.Overloaded == "" {
+		return f, nil
+	}
 	if f.overloaded, err = open(cfg.Plan.Overloaded); err != nil {
 		f.ready.Close()
 		return nil, err
@@ -46,18 +49,24 @@ func openFleet(cfg Config) (*fleet, error) {
 }
 
 func (f *fleet) Close() {
-	if f != nil {
-		f.ready.Close()
+	if f == nil {
+		return
+	}
+	f.ready.Close()
+	if f.overloaded != nil {
 		f.overloaded.Close()
 	}
 }
 
-// look learns from the current state. load is the demand at that time. ready is the
-// number of pods that serve; 0 if it is not known.
-func (f *fleet) look(ctx context.Context, at time.Time, load float64) (ready int, err error) {
+// look learns from the current state. load is the demand at that time; nothing is learnt
+// unless it is complete. ready is the number of pods that serve; 0 if it is not known.
+func (f *fleet) look(ctx context.Context, at time.Time, load float64, complete bool) (ready int, err error) {
 	pods, err := f.ready.Now(ctx, at)
 	if err != nil {
 		return 0, err
+	}
+	if f.overloaded == nil || !complete {
+		return count(pods), nil
 	}
 	over, err := f.overloaded.Now(ctx, at)
 	if err != nil {

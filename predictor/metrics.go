@@ -41,6 +41,7 @@ type metrics struct {
 	scheduled prometheus.Gauge
 	history   prometheus.Gauge
 	perPod    prometheus.Gauge
+	serving   prometheus.Gauge
 	costs     prometheus.Counter
 }
 
@@ -78,6 +79,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 		scheduled: gauge("scheduled_load", "Scheduled load at the current time."),
 		history:   gauge("history_samples", "Samples in the history."),
 		perPod:    gauge("pod_load", "Load that one pod can carry, as configured or learnt; 0: not used."),
+		serving:   gauge("serving_edges", "Edges that serve, as the scaling policy sees them; 0: none, or not known."),
 		costs:     counter("deletion_costs_total", "Updates of the deletion cost of edges' pods."),
 	}
 	for _, kind := range demand.Kinds {
@@ -89,7 +91,7 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 	m.perPod.Set(s.cfg.Plan.PerPod)
 	for _, c := range []prometheus.Collector{
 		m.load, m.point, m.quantile, m.maximum, m.weight, m.own, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
-		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.costs,
+		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.serving, m.costs,
 		live("published_load", "Load that autoscalers get; 0 has no influence on them.", s.published),
 		live("wanted_load", "Load that autoscalers would get in mode publish, reduced by the age of the forecast.", func() float64 { return s.wantedLoad().load }),
 		live("announced_load", "Floor that announced events put under the wanted load, from one lead before their start.", func() float64 { return s.wantedLoad().announced }),

@@ -31,7 +31,8 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	status.SetReady("predictor", nil)
+	status.SetReady("predictor", errors.New("learning the history"))
+	p.service.onReady = func() { status.SetReady("predictor", nil) }
 	return p.run(ctx)
 }
 

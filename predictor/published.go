@@ -61,7 +61,7 @@ func (s *service) reportCapped() {
 func (s *service) current() (load float64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.load, !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
+	return s.load, !s.unsure && !s.newest.At.IsZero() && steadyNow().Sub(s.newest.At) < s.cfg.Ageing.Fresh
 }
 
 // age returns the age of the newest sample, in seconds.
@@ -80,6 +80,11 @@ func (s *service) publish(at time.Time, y float64) {
 	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead))
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	now := steadyNow()
+	if s.partial.holding(now) {
+		previous, _ := s.cfg.Ageing.Value(s.newest, now)
+		want = max(want, previous)
+	}
 	f := signal.Forecast{Load: want, At: at.Add(-s.ahead)}
 	if math.IsNaN(y) {
 		f = signal.Forecast{Load: max(want, s.newest.Load), At: s.newest.At}
@@ -90,6 +95,6 @@ func (s *service) publish(at time.Time, y float64) {
 	}
 	s.newest = f
 	if !math.IsNaN(y) {
-		s.load = y
+		s.load, s.unsure = y, s.partial.unfounded(now)
 	}
 }

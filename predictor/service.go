@@ -24,18 +24,21 @@ type service struct {
 	// Set before Run starts, never changed.
 	cfg    Config
 	source demand.Source
-	fleet  *fleet // nil: the load per pod is not learnt
+	fleet  *fleet // nil: Prometheus is not queried for the pods
 	log    *slog.Logger
 	m      *metrics
 
 	calendar *calendar
 	feed     *feed
 
+	onReady func() // called once the history is learnt, and the load has been requested
+
 	// Owned by Run.
 	clockKnown    bool // the source has reported its time
 	stateDeferred bool // the stored history is not used yet, because it seems to be from the future
 	engine        *engine
 	history       *history
+	partial       partialReadings
 	due           time.Time // the next step that needs a sample
 	gapFrom       time.Time // first step that was not read, but may be read later; zero: none
 	refillAt      time.Time // do not try that before this time
@@ -49,6 +52,7 @@ type service struct {
 	mu     sync.Mutex      // guards the fields below
 	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
 	load   float64         // load of its sample
+	unsure bool            // load is only a lower bound, which could make an autoscaler scale down
 	ahead  time.Duration   // the time of day minus the time of steadyNow; Run may read it without mu
 	more   float64         // configured load per pod / learnt load per pod
 }
@@ -57,7 +61,7 @@ type service struct {
 func (s *service) sourceID() string { return s.cfg.Region + " " + s.source.String() }
 
 func newService(cfg Config, source demand.Source, leads func() bool, log *slog.Logger, reg prometheus.Registerer) (*service, error) {
-	s := &service{cfg: cfg, source: source, log: log, more: 1}
+	s := &service{cfg: cfg, source: source, log: log, more: 1, onReady: func() {}}
 	s.calendar = &calendar{path: cfg.Events, region: cfg.Region, share: cfg.EventsShare}
 	s.feed = &feed{cfg: cfg, calendar: s.calendar, log: log}
 	s.history = &history{step: cfg.Step, limit: cfg.length()}
@@ -83,6 +87,10 @@ func (s *service) Run(ctx context.Context) error {
 	if !s.followClock(ctx) {
 		s.open(ctx, s.now())
 	}
+	if _, known := s.current(); !known {
+		s.tick(ctx, s.now().Truncate(s.cfg.Tick))
+	}
+	s.onReady()
 	for {
 		now := s.now()
 		next := now.Truncate(s.cfg.Tick).Add(s.cfg.Tick)
@@ -211,24 +219,27 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 	}
 }
 
-// observeFleet learns the load per pod. Without a response, the last estimate stays.
+// observeFleet counts the edges that serve, and learns the load per pod. Without a response, the last estimate stays.
 func (s *service) observeFleet(ctx context.Context, at time.Time, load float64) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)
+	defer cancel()
+	if edges, ok := s.source.(demand.EdgeCounter); ok && s.cfg.Plan.PerPod > 0 {
+		s.setFleet(s.cfg.Plan.PerPod, edges.Serving(ctx))
+	}
 	if s.fleet == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)
-	defer cancel()
-	ready, err := s.fleet.look(ctx, at, load)
+	ready, err := s.fleet.look(ctx, at, load, s.partial.n == 0)
 	if err != nil {
 		s.fleetFailed(err)
 	} else {
 		s.fleetBad = 0
 	}
-	s.applyPerPod(ready)
+	s.setFleet(s.fleet.perPod.Load(), ready)
 }
 
-func (s *service) applyPerPod(ready int) {
-	perPod := s.fleet.perPod.Load()
+func (s *service) setFleet(perPod float64, ready int) {
+	s.m.serving.Set(float64(ready))
 	s.m.perPod.Set(perPod)
 	s.engine.plan.SetFleet(perPod, ready)
 	s.mu.Lock()
@@ -238,14 +249,14 @@ func (s *service) applyPerPod(ready int) {
 
 // recall learns the load per pod from the time before this process started.
 func (s *service) recall(ctx context.Context) {
-	if s.fleet == nil {
+	if s.fleet == nil || s.fleet.overloaded == nil {
 		return
 	}
 	steps, err := s.fleet.recall(ctx, s.history)
 	if err != nil {
 		s.fleetFailed(err)
 	}
-	s.applyPerPod(0)
+	s.setFleet(s.fleet.perPod.Load(), 0)
 	s.log.Info("load per pod", "configured", s.cfg.Plan.PerPod, "steps", steps, "learnt", s.fleet.perPod.Load())
 }
 
@@ -253,7 +264,7 @@ func (s *service) fleetFailed(err error) {
 	s.m.errors.WithLabelValues(errorFleet).Inc()
 	s.fleetBad++
 	if s.fleetBad&(s.fleetBad-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
-		s.log.Warn("cannot estimate the load per pod; check plan.ready and plan.overloaded", "failures", s.fleetBad, "error", err)
+		s.log.Warn("cannot read the state of the pods; check plan.ready and plan.overloaded", "failures", s.fleetBad, "error", err)
 	}
 }
 
@@ -278,17 +289,26 @@ func (s *service) read(ctx context.Context, at time.Time) (y float64, of time.Ti
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Tick)
 	defer cancel()
-	y, err = s.source.Now(ctx, of)
+	y, err = s.readLoad(ctx, of)
 	return y, of, err
 }
 
 // step ends the step that is due.
 func (s *service) step(y float64) {
-	if !math.IsNaN(y) {
+	sample := y
+	switch {
+	case math.IsNaN(y):
+	case s.partial.n > 0: // the forecast follows the assumed load, but the history keeps only measurements
+		s.m.missing.Inc()
+		sample = math.NaN()
+	default:
 		s.m.samples.Inc()
 	}
+	if s.partial.unfounded(steadyNow()) {
+		y = math.NaN()
+	}
 	s.engine.step(y, s.due, s.calendar.schedule())
-	s.history.add(y, s.known())
+	s.history.add(sample, s.known())
 	s.m.scheduled.Set(s.calendar.schedule().At(s.due))
 	s.due = s.due.Add(s.cfg.Step)
 	s.m.show(s.engine)

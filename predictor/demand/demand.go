@@ -1,6 +1,5 @@
 // Package demand reads the current load from Prometheus or from the edges. If a part
-// of the load cannot be read, there is no sample. An autoscaler would otherwise scale
-// down because of the missing part.
+// of the load cannot be read, the result is an error, from which LowerBound gets the rest.
 package demand
 
 import (
@@ -75,6 +74,30 @@ func KindOf(err error) Kind {
 		return Slow
 	}
 	return Unreachable
+}
+
+// An IncompleteError means that only some of the edges were read.
+type IncompleteError struct {
+	Load float64 // of the edges that were read
+	Err  error
+}
+
+func (e *IncompleteError) Error() string { return e.Err.Error() }
+func (e *IncompleteError) Unwrap() error { return e.Err }
+
+// LowerBound returns the load that was read in spite of an error of Source.Now.
+func LowerBound(err error) (load float64, ok bool) {
+	var e *IncompleteError
+	if !errors.As(err, &e) {
+		return 0, false
+	}
+	return e.Load, true
+}
+
+// An EdgeCounter is a Source that knows the individual edges.
+type EdgeCounter interface {
+	// Serving returns how many of the edges that responded to the last Now are ready for clients.
+	Serving(ctx context.Context) int
 }
 
 // Open opens the configured source.

@@ -188,8 +188,9 @@ func TestPartialResponseIsRefused(t *testing.T) {
 		}
 		_, _ = w.Write([]byte(body))
 	})
-	if _, err := open(t, Config{Prometheus: few.URL, Query: "q", Complete: "complete"}).Now(t.Context(), noon); KindOf(err) != Partial {
-		t.Errorf("%v of kind %s; want partial", err, KindOf(err))
+	_, err = open(t, Config{Prometheus: few.URL, Query: "q", Complete: "complete"}).Now(t.Context(), noon)
+	if bound, _ := LowerBound(err); KindOf(err) != Partial || bound != 42 {
+		t.Errorf("%v of kind %s; want partial, with a lower bound of 42", err, KindOf(err))
 	}
 }
 
@@ -259,7 +260,7 @@ func edge(t *testing.T, page string) *httptest.Server {
 	return serving(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(page)) })
 }
 
-func TestEdgesAreAllOrNothing(t *testing.T) {
+func TestEdgesReportUnreadableEdge(t *testing.T) {
 	a, b := edge(t, "# TYPE barrage_edge_connections gauge\nbarrage_edge_connections 30\nother 5\n"), edge(t, "barrage_edge_connections 12\n")
 	s := open(t, Config{Edges: []string{a.URL, b.URL}})
 	if n, err := s.Now(t.Context(), noon); err != nil || n != 42 {

@@ -1,10 +1,14 @@
 package demand
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
@@ -22,6 +26,8 @@ const atOnce = 64
 type edges struct {
 	*transport
 	lookup func(ctx context.Context, host string) ([]string, error)
+
+	responded atomic.Pointer[[]string] // the pages that the last Now has read
 }
 
 func newEdges(cfg Config) (*edges, error) {
@@ -29,7 +35,7 @@ func newEdges(cfg Config) (*edges, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &edges{transport, net.DefaultResolver.LookupHost}, nil
+	return &edges{transport: transport, lookup: net.DefaultResolver.LookupHost}, nil
 }
 
 // String does not list the edges, because the demand stays the same when an edge is
@@ -46,7 +52,7 @@ func (e *edges) History(context.Context, time.Time, time.Time, time.Duration) ([
 	return nil, &Error{Empty, ErrNoHistory}
 }
 
-// Now returns the sum over all edges, or an error if one of them does not respond.
+// Now returns the sum over all edges, or an error if one of them does not respond. See LowerBound.
 func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
 	defer cancel()
@@ -54,24 +60,76 @@ func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	counts := make([]float64, len(pages))
-	group, inner := errgroup.WithContext(ctx)
+	counts, errs := make([]float64, len(pages)), make([]error, len(pages))
+	forEach(pages, func(i int, page string) { counts[i], errs[i] = e.scrape(ctx, page) })
+	sum := 0.0
+	var responded []string
+	for i, page := range pages {
+		if errs[i] == nil {
+			sum += counts[i]
+			responded = append(responded, page)
+		}
+	}
+	e.responded.Store(&responded)
+	sum, err = load(sum)
+	if err != nil || len(responded) == len(pages) {
+		return sum, err
+	}
+	err = fmt.Errorf("%d of %d edges cannot be read: %w", len(pages)-len(responded), len(pages), cmp.Or(errs...))
+	if len(responded) > 0 {
+		err = &IncompleteError{sum, err}
+	}
+	return 0, &Error{KindOf(err), err}
+}
+
+// forEach calls f concurrently for all pages, and waits for it.
+func forEach(pages []string, f func(i int, page string)) {
+	var group errgroup.Group
 	group.SetLimit(atOnce)
 	for i, page := range pages {
 		group.Go(func() error {
-			n, err := e.scrape(inner, page)
-			counts[i] = n
-			return err
+			f(i, page)
+			return nil
 		})
 	}
-	if err := group.Wait(); err != nil {
-		return 0, &Error{KindOf(err), fmt.Errorf("no sample: one of %d edges is missing: %w", len(pages), err)}
+	_ = group.Wait()
+}
+
+// Serving implements EdgeCounter.
+func (e *edges) Serving(ctx context.Context) int {
+	pages := e.responded.Load()
+	if pages == nil {
+		return 0
 	}
-	sum := 0.0
-	for _, n := range counts {
-		sum += n
+	ctx, cancel := context.WithTimeout(ctx, e.cfg.Timeout)
+	defer cancel()
+	var n atomic.Int64
+	forEach(*pages, func(_ int, page string) {
+		if !e.unready(ctx, page) {
+			n.Add(1)
+		}
+	})
+	return int(n.Load())
+}
+
+// unready reports whether an edge says that it is not ready. A proxy may expose only the metrics, so any other result
+// counts as ready.
+func (e *edges) unready(ctx context.Context, page string) bool {
+	base, ok := strings.CutSuffix(page, "/metrics")
+	if !ok {
+		return false
 	}
-	return load(sum)
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/readyz", nil)
+	if err != nil {
+		return false
+	}
+	response, err := e.client().Do(r)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	_, _ = io.Copy(io.Discard, response.Body) // so that the connection is reused
+	return response.StatusCode == http.StatusServiceUnavailable
 }
 
 // pages are the metrics pages of all edges.

@@ -64,7 +64,12 @@ func (p *prometheus) Now(ctx context.Context, at time.Time) (float64, error) {
 			return 0, err
 		}
 		if whole < 1 {
-			return 0, errorf(Partial, "not every edge is scraped: demand.complete gives %v; check the targets page of Prometheus", whole)
+			bound, err := p.instant(ctx, p.cfg.Query, at)
+			if err != nil {
+				return 0, err
+			}
+			err = fmt.Errorf("not every edge is scraped: demand.complete gives %v; check the targets page of Prometheus", whole)
+			return 0, &Error{Partial, &IncompleteError{bound, err}}
 		}
 	}
 	return p.instant(ctx, p.cfg.Query, at)

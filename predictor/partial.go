@@ -1,0 +1,68 @@
+package predictor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/predictor/demand"
+	"github.com/barrage-im/barrage/predictor/series"
+)
+
+// partialHold is how long a load is held while edges are missing from the readings. By then the clients of a dead
+// edge have reconnected, and are counted by the others.
+const partialHold = 5 * time.Minute
+
+// partialReadings turns a run of lower bounds into a load that rises at once, and falls only after partialHold. The
+// zero value means that the newest reading was complete.
+type partialReadings struct {
+	n      int
+	since  time.Time
+	seeded bool           // the load was known when the run began
+	recent []series.Point // within partialHold
+}
+
+// add adds a lower bound, and returns the load to assume. previous is the load before it, if known.
+func (p *partialReadings) add(now time.Time, bound, previous float64, known bool) float64 {
+	if p.n == 0 {
+		p.since, p.seeded = now, known
+		if known {
+			bound = max(bound, previous)
+		}
+	}
+	p.n++
+	p.recent = slices.DeleteFunc(p.recent, func(r series.Point) bool { return now.Sub(r.At) >= partialHold })
+	p.recent = append(p.recent, series.Point{At: now, Value: bound})
+	for _, r := range p.recent {
+		bound = max(bound, r.Value)
+	}
+	return bound
+}
+
+// holding reports whether the run is too short for anything to be lowered.
+func (p *partialReadings) holding(now time.Time) bool {
+	return p.n > 0 && now.Sub(p.since) < partialHold
+}
+
+// unfounded reports whether there is no earlier load to hold, so that the bound may be far too low.
+func (p *partialReadings) unfounded(now time.Time) bool { return p.holding(now) && !p.seeded }
+
+// readLoad reads the demand. For a partial reading, it returns the load to assume and no error.
+func (s *service) readLoad(ctx context.Context, at time.Time) (float64, error) {
+	y, err := s.source.Now(ctx, at)
+	if err == nil && s.partial.n > 0 {
+		s.log.Info("all edges can be read again")
+		s.partial = partialReadings{}
+	}
+	bound, ok := demand.LowerBound(err)
+	if !ok {
+		return y, err
+	}
+	previous, known := s.current()
+	y = s.partial.add(steadyNow(), bound, previous, known)
+	s.m.errors.WithLabelValues(string(demand.Partial)).Inc()
+	if n := s.partial.n; n&(n-1) == 0 { // log only the 1st, 2nd, 4th, 8th … reading
+		s.log.Warn("some edges cannot be read; using the load of the others as a lower bound", "readings", n, "error", err)
+	}
+	return y, nil
+}
