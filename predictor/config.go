@@ -14,6 +14,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/lease"
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/predictor/signal"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
@@ -33,6 +34,8 @@ const (
 type Config struct {
 	Region string `yaml:"region" value:"NAME" help:"region whose demand is forecast"`
 	Mode   string `yaml:"mode" help:"forecast-only: metrics show the forecast, but autoscalers get 0; publish: autoscalers get the forecast"`
+
+	Timezone string `yaml:"timezone" help:"time zone whose clock changes regular shows follow, such as Europe/Berlin; empty: the first show after the clocks go forward is not prepared for"`
 
 	Step    time.Duration `yaml:"step" help:"time between two samples of the forecast series"`
 	Tick    time.Duration `yaml:"tick" help:"time between two readings of the demand; step must be a multiple of it"`
@@ -75,7 +78,7 @@ type Plan struct {
 	Drain    time.Duration `yaml:"drain" help:"how long a removed pod keeps running; with per_pod"`
 	Max      float64       `yaml:"max" help:"highest load that is published, whatever is forecast or announced; 0: no limit"`
 
-	Ready      string `yaml:"ready" help:"PromQL for the number of pods that serve; with overloaded"`
+	Ready      string `yaml:"ready" help:"PromQL for the number of pods that serve; with per_pod and demand.prometheus"`
 	Overloaded string `yaml:"overloaded" help:"PromQL that gives 1 or more while a pod is overloaded, otherwise 0; the load per pod is then learnt, starting with per_pod; empty: per_pod does not change"`
 }
 
@@ -114,6 +117,9 @@ func (c Config) Validate() error {
 	}
 	if c.Mode != ForecastOnly && c.Mode != Publish {
 		bad("mode %q: use %s or %s", c.Mode, ForecastOnly, Publish)
+	}
+	if _, err := c.zone(); err != nil {
+		errs = append(errs, err)
 	}
 	if c.Forecast.Method != Ensemble && c.Forecast.Method != EMDARIMA {
 		bad("forecast.method %q: use %s or %s", c.Forecast.Method, Ensemble, EMDARIMA)
@@ -171,6 +177,18 @@ func (c Config) Validate() error {
 		bad("ageing.fresh %s: use two ticks of %s or more; otherwise a single late sample lowers the published load", c.Ageing.Fresh, c.Tick)
 	}
 	return errors.Join(errs...)
+}
+
+// zone returns the time zone of regular shows, or nil if none is set.
+func (c Config) zone() (*time.Location, error) {
+	if c.Timezone == "" {
+		return nil, nil
+	}
+	zone, err := schedule.LoadZone(c.Timezone)
+	if err != nil {
+		return nil, fmt.Errorf("timezone %w", err)
+	}
+	return zone, nil
 }
 
 // horizon in steps.

@@ -15,6 +15,7 @@ var levels = []float64{0.025, 0.05, 0.1, 0.25, 0.5, 0.75, 0.9, 0.95, 0.975, 0.99
 // An engine forecasts the demand of one region. It has no clock and does no I/O.
 type engine struct {
 	cfg      Config
+	zone     *time.Location // nil: not configured
 	levels   []float64
 	f        *forecast.Forecaster
 	forecast forecast.Forecast
@@ -33,6 +34,9 @@ func newEngine(cfg Config) (*engine, error) {
 	level, _ := slices.BinarySearch(e.levels, cfg.Plan.Quantile)
 	e.accuracy = newAccuracy(cfg.horizon(), e.levels, int(day/cfg.Step))
 	var err error
+	if e.zone, err = cfg.zone(); err != nil {
+		return nil, err
+	}
 	if e.plan, err = newPlanner(cfg, &e.forecast, &e.made, level); err != nil {
 		return nil, err
 	}
@@ -56,7 +60,7 @@ func (e *engine) fit(h *history, s *schedule.Schedule) error {
 		return err
 	}
 	e.f, e.made = f, false
-	e.habits = habit.New(h.begin(), h.step, e.cfg.Plan.Lead)
+	e.habits = habit.New(h.begin(), e.zone, h.step, e.cfg.Plan.Lead)
 	e.habits.Add(h.load...)
 	if from := h.first(); from < len(h.load) {
 		var known []float64
@@ -78,7 +82,7 @@ func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 		known = e.rows
 	}
 	if e.habits == nil {
-		e.habits = habit.New(at, e.cfg.Step, e.cfg.Plan.Lead)
+		e.habits = habit.New(at, e.zone, e.cfg.Step, e.cfg.Plan.Lead)
 	}
 	e.habits.Add(y)
 	e.f.Update(y, known)

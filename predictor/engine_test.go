@@ -68,6 +68,7 @@ func TestNightlyShowIsPreparedFor(t *testing.T) {
 	}
 	show := time.Date(2026, 3, 29, 20, 0, 0, 0, berlin).UTC()
 	inEveryMode(t, func(t *testing.T, cfg Config) {
+		cfg.Timezone = berlin.String()
 		follow(t, cfg, show.Add(-7*day-6*time.Hour), show.Add(-time.Hour), show.Add(2*time.Hour), load, func(at time.Time, wanted float64) {
 			lowest, limit := 0.0, 1.3*80_000
 			if at.Before(show.Add(-10 * time.Minute)) {

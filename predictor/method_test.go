@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/barrage-im/barrage/predictor/habit"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -94,7 +95,7 @@ func TestMethodIsChosen(t *testing.T) {
 // If a pod can carry less than configured, the quantile requests more load.
 func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
-	p := &peak{made: &made, perPod: 100, more: 1}
+	p := &peak{made: &made, perPod: 100, more: 1, surge: habit.NewSurgeCeiling(time.Minute, time.Minute)}
 	if got := p.Want(1000, 0); got != 1000 {
 		t.Errorf("wanted %v for a load of 1000", got)
 	}

@@ -27,7 +27,10 @@ type planner interface {
 // method always uses the quantile.
 func newPlanner(cfg Config, f *forecast.Forecast, made *bool, level int) (planner, error) {
 	if cfg.Plan.PerPod == 0 || cfg.Forecast.Method != Ensemble {
-		return &peak{forecast: f, made: made, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, more: 1, tick: cfg.Tick}, nil
+		return &peak{
+			forecast: f, made: made, step: cfg.lead() - 1, level: level, perPod: cfg.Plan.PerPod, more: 1, tick: cfg.Tick,
+			surge: habit.NewSurgeCeiling(cfg.Tick, cfg.Plan.Lead),
+		}, nil
 	}
 	p := &pods{cfg: cfg.capacity()}
 	return p, p.renew()
@@ -43,6 +46,7 @@ type peak struct {
 	more     float64 // configured load per pod / learnt load per pod
 	tick     time.Duration
 	ceiling  habit.Ceiling
+	surge    *habit.SurgeCeiling
 }
 
 func (*peak) Fit([]float64) {}
@@ -62,7 +66,7 @@ func (p *peak) Want(load, announced float64) float64 {
 		want = max(want, p.forecast.Maximum[p.step][p.level])
 	}
 	if !math.IsNaN(load) {
-		want = min(max(want, load), p.ceiling.Pass(p.tick, load, announced))
+		want = min(max(want, load), p.ceiling.Pass(p.tick, load, announced), max(announced, p.surge.Observe(load)))
 	}
 	return want * p.more
 }

@@ -416,6 +416,7 @@ func TestConfigurationsThatCannotWork(t *testing.T) {
 	for wantText, change := range map[string]func(*Config){
 		"region:":        func(c *Config) { c.Region = "" },
 		"mode":           func(c *Config) { c.Mode = "direct" },
+		"timezone":       func(c *Config) { c.Timezone = "Europe/Berln" },
 		"is a day":       func(c *Config) { c.Step = 7 * time.Minute },
 		"tick":           func(c *Config) { c.Tick = 25 * time.Second },
 		"horizon":        func(c *Config) { c.Horizon = 5 * time.Hour },

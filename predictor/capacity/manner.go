@@ -38,9 +38,11 @@ const (
 // choose returns how many pods a fleet should have, if it has "have" pods now and
 // needs at least "need".
 func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *float64) int {
-	maxPods := c.maxPods
+	ceiling := min(c.maxPods, c.whole(b.ceiling))
+	maxPods := ceiling
 	if m == reactive {
-		need = max(need, min(maxPods, max(c.reserve(b, have), c.whole(minHeadroom*b.highest))))
+		// The reserve is for the next burst, so the height of the last one does not limit it.
+		need = max(need, min(c.maxPods, max(c.reserve(b, have), c.whole(minHeadroom*b.highest))))
 		maxPods = min(maxPods, c.whole(maxHeadroom*b.usual))
 	}
 	want := need
@@ -52,7 +54,7 @@ func (c *decider) choose(b *PolicySet, m manner, have, need int, allowance *floa
 	if want < min(have, maxPods) {
 		want = max(want, min(have, maxPods, c.zoned(c.cheapest(&b.keepPods, 1))))
 	}
-	for n := min(have, c.maxPods); n > want; n-- {
+	for n := min(have, ceiling); n > want; n-- {
 		if b.again.exceeds(float64(n-1)*c.perPod) >= bridge {
 			want = n
 		}

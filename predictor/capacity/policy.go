@@ -10,8 +10,10 @@
 package capacity
 
 import (
+	"math"
 	"time"
 
+	"github.com/barrage-im/barrage/predictor/habit"
 	"github.com/barrage-im/barrage/predictor/series"
 )
 
@@ -83,6 +85,9 @@ type PolicySet struct {
 	outliers                     series.Outliers
 	doubted                      bool // the newest load may be wrong, so nothing was learnt from it
 	deciders                     []*decider
+
+	surge   *habit.SurgeCeiling
+	ceiling float64 // the newest result of surge
 }
 
 // NewPolicySet returns a set with the policy of cfg, and one more policy for each further
@@ -94,6 +99,7 @@ func NewPolicySet(cfg Config, prices ...float64) (*PolicySet, error) {
 	lead := cfg.ticks(cfg.Startup)
 	back := lead + cfg.ticks(cfg.Drain)
 	b := &PolicySet{f: newForecaster(int(cfg.Step/cfg.Tick), cfg.Seasons, window{lead, lead}, window{0, lead - 1}, window{0, back})}
+	b.surge, b.ceiling = habit.NewSurgeCeiling(cfg.Tick, cfg.Startup), math.Inf(1)
 	b.outliers = series.NewOutliers(cfg.Tick)
 	b.deciders = append(b.deciders, newDecider(cfg))
 	for _, price := range prices {
@@ -116,6 +122,7 @@ func (b *PolicySet) Fit(history []float64) {
 		if i < recalled {
 			return
 		}
+		b.ceiling = b.surge.Observe(load)
 		b.see()
 		if b.fresh {
 			for _, c := range b.deciders {
@@ -136,6 +143,7 @@ func (b *PolicySet) Observe(load float64) {
 		return
 	}
 	b.f.observe(load)
+	b.ceiling = b.surge.Observe(load)
 	b.see()
 }
 

@@ -128,7 +128,7 @@ func TestToolsRefuseWhatCannotBeRun(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"backtest", "give one file"},
 		{"backtest --plot x.svg " + good + " " + good, "give one file"},
-		{"simulate --plot x.svg " + good, "one --startup"},
+		{"simulate --plot x.svg --startup 90s,300s " + good, "one --startup"},
 		{"backtest nowhere.csv", "no such file"},
 		{"backtest " + good + " --horizon 0", "horizon 0: use 1 to"},
 		{"backtest " + good + " --horizon 9999", "use 1 to 256"},
@@ -145,6 +145,7 @@ func TestToolsRefuseWhatCannotBeRun(t *testing.T) {
 		{"simulate " + good + " --violated 200", "use percent"},
 		{"simulate " + good + " --target 2", "target 2"},
 		{"simulate " + good + " --told hearsay", "use ensemble or emd-arima"},
+		{"simulate made:shows --show-timezone Berln", "is not known"},
 		{"simulate made:waves", "use one of bursts, calls, festival, raids, shows, spikes, square"},
 		{"simulate made:bursts:x", "as in made:bursts:7"},
 		{"serve-lines " + good, "unexpected argument"},
@@ -190,7 +191,7 @@ func lineResponses(t *testing.T, in string) []map[string]any {
 	return responses
 }
 
-// A nightly show starts an hour earlier once Europe has summer time. Only start tells that it has begun.
+// A nightly show starts an hour earlier once Europe has summer time. Only start and timezone tell that it has begun.
 func TestStartDatesTheHistoryOfLines(t *testing.T) {
 	const perHour = 12
 	history := make([]int, (8*24+18)*perHour-1) // until 17:55 on the ninth day
@@ -204,7 +205,13 @@ func TestStartDatesTheHistoryOfLines(t *testing.T) {
 	opening := func(start string) string {
 		return fmt.Sprintf(`{"trace":"x","tick_s":15,"step_s":300,"capacity":100,"startup_s":300,"drain_s":120,"min":2,%s"history":%s}`+"\n", start, loads)
 	}
-	for start, show := range map[string]bool{`"start":"2026-03-21T00:00:00Z",`: true, `"start":"2026-06-21T00:00:00Z",`: false, "": false} {
+	for start, show := range map[string]bool{
+		`"start":"2026-03-21T00:00:00Z","timezone":"Europe/Berlin",`: true,
+		`"start":"2026-06-21T00:00:00Z","timezone":"Europe/Berlin",`: false,
+		`"start":"2026-03-21T00:00:00Z","timezone":"Asia/Tokyo",`:    false,
+		`"start":"2026-03-21T00:00:00Z",`:                            false,
+		"":                                                           false,
+	} {
 		a := lineResponses(t, opening(start)+`{"t":0,"metric":1000,"replicas":12,"ready":12}`)
 		if desired, ok := a[1]["desired"].(float64); !ok || (desired >= 80) != show {
 			t.Errorf("with %s: %v", start, a)

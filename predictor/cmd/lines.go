@@ -35,7 +35,8 @@ type lineOpening struct {
 	Min      int       `json:"min"`
 	Periods  []int     `json:"season_steps"`
 	History  []float64 `json:"history"`
-	Start    time.Time `json:"start"` // of the history; optional
+	Start    time.Time `json:"start"`    // of the history; optional
+	Timezone string    `json:"timezone"` // of regular shows; optional
 }
 
 // A lineQuestion is a line after the first one.

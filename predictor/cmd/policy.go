@@ -1,6 +1,8 @@
 package cmd
 
 import (
+	"errors"
+	"fmt"
 	"math"
 	"time"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/barrage-im/barrage/predictor/capacity"
 	"github.com/barrage-im/barrage/predictor/habit"
 	"github.com/barrage-im/barrage/predictor/study/sim"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
 // metricTicks is the number of ticks over which a replay's metric is averaged.
@@ -79,16 +82,28 @@ type replayedPolicies struct {
 }
 
 // newReplayedPolicies fits a policy for cfg, and one for each price, to a history that begins at start.
-func newReplayedPolicies(cfg capacity.Config, start time.Time, history []float64, prices ...float64) (*replayedPolicies, error) {
+func newReplayedPolicies(cfg capacity.Config, start time.Time, zone *time.Location, history []float64, prices ...float64) (*replayedPolicies, error) {
 	set, err := capacity.NewPolicySet(cfg, prices...)
 	if err != nil {
 		return nil, err
 	}
-	p := &replayedPolicies{set: set, habits: habit.New(start, cfg.Step, cfg.Startup), perStep: int(cfg.Step / cfg.Tick)}
+	p := &replayedPolicies{set: set, habits: habit.New(start, zone, cfg.Step, cfg.Startup), perStep: int(cfg.Step / cfg.Tick)}
 	set.Fit(history)
 	p.habits.Add(history...)
 	p.expected = p.habits.Expected()
 	return p, nil
+}
+
+// loadZone returns the time zone of regular shows, or nil for an empty name.
+func loadZone(name string) (*time.Location, error) {
+	if name == "" {
+		return nil, nil
+	}
+	zone, err := schedule.LoadZone(name)
+	if err != nil {
+		return nil, fmt.Errorf("timezone %w", err)
+	}
+	return zone, nil
 }
 
 // observe begins a tick. NaN means that the metric is not known.
@@ -116,7 +131,7 @@ func (p *replayedPolicies) decide(i, replicas, ready int) capacity.Decision {
 // own replays the capacity policy with the default configuration and at each price.
 func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (policyResult, error) {
 	r := policyResult{Name: "barrage"}
-	all, err := newReplayedPolicies(policyOf(t, perPod, s), t.Start, t.History, prices()...)
+	all, err := newReplayedPolicies(policyOf(t, perPod, s), t.Start, t.Zone, t.History, prices()...)
 	if err != nil {
 		return r, err
 	}
@@ -142,7 +157,14 @@ type linePolicy struct{ *replayedPolicies }
 func newLinePolicy(o lineOpening) (*linePolicy, error) {
 	c := policyOf(&sim.Trace{StepSeconds: o.Step, Seasons: o.Periods}, o.Capacity, sim.Settings{StartupSeconds: o.Startup, DrainSeconds: o.Drain, Min: o.Min})
 	c.Tick = time.Duration(o.Tick) * time.Second
-	p, err := newReplayedPolicies(c, o.Start, o.History)
+	zone, err := loadZone(o.Timezone)
+	if err != nil {
+		return nil, err
+	}
+	if zone != nil && o.Start.IsZero() {
+		return nil, errors.New("timezone without start: give the time of the history's first sample")
+	}
+	p, err := newReplayedPolicies(c, o.Start, zone, o.History)
 	return &linePolicy{p}, err
 }
 

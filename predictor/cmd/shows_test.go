@@ -23,7 +23,11 @@ func replayMade(t *testing.T, kind string, seed uint64, startup int) (need []flo
 		t.Fatal(err)
 	}
 	s, perPod := sim.Settings{StartupSeconds: startup, DrainSeconds: 120, Min: 2}, trace.Capacity()
-	p, err := newReplayedPolicies(policyOf(trace, perPod, s), sim.MadeStart(kind), trace.History)
+	zone, err := loadZone(sim.MadeZone)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := newReplayedPolicies(policyOf(trace, perPod, s), sim.MadeStart(kind), zone, trace.History)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ type simulateOptions struct {
 	Source   sourceOptions `yaml:",inline"`
 	Events   eventOptions  `yaml:",inline"`
 	Test     int           `yaml:"test" help:"number of samples at the end of the series that are replayed; 0: a quarter of the series"`
-	Startup  []string      `yaml:"startup" help:"time from the scaling decision until a pod is ready; one or more"`
+	Startup  []string      `yaml:"startup" help:"time from the scaling decision until a pod is ready; one or more; --plot uses only the first default"`
 	Drain    time.Duration `yaml:"drain" help:"how long a removed pod still runs and costs"`
 	Min      int           `yaml:"min" help:"minimum number of pods"`
 	Capacity float64       `yaml:"capacity" help:"load that one pod can handle; 0: chosen so that 50 pods cover the load 99 % of the time"`
@@ -30,6 +30,8 @@ type simulateOptions struct {
 	Violated []string      `yaml:"violated" help:"compare costs at these percentages of minutes with too few pods"`
 	Told     []string      `yaml:"told" help:"also replay an HPA that gets the forecast of this method as a metric: ensemble, emd-arima"`
 	Plot     string        `yaml:"plot" value:"FILE" help:"file for a plot of replicas and load, and of the cost at each share of minutes with too few pods (.svg or .png)"`
+
+	ShowTimezone string `yaml:"show_timezone" help:"time zone whose clock changes regular shows follow, like the service's timezone; empty: that of --timezone"`
 
 	levels   []float64
 	startups []time.Duration
@@ -67,7 +69,8 @@ func (o *simulateOptions) Validate() error {
 		}
 		o.levels = append(o.levels, v)
 	}
-	return errors.Join(o.Source.Validate(), plot.CheckName(o.Plot), checkForecastMethods(o.Told))
+	_, err := loadZone(o.ShowTimezone)
+	return errors.Join(err, o.Source.Validate(), plot.CheckName(o.Plot), checkForecastMethods(o.Told))
 }
 
 const maxPods = 100_000
@@ -89,6 +92,9 @@ func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
 	}
 	if err := o.Events.read(c); err != nil {
 		return err
+	}
+	if o.Plot != "" && !c.Given("startup") && slices.Equal(o.Startup, defaultSimulate().Startup) {
+		o.startups = o.startups[:1]
 	}
 	if len(names)*len(o.startups) > 1 && o.Plot != "" {
 		return ops.Usagef("a plot needs exactly one series and one start-up time: give one file and one --startup")
@@ -113,19 +119,34 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	if err != nil {
 		return nil, err
 	}
-	test := cmp.Or(o.Test, len(y.Values)/testShare)
-	seasons, err := o.Source.seasons(y.Step, len(y.Values)-test)
-	if err != nil {
-		return nil, err
+	if n := trimMissing(&y); n > 0 {
+		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples at the start or end are not replayed\n", name, n)
 	}
 	if n := fill(y.Values); n > 0 {
 		_, _ = fmt.Fprintf(c.Err, "%s: %d missing samples were interpolated\n", name, n)
+	}
+	test := cmp.Or(o.Test, len(y.Values)/testShare)
+	if step := replayStep(y.Step); step != y.Step {
+		_, _ = fmt.Fprintf(c.Err, "%s: resampled from steps of %v to %v\n", name, y.Step, step)
+		test = int(math.Ceil(float64(test) * float64(y.Step) / float64(step)))
+		y = resample(y, step)
+	}
+	seasons, err := o.Source.seasons(y.Step, len(y.Values)-test)
+	if err != nil {
+		return nil, err
 	}
 	trace, err := sim.NewTrace(traceName(name), y.Values, int(y.Step/time.Second), test, seasons)
 	if err != nil {
 		return nil, err
 	}
 	trace.Start = y.Start
+	zone := cmp.Or(o.ShowTimezone, o.Source.Table.Zone)
+	if zone == "" && strings.HasPrefix(name, madePrefix) {
+		zone = sim.MadeZone
+	}
+	if trace.Zone, err = loadZone(zone); err != nil {
+		return nil, err
+	}
 	o.Events.known(c, y, 0) // for its warning
 	for _, startup := range o.startups {
 		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
@@ -156,7 +177,7 @@ func traceName(file string) string {
 	return strings.TrimSuffix(base(file), ".csv")
 }
 
-// fill interpolates missing samples linearly, and returns their number.
+// fill interpolates missing samples linearly, and returns their number. The first and the last sample must exist.
 func fill(y []float64) (n int) {
 	last := -1
 	for i, v := range y {
@@ -165,15 +186,9 @@ func fill(y []float64) (n int) {
 			continue
 		}
 		for k := last + 1; k < i; k++ {
-			y[k] = v
-			if last >= 0 {
-				y[k] = y[last] + (v-y[last])*float64(k-last)/float64(i-last)
-			}
+			y[k] = y[last] + (v-y[last])*float64(k-last)/float64(i-last)
 		}
 		last = i
-	}
-	for k := last + 1; k < len(y) && last >= 0; k++ {
-		y[k] = y[last]
 	}
 	return n
 }

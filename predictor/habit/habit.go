@@ -39,7 +39,8 @@ var periods = [...]period{{day, 7, 3}, {week, 4, 2}}
 
 // A Finder gets one sample after another. It is not safe for concurrent use.
 type Finder struct {
-	start    time.Time // of the first sample; zero: not known
+	start    time.Time      // of the first sample; zero: not known
+	zone     *time.Location // of the audience; nil: not known
 	every    time.Duration
 	lead     int // samples
 	slack    int // punctual, in samples
@@ -49,10 +50,11 @@ type Finder struct {
 	steps    []step    // by time
 }
 
-// New returns a Finder for samples that begin at start, which is zero if the date is not known. lead is how long
-// before a step it is expected.
-func New(start time.Time, every, lead time.Duration) *Finder {
-	f := &Finder{start: start, every: every, outliers: series.NewOutliers(every)}
+// New returns a Finder for samples that begin at start, which is zero if the date is not known. Habits follow the
+// clock changes of zone; if it is nil, a change is only noticed from the load. lead is how long before a step it is
+// expected.
+func New(start time.Time, zone *time.Location, every, lead time.Duration) *Finder {
+	f := &Finder{start: start, zone: zone, every: every, outliers: series.NewOutliers(every)}
 	f.lead, f.slack = f.samples(lead)+1, f.samples(punctual) // a step may begin just after the sample before it
 	return f
 }
@@ -162,10 +164,12 @@ func (f *Finder) hasMoved(usual, sample int, p period) bool {
 	if cameThen && !cameAsUsual {
 		return true
 	}
-	if f.start.IsZero() {
+	if f.start.IsZero() || f.zone == nil {
 		_, came := f.near(usual)
 		return usual < sample && !came
 	}
-	at := f.start.Add(time.Duration(sample) * f.every)
-	return clocksWentBack(at.Add(-p.length), at, time.Duration(sample-usual)*f.every)
+	at := f.start.Add(time.Duration(sample) * f.every).In(f.zone)
+	_, before := at.Add(-p.length).Zone()
+	_, after := at.Zone()
+	return time.Duration(before-after)*time.Second == time.Duration(sample-usual)*f.every
 }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+	_ "time/tzdata"
 )
 
 const base, crowd = 1000.0, 9000.0
@@ -61,6 +62,7 @@ func TestShowsAreExpected(t *testing.T) {
 	}{
 		"every night":                 {"UTC", "2026-01-05", 10, nightly, 1, false, 3, 0},
 		"the crowd takes 5 minutes":   {"UTC", "2026-01-05", 10, nightly, 5, false, 3, 0},
+		"clocks change elsewhere":     {"Asia/Tokyo", "2026-03-02", 35, nightly, 1, false, 3, 0},
 		"every week":                  {"UTC", "2026-01-05", 35, weekly, 1, false, 2, 0},
 		"on workdays":                 {"UTC", "2026-01-05", 14, workdays, 1, false, 3, 40},
 		"spring in Europe":            {"Europe/London", "2026-03-20", 20, nightly, 1, false, 3, 100},
@@ -82,7 +84,7 @@ func TestShowsAreExpected(t *testing.T) {
 		if c.undated {
 			known = time.Time{}
 		}
-		prepared, inVain := watch(New(known, time.Minute, 2*time.Minute), start, c.days, c.begins, c.ramp)
+		prepared, inVain := watch(New(known, zone, time.Minute, 2*time.Minute), start, c.days, c.begins, c.ramp)
 		missed := 0
 		for _, ok := range prepared {
 			if !ok {
@@ -97,7 +99,7 @@ func TestShowsAreExpected(t *testing.T) {
 
 func TestEndedShowExpires(t *testing.T) {
 	start := time.Date(2026, 1, 5, 0, 0, 0, 0, time.UTC)
-	f := New(start, time.Minute, 2*time.Minute)
+	f := New(start, time.UTC, time.Minute, 2*time.Minute)
 	never := func(time.Time) bool { return false }
 	watch(f, start, 10, nightly, 1)
 	watch(f, start, 5, never, 1)
@@ -111,7 +113,7 @@ func TestEndedShowExpires(t *testing.T) {
 
 func TestStepsAtRandomAreNoHabit(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	f, expected := New(time.Time{}, time.Minute, 2*time.Minute), 0
+	f, expected := New(time.Time{}, nil, time.Minute, 2*time.Minute), 0
 	const days = 28
 	for i, until := 0, 0; i < days*1440; i++ {
 		if random.IntN(120) == 0 {

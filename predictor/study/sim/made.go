@@ -34,6 +34,9 @@ func MadeKinds() []string {
 	return slices.Sorted(maps.Keys(made))
 }
 
+// MadeZone is the time zone whose clock changes the generated loads follow.
+const MadeZone = "Europe/Berlin"
+
 // MadeStart returns the time of the first sample of a kind of load.
 func MadeStart(kind string) time.Time {
 	if kind == "shows" {

@@ -11,7 +11,8 @@ import (
 // A Trace is a load in equal steps, and the same load in ticks.
 type Trace struct {
 	Name        string
-	Start       time.Time // of the history; zero: not known
+	Start       time.Time      // of the history; zero: not known
+	Zone        *time.Location // of regular shows; nil: not known
 	StepSeconds int
 	Seasons     []int     // steps per day and per week
 	History     []float64 // steps before the test, which policies may use from the start
