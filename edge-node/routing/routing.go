@@ -79,8 +79,12 @@ func (r *Router) RedirectsClients() bool {
 // may be blocked in their network.
 func (r *Router) OtherEndpoints(udp bool) []string {
 	o := r.routes()
-	urls := make([]string, 0, min(len(o.own)+len(o.others), maxHints))
-	for _, list := range [][]string{o.own, o.others} {
+	own := o.own
+	if r.limited(o) {
+		own = o.waiting
+	}
+	urls := make([]string, 0, min(len(own)+len(o.others), maxHints))
+	for _, list := range [][]string{own, o.others} {
 		if len(list) == 0 {
 			continue
 		}
@@ -116,6 +120,7 @@ type routes struct {
 	left     bool     // the clients must move to other regions
 	draining bool     // they move only as far as there is room
 	own      []string // URLs of other edges in this region
+	waiting  []string // the same if it is not active; they accept clients while its drain is limited
 	others   []string // URLs of edges in other regions
 	balanced bool     // this edge shares a URL with others, so it is behind a load balancer
 }
@@ -147,20 +152,24 @@ func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
 		}
 	}
 	for _, e := range state.GetEdges() {
-		if e.GetDraining() || sameEdge(e, me) || !anywhere && !rpc.InActiveRegion(state, e.GetRegion()) {
+		if e.GetDraining() || sameEdge(e, me) {
 			continue
 		}
 		urls := e.GetEndpoints()
 		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
 			urls = balanced
 		}
-		list := &o.others
-		if e.GetRegion() == region {
-			list = &o.own
+		usable, local := anywhere || rpc.InActiveRegion(state, e.GetRegion()), e.GetRegion() == region
+		switch {
+		case usable && local:
+			o.own = append(o.own, urls...)
+		case usable:
+			o.others = append(o.others, urls...)
+		case local:
+			o.waiting = append(o.waiting, urls...)
 		}
-		*list = append(*list, urls...)
 	}
-	o.own, o.others = distinct(o.own), distinct(o.others)
+	o.own, o.waiting, o.others = distinct(o.own), distinct(o.waiting), distinct(o.others)
 	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(me.GetEndpoints(), func(url string) bool {
 		return slices.Contains(o.own, url) || slices.Contains(o.others, url)
 	})

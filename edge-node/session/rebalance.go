@@ -57,10 +57,10 @@ func (s *Server) watchShare() {
 			load = s.rebalance(share)
 		}
 		switch {
-		case !s.Rebalance:
-			load.State = rpc.EdgeLoad_OFF
 		case !served:
 			load.State = rpc.EdgeLoad_UNAVAILABLE
+		case !s.Rebalance:
+			load.State = rpc.EdgeLoad_OFF
 		case s.Core.State().GetLevel() < rpc.LevelRebalancing:
 			load.State = rpc.EdgeLoad_OFF
 		}
