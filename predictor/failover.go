@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,19 +18,25 @@ const (
 	failoverNone    = "none"
 )
 
-// demandLife is how long the last demand is used while no federation process reports one. It
-// outlasts the failover of a region, which may take that process down.
+// demandLife is how long a demand applies after it was reported. It outlasts the failover of a region,
+// during which nobody counts the clients that are offline, and the federation process may be down.
 const demandLife = 10 * time.Minute
 
 // failover adds the clients of other regions to the announced load. They are not events, because
 // the forecast must not learn from them.
 type failover struct {
-	mu      sync.Mutex // guards the fields below
-	own     float64    // clients of these edges
-	extra   float64    // clients that they should have room for besides
-	at      time.Time
-	missing bool // the last response had no demand for this region
+	mu      sync.Mutex       // guards the fields below
+	recent  []failoverDemand // the oldest first
+	missing bool             // the last response had no demand for this region
 }
+
+type failoverDemand struct {
+	own   float64 // clients of these edges
+	extra float64 // clients that they should have room for besides; > 0
+	at    time.Time
+}
+
+func (d failoverDemand) expired() bool { return time.Since(d.at) > demandLife }
 
 // update takes this region's demand from a response of events_url. It returns the response without
 // the demands, which change all the time and are not stored.
@@ -53,10 +60,11 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	d, found := demands[cfg.Region]
-	if !found && !f.missing && cfg.Failover == failoverReserve {
-		log.Warn("events_url reports no load for this region, so the reserve is not known; check that the region is active and named as on its edges, and upgrade barrage federation", "region", cfg.Region)
+	expected := cfg.Failover == failoverReserve || cfg.Failover != failoverNone && len(demands) > 0
+	if expected && !found && !f.missing {
+		log.Warn("events_url reports no load for this region, so it gets no capacity for the clients of others; check that the region is active and named as on its edges, and upgrade barrage federation", "region", cfg.Region)
 	}
-	f.missing = !found
+	f.missing = expected && !found
 	if demands == nil || cfg.Failover == failoverNone {
 		return
 	}
@@ -64,18 +72,25 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 	if cfg.Failover == failoverReserve {
 		extra = d.Reserve
 	}
-	if (extra > 0) != (f.extra > 0) {
+	f.recent = slices.DeleteFunc(f.recent, failoverDemand.expired)
+	if extra == 0 {
+		return
+	}
+	if len(f.recent) == 0 {
 		log.Info("capacity for the clients of other regions", "clients", extra, "from_drains", d.Incoming)
 	}
-	f.own, f.extra, f.at = float64(d.Clients)*cfg.EventsShare, float64(extra)*cfg.EventsShare, time.Now()
+	f.recent = append(f.recent, failoverDemand{float64(d.Clients) * cfg.EventsShare, float64(extra) * cfg.EventsShare, time.Now()})
 }
 
 // addTo raises the load of the announced events, which includes the region's own clients.
 func (f *failover) addTo(announced float64) float64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.extra == 0 || time.Since(f.at) > demandLife {
-		return announced
+	load := announced
+	for _, d := range f.recent {
+		if !d.expired() {
+			load = max(load, max(announced, d.own)+d.extra)
+		}
 	}
-	return max(announced, f.own) + f.extra
+	return load
 }

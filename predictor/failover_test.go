@@ -23,6 +23,8 @@ func TestFailoverRaisesFloor(t *testing.T) {
 			}
 			const draining = `,"regions":{"us":{"clients":8000,"incoming":20000,"reserve":50000}}`
 			expect(draining, want)
+			expect(`,"regions":{"us":{"clients":8000}}`, want) // the other region is lost, and its clients are offline
+			time.Sleep(demandLife + time.Second)
 			expect(`,"regions":{"us":{"clients":28000}}`, 0)
 			expect(draining, want)
 			if got := s.feed.failover.addTo(5000); want > 0 && got != want+1000 {
