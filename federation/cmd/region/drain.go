@@ -140,6 +140,8 @@ func remains(v regionView) string {
 		switch {
 		case !e.Draining && v.Failover.Missing == 0:
 			left = append(left, fmt.Sprintf("%s keeps its clients: it has not received the change yet, waits until moved clients are counted, or no other active region has an edge", name))
+		case e.Draining && e.Sessions > 0 && v.Failover.Missing > 0:
+			left = append(left, fmt.Sprintf("%s sends its clients away without waiting for room: it is stopping, or it or its core node is not upgraded", name))
 		case e.Sessions > 0:
 			left = append(left, human.Count(e.Sessions, "session", "sessions")+" on "+name)
 		}
