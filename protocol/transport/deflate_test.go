@@ -46,15 +46,17 @@ func TestOffersOfCompression(t *testing.T) {
 		pmd + "\r\nUser-Agent: Mozilla/5.0 (Macintosh; Intel Mac OS X 15_1) Version/15.4 Safari/605.1.15": true,
 		pmd + "\r\nUser-Agent: Mozilla/5.0 (Macintosh) Version/15.3 Safari/605.1.15":                      false,
 		pmd + "\r\nUser-Agent: Mozilla/5.0 (iPhone; CPU iPhone OS 15_0_2 like Mac OS X) CriOS/94":         false,
-		"":                                                       false,
-		"x-webkit-deflate-frame":                                 false,
-		pmd + "; server_max_window_bits=10":                      false,
-		pmd + "; server_max_window_bits=15":                      false,
-		pmd + "; client_max_window_bits=7":                       false,
-		pmd + "; client_max_window_bits=16":                      false,
-		pmd + "; client_max_window_bits=09":                      false,
-		pmd + "; client_no_context_takeover=1":                   false,
-		pmd + "; later":                                          false,
+
+		"":                                     false,
+		"x-webkit-deflate-frame":               false,
+		pmd + "; server_max_window_bits=10":    false,
+		pmd + "; server_max_window_bits=15":    false,
+		pmd + "; client_max_window_bits=7":     false,
+		pmd + "; client_max_window_bits=16":    false,
+		pmd + "; client_max_window_bits=09":    false,
+		pmd + "; client_no_context_takeover=1": false,
+		pmd + "; later":                        false,
+
 		pmd + "; client_max_window_bits; client_max_window_bits": false,
 	} {
 		for _, on := range []bool{true, false} {
