@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/rpc"
+	actions "github.com/barrage-im/barrage/protocol/action"
 )
 
 func TestKindsHaveOneRowEach(t *testing.T) {
@@ -37,7 +37,8 @@ func TestKindsHaveOneRowEach(t *testing.T) {
 }
 
 func TestActionsHaveOneHandlerEach(t *testing.T) {
-	got, want := slices.Sorted(maps.Keys(New(1).moderator.actions)), slices.Sorted(slices.Values(rpc.ActionNames()))
+	names := actions.Names(func(actions.Action) bool { return true })
+	got, want := slices.Sorted(maps.Keys(New(1).moderator.actions)), slices.Sorted(slices.Values(names))
 	if !slices.Equal(got, want) {
 		t.Errorf("handlers for %v, want %v", got, want)
 	}

@@ -15,9 +15,6 @@ type Action = action.Action
 // ActionOf returns the action with a name, and whether it exists.
 func ActionOf(name string) (Action, bool) { return action.Lookup(name) }
 
-// ActionNames returns the names of all actions, including those that only servers send.
-func ActionNames() []string { return action.Names(func(Action) bool { return true }) }
-
 // Actions are the moderation actions that operators request by name.
 var Actions = action.Names(Action.FromOperator)
 
