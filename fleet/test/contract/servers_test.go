@@ -89,9 +89,7 @@ func newGoServer(t *testing.T, room string) server {
 func startNode(t *testing.T) opener {
 	const sdk = "../../../protocol/js"
 	node, esbuild, bundle := need.Program(t, "node"), sdk+"/node_modules/.bin/esbuild", filepath.Join(t.TempDir(), "server.cjs")
-	if _, err := os.Stat(esbuild); err != nil {
-		t.Skip("needs npm packages; run: npm ci --prefix protocol/js")
-	}
+	need.NPM(t, sdk)
 	for _, dir := range []string{"/src", "/src/testing", "/test/contract"} {
 		_, err := os.ReadDir(sdk + dir) // a change in it then invalidates go test's cache
 		must(t, err)

@@ -37,7 +37,7 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 	t.Parallel()
 	const floor, high, low = 2 * time.Second, 11 * time.Second, 4 * time.Second
 	node := need.Program(t, "node")
-	installed(t, webDir)
+	need.NPM(t, webDir)
 	old := releases[slices.IndexFunc(releases, func(r release) bool { return r.name == "0.2.0" })]
 	bundles := map[string]string{
 		"current": "../" + sdkDir + "/barrage.js", // the script runs in webDir

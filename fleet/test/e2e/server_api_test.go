@@ -27,7 +27,7 @@ func TestClientsGeneratedFromTheOpenAPIDocuments(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := need.Program(t, "node")
-	installed(t, webDir)
+	need.NPM(t, webDir)
 	d := startDev(t)
 	console := d.console(t)
 	tokens := []string{"TOKEN=" + d.backEndToken(t), "ADMIN_TOKEN=" + strings.TrimPrefix(console.Fragment, "token=")}

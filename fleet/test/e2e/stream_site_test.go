@@ -13,6 +13,6 @@ func TestStreamSite(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	node := browser(t)
-	installed(t, sdkDir)
+	need.NPM(t, sdkDir)
 	script(t, node, "stream-site.mjs", rig.Binary(t))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -74,16 +73,8 @@ func browser(t *testing.T) string {
 	if chromium() == "" {
 		t.Skip("needs the program chromium, which is not in PATH; CHROMIUM may name it, or Chrome")
 	}
-	installed(t, webDir)
+	need.NPM(t, webDir)
 	return node
-}
-
-// installed skips the test unless the npm packages of a folder are installed.
-func installed(t *testing.T, dir string) {
-	t.Helper()
-	if _, err := os.Stat(dir + "/node_modules/.package-lock.json"); err != nil {
-		t.Skipf("needs npm packages; run: npm ci --prefix %s", filepath.Join("fleet/test/e2e", dir))
-	}
 }
 
 func TestPageDeliversAMessage(t *testing.T) {
@@ -98,7 +89,7 @@ func TestPageDeliversAMessage(t *testing.T) {
 func TestBrowser(t *testing.T) {
 	need.Tier(t, need.Slow)
 	node := browser(t)
-	installed(t, sdkDir)
+	need.NPM(t, sdkDir)
 	d := startDev(t, "--quic", "127.0.0.1:0")
 	d.moderator(t)
 	web := devWebTransport.FindStringSubmatch(d.Output(t))

@@ -120,7 +120,7 @@ func TestWebhookReceivers(t *testing.T) {
 func TestOfficialLibraryVerifiesPublicKeys(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	installed(t, webDir)
+	need.NPM(t, webDir)
 	pair := signature.SigningKey{Webhook: "shop", Secret: make([]byte, 32), Private: ed25519.NewKeyFromSeed(make([]byte, 32))}
 	header, body := http.Header{}, `{"text":"hé"}`
 	signature.Sign(header, "msg_1", time.Now(), []byte(body), pair)

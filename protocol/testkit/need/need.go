@@ -5,6 +5,7 @@ package need
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 )
 
@@ -30,5 +31,13 @@ func Root(t testing.TB, reason string) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root " + reason)
+	}
+}
+
+// NPM skips the test unless the npm packages of a folder are installed.
+func NPM(t testing.TB, dir string) {
+	t.Helper()
+	if _, err := os.Stat(filepath.Join(dir, "node_modules", ".package-lock.json")); err != nil {
+		t.Skipf("needs the npm packages in %s; run make test, which installs them", dir)
 	}
 }
