@@ -6,12 +6,11 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/barrage-im/barrage/predictor/adapter"
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/emdarima"
 	"github.com/barrage-im/barrage/predictor/forecast"
 	"github.com/barrage-im/barrage/predictor/keda"
-	"github.com/barrage-im/barrage/predictor/lease"
+	"github.com/barrage-im/barrage/predictor/kubeconf"
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/predictor/signal"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
@@ -44,6 +43,7 @@ type Config struct {
 
 	State      string        `yaml:"state" value:"FILE" help:"file that stores the history for a restart; empty: the history is read from Prometheus again"`
 	StateEvery time.Duration `yaml:"state_every" help:"how often the file is written"`
+	Seed       string        `yaml:"seed" value:"FILE" help:"table of times and connections, such as a CSV file, that is learnt if there is no stored history; empty: none"`
 
 	Events      string  `yaml:"events" value:"FILE" help:"YAML or JSON file with announced events; it is read again when it changes; empty: none"`
 	EventsURL   string  `yaml:"events_url" value:"URL" help:"where the admin API's events are read: /events on the ops listener of barrage federation, such as http://127.0.0.1:8090/events; empty: nowhere"`
@@ -52,14 +52,14 @@ type Config struct {
 
 	Forecast Forecast `yaml:"forecast"`
 
-	Plan    Plan           `yaml:"plan"`
-	Demand  demand.Config  `yaml:"demand"`
-	Ageing  signal.Ageing  `yaml:"ageing"`
-	KEDA    keda.Config    `yaml:"keda"`
-	Adapter adapter.Config `yaml:"adapter"`
-	Lease   lease.Config   `yaml:"lease"`
-	Ops     ops.Config     `yaml:"ops"`
-	Log     ops.LogConfig  `yaml:"log"`
+	Plan    Plan             `yaml:"plan"`
+	Demand  demand.Config    `yaml:"demand"`
+	Ageing  signal.Ageing    `yaml:"ageing"`
+	KEDA    keda.Config      `yaml:"keda"`
+	Adapter kubeconf.Adapter `yaml:"adapter"`
+	Lease   kubeconf.Lease   `yaml:"lease"`
+	Ops     ops.Config       `yaml:"ops"`
+	Log     ops.LogConfig    `yaml:"log"`
 
 	DeletionCost DeletionCost `yaml:"deletion_cost"`
 }
@@ -89,7 +89,7 @@ func Default() Config {
 		Step: time.Minute, Tick: 15 * time.Second, Horizon: 15 * time.Minute, History: 28 * day,
 		StateEvery: 5 * time.Minute, EventsShare: 1, Forecast: Forecast{Method: Ensemble},
 		Plan:   Plan{Lead: 2 * time.Minute, Quantile: 0.95, Short: 0.5, Drain: 2 * time.Minute, Ready: "count(" + demand.Metric + ")"},
-		Demand: demand.Default(), Ageing: signal.Default(), Lease: lease.Default(),
+		Demand: demand.Default(), Ageing: signal.Default(), Lease: kubeconf.DefaultLease(),
 		Ops: ops.Config{Listen: "127.0.0.1:8070"}, Log: ops.DefaultLog(),
 		DeletionCost: defaultDeletionCost(),
 	}
@@ -225,4 +225,8 @@ func (c Config) forecaster(levels []float64) (forecast.Config, error) {
 	modes, err := emdarima.New(c.horizon(), int(day/c.Step))
 	f.Guest = modes
 	return f, err
+}
+
+func (c Config) usesKubernetes() bool {
+	return c.Lease.Name != "" || c.Adapter.Listen != "" || c.DeletionCost.Pods != ""
 }

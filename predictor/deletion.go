@@ -1,8 +1,9 @@
+//go:build !devonly
+
 package predictor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math"
@@ -19,28 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/barrage-im/barrage/predictor/demand"
-)
-
-// DeletionCost configures the deletion cost of edges. An autoscaler decides how many
-// edges there are, and Kubernetes decides which ones are removed. Kubernetes only
-// knows the number of connections if it is written to the pods. The predictor writes
-// it, because edges have no access to the Kubernetes API.
-type DeletionCost struct {
-	Pods   string        `yaml:"pods" help:"label selector of the edges, such as app.kubernetes.io/name=edge, in the namespace of the Lease; Kubernetes then removes the edges with the fewest connections first; empty: Kubernetes chooses"`
-	Port   int           `yaml:"port" help:"port of the edges' ops listeners"`
-	Every  time.Duration `yaml:"every" help:"time between two readings of the edges"`
-	Writes int           `yaml:"writes" help:"largest number of pods that are updated after one reading"`
-}
-
-func defaultDeletionCost() DeletionCost {
-	return DeletionCost{Port: 8090, Every: 30 * time.Second, Writes: 10}
-}
-
-// Limits of the configuration.
-const (
-	minEvery  = 10 * time.Second // Kubernetes' documentation advises against frequent updates
-	maxEvery  = time.Hour
-	maxWrites = 50 // the number that client-go sends within minEvery
+	"github.com/barrage-im/barrage/predictor/lease"
 )
 
 // Limits of one reading.
@@ -49,23 +29,9 @@ const (
 	fetchTimeout         = 2 * time.Second // a slower edge keeps its old cost
 )
 
-// Validate returns an error if the configuration cannot work.
-func (c DeletionCost) Validate() error {
-	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if _, err := labels.Parse(c.Pods); err != nil {
-		bad("pods %q: want labels such as app.kubernetes.io/name=edge: %w", c.Pods, err)
-	}
-	if c.Port < 1 || c.Port > math.MaxUint16 {
-		bad("port %d: use 1 to %d", c.Port, math.MaxUint16)
-	}
-	if c.Every < minEvery || c.Every > maxEvery {
-		bad("every %s: use %s to %s", c.Every, minEvery, maxEvery)
-	}
-	if c.Writes < 1 || c.Writes > maxWrites {
-		bad("writes %d: use 1 to %d", c.Writes, maxWrites)
-	}
-	return errors.Join(errs...)
+func checkSelector(selector string) error {
+	_, err := labels.Parse(selector)
+	return err
 }
 
 // edgePods are the methods of client-go's client that are used.
@@ -97,7 +63,7 @@ func openDeletion(cfg Config, leads func() bool, log *slog.Logger, m *metrics) (
 	if err := cfg.DeletionCost.Validate(); err != nil {
 		return nil, err
 	}
-	edges, err := cfg.Lease.Pods()
+	edges, err := lease.Config(cfg.Lease).Pods()
 	if err != nil {
 		return nil, err
 	}

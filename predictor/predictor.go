@@ -8,12 +8,9 @@ import (
 	"log/slog"
 
 	"golang.org/x/sync/errgroup"
-	"k8s.io/klog/v2"
 
-	"github.com/barrage-im/barrage/predictor/adapter"
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/keda"
-	"github.com/barrage-im/barrage/predictor/lease"
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
@@ -38,11 +35,10 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 
 // process is a predictor with open listeners. run closes it.
 type process struct {
-	service   *service
-	source    demand.Source
-	elector   *lease.Elector
-	deletion  *deletion // nil: Kubernetes chooses which edge goes
-	listeners []listener
+	service    *service
+	source     demand.Source
+	kubernetes *kubernetes
+	listeners  []listener
 }
 
 // A listener serves autoscalers until ctx ends.
@@ -60,38 +56,28 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 			p.abandon(context.WithoutCancel(ctx))
 		}
 	}()
-	if cfg.Lease.Name != "" || cfg.Adapter.Listen != "" || cfg.DeletionCost.Pods != "" {
-		klog.SetSlogLogger(log.With("part", "kubernetes")) // the Kubernetes libraries write to our log
-	}
 	if p.source, err = demand.Open(cfg.Demand); err != nil {
 		return nil, fmt.Errorf("demand: %w", err)
 	}
-	if p.elector, err = lease.Open(cfg.Lease, log); err != nil {
+	if p.kubernetes, err = openKubernetes(cfg, log); err != nil {
 		return nil, err
 	}
-	if p.service, err = newService(cfg, p.source, p.elector.Leads, log, status.Registry()); err != nil {
+	if p.service, err = newService(cfg, p.source, p.kubernetes.leads, log, status.Registry()); err != nil {
 		return nil, err
 	}
 	if p.service.fleet, err = openFleet(cfg); err != nil {
 		return nil, fmt.Errorf("plan: %w", err)
 	}
-	if p.deletion, err = openDeletion(cfg, p.elector.Leads, log, p.service.m); err != nil {
-		return nil, fmt.Errorf("deletion_cost: %w", err)
-	}
-	published := adapter.Published{Predicted: p.service.published, Load: p.service.current}
+	published := keda.Published{Predicted: p.service.published, Load: p.service.current}
 	if cfg.KEDA.Listen != "" {
-		l, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, keda.Published(published), log, status.Registry())
+		l, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, published, log, status.Registry())
 		if err != nil {
 			return nil, err
 		}
 		p.listeners = append(p.listeners, l)
 	}
-	if cfg.Adapter.Listen != "" {
-		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, published, log)
-		if err != nil {
-			return nil, err
-		}
-		p.listeners = append(p.listeners, l)
+	if err := p.kubernetes.attach(ctx, p); err != nil {
+		return nil, err
 	}
 	if cfg.Mode == ForecastOnly {
 		log.Info("mode forecast-only: autoscalers get 0; check barrage_predictor_wanted_load, then set mode to publish")
@@ -134,10 +120,12 @@ func (p *process) run(ctx context.Context) error {
 			return nil
 		})
 	}
-	group.Go(func() error { return p.elector.Run(inner) })
-	group.Go(func() error { return p.service.Run(inner) })
-	if p.deletion != nil {
-		group.Go(func() error { return p.deletion.Run(inner) })
-	}
+	// The Lease is released last, because only the leader stores the history.
+	leading, release := context.WithCancel(context.WithoutCancel(ctx))
+	group.Go(func() error { return p.kubernetes.run(leading) })
+	group.Go(func() error {
+		defer release()
+		return p.service.Run(inner)
+	})
 	return group.Wait()
 }

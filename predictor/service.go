@@ -30,6 +30,7 @@ type service struct {
 
 	calendar *calendar
 	feed     *feed
+	seed     seed
 
 	onReady func() // called once the history is learnt, and the load has been requested
 
@@ -66,6 +67,9 @@ func newService(cfg Config, source demand.Source, leads func() bool, log *slog.L
 	s.feed = &feed{cfg: cfg, calendar: s.calendar, log: log}
 	s.history = &history{step: cfg.Step, limit: cfg.length()}
 	var err error
+	if s.seed, err = readSeed(cfg.Seed, log); err != nil {
+		return nil, err
+	}
 	if s.engine, err = newEngine(cfg); err != nil {
 		return nil, err
 	}
@@ -130,6 +134,7 @@ func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
 		s.history.load, s.history.known, s.history.next = nil, nil, begin
 	}
 	s.skip(s.due)
+	s.seed.fill(s.history, s.log)
 	s.refill(ctx, now)
 	s.recall(ctx)
 	s.stored = now
@@ -417,6 +422,9 @@ func (s *service) learn() {
 	s.mu.Unlock()
 	if last := s.history.last(); nothingPublished && !last.IsZero() { // after a restart, continue with the last known load
 		s.publish(last, s.history.load[s.history.place(last)])
+		s.mu.Lock()
+		s.unsure = s.unsure || s.cfg.Seed != "" // the sample may not be a reading of the connections
+		s.mu.Unlock()
 	}
 }
 

@@ -9,13 +9,14 @@ package adapter
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/barrage-im/barrage/predictor/kubeconf"
 )
 
 // The metrics: the load for which capacity is needed, and the current load.
@@ -41,31 +42,7 @@ const (
 )
 
 // Config of the server.
-type Config struct {
-	Listen     string `yaml:"listen" help:"address of the external metrics API (HTTPS); empty: none. A cluster can have only one such server, including KEDA's"`
-	Cert       string `yaml:"cert" help:"its certificate file; empty: a new certificate at every start, which the APIService must not verify"`
-	Key        string `yaml:"key" help:"its key file"`
-	Kubeconfig string `yaml:"kubeconfig" help:"kubeconfig for the Kubernetes API, which decides who may read the metrics; empty: the pod's service account"`
-	Open       bool   `yaml:"open" help:"let every client read the metrics, without asking Kubernetes; only on loopback"`
-}
-
-// Validate returns an error if the configuration cannot work.
-func (c Config) Validate() error {
-	var errs []error
-	if (c.Cert == "") != (c.Key == "") {
-		errs = append(errs, errors.New("cert and key: set both or neither"))
-	}
-	if c.Listen == "" {
-		return errors.Join(errs...)
-	}
-	host, _, err := net.SplitHostPort(c.Listen)
-	if err != nil {
-		errs = append(errs, fmt.Errorf("listen %q: want host:port, such as :6443", c.Listen))
-	} else if ip := net.ParseIP(host); c.Open && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-		errs = append(errs, fmt.Errorf("open: %s is not on loopback, so every client on the network could read the metrics; remove open, and Kubernetes decides who may", c.Listen))
-	}
-	return errors.Join(errs...)
-}
+type Config = kubeconf.Adapter
 
 // Published has the values that an autoscaler currently gets. Its functions are safe
 // for concurrent use and never block.

@@ -18,34 +18,14 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"github.com/barrage-im/barrage/predictor/kubeconf"
 )
 
 // Config is the configuration of the election.
-type Config struct {
-	Name       string        `yaml:"name" help:"name of the Lease that elects the leader of several predictors; empty: this predictor always leads"`
-	Namespace  string        `yaml:"namespace" help:"namespace of the Lease; empty: that of the pod"`
-	Identity   string        `yaml:"identity" help:"name of this predictor in the Lease; empty: the host's name"`
-	Kubeconfig string        `yaml:"kubeconfig" help:"kubeconfig for the Kubernetes API; empty: the pod's service account"`
-	Duration   time.Duration `yaml:"duration" help:"a leader is replaced if it has not renewed the Lease for this long"`
-}
+type Config kubeconf.Lease
 
-// Default has no election.
-func Default() Config { return Config{Duration: 15 * time.Second} }
-
-// Limits of the configuration.
-const (
-	minDuration   = time.Second
-	maxDuration   = 10 * time.Minute
-	namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
-)
-
-// Validate returns an error if the configuration cannot work.
-func (c Config) Validate() error {
-	if c.Duration < minDuration || c.Duration > maxDuration {
-		return fmt.Errorf("duration %s: use %s to %s", c.Duration, minDuration, maxDuration)
-	}
-	return nil
-}
+const namespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 // namespace returns the namespace of the Lease: the configured one, or that of the pod.
 func (c Config) namespace() (string, error) {
@@ -79,7 +59,7 @@ func Open(cfg Config, log *slog.Logger) (*Elector, error) {
 		e.leads.Store(true)
 		return e, nil
 	}
-	if err := cfg.Validate(); err != nil {
+	if err := kubeconf.Lease(cfg).Validate(); err != nil {
 		return nil, err
 	}
 	var err error

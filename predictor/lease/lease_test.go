@@ -25,6 +25,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
+	"github.com/barrage-im/barrage/predictor/kubeconf"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
@@ -265,7 +266,7 @@ func TestPodsBesideTheLease(t *testing.T) {
 }
 
 func TestWithoutALeaseOneLeads(t *testing.T) {
-	e, err := Open(Default(), slog.New(slog.DiscardHandler))
+	e, err := Open(Config(kubeconf.DefaultLease()), slog.New(slog.DiscardHandler))
 	if err != nil || !e.Leads() {
 		t.Fatal(err)
 	}
@@ -274,7 +275,7 @@ func TestWithoutALeaseOneLeads(t *testing.T) {
 	if err := e.Run(ctx); err != nil {
 		t.Error(err)
 	}
-	c := Default()
+	c := Config(kubeconf.DefaultLease())
 	c.Name = "predictor"
 	if _, err := Open(c, slog.New(slog.DiscardHandler)); err == nil || !strings.Contains(err.Error(), "lease.kubeconfig") {
 		t.Errorf("outside of a cluster: %v", err)

@@ -1,0 +1,62 @@
+//go:build !devonly
+
+package predictor
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/klog/v2"
+
+	"github.com/barrage-im/barrage/predictor/adapter"
+	"github.com/barrage-im/barrage/predictor/lease"
+)
+
+// kubernetes has the parts of a predictor that need the Kubernetes libraries.
+type kubernetes struct {
+	elector *lease.Elector
+	tasks   []func(context.Context) error
+}
+
+func openKubernetes(cfg Config, log *slog.Logger) (*kubernetes, error) {
+	if cfg.usesKubernetes() {
+		klog.SetSlogLogger(log.With("part", "kubernetes")) // the Kubernetes libraries write to our log
+	}
+	elector, err := lease.Open(lease.Config(cfg.Lease), log)
+	if err != nil {
+		return nil, err
+	}
+	return &kubernetes{elector: elector, tasks: []func(context.Context) error{elector.Run}}, nil
+}
+
+func (k *kubernetes) leads() bool { return k.elector.Leads() }
+
+// attach opens the parts that depend on the service.
+func (k *kubernetes) attach(ctx context.Context, p *process) error {
+	s, cfg := p.service, p.service.cfg
+	deletion, err := openDeletion(cfg, k.leads, s.log, s.m)
+	if err != nil {
+		return fmt.Errorf("deletion_cost: %w", err)
+	}
+	if deletion != nil {
+		k.tasks = append(k.tasks, deletion.Run)
+	}
+	if cfg.Adapter.Listen != "" {
+		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, adapter.Published{Predicted: s.published, Load: s.current}, s.log)
+		if err != nil {
+			return err
+		}
+		p.listeners = append(p.listeners, l)
+	}
+	return nil
+}
+
+func (k *kubernetes) run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, task := range k.tasks {
+		group.Go(func() error { return task(ctx) })
+	}
+	return group.Wait()
+}
