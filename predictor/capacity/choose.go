@@ -144,7 +144,7 @@ func (c *decider) zoned(n int) int {
 // evaluate adjusts the price after each minute, depending on whether it had too few
 // pods.
 func (c *decider) evaluate(t Tick) {
-	if c.cfg.ShortageCost != 0 || t.Ready < 1 {
+	if c.cfg.ShortageCost != 0 || t.Ready < 1 || t.Powerless {
 		return
 	}
 	if c.usual == 0 {

@@ -20,11 +20,14 @@ import (
 // A Tick is what is known at the time of a decision.
 type Tick struct {
 	Load     float64 // of the tick that just ended; NaN: not known
-	Replicas int     // wanted now, including pods that are starting
+	Replicas int     // of the last decision, including pods that are starting
 	Ready    int     // pods that serve
 	// Announced is the highest load that is expected until a pod started now serves, by a schedule or a habit. There
 	// are always pods for it, and hardly more for a while after it has come.
 	Announced float64
+	// Powerless means that asking for more pods would not bring any: the fleet is at its maximum, or nobody carries out
+	// the decisions. The price of a shortage then stays as it is.
+	Powerless bool
 }
 
 // A Decision is the number of pods to run, and its basis.
