@@ -34,7 +34,7 @@ var pure = []string{
 	"protocol/peer/share", "protocol/peer/headroom", "edge-node/rebalance", "core/impact",
 	"filter", "filter/fold", "filter/bundle", "filter/corpus", "filter/spam", "federation/region", "fleet/spec", "fleet/render", "fleet/change",
 	"predictor/series", "predictor/forecast", "predictor/emdarima", "predictor/emd", "predictor/arima", "predictor/capacity",
-	"predictor/signal", "predictor/study/backtest", "predictor/study/sim", "predictor/study/table",
+	"predictor/hpa", "predictor/signal", "predictor/study/backtest", "predictor/study/sim", "predictor/study/table",
 }
 
 func TestPurePackagesDoNoIO(t *testing.T) {
