@@ -162,7 +162,8 @@ func TestQueuesAndSettingsDoNotDependOnEntriesOrRestarts(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		packed, single := newSite(t), newSite(t)
 		for range rapid.IntRange(1, 5).Draw(rt, "entries") {
-			wait := rapid.SampledFrom([]int64{1, dayMS / 2}).Draw(rt, "wait")
+			// Timers fire on full seconds. In between, an idle room lasts until the end of the next entry that touches it.
+			wait := rapid.SampledFrom([]int64{1000, dayMS / 2}).Draw(rt, "wait")
 			for _, s := range []*site{packed, single} {
 				s.wait(wait)
 			}
@@ -171,7 +172,9 @@ func TestQueuesAndSettingsDoNotDependOnEntriesOrRestarts(t *testing.T) {
 			for i, res := range packed.must(packed.now, section(0, 0, 0, commands...)).Sections[0].Results {
 				single.restart()
 				single.SetReviewLimits(3, 2)
-				single.result(protocol.Code(res.Code), single.must(single.now, section(0, 0, 0, commands[i])))
+				if got := single.must(single.now, section(0, 0, 0, commands[i])).Sections[0].Results[0]; got.Code != res.Code {
+					rt.Fatalf("command %d: %s alone, %s with the others", i, protocol.Code(got.Code), protocol.Code(res.Code))
+				}
 			}
 			if a, b := fmt.Sprint(packed.queue("waiting"), packed.queue("decided"), packed.settings()), fmt.Sprint(single.queue("waiting"), single.queue("decided"), single.settings()); a != b {
 				rt.Fatalf("%s\ndiffers from\n%s", a, b)
