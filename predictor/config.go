@@ -67,6 +67,8 @@ type Config struct {
 // Forecast selects the method of the forecast.
 type Forecast struct {
 	Method string `yaml:"method" help:"ensemble: several methods, weighted by their accuracy; emd-arima: only this method"`
+
+	IgnoreShows bool `yaml:"ignore_shows" help:"do not prepare for the daily and weekly shows in the history, for example to test a method alone"`
 }
 
 // Plan describes the load for which capacity is needed.

@@ -24,6 +24,8 @@ type engine struct {
 	plan     planner
 	accuracy *accuracy
 	rows     []float64
+
+	powerless bool // wanting more would not bring more pods
 }
 
 func newEngine(cfg Config) (*engine, error) {
@@ -96,8 +98,8 @@ func (e *engine) step(y float64, at time.Time, s *schedule.Schedule) {
 
 // want adds the load of a tick, and returns the load for which capacity is needed: see planner.
 func (e *engine) want(load, announced float64) float64 {
-	if e.habits != nil {
+	if e.habits != nil && !e.cfg.Forecast.IgnoreShows {
 		announced = max(announced, e.habits.Expected())
 	}
-	return e.plan.Want(load, announced)
+	return e.plan.Want(load, announced, e.powerless)
 }

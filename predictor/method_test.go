@@ -47,7 +47,7 @@ func TestThreeDaysForeseeACrowd(t *testing.T) {
 	}
 	at := map[int]float64{} // minutes before the crowd
 	for ; now < 3*1440+crowd; now++ {
-		at[3*1440+crowd-now] = e.plan.Want(y[now-1], 0)
+		at[3*1440+crowd-now] = e.plan.Want(y[now-1], 0, false)
 		e.step(y[now], start.Add(time.Duration(now)*cfg.Step), nil)
 	}
 	t.Logf("wanted 40, 9, 5 and 1 min before the crowd: %.0f, %.0f, %.0f, %.0f", at[40], at[9], at[5], at[1])
@@ -96,11 +96,11 @@ func TestMethodIsChosen(t *testing.T) {
 func TestQuantileKnowsWhatPodCarries(t *testing.T) {
 	made := false
 	p := &peak{made: &made, perPod: 100, more: 1, surge: habit.NewSurgeCeiling(time.Minute, time.Minute)}
-	if got := p.Want(1000, 0); got != 1000 {
+	if got := p.Want(1000, 0, false); got != 1000 {
 		t.Errorf("wanted %v for a load of 1000", got)
 	}
 	p.SetFleet(50, 0)
-	if got := p.Want(1000, 0); got != 2000 {
+	if got := p.Want(1000, 0, false); got != 2000 {
 		t.Errorf("wanted %v where a pod carries half of what is configured", got)
 	}
 }

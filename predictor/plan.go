@@ -15,8 +15,9 @@ type planner interface {
 	Fit(history []float64)
 	// Want adds the load of the tick that has just ended, and returns the load for
 	// which capacity is needed. NaN means that the load is not known. announced is the
-	// highest load that is expected within the lead; the result covers it.
-	Want(load, announced float64) float64
+	// highest load that is expected within the lead; the result covers it. For powerless,
+	// see capacity.Tick.
+	Want(load, announced float64, powerless bool) float64
 	// SetFleet sets the learnt load per pod, and the number of pods that serve; 0: not
 	// known.
 	SetFleet(perPod float64, ready int)
@@ -60,7 +61,7 @@ func (p *peak) SetFleet(perPod float64, _ int) {
 }
 
 // Want is never below the current load.
-func (p *peak) Want(load, announced float64) float64 {
+func (p *peak) Want(load, announced float64, _ bool) float64 {
 	want := announced
 	if *p.made {
 		want = max(want, p.forecast.Maximum[p.step][p.level])
@@ -104,8 +105,8 @@ func (p *pods) Fit(history []float64) {
 	}
 }
 
-func (p *pods) Want(load, announced float64) float64 {
-	t := capacity.Tick{Load: load, Announced: announced}
+func (p *pods) Want(load, announced float64, powerless bool) float64 {
+	t := capacity.Tick{Load: load, Announced: announced, Powerless: powerless}
 	lead := int((p.cfg.Startup + p.cfg.Tick - 1) / p.cfg.Tick)
 	if n := len(p.wanted); n > 0 {
 		t.Replicas = p.wanted[n-1]
@@ -113,7 +114,7 @@ func (p *pods) Want(load, announced float64) float64 {
 			t.Ready = min(p.wanted[0], t.Replicas)
 		}
 		if p.ready > 0 {
-			t.Ready = min(p.ready, t.Replicas)
+			t.Ready = p.ready
 		}
 	}
 	d := p.policy.Decide(t)

@@ -472,7 +472,7 @@ func TestPodsAreWantedAheadOfARise(t *testing.T) {
 	const rising = perDay / 4
 	last := 0.0
 	for i := range rising {
-		last = e.plan.Want(load(i), 0)
+		last = e.plan.Want(load(i), 0, false)
 		if last < load(i)-12 || math.Abs(last/10-math.Round(last/10)) > 1e-9 {
 			t.Fatalf("tick %d: %v are wanted for a load of %.0f", i, last, load(i))
 		}
@@ -481,7 +481,7 @@ func TestPodsAreWantedAheadOfARise(t *testing.T) {
 		t.Errorf("%v are wanted, the load two minutes later is %.0f", last, ahead)
 	}
 	for range 100 {
-		if got := e.plan.Want(math.NaN(), 0); got < last {
+		if got := e.plan.Want(math.NaN(), 0, false); got < last {
 			t.Fatalf("%v are wanted when nothing is known, after %v", got, last)
 		}
 	}
