@@ -50,7 +50,7 @@ barrage chat lobby`,
 		root.Commands = append(root.Commands, commands...)
 	}
 	group("Get started", dev.Command(), chat.Command())
-	group("Servers", corecmd.Command(), edgenode.Command(), federation.Command(), predictorCommand())
+	group("Servers", corecmd.Command(region.WriteFailover), edgenode.Command(), federation.Command(), predictorCommand())
 	group("Rooms and moderation", room.Command(), track.Command(), filtercmd.Command(), webhook.Command())
 	group("Clusters", region.Command(), placement.Command(), event.Command(), fleetCommand())
 	group("Credentials and settings", token.Command(), cert.Command(), cli.Contexts(), config.Command(root))

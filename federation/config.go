@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 
 	"github.com/barrage-im/barrage/federation/access"
 	"github.com/barrage-im/barrage/federation/signin"
@@ -24,6 +25,9 @@ type Config struct {
 	Cert        string `yaml:"cert" value:"FILE" help:"certificate file for listen; empty: plain HTTP, only on loopback or behind a proxy"`
 	Key         string `yaml:"key" value:"FILE" help:"key file of cert"`
 	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS; without proxy.trusted, the last address in X-Forwarded-For is believed from any peer"`
+
+	Predictors []string `yaml:"predictors" value:"HOST:PORT,..." help:"ops listeners of the predictors whose forecasts this process passes on to all consoles; a name may resolve to several replicas"`
+	Cluster    string   `yaml:"cluster" value:"NAME" help:"name of those predictors' Kubernetes cluster; needed if a region has several"`
 
 	Proxy    proxy.Config   `yaml:"proxy"`
 	Auth     access.Config  `yaml:"auth"`
@@ -62,6 +66,11 @@ func (c Config) Validate() error {
 	for _, a := range c.Core {
 		if host, _, err := net.SplitHostPort(a); err != nil || host == "" {
 			bad("core %q: want host:port", a)
+		}
+	}
+	for _, a := range c.Predictors {
+		if host, port, err := net.SplitHostPort(a); err != nil || host == "" || port == "" || strings.Contains(a, "/") {
+			bad("predictors %q: want the host:port of a predictor's ops listener", a)
 		}
 	}
 	if c.TLS == "" {

@@ -23,6 +23,8 @@
 // their own, so a drain finishes even if this process stops.
 //
 //	region    evaluates core's state: what prevents a drain, whether it is complete, the endpoints, health
+//	forecasts passes the nearby predictors' forecasts to the memory of the core nodes
+//	drills    watches every drill, and stores its timeline and verdict in core
 //	console   a web page; an ordinary client of the API, with no rights of its own
 //	signin    the console's sign-in by OpenID Connect; its sessions are tokens that access accepts
 //

@@ -19,6 +19,8 @@ import (
 	"github.com/barrage-im/barrage/federation/admin"
 	"github.com/barrage-im/barrage/federation/cluster"
 	"github.com/barrage-im/barrage/federation/console"
+	"github.com/barrage-im/barrage/federation/drills"
+	"github.com/barrage-im/barrage/federation/forecasts"
 	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/federation/webhook"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -93,6 +95,8 @@ type Service struct {
 	verifier *access.Verifier
 	signIn   *signin.Service
 	webhooks *webhook.Service
+	relay    forecasts.Relay
+	drills   *drills.Observer
 	proxies  *proxy.Proxies
 	listener net.Listener
 	server   *http.Server
@@ -142,9 +146,12 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if err != nil {
 		return nil, fmt.Errorf("webhooks: %w", err)
 	}
+	shared := cluster.Forecasts{Watcher: s.watcher}
+	s.relay = forecasts.Relay{Predictors: cfg.Predictors, Cluster: cfg.Cluster, Send: shared.Send, Log: log}
+	s.drills = &drills.Observer{Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Log: log}
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
-		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client,
+		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client, Forecasts: shared.Read,
 	}, log, status.Registry())
 	if err != nil {
 		return nil, err
@@ -198,6 +205,8 @@ func (s *Service) Run(ctx context.Context) error {
 	group.Go(func() error { return s.verifier.Run(inner) })
 	group.Go(func() error { return s.watcher.Run(inner) })
 	group.Go(func() error { return s.webhooks.Run(inner) })
+	group.Go(func() error { s.relay.Run(inner); return nil })
+	group.Go(func() error { s.drills.Run(inner); return nil })
 	group.Go(func() error {
 		serve := s.server.Serve
 		if s.server.TLSConfig != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/keda"
+	"github.com/barrage-im/barrage/protocol/format/outlook"
 	"github.com/barrage-im/barrage/protocol/ops"
 )
 
@@ -30,6 +31,16 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	}
 	status.SetReady("predictor", errors.New("learning the history"))
 	p.service.onReady = func() { status.SetReady("predictor", nil) }
+	return p.run(ctx)
+}
+
+// RunSample runs a predictor inside another process until ctx ends. Its reports say that the seed is made up.
+func RunSample(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) error {
+	p, err := start(ctx, cfg, log, status)
+	if err != nil {
+		return err
+	}
+	p.service.report.sample = true
 	return p.run(ctx)
 }
 
@@ -68,6 +79,7 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 	if p.service.fleet, err = openFleet(cfg); err != nil {
 		return nil, fmt.Errorf("plan: %w", err)
 	}
+	status.Handle("GET "+outlook.Path, p.service.report.handler(p.service, p.kubernetes.leads))
 	published := keda.Published{Predicted: p.service.published, Load: p.service.current}
 	if cfg.KEDA.Listen != "" {
 		l, err := keda.Listen(ctx, cfg.KEDA, cfg.Region, published, log, status.Registry())

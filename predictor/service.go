@@ -32,6 +32,8 @@ type service struct {
 	feed     *feed
 	seed     seed
 
+	report report
+
 	onReady func() // called once the history is learnt, and the load has been requested
 
 	// Owned by Run.
@@ -96,6 +98,7 @@ func (s *service) Run(ctx context.Context) error {
 	}
 	s.onReady()
 	for {
+		s.report.update(s.history, s.engine)
 		now := s.now()
 		next := now.Truncate(s.cfg.Tick).Add(s.cfg.Tick)
 		wait := time.NewTimer(next.Sub(now))

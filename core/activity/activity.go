@@ -1,5 +1,5 @@
-// Package activity keeps a core node's live figures: the newest report of each edge, and the rates of the busiest
-// rooms. They are only in this node's memory, and are not replicated.
+// Package activity keeps a core node's live figures: the newest report of each edge and predictor, and the rates of the
+// busiest rooms. They are only in this node's memory, and are not replicated.
 package activity
 
 import (

@@ -17,6 +17,8 @@ type activityService struct {
 	s     *Server
 	edges activity.Edges
 	rooms shards.Each[activity.Rooms]
+
+	forecasts activity.Forecasts
 }
 
 // Report keeps the figures of an edge.
@@ -44,4 +46,14 @@ func (a *activityService) Read(context.Context, *rpc.ActivityRequest) (*rpc.Node
 		r.Members = info.Members
 	}
 	return out, nil
+}
+
+// ReportForecast keeps the forecast of a predictor.
+func (a *activityService) ReportForecast(_ context.Context, f *rpc.Forecast) (*rpc.ActivityKept, error) {
+	return &rpc.ActivityKept{}, a.forecasts.Record(f, time.Now())
+}
+
+// ReadForecasts returns the forecasts that were reported to this node.
+func (a *activityService) ReadForecasts(context.Context, *rpc.ActivityRequest) (*rpc.Forecasts, error) {
+	return &rpc.Forecasts{Forecasts: a.forecasts.All(time.Now())}, nil
 }

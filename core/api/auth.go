@@ -95,6 +95,11 @@ var allowed = map[string][]pki.Role{
 	rpc.Activity_Report_FullMethodName: {pki.Edge},
 	rpc.Activity_Read_FullMethodName:   {pki.Operator, pki.Federation},
 
+	rpc.Activity_ReportForecast_FullMethodName: {pki.Federation},
+	rpc.Activity_ReadForecasts_FullMethodName:  {pki.Federation},
+	rpc.Operator_ReportDrill_FullMethodName:    {pki.Operator, pki.Federation},
+	rpc.Operator_GetDrills_FullMethodName:      {pki.Operator, pki.Federation},
+
 	rpc.Backups_Take_FullMethodName:    {pki.Operator, pki.Backup},
 	rpc.Backups_Confirm_FullMethodName: {pki.Operator, pki.Backup},
 

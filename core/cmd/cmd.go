@@ -20,7 +20,7 @@ import (
 )
 
 // Command returns the command "barrage core".
-func Command() *cli.Command {
+func Command(sections ...StatusSection) *cli.Command {
 	defaults := operator.Defaults()
 	return &cli.Command{
 		Name: "core", Summary: "Run a core node, or manage a cluster of them",
@@ -41,7 +41,9 @@ how long the replica has known that it is behind. If a replica has no leader, th
 LOG END appears: among replicas with the highest TERM, the highest LOG END has the most data.
 The JSON output has all Raft indexes.`,
 				Examples: "barrage core status --server 10.0.0.1:7000 --tls operator\nbarrage core status -o json",
-				Action:   operator.Do(defaults, showStatus),
+				Action: operator.Do(defaults, func(ctx context.Context, c operator.Call, o *operator.Options) error {
+					return showStatus(ctx, c, o, sections)
+				}),
 			},
 			{
 				Name: "compare", Summary: "Check that all replicas have the same data",

@@ -17,7 +17,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
 
-func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error {
+// A StatusSection adds a table to "barrage core status", from a part that core cannot import. Tabs separate its columns.
+type StatusSection func(io.Writer, *rpc.ClusterStatusResponse)
+
+func showStatus(ctx context.Context, c operator.Call, o *operator.Options, sections []StatusSection) error {
 	st, err := c.Core.ClusterStatus(ctx, &rpc.StatusRequest{})
 	if err != nil {
 		return err
@@ -55,6 +58,9 @@ func showStatus(ctx context.Context, c operator.Call, o *operator.Options) error
 		if s.GetState() == "" && s.GetProblem() != "" {
 			fmt.Fprintf(w, "%s\t%s\n", survey.ShardName(s.GetShard()), s.GetProblem())
 		}
+	}
+	for _, section := range sections {
+		section(w, st)
 	}
 	return w.Flush()
 }

@@ -83,6 +83,7 @@ type Control struct {
 	deletions     deletionLog
 
 	policyVersions policyVersions
+	drills         drillRecords
 
 	// Derived.
 	state       *rpc.ControlState
@@ -132,6 +133,8 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 		res := &rpc.ControlResult{}
 		if err := c.command(cmd); err != nil {
 			res.Code, res.Message = uint32(err.Code), err.Message
+		} else if cmd.GetPutDrill() != nil {
+			res.Drill = c.drill.GetId()
 		}
 		res.Version = c.table.Version
 		effects.Results = append(effects.Results, res)
@@ -221,6 +224,8 @@ func (c *Control) command(cmd *rpc.ControlCommand) *protocol.Error {
 		return recoveries{c}.step(cmd.Actor, op.RecoveryStep)
 	case *rpc.ControlCommand_PutDrill:
 		return c.putDrill(cmd.Actor, op.PutDrill.GetDrill())
+	case *rpc.ControlCommand_DrillReport:
+		return c.drills.report(c.batch, c.Level(), op.DrillReport)
 	case *rpc.ControlCommand_PutWebhook:
 		return c.putWebhook(cmd.Actor, op.PutWebhook.GetWebhook())
 	case *rpc.ControlCommand_RemoveWebhook:

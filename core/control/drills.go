@@ -11,9 +11,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// drillLead is the time between the command and the beginning of a drill, in milliseconds. It gives all processes
-// time to receive the drill, and the operator time to get the response.
-const drillLead = 1_000
+const drillLead = int64(rpc.DrillLead / time.Millisecond)
 
 // putDrill starts a drill. It refuses one that would stop the cluster: a quorum of the voters and at least one edge
 // for the clients must remain. With a layout, not every voter votes everywhere, and only Raft knows who does. Then the
@@ -113,6 +111,7 @@ func (c *Control) endLinkDrill(actor string, in *rpc.Drill) *protocol.Error {
 	c.drill.BeginsMs = min(c.drill.BeginsMs, c.time)
 	c.drill.ForMs = uint32(c.time - c.drill.BeginsMs)
 	c.putMessage([]byte{keyDrill}, c.drill)
+	c.drills.edit(c.batch, c.drill.Id, func(r *rpc.DrillRecord) { r.Drill = c.drill })
 	c.record(actor, "end_drill", fmt.Sprintf("the link between %s and %s is restored after %v", in.Name, in.Other, ms(int64(c.drill.ForMs))))
 	return nil
 }
@@ -132,6 +131,10 @@ func (c *Control) servesWithout(region string) bool {
 }
 
 func (c *Control) beginDrill(actor string, d *rpc.Drill, what string) {
+	if c.Level() >= rpc.LevelDrillRecords {
+		d.DayMs = c.day.Of(c.time) + drillLead
+		c.drills.add(c.batch, d)
+	}
 	c.drill = d
 	c.putMessage([]byte{keyDrill}, d)
 	detail := fmt.Sprintf("%s for %v", what, ms(int64(d.ForMs)))

@@ -24,6 +24,7 @@ import (
 //	a index        rpc.AuditRecord; big endian, so that the records are in order
 //	r name         rpc.Region
 //	d              rpc.Drill
+//	D id           rpc.DrillRecord; big endian
 //	level…         the level, if it is above 1 (uvarint); see levelKey
 //	f name         rpc.FilterSet
 //	w              rpc.Webhooks
@@ -54,6 +55,7 @@ const (
 	keySanction = 's'
 
 	keyPolicyVersion = 'h'
+	keyDrillRecord   = 'D'
 
 	keyAnnouncement = 'v'
 	keyBackups      = 'k'
@@ -235,6 +237,8 @@ func (c *Control) load(key, content []byte) bool {
 	case keyDrill:
 		c.drill = &rpc.Drill{}
 		return proto.Unmarshal(content, c.drill) == nil
+	case keyDrillRecord:
+		return c.drills.load(key, content)
 	case keyFilter:
 		f := &rpc.FilterSet{}
 		c.filters = append(c.filters, f)

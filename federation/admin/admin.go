@@ -49,6 +49,8 @@ type Options struct {
 	Webhooks *webhook.Service
 	Region   string // region of this process
 
+	// Forecasts returns the predictors' reports that the core nodes have.
+	Forecasts func(context.Context) []*rpc.Forecast
 	// Client returns the address of the client that sent a request.
 	Client func(*http.Request) netip.AddrPort
 }
@@ -69,6 +71,7 @@ type API struct {
 	document []byte
 	rates    *rates
 
+	forecasts func(context.Context) []*rpc.Forecast
 	events    eventsPage
 	downloads export.Downloads
 
@@ -80,7 +83,7 @@ type API struct {
 func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, error) {
 	a := &API{
 		cluster: o.Cluster, core: o.Core, recovery: shardRecovery{o.Recovery}, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, client: o.Client,
-		log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
+		forecasts: o.Forecasts, log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_requests_total", Help: "Requests to the admin API, by operation and HTTP status.",
 		}, []string{"operation", "status"}),

@@ -45,6 +45,8 @@ func describe(routes []route) ([]byte, error) {
 			"part":     service.DrillParts,
 			"mode":     {bundle.Enforce, bundle.Report},
 			"event":    webhook.EventTypes(),
+
+			"drill_verdict": service.Verdicts,
 		}),
 		Types: map[string]any{"message": (*eventMessage)(nil)},
 		Names: map[reflect.Type]string{

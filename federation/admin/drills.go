@@ -25,7 +25,7 @@ func (a *API) showDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
 	}
 	out := &drillStatus{Running: st.GetDrillLeftMs() > 0, LeftMS: st.GetDrillLeftMs()}
 	if d := st.GetState().GetDrill(); d != nil {
-		out.Drill = &service.Drill{Part: d.GetPart(), Name: d.GetName(), Other: d.GetOther(), ForMS: d.GetForMs(), DelayMS: d.GetDelayMs(), Reason: d.GetReason()}
+		out.Drill = new(service.OfDrill(d))
 	}
 	return out, nil
 }
@@ -44,7 +44,7 @@ func (a *API) startDrill(ctx context.Context, in *service.Drill) (*drillStatus, 
 	if err := in.CheckRoom(st.GetState()); err != nil {
 		return nil, err
 	}
-	if err := service.StartDrill(ctx, a.core, *in); err != nil {
+	if _, err := service.StartDrill(ctx, a.core, *in); err != nil {
 		return nil, err
 	}
 	a.await(ctx, rpc.MaxReplicationLag, func(now *rpc.ClusterStatusResponse) bool {
@@ -70,4 +70,18 @@ func (a *API) endDrill(ctx context.Context, _ *nothing) (*drillStatus, error) {
 	}
 	a.await(ctx, rpc.MaxReplicationLag, func(st *rpc.ClusterStatusResponse) bool { return st.GetDrillLeftMs() == 0 })
 	return a.showDrill(ctx, nil)
+}
+
+type drillList struct {
+	Drills []service.DrillRecord `json:"drills"`
+	Kept   bool                  `json:"kept" doc:"false: the cluster's level is below 4, so drills are only in the audit log"`
+}
+
+func (a *API) listDrills(ctx context.Context, _ *nothing) (*drillList, error) {
+	s := a.cluster.Latest()
+	if s.State == nil {
+		return nil, noStatus(s)
+	}
+	list, err := service.ListDrills(ctx, a.core, time.Now())
+	return &drillList{list, s.State.GetLevel() >= rpc.LevelDrillRecords}, err
 }

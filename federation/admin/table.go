@@ -21,6 +21,8 @@ func (a *API) table() []route {
 		op(access.Viewer, "GET /v1/me", "The user and role of your token.", a.me),
 
 		op(access.Viewer, "GET /v1/activity", "Live figures: the health and traffic of each region, its edges, and the busiest rooms. An unknown figure is null.", a.activity),
+		op(access.Viewer, "GET /v1/capacity", "Each region's load, edges and forecasts, and whether the cluster could lose it now.", a.capacity),
+		op(access.Operator, "GET /v1/heartbeats", "How long idle connections survive in the clients' networks. A class may name an address prefix.", a.heartbeats),
 		op(access.Viewer, "GET /v1/regions", "All regions: state, sessions, leaders, and reasons not to drain them.", a.listRegions),
 		op(access.Viewer, "GET /v1/regions/{region}", "One region.", a.showRegion),
 		op(access.Operator, "POST /v1/regions/{region}/drain", "Move the region's clients and leaders to other regions. When none are left, the region is drained.", a.drain),
@@ -48,7 +50,8 @@ func (a *API) table() []route {
 		op(access.Viewer, "GET /v1/level", "The level that the cluster uses, and why it is not a higher one.", a.showLevel),
 		strictOp(access.Admin, "PUT /v1/level", "Pin the level, or let it rise at once. After it has risen, older versions cannot run.", a.decideLevel),
 
-		op(access.Viewer, "GET /v1/drill", "The running drill, or the last one. Earlier ones are in the audit log.", a.showDrill),
+		op(access.Viewer, "GET /v1/drill", "The running drill, or the last one.", a.showDrill),
+		op(access.Viewer, "GET /v1/drills", "The last 50 drills, the newest first, each with its timeline and verdict.", a.listDrills),
 		strictOp(access.Operator, startDrillPattern, "Cause a real outage, which begins in a second and ends by itself. It starts no test clients.", a.startDrill),
 		strictOp(access.Operator, "DELETE /v1/drill", "End a partition or a slow link now. Other drills cannot be ended early.", a.endDrill),
 

@@ -62,21 +62,32 @@ func (w *Watcher) Activity(ctx context.Context) *region.Activity {
 
 // activity fetches the figures of all members at the same time.
 func (n *Nodes) activity(ctx context.Context, members []*rpc.Node) map[string]region.Reading {
-	conns, readings := *n.conns.Load(), map[string]region.Reading{}
-	var mu sync.Mutex // guards readings
+	readings := map[string]region.Reading{}
+	for _, r := range callMembers(n, members, func(c rpc.ActivityClient) (*rpc.NodeActivity, error) { return c.Read(ctx, &rpc.ActivityRequest{}) }) {
+		readings[r.node] = region.Reading{Figures: r.value, Old: status.Code(r.err) == codes.Unimplemented}
+	}
+	return readings
+}
+
+type memberResponse[T any] struct {
+	node  string
+	value T
+	err   error
+}
+
+// callMembers calls all members at the same time.
+func callMembers[T any](n *Nodes, members []*rpc.Node, call func(rpc.ActivityClient) (T, error)) (responses []*memberResponse[T]) {
+	conns := *n.conns.Load()
 	var wg sync.WaitGroup
 	for _, m := range members {
 		i := slices.IndexFunc(conns, func(c *grpc.ClientConn) bool { return c.Target() == scheme+m.GetAddress() })
 		if i < 0 || m.GetRemoved() {
 			continue
 		}
-		wg.Go(func() {
-			figures, err := rpc.NewActivityClient(conns[i]).Read(ctx, &rpc.ActivityRequest{})
-			mu.Lock()
-			defer mu.Unlock()
-			readings[m.GetId()] = region.Reading{Figures: figures, Old: status.Code(err) == codes.Unimplemented}
-		})
+		r := &memberResponse[T]{node: m.GetId()}
+		responses = append(responses, r)
+		wg.Go(func() { r.value, r.err = call(rpc.NewActivityClient(conns[i])) })
 	}
 	wg.Wait()
-	return readings
+	return responses
 }

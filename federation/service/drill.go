@@ -29,6 +29,11 @@ type Drill struct {
 	Force   bool   `json:"force,omitempty" doc:"for region: start even if its clients do not fit into the other regions"`
 }
 
+// OfDrill converts a stored drill.
+func OfDrill(d *rpc.Drill) Drill {
+	return Drill{Part: d.GetPart(), Name: d.GetName(), Other: d.GetOther(), ForMS: d.GetForMs(), DelayMS: d.GetDelayMs(), Reason: d.GetReason()}
+}
+
 func (d Drill) wire() *rpc.Drill {
 	return &rpc.Drill{Part: d.Part, Name: d.Name, Other: d.Other, ForMs: d.ForMS, DelayMs: d.DelayMS, Reason: d.Reason}
 }
@@ -74,12 +79,14 @@ func (d Drill) CheckRoom(state *rpc.ControlState) error {
 	return nil
 }
 
-// StartDrill starts the outage. The caller has checked that the cluster is ready for it.
-func StartDrill(ctx context.Context, core rpc.OperatorClient, d Drill) error {
+// StartDrill starts the outage. The caller has checked that the cluster is ready for it. The id is 0
+// if the cluster's level is too low to keep drills.
+func StartDrill(ctx context.Context, core rpc.OperatorClient, d Drill) (id uint64, err error) {
 	if err := d.Check(); err != nil {
-		return err
+		return 0, err
 	}
-	return callError(core.StartDrill(ctx, &rpc.PutDrill{Drill: d.wire()}))
+	res, err := core.StartDrill(ctx, &rpc.PutDrill{Drill: d.wire()})
+	return res.GetDrill(), callError(res, err)
 }
 
 // EndDrill ends a partition or a slow link early. It is not an error if the drill has just ended.

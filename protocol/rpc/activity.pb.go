@@ -23,6 +23,118 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type Forecast struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Region        string                 `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	Cluster       string                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`           // tells the predictors of one region apart
+	Report        []byte                 `protobuf:"bytes,3,opt,name=report,proto3" json:"report,omitempty"`             // JSON of package outlook; core does not look into it
+	AgeMs         uint32                 `protobuf:"varint,4,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // set by ReadForecasts
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Forecast) Reset() {
+	*x = Forecast{}
+	mi := &file_protocol_rpc_activity_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Forecast) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Forecast) ProtoMessage() {}
+
+func (x *Forecast) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_activity_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Forecast.ProtoReflect.Descriptor instead.
+func (*Forecast) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *Forecast) GetRegion() string {
+	if x != nil {
+		return x.Region
+	}
+	return ""
+}
+
+func (x *Forecast) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Forecast) GetReport() []byte {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Forecast) GetAgeMs() uint32 {
+	if x != nil {
+		return x.AgeMs
+	}
+	return 0
+}
+
+type Forecasts struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Forecasts     []*Forecast            `protobuf:"bytes,1,rep,name=forecasts,proto3" json:"forecasts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Forecasts) Reset() {
+	*x = Forecasts{}
+	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Forecasts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Forecasts) ProtoMessage() {}
+
+func (x *Forecasts) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Forecasts.ProtoReflect.Descriptor instead.
+func (*Forecasts) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Forecasts) GetForecasts() []*Forecast {
+	if x != nil {
+		return x.Forecasts
+	}
+	return nil
+}
+
 // EdgeActivity is what an edge has done since its previous report.
 type EdgeActivity struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -42,7 +154,7 @@ type EdgeActivity struct {
 
 func (x *EdgeActivity) Reset() {
 	*x = EdgeActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[0]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -54,7 +166,7 @@ func (x *EdgeActivity) String() string {
 func (*EdgeActivity) ProtoMessage() {}
 
 func (x *EdgeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[0]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -67,7 +179,7 @@ func (x *EdgeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeActivity.ProtoReflect.Descriptor instead.
 func (*EdgeActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{0}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EdgeActivity) GetIncarnation() uint64 {
@@ -152,7 +264,7 @@ type LatencyBucket struct {
 
 func (x *LatencyBucket) Reset() {
 	*x = LatencyBucket{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -164,7 +276,7 @@ func (x *LatencyBucket) String() string {
 func (*LatencyBucket) ProtoMessage() {}
 
 func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[1]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -177,7 +289,7 @@ func (x *LatencyBucket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LatencyBucket.ProtoReflect.Descriptor instead.
 func (*LatencyBucket) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{1}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *LatencyBucket) GetFromMs() float64 {
@@ -209,7 +321,7 @@ type ActivityKept struct {
 
 func (x *ActivityKept) Reset() {
 	*x = ActivityKept{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +333,7 @@ func (x *ActivityKept) String() string {
 func (*ActivityKept) ProtoMessage() {}
 
 func (x *ActivityKept) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[2]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +346,7 @@ func (x *ActivityKept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityKept.ProtoReflect.Descriptor instead.
 func (*ActivityKept) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{2}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{4}
 }
 
 type ActivityRequest struct {
@@ -245,7 +357,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -257,7 +369,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[3]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -270,7 +382,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{3}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{5}
 }
 
 type NodeActivity struct {
@@ -284,7 +396,7 @@ type NodeActivity struct {
 
 func (x *NodeActivity) Reset() {
 	*x = NodeActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +408,7 @@ func (x *NodeActivity) String() string {
 func (*NodeActivity) ProtoMessage() {}
 
 func (x *NodeActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[4]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +421,7 @@ func (x *NodeActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeActivity.ProtoReflect.Descriptor instead.
 func (*NodeActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{4}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *NodeActivity) GetEdges() []*EdgeActivity {
@@ -344,7 +456,7 @@ type RoomActivity struct {
 
 func (x *RoomActivity) Reset() {
 	*x = RoomActivity{}
-	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -356,7 +468,7 @@ func (x *RoomActivity) String() string {
 func (*RoomActivity) ProtoMessage() {}
 
 func (x *RoomActivity) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_activity_proto_msgTypes[5]
+	mi := &file_protocol_rpc_activity_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -369,7 +481,7 @@ func (x *RoomActivity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomActivity.ProtoReflect.Descriptor instead.
 func (*RoomActivity) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{5}
+	return file_protocol_rpc_activity_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RoomActivity) GetRoom() string {
@@ -397,7 +509,14 @@ var File_protocol_rpc_activity_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\n" +
-	"\x1bprotocol/rpc/activity.proto\x12\x0ebarrage.rpc.v1\"\xdc\x02\n" +
+	"\x1bprotocol/rpc/activity.proto\x12\x0ebarrage.rpc.v1\"k\n" +
+	"\bForecast\x12\x16\n" +
+	"\x06region\x18\x01 \x01(\tR\x06region\x12\x18\n" +
+	"\acluster\x18\x02 \x01(\tR\acluster\x12\x16\n" +
+	"\x06report\x18\x03 \x01(\fR\x06report\x12\x15\n" +
+	"\x06age_ms\x18\x04 \x01(\rR\x05ageMs\"C\n" +
+	"\tForecasts\x126\n" +
+	"\tforecasts\x18\x01 \x03(\v2\x18.barrage.rpc.v1.ForecastR\tforecasts\"\xdc\x02\n" +
 	"\fEdgeActivity\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -424,10 +543,12 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\fRoomActivity\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12$\n" +
 	"\x0emessages_per_s\x18\x02 \x01(\x01R\fmessagesPerS\x12\x18\n" +
-	"\amembers\x18\x03 \x01(\x04R\amembers2\x97\x01\n" +
+	"\amembers\x18\x03 \x01(\x04R\amembers2\xae\x02\n" +
 	"\bActivity\x12D\n" +
 	"\x06Report\x12\x1c.barrage.rpc.v1.EdgeActivity\x1a\x1c.barrage.rpc.v1.ActivityKept\x12E\n" +
-	"\x04Read\x12\x1f.barrage.rpc.v1.ActivityRequest\x1a\x1c.barrage.rpc.v1.NodeActivityB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
+	"\x04Read\x12\x1f.barrage.rpc.v1.ActivityRequest\x1a\x1c.barrage.rpc.v1.NodeActivity\x12H\n" +
+	"\x0eReportForecast\x12\x18.barrage.rpc.v1.Forecast\x1a\x1c.barrage.rpc.v1.ActivityKept\x12K\n" +
+	"\rReadForecasts\x12\x1f.barrage.rpc.v1.ActivityRequest\x1a\x19.barrage.rpc.v1.ForecastsB,Z*github.com/barrage-im/barrage/protocol/rpcb\x06proto3"
 
 var (
 	file_protocol_rpc_activity_proto_rawDescOnce sync.Once
@@ -441,28 +562,35 @@ func file_protocol_rpc_activity_proto_rawDescGZIP() []byte {
 	return file_protocol_rpc_activity_proto_rawDescData
 }
 
-var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_protocol_rpc_activity_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_protocol_rpc_activity_proto_goTypes = []any{
-	(*EdgeActivity)(nil),    // 0: barrage.rpc.v1.EdgeActivity
-	(*LatencyBucket)(nil),   // 1: barrage.rpc.v1.LatencyBucket
-	(*ActivityKept)(nil),    // 2: barrage.rpc.v1.ActivityKept
-	(*ActivityRequest)(nil), // 3: barrage.rpc.v1.ActivityRequest
-	(*NodeActivity)(nil),    // 4: barrage.rpc.v1.NodeActivity
-	(*RoomActivity)(nil),    // 5: barrage.rpc.v1.RoomActivity
+	(*Forecast)(nil),        // 0: barrage.rpc.v1.Forecast
+	(*Forecasts)(nil),       // 1: barrage.rpc.v1.Forecasts
+	(*EdgeActivity)(nil),    // 2: barrage.rpc.v1.EdgeActivity
+	(*LatencyBucket)(nil),   // 3: barrage.rpc.v1.LatencyBucket
+	(*ActivityKept)(nil),    // 4: barrage.rpc.v1.ActivityKept
+	(*ActivityRequest)(nil), // 5: barrage.rpc.v1.ActivityRequest
+	(*NodeActivity)(nil),    // 6: barrage.rpc.v1.NodeActivity
+	(*RoomActivity)(nil),    // 7: barrage.rpc.v1.RoomActivity
 }
 var file_protocol_rpc_activity_proto_depIdxs = []int32{
-	1, // 0: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
-	0, // 1: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
-	5, // 2: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
-	0, // 3: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
-	3, // 4: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
-	2, // 5: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
-	4, // 6: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	0, // 0: barrage.rpc.v1.Forecasts.forecasts:type_name -> barrage.rpc.v1.Forecast
+	3, // 1: barrage.rpc.v1.EdgeActivity.latency:type_name -> barrage.rpc.v1.LatencyBucket
+	2, // 2: barrage.rpc.v1.NodeActivity.edges:type_name -> barrage.rpc.v1.EdgeActivity
+	7, // 3: barrage.rpc.v1.NodeActivity.rooms:type_name -> barrage.rpc.v1.RoomActivity
+	2, // 4: barrage.rpc.v1.Activity.Report:input_type -> barrage.rpc.v1.EdgeActivity
+	5, // 5: barrage.rpc.v1.Activity.Read:input_type -> barrage.rpc.v1.ActivityRequest
+	0, // 6: barrage.rpc.v1.Activity.ReportForecast:input_type -> barrage.rpc.v1.Forecast
+	5, // 7: barrage.rpc.v1.Activity.ReadForecasts:input_type -> barrage.rpc.v1.ActivityRequest
+	4, // 8: barrage.rpc.v1.Activity.Report:output_type -> barrage.rpc.v1.ActivityKept
+	6, // 9: barrage.rpc.v1.Activity.Read:output_type -> barrage.rpc.v1.NodeActivity
+	4, // 10: barrage.rpc.v1.Activity.ReportForecast:output_type -> barrage.rpc.v1.ActivityKept
+	1, // 11: barrage.rpc.v1.Activity.ReadForecasts:output_type -> barrage.rpc.v1.Forecasts
+	8, // [8:12] is the sub-list for method output_type
+	4, // [4:8] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_activity_proto_init() }
@@ -476,7 +604,7 @@ func file_protocol_rpc_activity_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_activity_proto_rawDesc), len(file_protocol_rpc_activity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,8 +21,10 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Activity_Report_FullMethodName = "/barrage.rpc.v1.Activity/Report"
-	Activity_Read_FullMethodName   = "/barrage.rpc.v1.Activity/Read"
+	Activity_Report_FullMethodName         = "/barrage.rpc.v1.Activity/Report"
+	Activity_Read_FullMethodName           = "/barrage.rpc.v1.Activity/Read"
+	Activity_ReportForecast_FullMethodName = "/barrage.rpc.v1.Activity/ReportForecast"
+	Activity_ReadForecasts_FullMethodName  = "/barrage.rpc.v1.Activity/ReadForecasts"
 )
 
 // ActivityClient is the client API for Activity service.
@@ -33,6 +35,10 @@ type ActivityClient interface {
 	Report(ctx context.Context, in *EdgeActivity, opts ...grpc.CallOption) (*ActivityKept, error)
 	// Read returns what this node knows. It asks no other node.
 	Read(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*NodeActivity, error)
+	// ReportForecast gives a core node the newest forecast of a predictor.
+	ReportForecast(ctx context.Context, in *Forecast, opts ...grpc.CallOption) (*ActivityKept, error)
+	// ReadForecasts returns those that this node has.
+	ReadForecasts(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*Forecasts, error)
 }
 
 type activityClient struct {
@@ -63,6 +69,26 @@ func (c *activityClient) Read(ctx context.Context, in *ActivityRequest, opts ...
 	return out, nil
 }
 
+func (c *activityClient) ReportForecast(ctx context.Context, in *Forecast, opts ...grpc.CallOption) (*ActivityKept, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ActivityKept)
+	err := c.cc.Invoke(ctx, Activity_ReportForecast_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *activityClient) ReadForecasts(ctx context.Context, in *ActivityRequest, opts ...grpc.CallOption) (*Forecasts, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Forecasts)
+	err := c.cc.Invoke(ctx, Activity_ReadForecasts_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ActivityServer is the server API for Activity service.
 // All implementations must embed UnimplementedActivityServer
 // for forward compatibility.
@@ -71,6 +97,10 @@ type ActivityServer interface {
 	Report(context.Context, *EdgeActivity) (*ActivityKept, error)
 	// Read returns what this node knows. It asks no other node.
 	Read(context.Context, *ActivityRequest) (*NodeActivity, error)
+	// ReportForecast gives a core node the newest forecast of a predictor.
+	ReportForecast(context.Context, *Forecast) (*ActivityKept, error)
+	// ReadForecasts returns those that this node has.
+	ReadForecasts(context.Context, *ActivityRequest) (*Forecasts, error)
 	mustEmbedUnimplementedActivityServer()
 }
 
@@ -86,6 +116,12 @@ func (UnimplementedActivityServer) Report(context.Context, *EdgeActivity) (*Acti
 }
 func (UnimplementedActivityServer) Read(context.Context, *ActivityRequest) (*NodeActivity, error) {
 	return nil, status.Error(codes.Unimplemented, "method Read not implemented")
+}
+func (UnimplementedActivityServer) ReportForecast(context.Context, *Forecast) (*ActivityKept, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportForecast not implemented")
+}
+func (UnimplementedActivityServer) ReadForecasts(context.Context, *ActivityRequest) (*Forecasts, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadForecasts not implemented")
 }
 func (UnimplementedActivityServer) mustEmbedUnimplementedActivityServer() {}
 func (UnimplementedActivityServer) testEmbeddedByValue()                  {}
@@ -144,6 +180,42 @@ func _Activity_Read_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Activity_ReportForecast_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(Forecast)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActivityServer).ReportForecast(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Activity_ReportForecast_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActivityServer).ReportForecast(ctx, req.(*Forecast))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Activity_ReadForecasts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ActivityRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ActivityServer).ReadForecasts(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Activity_ReadForecasts_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ActivityServer).ReadForecasts(ctx, req.(*ActivityRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Activity_ServiceDesc is the grpc.ServiceDesc for Activity service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -158,6 +230,14 @@ var Activity_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Read",
 			Handler:    _Activity_Read_Handler,
+		},
+		{
+			MethodName: "ReportForecast",
+			Handler:    _Activity_ReportForecast_Handler,
+		},
+		{
+			MethodName: "ReadForecasts",
+			Handler:    _Activity_ReadForecasts_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -169,6 +169,7 @@ type ControlCommand struct {
 	//	*ControlCommand_BackupStored
 	//	*ControlCommand_Erasure
 	//	*ControlCommand_RoomDeletion
+	//	*ControlCommand_DrillReport
 	//	*ControlCommand_PauseRebalancing
 	//	*ControlCommand_ChangePlacement
 	//	*ControlCommand_SplitShard
@@ -430,6 +431,15 @@ func (x *ControlCommand) GetRoomDeletion() *RoomDeletion {
 	return nil
 }
 
+func (x *ControlCommand) GetDrillReport() *DrillReport {
+	if x != nil {
+		if x, ok := x.Op.(*ControlCommand_DrillReport); ok {
+			return x.DrillReport
+		}
+	}
+	return nil
+}
+
 func (x *ControlCommand) GetPauseRebalancing() *PauseRebalancing {
 	if x != nil {
 		if x, ok := x.Op.(*ControlCommand_PauseRebalancing); ok {
@@ -573,6 +583,10 @@ type ControlCommand_RoomDeletion struct {
 	RoomDeletion *RoomDeletion `protobuf:"bytes,45,opt,name=room_deletion,json=roomDeletion,proto3,oneof"` // from level 4 on
 }
 
+type ControlCommand_DrillReport struct {
+	DrillReport *DrillReport `protobuf:"bytes,80,opt,name=drill_report,json=drillReport,proto3,oneof"` // from level 4 on
+}
+
 type ControlCommand_PauseRebalancing struct {
 	PauseRebalancing *PauseRebalancing `protobuf:"bytes,23,opt,name=pause_rebalancing,json=pauseRebalancing,proto3,oneof"`
 }
@@ -638,6 +652,8 @@ func (*ControlCommand_BackupStored) isControlCommand_Op() {}
 func (*ControlCommand_Erasure) isControlCommand_Op() {}
 
 func (*ControlCommand_RoomDeletion) isControlCommand_Op() {}
+
+func (*ControlCommand_DrillReport) isControlCommand_Op() {}
 
 func (*ControlCommand_PauseRebalancing) isControlCommand_Op() {}
 
@@ -2739,14 +2755,17 @@ func (x *PutRegion) GetExpect() string {
 // Drill takes a part of the cluster off the network for a while, as a loss of power
 // would. Every process counts the time by itself: nobody has to end it.
 type Drill struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Part          string                 `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"` // region, core (a node) or edge; from level 3 on, partition or slow (a link)
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	ForMs         uint32                 `protobuf:"varint,3,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
-	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                      // for people
-	BeginsMs      int64                  `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // set by core: a moment after everybody has heard of it
-	Other         string                 `protobuf:"bytes,6,opt,name=other,proto3" json:"other,omitempty"`                        // for a link: the region at its other end; name is the first
-	DelayMs       uint32                 `protobuf:"varint,7,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`    // for slow: added to each round trip
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Part     string                 `protobuf:"bytes,1,opt,name=part,proto3" json:"part,omitempty"` // region, core (a node) or edge; from level 3 on, partition or slow (a link)
+	Name     string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	ForMs    uint32                 `protobuf:"varint,3,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
+	Reason   string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`                      // for people
+	BeginsMs int64                  `protobuf:"varint,5,opt,name=begins_ms,json=beginsMs,proto3" json:"begins_ms,omitempty"` // set by core: a moment after everybody has heard of it
+	Other    string                 `protobuf:"bytes,6,opt,name=other,proto3" json:"other,omitempty"`                        // for a link: the region at its other end; name is the first
+	DelayMs  uint32                 `protobuf:"varint,7,opt,name=delay_ms,json=delayMs,proto3" json:"delay_ms,omitempty"`    // for slow: added to each round trip
+	// Set by core from level 4 on:
+	Id            uint64 `protobuf:"varint,80,opt,name=id,proto3" json:"id,omitempty"`                    // counts from 1
+	DayMs         int64  `protobuf:"varint,81,opt,name=day_ms,json=dayMs,proto3" json:"day_ms,omitempty"` // begins_ms as a time of day
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2830,6 +2849,246 @@ func (x *Drill) GetDelayMs() uint32 {
 	return 0
 }
 
+func (x *Drill) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Drill) GetDayMs() int64 {
+	if x != nil {
+		return x.DayMs
+	}
+	return 0
+}
+
+// DrillRecord is what control keeps of a drill, from level 4 on.
+type DrillRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Drill         *Drill                 `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"`
+	Reports       []*DrillReport         `protobuf:"bytes,2,rep,name=reports,proto3" json:"reports,omitempty"` // at most one with test clients, and one without
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillRecord) Reset() {
+	*x = DrillRecord{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillRecord) ProtoMessage() {}
+
+func (x *DrillRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
+func (*DrillRecord) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *DrillRecord) GetDrill() *Drill {
+	if x != nil {
+		return x.Drill
+	}
+	return nil
+}
+
+func (x *DrillRecord) GetReports() []*DrillReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+// DrillReport is what a process has measured during a drill. The first one of each kind is kept.
+type DrillReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`                                      // of the drill
+	TestClients   bool                   `protobuf:"varint,2,opt,name=test_clients,json=testClients,proto3" json:"test_clients,omitempty"` // false: it has only watched the cluster's status
+	Verdict       string                 `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Findings      []string               `protobuf:"bytes,4,rep,name=findings,proto3" json:"findings,omitempty"` // for people
+	Events        []*DrillEvent          `protobuf:"bytes,5,rep,name=events,proto3" json:"events,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillReport) Reset() {
+	*x = DrillReport{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillReport) ProtoMessage() {}
+
+func (x *DrillReport) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillReport.ProtoReflect.Descriptor instead.
+func (*DrillReport) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *DrillReport) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *DrillReport) GetTestClients() bool {
+	if x != nil {
+		return x.TestClients
+	}
+	return false
+}
+
+func (x *DrillReport) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *DrillReport) GetFindings() []string {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *DrillReport) GetEvents() []*DrillEvent {
+	if x != nil {
+		return x.Events
+	}
+	return nil
+}
+
+type DrillEvent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	AtMs          int64                  `protobuf:"zigzag64,1,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // since the outage began
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillEvent) Reset() {
+	*x = DrillEvent{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillEvent) ProtoMessage() {}
+
+func (x *DrillEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillEvent.ProtoReflect.Descriptor instead.
+func (*DrillEvent) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *DrillEvent) GetAtMs() int64 {
+	if x != nil {
+		return x.AtMs
+	}
+	return 0
+}
+
+func (x *DrillEvent) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+type DrillRecords struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Records       []*DrillRecord         `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"` // the oldest first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillRecords) Reset() {
+	*x = DrillRecords{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillRecords) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillRecords) ProtoMessage() {}
+
+func (x *DrillRecords) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillRecords.ProtoReflect.Descriptor instead.
+func (*DrillRecords) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *DrillRecords) GetRecords() []*DrillRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
 // PutDrill begins a drill, unless another one is under way. With for_ms 0, it ends the
 // running drill of that link.
 type PutDrill struct {
@@ -2841,7 +3100,7 @@ type PutDrill struct {
 
 func (x *PutDrill) Reset() {
 	*x = PutDrill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2853,7 +3112,7 @@ func (x *PutDrill) String() string {
 func (*PutDrill) ProtoMessage() {}
 
 func (x *PutDrill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2866,7 +3125,7 @@ func (x *PutDrill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDrill.ProtoReflect.Descriptor instead.
 func (*PutDrill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PutDrill) GetDrill() *Drill {
@@ -2885,7 +3144,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +3156,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3169,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -2929,7 +3188,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2941,7 +3200,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2954,7 +3213,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -2981,7 +3240,7 @@ type DisconnectUser struct {
 
 func (x *DisconnectUser) Reset() {
 	*x = DisconnectUser{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3252,7 @@ func (x *DisconnectUser) String() string {
 func (*DisconnectUser) ProtoMessage() {}
 
 func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3265,7 @@ func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectUser.ProtoReflect.Descriptor instead.
 func (*DisconnectUser) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DisconnectUser) GetUser() string {
@@ -3066,7 +3325,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3337,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3350,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Disconnect) GetUser() string {
@@ -3147,7 +3406,7 @@ type Disconnects struct {
 
 func (x *Disconnects) Reset() {
 	*x = Disconnects{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3418,7 @@ func (x *Disconnects) String() string {
 func (*Disconnects) ProtoMessage() {}
 
 func (x *Disconnects) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3431,7 @@ func (x *Disconnects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnects.ProtoReflect.Descriptor instead.
 func (*Disconnects) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Disconnects) GetTimeMs() int64 {
@@ -3197,7 +3456,7 @@ type ControlTick struct {
 
 func (x *ControlTick) Reset() {
 	*x = ControlTick{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3209,7 +3468,7 @@ func (x *ControlTick) String() string {
 func (*ControlTick) ProtoMessage() {}
 
 func (x *ControlTick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3222,7 +3481,7 @@ func (x *ControlTick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTick.ProtoReflect.Descriptor instead.
 func (*ControlTick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
 }
 
 type ControlResult struct {
@@ -3231,13 +3490,14 @@ type ControlResult struct {
 	Message       string                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"` // put_policies: the version now
 	Plan          *PolicyPlan            `protobuf:"bytes,40,opt,name=plan,proto3" json:"plan,omitempty"`       // from SetPolicies, and from SetPlacement with rooms
+	Drill         uint64                 `protobuf:"varint,80,opt,name=drill,proto3" json:"drill,omitempty"`    // put_drill: its id
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ControlResult) Reset() {
 	*x = ControlResult{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3249,7 +3509,7 @@ func (x *ControlResult) String() string {
 func (*ControlResult) ProtoMessage() {}
 
 func (x *ControlResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3262,7 +3522,7 @@ func (x *ControlResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlResult.ProtoReflect.Descriptor instead.
 func (*ControlResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ControlResult) GetCode() uint32 {
@@ -3293,6 +3553,13 @@ func (x *ControlResult) GetPlan() *PolicyPlan {
 	return nil
 }
 
+func (x *ControlResult) GetDrill() uint64 {
+	if x != nil {
+		return x.Drill
+	}
+	return 0
+}
+
 // ControlState is what readers of control get: the whole of it, versioned.
 type ControlState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3317,7 +3584,7 @@ type ControlState struct {
 
 func (x *ControlState) Reset() {
 	*x = ControlState{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3329,7 +3596,7 @@ func (x *ControlState) String() string {
 func (*ControlState) ProtoMessage() {}
 
 func (x *ControlState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3342,7 +3609,7 @@ func (x *ControlState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlState.ProtoReflect.Descriptor instead.
 func (*ControlState) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ControlState) GetCluster() string {
@@ -3466,7 +3733,7 @@ type StateChange struct {
 
 func (x *StateChange) Reset() {
 	*x = StateChange{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3478,7 +3745,7 @@ func (x *StateChange) String() string {
 func (*StateChange) ProtoMessage() {}
 
 func (x *StateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3491,7 +3758,7 @@ func (x *StateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
 func (*StateChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StateChange) GetFields() []uint32 {
@@ -3557,7 +3824,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[41]
+	mi := &file_protocol_rpc_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3569,7 +3836,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[41]
+	mi := &file_protocol_rpc_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3582,7 +3849,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -3639,7 +3906,7 @@ type Announce struct {
 
 func (x *Announce) Reset() {
 	*x = Announce{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[42]
+	mi := &file_protocol_rpc_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3651,7 +3918,7 @@ func (x *Announce) String() string {
 func (*Announce) ProtoMessage() {}
 
 func (x *Announce) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[42]
+	mi := &file_protocol_rpc_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +3931,7 @@ func (x *Announce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announce.ProtoReflect.Descriptor instead.
 func (*Announce) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Announce) GetName() string {
@@ -3697,7 +3964,7 @@ type RemoveAnnouncement struct {
 
 func (x *RemoveAnnouncement) Reset() {
 	*x = RemoveAnnouncement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[43]
+	mi := &file_protocol_rpc_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3709,7 +3976,7 @@ func (x *RemoveAnnouncement) String() string {
 func (*RemoveAnnouncement) ProtoMessage() {}
 
 func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[43]
+	mi := &file_protocol_rpc_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3722,7 +3989,7 @@ func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
 func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RemoveAnnouncement) GetName() string {
@@ -3743,7 +4010,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[44]
+	mi := &file_protocol_rpc_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3755,7 +4022,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[44]
+	mi := &file_protocol_rpc_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3768,7 +4035,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Announcement) GetName() string {
@@ -3801,7 +4068,7 @@ type Announcements struct {
 
 func (x *Announcements) Reset() {
 	*x = Announcements{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[45]
+	mi := &file_protocol_rpc_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +4080,7 @@ func (x *Announcements) String() string {
 func (*Announcements) ProtoMessage() {}
 
 func (x *Announcements) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[45]
+	mi := &file_protocol_rpc_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +4093,7 @@ func (x *Announcements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
 func (*Announcements) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Announcements) GetAnnouncements() []*Announcement {
@@ -3847,7 +4114,7 @@ type BackupStored struct {
 
 func (x *BackupStored) Reset() {
 	*x = BackupStored{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[46]
+	mi := &file_protocol_rpc_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3859,7 +4126,7 @@ func (x *BackupStored) String() string {
 func (*BackupStored) ProtoMessage() {}
 
 func (x *BackupStored) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[46]
+	mi := &file_protocol_rpc_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3872,7 +4139,7 @@ func (x *BackupStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
 func (*BackupStored) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *BackupStored) GetSettingsOnly() bool {
@@ -3901,7 +4168,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[47]
+	mi := &file_protocol_rpc_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3913,7 +4180,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[47]
+	mi := &file_protocol_rpc_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3926,7 +4193,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Erasure) GetUser() string {
@@ -3958,7 +4225,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\fControlEntry\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12:\n" +
 	"\bcommands\x18\x02 \x03(\v2\x1e.barrage.rpc.v1.ControlCommandR\bcommands\x12\x15\n" +
-	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xa1\x0e\n" +
+	"\x06day_ms\x18\x03 \x01(\x03R\x05dayMs\"\xe3\x0e\n" +
 	"\x0eControlCommand\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12*\n" +
 	"\x04init\x18\x02 \x01(\v2\x14.barrage.rpc.v1.InitH\x00R\x04init\x124\n" +
@@ -3990,7 +4257,8 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x13remove_announcement\x18\x16 \x01(\v2\".barrage.rpc.v1.RemoveAnnouncementH\x00R\x12removeAnnouncement\x12C\n" +
 	"\rbackup_stored\x18\x1e \x01(\v2\x1c.barrage.rpc.v1.BackupStoredH\x00R\fbackupStored\x123\n" +
 	"\aerasure\x18\x1f \x01(\v2\x17.barrage.rpc.v1.ErasureH\x00R\aerasure\x12C\n" +
-	"\rroom_deletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionH\x00R\froomDeletion\x12O\n" +
+	"\rroom_deletion\x18- \x01(\v2\x1c.barrage.rpc.v1.RoomDeletionH\x00R\froomDeletion\x12@\n" +
+	"\fdrill_report\x18P \x01(\v2\x1b.barrage.rpc.v1.DrillReportH\x00R\vdrillReport\x12O\n" +
 	"\x11pause_rebalancing\x18\x17 \x01(\v2 .barrage.rpc.v1.PauseRebalancingH\x00R\x10pauseRebalancing\x12L\n" +
 	"\x10change_placement\x18\x18 \x01(\v2\x1f.barrage.rpc.v1.ChangePlacementH\x00R\x0fchangePlacement\x12=\n" +
 	"\vsplit_shard\x18\x19 \x01(\v2\x1a.barrage.rpc.v1.SplitShardH\x00R\n" +
@@ -4193,7 +4461,7 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x12rebalancing_paused\x18\x06 \x01(\bR\x11rebalancingPaused\"S\n" +
 	"\tPutRegion\x12.\n" +
 	"\x06region\x18\x01 \x01(\v2\x16.barrage.rpc.v1.RegionR\x06region\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\tR\x06expect\"\xac\x01\n" +
+	"\x06expect\x18\x02 \x01(\tR\x06expect\"\xd3\x01\n" +
 	"\x05Drill\x12\x12\n" +
 	"\x04part\x18\x01 \x01(\tR\x04part\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x15\n" +
@@ -4201,7 +4469,24 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tbegins_ms\x18\x05 \x01(\x03R\bbeginsMs\x12\x14\n" +
 	"\x05other\x18\x06 \x01(\tR\x05other\x12\x19\n" +
-	"\bdelay_ms\x18\a \x01(\rR\adelayMs\"7\n" +
+	"\bdelay_ms\x18\a \x01(\rR\adelayMs\x12\x0e\n" +
+	"\x02id\x18P \x01(\x04R\x02id\x12\x15\n" +
+	"\x06day_ms\x18Q \x01(\x03R\x05dayMs\"q\n" +
+	"\vDrillRecord\x12+\n" +
+	"\x05drill\x18\x01 \x01(\v2\x15.barrage.rpc.v1.DrillR\x05drill\x125\n" +
+	"\areports\x18\x02 \x03(\v2\x1b.barrage.rpc.v1.DrillReportR\areports\"\xaa\x01\n" +
+	"\vDrillReport\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12!\n" +
+	"\ftest_clients\x18\x02 \x01(\bR\vtestClients\x12\x18\n" +
+	"\averdict\x18\x03 \x01(\tR\averdict\x12\x1a\n" +
+	"\bfindings\x18\x04 \x03(\tR\bfindings\x122\n" +
+	"\x06events\x18\x05 \x03(\v2\x1a.barrage.rpc.v1.DrillEventR\x06events\"5\n" +
+	"\n" +
+	"DrillEvent\x12\x13\n" +
+	"\x05at_ms\x18\x01 \x01(\x12R\x04atMs\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"E\n" +
+	"\fDrillRecords\x125\n" +
+	"\arecords\x18\x01 \x03(\v2\x1b.barrage.rpc.v1.DrillRecordR\arecords\"7\n" +
 	"\bPutDrill\x12+\n" +
 	"\x05drill\x18\x01 \x01(\v2\x15.barrage.rpc.v1.DrillR\x05drill\"?\n" +
 	"\n" +
@@ -4227,12 +4512,13 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\vDisconnects\x12\x17\n" +
 	"\atime_ms\x18\x01 \x01(\x03R\x06timeMs\x12<\n" +
 	"\vdisconnects\x18\x02 \x03(\v2\x1a.barrage.rpc.v1.DisconnectR\vdisconnects\"\r\n" +
-	"\vControlTick\"\x87\x01\n" +
+	"\vControlTick\"\x9d\x01\n" +
 	"\rControlResult\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12.\n" +
-	"\x04plan\x18( \x01(\v2\x1a.barrage.rpc.v1.PolicyPlanR\x04plan\"\xae\x05\n" +
+	"\x04plan\x18( \x01(\v2\x1a.barrage.rpc.v1.PolicyPlanR\x04plan\x12\x14\n" +
+	"\x05drill\x18P \x01(\x04R\x05drill\"\xae\x05\n" +
 	"\fControlState\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x129\n" +
@@ -4305,7 +4591,7 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(EdgeLoad_State)(0),        // 0: barrage.rpc.v1.EdgeLoad.State
 	(*ControlEntry)(nil),       // 1: barrage.rpc.v1.ControlEntry
@@ -4339,38 +4625,42 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*Region)(nil),             // 29: barrage.rpc.v1.Region
 	(*PutRegion)(nil),          // 30: barrage.rpc.v1.PutRegion
 	(*Drill)(nil),              // 31: barrage.rpc.v1.Drill
-	(*PutDrill)(nil),           // 32: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),         // 33: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),      // 34: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),     // 35: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),         // 36: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),        // 37: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),        // 38: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),      // 39: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),       // 40: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),        // 41: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),        // 42: barrage.rpc.v1.AuditRecord
-	(*Announce)(nil),           // 43: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil), // 44: barrage.rpc.v1.RemoveAnnouncement
-	(*Announcement)(nil),       // 45: barrage.rpc.v1.Announcement
-	(*Announcements)(nil),      // 46: barrage.rpc.v1.Announcements
-	(*BackupStored)(nil),       // 47: barrage.rpc.v1.BackupStored
-	(*Erasure)(nil),            // 48: barrage.rpc.v1.Erasure
-	(*RecoveryStep)(nil),       // 49: barrage.rpc.v1.RecoveryStep
-	(*RaiseLevel)(nil),         // 50: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 51: barrage.rpc.v1.Moderate
-	(*RoomDeletion)(nil),       // 52: barrage.rpc.v1.RoomDeletion
-	(*SplitShard)(nil),         // 53: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),        // 54: barrage.rpc.v1.PauseLayout
-	(*LayoutStep)(nil),         // 55: barrage.rpc.v1.LayoutStep
-	(*Policy)(nil),             // 56: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 57: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 58: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 59: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 60: barrage.rpc.v1.PatternSanctions
-	(*Routes)(nil),             // 61: barrage.rpc.v1.Routes
-	(*Layout)(nil),             // 62: barrage.rpc.v1.Layout
-	(*Sanction)(nil),           // 63: barrage.rpc.v1.Sanction
+	(*DrillRecord)(nil),        // 32: barrage.rpc.v1.DrillRecord
+	(*DrillReport)(nil),        // 33: barrage.rpc.v1.DrillReport
+	(*DrillEvent)(nil),         // 34: barrage.rpc.v1.DrillEvent
+	(*DrillRecords)(nil),       // 35: barrage.rpc.v1.DrillRecords
+	(*PutDrill)(nil),           // 36: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 37: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 38: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 39: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 40: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 41: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 42: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 43: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 44: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 45: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 46: barrage.rpc.v1.AuditRecord
+	(*Announce)(nil),           // 47: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 48: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 49: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 50: barrage.rpc.v1.Announcements
+	(*BackupStored)(nil),       // 51: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 52: barrage.rpc.v1.Erasure
+	(*RecoveryStep)(nil),       // 53: barrage.rpc.v1.RecoveryStep
+	(*RaiseLevel)(nil),         // 54: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 55: barrage.rpc.v1.Moderate
+	(*RoomDeletion)(nil),       // 56: barrage.rpc.v1.RoomDeletion
+	(*SplitShard)(nil),         // 57: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),        // 58: barrage.rpc.v1.PauseLayout
+	(*LayoutStep)(nil),         // 59: barrage.rpc.v1.LayoutStep
+	(*Policy)(nil),             // 60: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 61: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 62: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 63: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 64: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 65: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 66: barrage.rpc.v1.Layout
+	(*Sanction)(nil),           // 67: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
@@ -4380,72 +4670,77 @@ var file_protocol_rpc_control_proto_depIdxs = []int32{
 	17, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
 	21, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
 	22, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
-	38, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	49, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
+	42, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
+	53, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
 	23, // 9: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
 	26, // 10: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
 	27, // 11: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
 	30, // 12: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	32, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	50, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	33, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	34, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	35, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	51, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	43, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	44, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	47, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	48, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	52, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
-	20, // 24: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
-	5,  // 25: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
-	53, // 26: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
-	54, // 27: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
-	55, // 28: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
-	4,  // 29: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
-	6,  // 30: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
-	11, // 31: barrage.rpc.v1.ChangePlacement.rooms:type_name -> barrage.rpc.v1.PatternList
-	8,  // 32: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
-	7,  // 33: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	39, // 34: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
-	13, // 35: barrage.rpc.v1.PolicyPlan.impact:type_name -> barrage.rpc.v1.PolicyImpact
-	14, // 36: barrage.rpc.v1.PolicyImpact.effects:type_name -> barrage.rpc.v1.PolicyEffect
-	15, // 37: barrage.rpc.v1.PolicyEffect.examples:type_name -> barrage.rpc.v1.RoomLoss
-	56, // 38: barrage.rpc.v1.PolicyVersion.policies:type_name -> barrage.rpc.v1.Policy
-	56, // 39: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	28, // 40: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	19, // 41: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 42: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	18, // 43: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	25, // 44: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	25, // 45: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	29, // 46: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	31, // 47: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	57, // 48: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	36, // 49: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	12, // 50: barrage.rpc.v1.ControlResult.plan:type_name -> barrage.rpc.v1.PolicyPlan
-	4,  // 51: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 52: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	58, // 53: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	18, // 54: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	24, // 55: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	29, // 56: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	31, // 57: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	59, // 58: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	60, // 59: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	61, // 60: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
-	62, // 61: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
-	40, // 62: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	18, // 63: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	18, // 64: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	63, // 65: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	63, // 66: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	45, // 67: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	36, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	54, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	37, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	38, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	39, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	55, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	47, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	48, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	51, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	52, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	56, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
+	33, // 24: barrage.rpc.v1.ControlCommand.drill_report:type_name -> barrage.rpc.v1.DrillReport
+	20, // 25: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	5,  // 26: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
+	57, // 27: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
+	58, // 28: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
+	59, // 29: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
+	4,  // 30: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
+	6,  // 31: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
+	11, // 32: barrage.rpc.v1.ChangePlacement.rooms:type_name -> barrage.rpc.v1.PatternList
+	8,  // 33: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
+	7,  // 34: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
+	43, // 35: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
+	13, // 36: barrage.rpc.v1.PolicyPlan.impact:type_name -> barrage.rpc.v1.PolicyImpact
+	14, // 37: barrage.rpc.v1.PolicyImpact.effects:type_name -> barrage.rpc.v1.PolicyEffect
+	15, // 38: barrage.rpc.v1.PolicyEffect.examples:type_name -> barrage.rpc.v1.RoomLoss
+	60, // 39: barrage.rpc.v1.PolicyVersion.policies:type_name -> barrage.rpc.v1.Policy
+	60, // 40: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	28, // 41: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	19, // 42: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 43: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	18, // 44: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	25, // 45: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	25, // 46: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	29, // 47: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	31, // 48: barrage.rpc.v1.DrillRecord.drill:type_name -> barrage.rpc.v1.Drill
+	33, // 49: barrage.rpc.v1.DrillRecord.reports:type_name -> barrage.rpc.v1.DrillReport
+	34, // 50: barrage.rpc.v1.DrillReport.events:type_name -> barrage.rpc.v1.DrillEvent
+	32, // 51: barrage.rpc.v1.DrillRecords.records:type_name -> barrage.rpc.v1.DrillRecord
+	31, // 52: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	61, // 53: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	40, // 54: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	12, // 55: barrage.rpc.v1.ControlResult.plan:type_name -> barrage.rpc.v1.PolicyPlan
+	4,  // 56: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 57: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	62, // 58: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	18, // 59: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	24, // 60: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	29, // 61: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	31, // 62: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	63, // 63: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	64, // 64: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	65, // 65: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	66, // 66: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	44, // 67: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	18, // 68: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	18, // 69: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	67, // 70: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	67, // 71: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	49, // 72: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	73, // [73:73] is the sub-list for method output_type
+	73, // [73:73] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -4479,6 +4774,7 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_BackupStored)(nil),
 		(*ControlCommand_Erasure)(nil),
 		(*ControlCommand_RoomDeletion)(nil),
+		(*ControlCommand_DrillReport)(nil),
 		(*ControlCommand_PauseRebalancing)(nil),
 		(*ControlCommand_ChangePlacement)(nil),
 		(*ControlCommand_SplitShard)(nil),
@@ -4492,7 +4788,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   48,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -7151,7 +7151,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04Feed\x12\x1b.barrage.rpc.v1.FeedRequest\x1a\x1c.barrage.rpc.v1.FeedResponse(\x010\x01\x12E\n" +
 	"\n" +
 	"QueryShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.ShardAnswer\x12F\n" +
-	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xd2\x16\n" +
+	"\tCopyShard\x12\x1a.barrage.rpc.v1.ShardQuery\x1a\x1b.barrage.rpc.v1.BackupChunk0\x012\xe7\x17\n" +
 	"\bOperator\x12U\n" +
 	"\rClusterStatus\x12\x1d.barrage.rpc.v1.StatusRequest\x1a%.barrage.rpc.v1.ClusterStatusResponse\x12D\n" +
 	"\aGetNode\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1a.barrage.rpc.v1.NodeStatus\x12E\n" +
@@ -7191,7 +7191,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x0fSetLayoutPaused\x12\x1b.barrage.rpc.v1.PauseLayout\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x0eSetRebalancing\x12 .barrage.rpc.v1.PauseRebalancing\x1a\x1d.barrage.rpc.v1.ControlResult\x12E\n" +
 	"\n" +
-	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12K\n" +
+	"StartDrill\x12\x18.barrage.rpc.v1.PutDrill\x1a\x1d.barrage.rpc.v1.ControlResult\x12I\n" +
+	"\vReportDrill\x12\x1b.barrage.rpc.v1.DrillReport\x1a\x1d.barrage.rpc.v1.ControlResult\x12H\n" +
+	"\tGetDrills\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1c.barrage.rpc.v1.DrillRecords\x12K\n" +
 	"\vDecideLevel\x12\x1d.barrage.rpc.v1.LevelDecision\x1a\x1d.barrage.rpc.v1.ControlResult\x12Q\n" +
 	"\x10HeartbeatClasses\x12\x1d.barrage.rpc.v1.StatusRequest\x1a\x1e.barrage.rpc.v1.HeartbeatShare\x12C\n" +
 	"\fTraceMessage\x12\x1c.barrage.rpc.v1.TraceRequest\x1a\x15.barrage.rpc.v1.Spans\x12^\n" +
@@ -7340,12 +7342,14 @@ var file_protocol_rpc_core_proto_goTypes = []any{
 	(*PauseLayout)(nil),           // 126: barrage.rpc.v1.PauseLayout
 	(*PauseRebalancing)(nil),      // 127: barrage.rpc.v1.PauseRebalancing
 	(*PutDrill)(nil),              // 128: barrage.rpc.v1.PutDrill
-	(*LevelDecision)(nil),         // 129: barrage.rpc.v1.LevelDecision
-	(*StepResult)(nil),            // 130: barrage.rpc.v1.StepResult
-	(*BackupChunk)(nil),           // 131: barrage.rpc.v1.BackupChunk
-	(*Policies)(nil),              // 132: barrage.rpc.v1.Policies
-	(*PolicyPlan)(nil),            // 133: barrage.rpc.v1.PolicyPlan
-	(*Announcements)(nil),         // 134: barrage.rpc.v1.Announcements
+	(*DrillReport)(nil),           // 129: barrage.rpc.v1.DrillReport
+	(*LevelDecision)(nil),         // 130: barrage.rpc.v1.LevelDecision
+	(*StepResult)(nil),            // 131: barrage.rpc.v1.StepResult
+	(*BackupChunk)(nil),           // 132: barrage.rpc.v1.BackupChunk
+	(*Policies)(nil),              // 133: barrage.rpc.v1.Policies
+	(*PolicyPlan)(nil),            // 134: barrage.rpc.v1.PolicyPlan
+	(*Announcements)(nil),         // 135: barrage.rpc.v1.Announcements
+	(*DrillRecords)(nil),          // 136: barrage.rpc.v1.DrillRecords
 }
 var file_protocol_rpc_core_proto_depIdxs = []int32{
 	87,  // 0: barrage.rpc.v1.TrackPage.ban:type_name -> barrage.rpc.v1.Sanction
@@ -7511,86 +7515,90 @@ var file_protocol_rpc_core_proto_depIdxs = []int32{
 	126, // 160: barrage.rpc.v1.Operator.SetLayoutPaused:input_type -> barrage.rpc.v1.PauseLayout
 	127, // 161: barrage.rpc.v1.Operator.SetRebalancing:input_type -> barrage.rpc.v1.PauseRebalancing
 	128, // 162: barrage.rpc.v1.Operator.StartDrill:input_type -> barrage.rpc.v1.PutDrill
-	129, // 163: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
-	74,  // 164: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
-	19,  // 165: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
-	64,  // 166: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
-	24,  // 167: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
-	40,  // 168: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	49,  // 169: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
-	56,  // 170: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
-	58,  // 171: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
-	21,  // 172: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
-	14,  // 173: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	18,  // 174: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
-	9,   // 175: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	12,  // 176: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
-	107, // 177: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
-	72,  // 178: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	4,   // 179: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	5,   // 180: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	6,   // 181: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
-	1,   // 182: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
-	51,  // 183: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	69,  // 184: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
-	58,  // 185: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
-	107, // 186: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
-	71,  // 187: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
-	76,  // 188: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
-	67,  // 189: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
-	96,  // 190: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
-	96,  // 191: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
-	14,  // 192: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 193: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
-	9,   // 194: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
-	65,  // 195: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	130, // 196: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
-	96,  // 197: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
-	130, // 198: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
-	130, // 199: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
-	59,  // 200: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
-	40,  // 201: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
-	63,  // 202: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
-	131, // 203: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
-	77,  // 204: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
-	76,  // 205: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
-	107, // 206: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
-	107, // 207: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
-	84,  // 208: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
-	80,  // 209: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
-	49,  // 210: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
-	56,  // 211: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
-	132, // 212: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
-	107, // 213: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
-	133, // 214: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
-	83,  // 215: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
-	107, // 216: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
-	107, // 217: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
-	134, // 218: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
-	107, // 219: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	107, // 220: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
-	86,  // 221: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
-	72,  // 222: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
-	91,  // 223: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
-	4,   // 224: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
-	5,   // 225: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
-	107, // 226: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
-	54,  // 227: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
-	51,  // 228: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
-	107, // 229: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
-	107, // 230: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
-	107, // 231: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
-	107, // 232: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
-	107, // 233: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
-	107, // 234: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
-	107, // 235: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
-	107, // 236: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
-	107, // 237: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
-	14,  // 238: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
-	16,  // 239: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
-	65,  // 240: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
-	167, // [167:241] is the sub-list for method output_type
-	93,  // [93:167] is the sub-list for method input_type
+	129, // 163: barrage.rpc.v1.Operator.ReportDrill:input_type -> barrage.rpc.v1.DrillReport
+	74,  // 164: barrage.rpc.v1.Operator.GetDrills:input_type -> barrage.rpc.v1.StatusRequest
+	130, // 165: barrage.rpc.v1.Operator.DecideLevel:input_type -> barrage.rpc.v1.LevelDecision
+	74,  // 166: barrage.rpc.v1.Operator.HeartbeatClasses:input_type -> barrage.rpc.v1.StatusRequest
+	19,  // 167: barrage.rpc.v1.Operator.TraceMessage:input_type -> barrage.rpc.v1.TraceRequest
+	64,  // 168: barrage.rpc.v1.Operator.CompareReplicas:input_type -> barrage.rpc.v1.BeginChecksumRequest
+	24,  // 169: barrage.rpc.v1.Core.Attach:output_type -> barrage.rpc.v1.AttachResponse
+	40,  // 170: barrage.rpc.v1.Core.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	49,  // 171: barrage.rpc.v1.Core.ReadHistory:output_type -> barrage.rpc.v1.HistoryPage
+	56,  // 172: barrage.rpc.v1.Core.ListMembers:output_type -> barrage.rpc.v1.MembersResponse
+	58,  // 173: barrage.rpc.v1.Core.Head:output_type -> barrage.rpc.v1.HeadResponse
+	21,  // 174: barrage.rpc.v1.Core.FetchFilter:output_type -> barrage.rpc.v1.FilterChunk
+	14,  // 175: barrage.rpc.v1.Core.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	18,  // 176: barrage.rpc.v1.Core.KeepSpans:output_type -> barrage.rpc.v1.SpansKept
+	9,   // 177: barrage.rpc.v1.Core.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	12,  // 178: barrage.rpc.v1.Core.LookAtRooms:output_type -> barrage.rpc.v1.LookAtRoomsResponse
+	107, // 179: barrage.rpc.v1.Core.Disconnect:output_type -> barrage.rpc.v1.ControlResult
+	72,  // 180: barrage.rpc.v1.Core.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	4,   // 181: barrage.rpc.v1.Core.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	5,   // 182: barrage.rpc.v1.Core.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	6,   // 183: barrage.rpc.v1.Core.ReadSanctions:output_type -> barrage.rpc.v1.SanctionsResponse
+	1,   // 184: barrage.rpc.v1.Core.ReadTrack:output_type -> barrage.rpc.v1.TrackPage
+	51,  // 185: barrage.rpc.v1.Core.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	69,  // 186: barrage.rpc.v1.Peer.Relay:output_type -> barrage.rpc.v1.RelayResponse
+	58,  // 187: barrage.rpc.v1.Peer.Head:output_type -> barrage.rpc.v1.HeadResponse
+	107, // 188: barrage.rpc.v1.Peer.Propose:output_type -> barrage.rpc.v1.ControlResult
+	71,  // 189: barrage.rpc.v1.Peer.Join:output_type -> barrage.rpc.v1.JoinResponse
+	76,  // 190: barrage.rpc.v1.Peer.Status:output_type -> barrage.rpc.v1.NodeStatus
+	67,  // 191: barrage.rpc.v1.Peer.Clock:output_type -> barrage.rpc.v1.ClockResponse
+	96,  // 192: barrage.rpc.v1.Peer.ModerateRoom:output_type -> barrage.rpc.v1.Result
+	96,  // 193: barrage.rpc.v1.Peer.EraseName:output_type -> barrage.rpc.v1.Result
+	14,  // 194: barrage.rpc.v1.Peer.ShareHeartbeats:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 195: barrage.rpc.v1.Peer.FindSpans:output_type -> barrage.rpc.v1.Spans
+	9,   // 196: barrage.rpc.v1.Peer.FindKeys:output_type -> barrage.rpc.v1.FindKeysResponse
+	65,  // 197: barrage.rpc.v1.Peer.BeginChecksum:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	131, // 198: barrage.rpc.v1.Peer.PrepareSplit:output_type -> barrage.rpc.v1.StepResult
+	96,  // 199: barrage.rpc.v1.Peer.DecideCut:output_type -> barrage.rpc.v1.Result
+	131, // 200: barrage.rpc.v1.Peer.MoveReplicas:output_type -> barrage.rpc.v1.StepResult
+	131, // 201: barrage.rpc.v1.Peer.CleanUp:output_type -> barrage.rpc.v1.StepResult
+	59,  // 202: barrage.rpc.v1.Peer.WatchReplicas:output_type -> barrage.rpc.v1.ReplicaReports
+	40,  // 203: barrage.rpc.v1.Peer.Feed:output_type -> barrage.rpc.v1.FeedResponse
+	63,  // 204: barrage.rpc.v1.Peer.QueryShard:output_type -> barrage.rpc.v1.ShardAnswer
+	132, // 205: barrage.rpc.v1.Peer.CopyShard:output_type -> barrage.rpc.v1.BackupChunk
+	77,  // 206: barrage.rpc.v1.Operator.ClusterStatus:output_type -> barrage.rpc.v1.ClusterStatusResponse
+	76,  // 207: barrage.rpc.v1.Operator.GetNode:output_type -> barrage.rpc.v1.NodeStatus
+	107, // 208: barrage.rpc.v1.Operator.DropNode:output_type -> barrage.rpc.v1.ControlResult
+	107, // 209: barrage.rpc.v1.Operator.TransferLeader:output_type -> barrage.rpc.v1.ControlResult
+	84,  // 210: barrage.rpc.v1.Operator.ListRooms:output_type -> barrage.rpc.v1.ListRoomsResponse
+	80,  // 211: barrage.rpc.v1.Operator.ShowRoom:output_type -> barrage.rpc.v1.RoomDetail
+	49,  // 212: barrage.rpc.v1.Operator.RoomHistory:output_type -> barrage.rpc.v1.HistoryPage
+	56,  // 213: barrage.rpc.v1.Operator.RoomMembers:output_type -> barrage.rpc.v1.MembersResponse
+	133, // 214: barrage.rpc.v1.Operator.GetPolicies:output_type -> barrage.rpc.v1.Policies
+	107, // 215: barrage.rpc.v1.Operator.SetPolicies:output_type -> barrage.rpc.v1.ControlResult
+	134, // 216: barrage.rpc.v1.Operator.PlanPolicies:output_type -> barrage.rpc.v1.PolicyPlan
+	83,  // 217: barrage.rpc.v1.Operator.GetPolicyVersions:output_type -> barrage.rpc.v1.PolicyVersions
+	107, // 218: barrage.rpc.v1.Operator.SetWebhook:output_type -> barrage.rpc.v1.ControlResult
+	107, // 219: barrage.rpc.v1.Operator.DropWebhook:output_type -> barrage.rpc.v1.ControlResult
+	135, // 220: barrage.rpc.v1.Operator.GetAnnouncements:output_type -> barrage.rpc.v1.Announcements
+	107, // 221: barrage.rpc.v1.Operator.SetAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	107, // 222: barrage.rpc.v1.Operator.DropAnnouncement:output_type -> barrage.rpc.v1.ControlResult
+	86,  // 223: barrage.rpc.v1.Operator.Audit:output_type -> barrage.rpc.v1.AuditResponse
+	72,  // 224: barrage.rpc.v1.Operator.ModerateRoom:output_type -> barrage.rpc.v1.ModerateResponse
+	91,  // 225: barrage.rpc.v1.Operator.RoomModeration:output_type -> barrage.rpc.v1.Moderation
+	4,   // 226: barrage.rpc.v1.Operator.ReadSettings:output_type -> barrage.rpc.v1.SettingsResponse
+	5,   // 227: barrage.rpc.v1.Operator.ReadReview:output_type -> barrage.rpc.v1.ReviewResponse
+	107, // 228: barrage.rpc.v1.Operator.DropUser:output_type -> barrage.rpc.v1.ControlResult
+	54,  // 229: barrage.rpc.v1.Operator.EraseUser:output_type -> barrage.rpc.v1.EraseUserResponse
+	51,  // 230: barrage.rpc.v1.Operator.DeleteRoom:output_type -> barrage.rpc.v1.DeleteRoomResponse
+	107, // 231: barrage.rpc.v1.Operator.PushFilter:output_type -> barrage.rpc.v1.ControlResult
+	107, // 232: barrage.rpc.v1.Operator.DropFilter:output_type -> barrage.rpc.v1.ControlResult
+	107, // 233: barrage.rpc.v1.Operator.SetRegion:output_type -> barrage.rpc.v1.ControlResult
+	107, // 234: barrage.rpc.v1.Operator.SetPlacement:output_type -> barrage.rpc.v1.ControlResult
+	107, // 235: barrage.rpc.v1.Operator.RequestSplit:output_type -> barrage.rpc.v1.ControlResult
+	107, // 236: barrage.rpc.v1.Operator.SetLayoutPaused:output_type -> barrage.rpc.v1.ControlResult
+	107, // 237: barrage.rpc.v1.Operator.SetRebalancing:output_type -> barrage.rpc.v1.ControlResult
+	107, // 238: barrage.rpc.v1.Operator.StartDrill:output_type -> barrage.rpc.v1.ControlResult
+	107, // 239: barrage.rpc.v1.Operator.ReportDrill:output_type -> barrage.rpc.v1.ControlResult
+	136, // 240: barrage.rpc.v1.Operator.GetDrills:output_type -> barrage.rpc.v1.DrillRecords
+	107, // 241: barrage.rpc.v1.Operator.DecideLevel:output_type -> barrage.rpc.v1.ControlResult
+	14,  // 242: barrage.rpc.v1.Operator.HeartbeatClasses:output_type -> barrage.rpc.v1.HeartbeatShare
+	16,  // 243: barrage.rpc.v1.Operator.TraceMessage:output_type -> barrage.rpc.v1.Spans
+	65,  // 244: barrage.rpc.v1.Operator.CompareReplicas:output_type -> barrage.rpc.v1.BeginChecksumResponse
+	169, // [169:245] is the sub-list for method output_type
+	93,  // [93:169] is the sub-list for method input_type
 	93,  // [93:93] is the sub-list for extension type_name
 	93,  // [93:93] is the sub-list for extension extendee
 	0,   // [0:93] is the sub-list for field type_name

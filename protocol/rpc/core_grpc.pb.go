@@ -1675,6 +1675,8 @@ const (
 	Operator_SetLayoutPaused_FullMethodName   = "/barrage.rpc.v1.Operator/SetLayoutPaused"
 	Operator_SetRebalancing_FullMethodName    = "/barrage.rpc.v1.Operator/SetRebalancing"
 	Operator_StartDrill_FullMethodName        = "/barrage.rpc.v1.Operator/StartDrill"
+	Operator_ReportDrill_FullMethodName       = "/barrage.rpc.v1.Operator/ReportDrill"
+	Operator_GetDrills_FullMethodName         = "/barrage.rpc.v1.Operator/GetDrills"
 	Operator_DecideLevel_FullMethodName       = "/barrage.rpc.v1.Operator/DecideLevel"
 	Operator_HeartbeatClasses_FullMethodName  = "/barrage.rpc.v1.Operator/HeartbeatClasses"
 	Operator_TraceMessage_FullMethodName      = "/barrage.rpc.v1.Operator/TraceMessage"
@@ -1739,6 +1741,10 @@ type OperatorClient interface {
 	SetRebalancing(ctx context.Context, in *PauseRebalancing, opts ...grpc.CallOption) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
 	StartDrill(ctx context.Context, in *PutDrill, opts ...grpc.CallOption) (*ControlResult, error)
+	// ReportDrill adds a result to the record of a drill. It may be repeated.
+	ReportDrill(ctx context.Context, in *DrillReport, opts ...grpc.CallOption) (*ControlResult, error)
+	// GetDrills reads the records of the last drills.
+	GetDrills(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*DrillRecords, error)
 	// DecideLevel holds the cluster's level back, or releases it. The node sets
 	// revision, level and actor.
 	DecideLevel(ctx context.Context, in *LevelDecision, opts ...grpc.CallOption) (*ControlResult, error)
@@ -2091,6 +2097,26 @@ func (c *operatorClient) StartDrill(ctx context.Context, in *PutDrill, opts ...g
 	return out, nil
 }
 
+func (c *operatorClient) ReportDrill(ctx context.Context, in *DrillReport, opts ...grpc.CallOption) (*ControlResult, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ControlResult)
+	err := c.cc.Invoke(ctx, Operator_ReportDrill_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *operatorClient) GetDrills(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*DrillRecords, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DrillRecords)
+	err := c.cc.Invoke(ctx, Operator_GetDrills_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *operatorClient) DecideLevel(ctx context.Context, in *LevelDecision, opts ...grpc.CallOption) (*ControlResult, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ControlResult)
@@ -2189,6 +2215,10 @@ type OperatorServer interface {
 	SetRebalancing(context.Context, *PauseRebalancing) (*ControlResult, error)
 	// StartDrill takes a part of the cluster off the network for a while.
 	StartDrill(context.Context, *PutDrill) (*ControlResult, error)
+	// ReportDrill adds a result to the record of a drill. It may be repeated.
+	ReportDrill(context.Context, *DrillReport) (*ControlResult, error)
+	// GetDrills reads the records of the last drills.
+	GetDrills(context.Context, *StatusRequest) (*DrillRecords, error)
 	// DecideLevel holds the cluster's level back, or releases it. The node sets
 	// revision, level and actor.
 	DecideLevel(context.Context, *LevelDecision) (*ControlResult, error)
@@ -2306,6 +2336,12 @@ func (UnimplementedOperatorServer) SetRebalancing(context.Context, *PauseRebalan
 }
 func (UnimplementedOperatorServer) StartDrill(context.Context, *PutDrill) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method StartDrill not implemented")
+}
+func (UnimplementedOperatorServer) ReportDrill(context.Context, *DrillReport) (*ControlResult, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportDrill not implemented")
+}
+func (UnimplementedOperatorServer) GetDrills(context.Context, *StatusRequest) (*DrillRecords, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetDrills not implemented")
 }
 func (UnimplementedOperatorServer) DecideLevel(context.Context, *LevelDecision) (*ControlResult, error) {
 	return nil, status.Error(codes.Unimplemented, "method DecideLevel not implemented")
@@ -2923,6 +2959,42 @@ func _Operator_StartDrill_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Operator_ReportDrill_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DrillReport)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).ReportDrill(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_ReportDrill_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).ReportDrill(ctx, req.(*DrillReport))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Operator_GetDrills_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(StatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OperatorServer).GetDrills(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Operator_GetDrills_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OperatorServer).GetDrills(ctx, req.(*StatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Operator_DecideLevel_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(LevelDecision)
 	if err := dec(in); err != nil {
@@ -3129,6 +3201,14 @@ var Operator_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "StartDrill",
 			Handler:    _Operator_StartDrill_Handler,
+		},
+		{
+			MethodName: "ReportDrill",
+			Handler:    _Operator_ReportDrill_Handler,
+		},
+		{
+			MethodName: "GetDrills",
+			Handler:    _Operator_GetDrills_Handler,
 		},
 		{
 			MethodName: "DecideLevel",

@@ -10,6 +10,13 @@ const (
 	MaxDrill = 2 * time.Minute
 )
 
+// DrillLead is the time between the command and the beginning of a drill. It gives all processes
+// time to receive the drill, and the operator time to get the response.
+const DrillLead = time.Second
+
+// MaxDrillReport bounds an encoded DrillReport, in bytes.
+const MaxDrillReport = 16 << 10
+
 // Parts of a cluster that a drill can partition from the network.
 const (
 	PartRegion = "region"

@@ -214,6 +214,7 @@ var tag = (text2, tone = "plain") => el("span", { class: `tag ${tone}` }, text2)
 var note = (...text2) => el("p", { class: "soft" }, text2);
 var empty = (text2) => el("p", { class: "empty" }, text2);
 var buttons = (...all2) => el("div", { class: "buttons" }, all2);
+var figure = (label, value) => el("div", {}, el("dt", {}, label), el("dd", {}, value));
 var time = (at) => el("time", { datetime: new Date(at).toISOString() }, clock(at));
 var userText = (text2, kind = "") => text2 ? el("bdi", { class: kind }, text2) : null;
 var roomAddress = (room) => `#/rooms/${encodeURIComponent(room).replaceAll("%3A", ":")}`;
@@ -232,7 +233,7 @@ function table(headings, rows, none) {
   const columns = headings.map((h) => ({ label: h.replace("#", ""), kind: h.startsWith("#") && "number" }));
   const head = columns.map((c) => el("th", { scope: "col", class: c.kind }, c.label));
   const cell = (content2, i) => el("td", { class: columns[i]?.kind, "data-label": columns[i]?.label }, content2);
-  const body = rows.map((row5) => el("tr", { "data-key": row5.key }, row5.cells.map(cell)));
+  const body = rows.map((row6) => el("tr", { "data-key": row6.key }, row6.cells.map(cell)));
   return el("table", {}, el("thead", {}, el("tr", {}, head)), el("tbody", {}, body));
 }
 
@@ -444,6 +445,214 @@ function watchActivity(life) {
   return activity;
 }
 
+// cluster/graphs.ts
+var WIDTH = 300;
+var HEIGHT = 100;
+var COLORS = 7;
+var LONGEST_STEP = 3 * SAMPLE_EVERY;
+var GRAPHS = [
+  { title: "Messages published", figure: "published_per_s", unit: "/s" },
+  { title: "Messages delivered", figure: "delivered_per_s", unit: "/s" },
+  { title: "Clients", figure: "clients", unit: "" },
+  { title: "Publish latency, p99", figure: "latency_p99_ms", unit: " ms", worst: true },
+  { title: "Errors", figure: "errors_per_s", unit: "/s" },
+  { title: "Refused messages", figure: "refused_per_s", unit: "/s" }
+];
+function ceiling(n) {
+  const power = 10 ** Math.floor(Math.log10(Math.max(n, 1)));
+  return power * ([1, 2, 4, 6].find((step) => step * power >= n) ?? 10);
+}
+function graph({ title, figure: figure2, unit, worst }, regions, samples) {
+  const now = Date.now();
+  const shown = samples.filter((s) => s.at > now - SPAN);
+  const span = Math.max(1, Math.ceil((now - (shown[0]?.at ?? now)) / MINUTE)) * MINUTE;
+  const top = ceiling(Math.max(0, ...shown.flatMap((s) => s.regions.map((r) => r[figure2] ?? 0))));
+  function line({ name }, i) {
+    let [d, previous] = ["", 0];
+    for (const { at, regions: regions2 } of shown) {
+      const value = regions2.find((r) => r.name === name)?.[figure2] ?? null;
+      if (value !== null) {
+        const point = `${(WIDTH * (1 - (now - at) / span)).toFixed(1)} ${(HEIGHT * (1 - value / top)).toFixed(1)}`;
+        d += at - previous > LONGEST_STEP ? `M${point}h0` : `L${point}`;
+      }
+      previous = value === null ? 0 : at;
+    }
+    return svg("path", { d, class: `series-${i % COLORS}`, "data-key": name });
+  }
+  const known = regions.flatMap((r) => r[figure2] ?? []);
+  const headline = known.length ? known.reduce((a, b) => worst ? Math.max(a, b) : a + b) : null;
+  const label = `${title} in the last ${duration(span)}, on a scale up to ${number(top, unit)}`;
+  const entry = (r, i) => el("li", { class: `series-${i % COLORS}` }, `${r.name} `, el("b", {}, number(r[figure2])));
+  return el(
+    "figure",
+    { "data-figure": figure2 },
+    el("figcaption", {}, el("span", {}, title), el("b", {}, number(headline, unit))),
+    el(
+      "div",
+      { class: "plot" },
+      el(
+        "div",
+        { class: "scale", "aria-hidden": "true" },
+        [top, top / 2, 0].map((n) => el("span", {}, short(n)))
+      ),
+      svg(
+        "svg",
+        { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
+        svg("path", { class: "grid", d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0 ${y}H${WIDTH}`).join("") }),
+        regions.map(line)
+      ),
+      el("div", { class: "times", "aria-hidden": "true" }, el("span", {}, `${span / MINUTE} min ago`), el("span", {}, "now"))
+    ),
+    el("ul", { class: "legend" }, regions.map(entry))
+  );
+}
+var graphsPanel = (activity) => panel("Traffic", activity.source, ({ regions }) => GRAPHS.map((g) => graph(g, regions, activity.samples)), { kind: "graphs" });
+
+// cluster/forecast.ts
+var WIDTH2 = 600;
+var HEIGHT2 = 100;
+var timeOfDay = (ms) => new Date(ms).toLocaleTimeString(void 0, { timeStyle: "short", hourCycle: "h23" });
+function plot({ history: history2, forecast, step_ms }, label) {
+  const times = [...history2, ...forecast].map((p) => p.time_ms);
+  if (times.length < 2) return null;
+  const [from, to] = [Math.min(...times), Math.max(...times)];
+  const top = ceiling(Math.max(...history2.map((p) => p.load), ...forecast.map((p) => p.high)));
+  const x = (ms) => (WIDTH2 * (ms - from) / (to - from)).toFixed(1);
+  const point = (ms, load) => `${x(ms)} ${(HEIGHT2 * (1 - load / top)).toFixed(1)}`;
+  const past = history2.map(
+    (p, i) => `${history2[i - 1]?.time_ms === p.time_ms - step_ms ? "L" : "M"}${point(p.time_ms, p.load)}h0`
+  );
+  const origin = history2.filter((p) => p.time_ms + step_ms === forecast[0]?.time_ms).map((p) => point(p.time_ms, p.load));
+  const line = (key) => [...origin, ...forecast.map((p) => point(p.time_ms, p[key]))];
+  return [
+    el(
+      "div",
+      { class: "plot" },
+      el(
+        "div",
+        { class: "scale", "aria-hidden": "true" },
+        [top, top / 2, 0].map((n) => el("span", {}, short(n)))
+      ),
+      svg(
+        "svg",
+        { viewBox: `0 0 ${WIDTH2} ${HEIGHT2}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
+        svg("path", { class: "grid", d: [0, HEIGHT2 / 2, HEIGHT2].map((y) => `M0 ${y}H${WIDTH2}`).join("") }),
+        svg("path", { class: "series-0", d: past.join("") }),
+        forecast[0] && [
+          svg("path", { class: "grid", d: `M${x(Math.max(from, forecast[0].time_ms - step_ms))} 0V${HEIGHT2}` }),
+          svg("path", { class: "series-1 interval", d: `M${[...line("high"), ...line("low").reverse()].join("L")}Z` }),
+          svg("path", { class: "series-1 median", d: `M${line("median").join("L")}` })
+        ]
+      ),
+      el(
+        "div",
+        { class: "times", "aria-hidden": "true" },
+        [from, (from + to) / 2, to].map((ms) => el("span", {}, timeOfDay(ms)))
+      )
+    ),
+    el(
+      "ul",
+      { class: "legend" },
+      el("li", { class: "series-0" }, "Load, in connections"),
+      el("li", { class: "series-1" }, "Forecast"),
+      el("li", { class: "series-1 interval" }, "90 % interval")
+    )
+  ];
+}
+function forecastGraph(p) {
+  const last = p.forecast.at(-1);
+  const headline = last ? `${number(last.median)} at ${timeOfDay(last.time_ms)} (${number(last.low)} to ${number(last.high)})` : "–";
+  const wanted = p.wanted_edges ? plural(p.wanted_edges, "edge") : `room for ${plural(p.wanted_load, "connection")}`;
+  return el(
+    "figure",
+    { class: p.problem ? "forecast outdated" : "forecast", "data-key": p.cluster },
+    el(
+      "figcaption",
+      {},
+      el("span", {}, p.cluster ? `Forecast for ${p.cluster} ` : "Forecast ", p.sample && tag("sample history", "warn")),
+      el("b", {}, headline)
+    ),
+    p.problem && el("p", { class: "warning" }, `${capital(p.problem)}. Its last report was ${duration(p.age_ms)} ago.`),
+    plot(p, `The recent load and its forecast: ${headline}`),
+    !p.problem && note(
+      p.mode === "publish" ? `The predictor asks for ${wanted}.` : `The predictor would ask for ${wanted}, but its mode is ${p.mode}.`
+    )
+  );
+}
+
+// cluster/capacity.ts
+var MAX_EVENTS = 50;
+function region({ name, state: state2, clients, edges, failover, obstacles, predictors }, down) {
+  return el(
+    "article",
+    { class: "capacity", "aria-label": name, "data-key": name },
+    el(
+      "div",
+      { class: `region ${down ? "bad" : failover.safe ? "good" : "warn"}` },
+      el("header", {}, el("h3", {}, name), tag(down ? "down" : state2, down ? "bad" : "plain")),
+      el(
+        "dl",
+        {},
+        figure("Clients", number(down ? null : clients)),
+        figure("Edges", number(down ? null : edges)),
+        figure("Room elsewhere", failover.unlimited_edges ? "no limit" : number(failover.free))
+      ),
+      !down && el(
+        "ul",
+        {},
+        el("li", { class: "problem" }, `Could we lose this region? ${failover.safe ? "Yes" : "No"}.`),
+        [...obstacles, failover].map(({ message }) => el("li", {}, `${capital(message)}.`))
+      )
+    ),
+    el(
+      "div",
+      {},
+      predictors.length ? predictors.map(forecastGraph) : empty("No forecast. It needs a predictor, and a federation process that names it in its setting predictors.")
+    )
+  );
+}
+function eventTable({ events }) {
+  const start4 = (e) => e.next ? Date.parse(e.next.start) : Number.MAX_SAFE_INTEGER;
+  const row6 = (e) => ({
+    key: e.name,
+    cells: [
+      userText(e.name),
+      e.region ?? "every region",
+      e.next ? time(e.next.start) : e.problem ?? "over",
+      e.next ? time(e.next.end) : "–",
+      number(e.size)
+    ]
+  });
+  const next = events.toSorted((a, b) => start4(a) - start4(b)).slice(0, MAX_EVENTS);
+  return [
+    table(
+      ["Event", "Region", "Starts", "Ends", "#Expected load"],
+      next.map(row6),
+      "No event is announced through the admin API or barrage event."
+    ),
+    events.length > next.length && note(`These are the next ${next.length} of ${number(events.length)} events.`)
+  ];
+}
+function capacityPage(life, { source: live }) {
+  const capacity = new Source(
+    life,
+    3 * SECOND,
+    () => get("v1/capacity"),
+    ({ problem }) => problem && `${capital(problem)}. This is the last known state.`
+  );
+  const events = new Source(life, 10 * SECOND, () => get("v1/events"));
+  const isDown = (name) => live.data?.regions.find((r) => r.name === name)?.health === "down";
+  return [
+    panel("Load and forecast", capacity, ({ regions, unknown_regions }) => [
+      unknown_regions?.map(
+        (name) => el("p", { class: "warning" }, `A predictor reports for the unknown region ${name}. Check its setting region.`)
+      ),
+      regions.map((r) => region(r, isDown(r.name)))
+    ]),
+    panel("Announced events", events, eventTable)
+  ];
+}
+
 // ui/dialog.ts
 function ask(first) {
   const section = document.activeElement?.closest("section");
@@ -500,189 +709,8 @@ async function act(done, change2) {
   refreshAll();
 }
 
-// cluster/regions.ts
-var watchRegions = (life) => new Source(
-  life,
-  2 * SECOND,
-  () => get("v1/regions"),
-  ({ problem }) => problem && `${capital(problem)}. This is the last known state.`
-);
-var TONES = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
-function confirm(region, verb, label, title, effect) {
-  const obstacles = verb === "drain" ? region.obstacles : [];
-  const force = input({ type: "checkbox", required: true });
-  const reason = input({ maxlength: 200, required: verb === "lose" });
-  const path3 = `v1/regions/${encodeURIComponent(region.name)}/${verb}`;
-  ask({
-    title,
-    content: [
-      note(effect),
-      obstacles.map((o) => el("p", { class: "warning" }, capital(o.message))),
-      field("Reason", reason, "It is shown in the audit log."),
-      obstacles.length > 0 && check("Continue anyway", force)
-    ],
-    action: {
-      label,
-      danger: verb !== "return",
-      async run() {
-        await change("POST", path3, { reason: reason.value.trim(), force: force.checked || void 0 });
-      }
-    }
-  });
-}
-function controls(r) {
-  const drain = "Its clients and leaders move to other regions. No messages are lost.";
-  const lose = "Use this when the region cannot be reached. Clients and leaders are no longer sent there, and nothing waits for it.";
-  const back = "Clients and leaders may use this region again.";
-  return buttons(
-    r.state === "active" ? button("Drain", () => confirm(r, "drain", "Drain", `Drain ${r.name}?`, drain)) : button("Return", () => confirm(r, "return", "Return", `Return ${r.name} to service?`, back)),
-    r.state !== "lost" && button("Lose", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
-  );
-}
-function card(r, now) {
-  const health = now?.health ?? "unknown";
-  const figure = (label, value) => el("div", {}, el("dt", {}, label), el("dd", {}, value));
-  const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
-  return el(
-    "article",
-    { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
-    el("header", {}, el("h3", {}, r.name), tag(health, TONES[health]), tag(r.state, r.state === "active" ? "plain" : "accent")),
-    el(
-      "dl",
-      {},
-      figure("Clients", number(now?.clients)),
-      figure("Messages/s", number(now?.published_per_s)),
-      figure("Latency, p50", number(now?.latency_p50_ms, " ms")),
-      figure("Edges", number(now?.edges)),
-      figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
-      figure("Shards led", number(r.leads))
-    ),
-    el(
-      "ul",
-      {},
-      now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
-      r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
-      r.state === "draining" && el("li", {}, remaining)
-    ),
-    may("operator") && controls(r)
-  );
-}
-function regionsPanel(regions, { source }) {
-  const now = (r) => source.problem ? void 0 : source.data?.regions.find((a) => a.name === r.name);
-  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r))), {
-    kind: "regions",
-    sources: [regions, source]
-  });
-}
-
-// cluster/machines.ts
-var GIB = 1 << 30;
-var BEHIND = SECOND;
-function edgesPanel(regions, { source }) {
-  function row5(edge) {
-    const now = source.data?.edges.find((e) => e.name === edge.name);
-    const reports = typeof now?.clients === "number";
-    const state2 = !reports ? tag("no report", "bad") : edge.draining ? tag("draining", "warn") : tag("serving", "good");
-    const age = typeof now?.age_ms === "number" ? `${duration(now.age_ms)} ago` : "–";
-    const cells = [el("b", {}, edge.name), edge.region, state2, number(now?.clients), number(now?.published_per_s), age];
-    return { key: edge.name, cells };
-  }
-  const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
-  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row5), "No edge is attached.");
-  return panel("Edges", regions, draw, { sources: [regions, source] });
-}
-function lag({ lag_ms, state: state2 }) {
-  if (lag_ms === void 0) return tag(state2 === "stopped" ? state2 : "no leader", "bad");
-  return lag_ms > BEHIND ? tag(number(lag_ms, " ms"), "warn") : number(lag_ms, " ms");
-}
-function nodesPanel(regions, replicas) {
-  function row5(node) {
-    const now = replicas.data?.nodes?.find((n) => n.id === node.id);
-    const problem = now?.problem ?? node.problem;
-    const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
-    const state2 = !node.reachable ? tag("does not answer", "bad") : problem ? tag("has a problem", "warn") : tag("answers", "good");
-    const cells = [
-      el("b", {}, node.id),
-      node.region,
-      [state2, problem && el("small", {}, capital(problem))],
-      node.voter ? "voter" : "learner",
-      node.version ?? "–",
-      number(node.leads),
-      worst ? lag(worst) : "–",
-      number(now?.disk_total_bytes ? now.disk_free_bytes / GIB : null, " GiB")
-    ];
-    return { key: node.id, cells };
-  }
-  const headings = ["Node", "Region", "State", "Role", "Version", "#Shards led", "#Highest lag", "#Free disk"];
-  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row5), "No core nodes.");
-  return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
-}
-function shards({ nodes: nodes3 }) {
-  const all2 = (nodes3 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
-  const rows = [...new Set(all2.map((r) => r.shard))].sort((a, b) => a - b).map((shard) => {
-    const own = all2.filter((r) => r.shard === shard);
-    const leader = own.find((r) => r.state === "leader");
-    const others = own.filter((r) => r !== leader);
-    const cells = [
-      el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
-      leader?.node ?? tag("no leader answers", "bad"),
-      others.length ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`)) : "–"
-    ];
-    return { key: `${shard}`, cells };
-  });
-  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node answers.");
-}
-function machinesPage(life, activity) {
-  const regions = watchRegions(life);
-  const replicas = new Source(life, 4 * SECOND, () => get("v1/replicas"));
-  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), panel("Shards", replicas, shards)];
-}
-
-// rooms.ts
-var BUSIEST = 10;
-var PAGE = 50;
-var TYPING_PAUSE = 250;
-var busiestPanel = ({ source }) => panel(
-  "Busiest rooms",
-  source,
-  ({ rooms }) => table(
-    ["Room", "#Messages/s", "#Members"],
-    rooms.slice(0, BUSIEST).map((r) => ({ key: r.room, cells: [roomLink(r.room), number(r.messages_per_s), number(r.members)] })),
-    "Nobody is writing now."
-  )
-);
-function searchPanel(life) {
-  const search = input({ type: "search", required: true, "aria-label": "Room name", placeholder: "Name, or a part of it" });
-  const pages2 = new Pages(() => source.restart());
-  const source = new Source(life, 5 * SECOND, () => {
-    const name = search.value.trim();
-    const pattern = name && !name.includes("*") ? `*${name}*` : name;
-    return get("v1/rooms", { pattern, limit: PAGE, cursor: pages2.cursor });
-  });
-  let typing = 0;
-  search.oninput = () => {
-    clearTimeout(typing);
-    typing = setTimeout(() => pages2.reset(), TYPING_PAUSE);
-  };
-  const onsubmit = (event) => {
-    event.preventDefault();
-    location.hash = roomAddress(search.value.trim());
-  };
-  const row5 = (r) => ({ key: r.room, cells: [roomLink(r.room), number(r.members), number(r.head), ago(r.active)] });
-  const none = () => search.value ? "No such room exists now. You can still open it by its full name, for its settings and queue." : "No rooms yet.";
-  return panel(
-    "All rooms",
-    source,
-    ({ rooms, cursor }) => [
-      table(["Room", "#Members", "#Messages", "#Last active"], rooms.map(row5), none()),
-      pages2.controls(cursor)
-    ],
-    { tools: el("form", { role: "search", onsubmit }, search, el("button", { type: "submit" }, "Open")) }
-  );
-}
-var roomsPage = (life, activity) => el("div", { class: "columns wide-first" }, searchPanel(life), busiestPanel(activity));
-
 // cluster/drills.ts
+var RETURN_TIME = 5 * SECOND;
 var FAULTS = {
   region: "Take a region off the network",
   core: "Take a core node off the network",
@@ -744,12 +772,18 @@ function start2(regions) {
     }
   });
 }
-function drillsPanel(life, regions) {
-  const source = new Source(life, 4 * SECOND, () => get("v1/drill"));
+var watchDrill = (life) => new Source(life, 2 * SECOND, () => get("v1/drill"));
+function drillIn(region2, { data: data2, at }) {
+  if (!data2?.running || !data2.drill || Date.now() > at + data2.left_ms + RETURN_TIME) return void 0;
+  const { part, name, other } = data2.drill;
+  const names = { core: region2.nodes.map((n) => n.id), edge: region2.edges.map((e) => e.name) }[part] ?? [region2.name];
+  return names.some((n) => n === name || n === other) ? describe(data2.drill) : void 0;
+}
+function drillsPanel(title, source, regions, link) {
   const end = () => act("The drill has ended.", change("DELETE", "v1/drill"));
   const tools = may("operator") && button("Start a drill", () => start2(regions.data?.regions ?? []));
   return panel(
-    "Drills",
+    title,
     source,
     ({ running, left_ms, drill }) => {
       if (!drill) return empty("There has been no drill yet.");
@@ -759,80 +793,284 @@ function drillsPanel(life, regions) {
         may("operator") && drill.other && buttons(button("End the drill", end))
       ];
     },
-    { tools }
+    { tools: [link, tools] }
   );
 }
 
-// cluster/graphs.ts
-var WIDTH = 300;
-var HEIGHT = 100;
-var COLORS = 7;
-var LONGEST_STEP = 3 * SAMPLE_EVERY;
-var GRAPHS = [
-  { title: "Messages published", figure: "published_per_s", unit: "/s" },
-  { title: "Messages delivered", figure: "delivered_per_s", unit: "/s" },
-  { title: "Clients", figure: "clients", unit: "" },
-  { title: "Publish latency, p99", figure: "latency_p99_ms", unit: " ms", worst: true },
-  { title: "Errors", figure: "errors_per_s", unit: "/s" },
-  { title: "Refused messages", figure: "refused_per_s", unit: "/s" }
-];
-function ceiling(n) {
-  const power = 10 ** Math.floor(Math.log10(Math.max(n, 1)));
-  return power * ([1, 2, 4, 6].find((step) => step * power >= n) ?? 10);
-}
-function graph({ title, figure, unit, worst }, regions, samples) {
-  const now = Date.now();
-  const shown = samples.filter((s) => s.at > now - SPAN);
-  const span = Math.max(1, Math.ceil((now - (shown[0]?.at ?? now)) / MINUTE)) * MINUTE;
-  const top = ceiling(Math.max(0, ...shown.flatMap((s) => s.regions.map((r) => r[figure] ?? 0))));
-  function line({ name }, i) {
-    let [d, previous] = ["", 0];
-    for (const { at, regions: regions2 } of shown) {
-      const value = regions2.find((r) => r.name === name)?.[figure] ?? null;
-      if (value !== null) {
-        const point = `${(WIDTH * (1 - (now - at) / span)).toFixed(1)} ${(HEIGHT * (1 - value / top)).toFixed(1)}`;
-        d += at - previous > LONGEST_STEP ? `M${point}h0` : `L${point}`;
+// cluster/regions.ts
+var watchRegions = (life) => new Source(
+  life,
+  2 * SECOND,
+  () => get("v1/regions"),
+  ({ problem }) => problem && `${capital(problem)}. This is the last known state.`
+);
+var TONES = { healthy: "good", degraded: "warn", down: "bad", unknown: "plain" };
+function confirm(region2, verb, label, title, effect) {
+  const obstacles = verb === "drain" ? region2.obstacles : [];
+  const force = input({ type: "checkbox", required: true });
+  const reason = input({ maxlength: 200, required: verb === "lose" });
+  const path3 = `v1/regions/${encodeURIComponent(region2.name)}/${verb}`;
+  ask({
+    title,
+    content: [
+      note(effect),
+      obstacles.map((o) => el("p", { class: "warning" }, capital(o.message))),
+      field("Reason", reason, "It is shown in the audit log."),
+      obstacles.length > 0 && check("Continue anyway", force)
+    ],
+    action: {
+      label,
+      danger: verb !== "return",
+      async run() {
+        await change("POST", path3, { reason: reason.value.trim(), force: force.checked || void 0 });
       }
-      previous = value === null ? 0 : at;
     }
-    return svg("path", { d, class: `series-${i % COLORS}`, "data-key": name });
-  }
-  const known = regions.flatMap((r) => r[figure] ?? []);
-  const headline = known.length ? known.reduce((a, b) => worst ? Math.max(a, b) : a + b) : null;
-  const label = `${title} in the last ${duration(span)}, on a scale up to ${number(top, unit)}`;
-  const entry = (r, i) => el("li", { class: `series-${i % COLORS}` }, `${r.name} `, el("b", {}, number(r[figure])));
-  return el(
-    "figure",
-    { "data-figure": figure },
-    el("figcaption", {}, el("span", {}, title), el("b", {}, number(headline, unit))),
-    el(
-      "div",
-      { class: "plot" },
-      el(
-        "div",
-        { class: "scale", "aria-hidden": "true" },
-        [top, top / 2, 0].map((n) => el("span", {}, short(n)))
-      ),
-      svg(
-        "svg",
-        { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
-        svg("path", { class: "grid", d: [0, HEIGHT / 2, HEIGHT].map((y) => `M0 ${y}H${WIDTH}`).join("") }),
-        regions.map(line)
-      ),
-      el("div", { class: "times", "aria-hidden": "true" }, el("span", {}, `${span / MINUTE} min ago`), el("span", {}, "now"))
-    ),
-    el("ul", { class: "legend" }, regions.map(entry))
+  });
+}
+function controls(r) {
+  const drain = "Its clients and leaders move to other regions. No messages are lost.";
+  const lose = "Use this when the region cannot be reached. Clients and leaders are no longer sent there, and nothing waits for it.";
+  const back = "Clients and leaders may use this region again.";
+  return buttons(
+    r.state === "active" ? button("Drain", () => confirm(r, "drain", "Drain", `Drain ${r.name}?`, drain)) : button("Return", () => confirm(r, "return", "Return", `Return ${r.name} to service?`, back)),
+    r.state !== "lost" && button("Lose", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
   );
 }
-var graphsPanel = (activity) => panel("Traffic", activity.source, ({ regions }) => GRAPHS.map((g) => graph(g, regions, activity.samples)), { kind: "graphs" });
+function card(r, now, drill) {
+  const health = now?.health ?? "unknown";
+  const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
+  return el(
+    "article",
+    { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
+    el(
+      "header",
+      {},
+      el("h3", {}, r.name),
+      tag(health, TONES[health]),
+      drill && tag("drill", "warn"),
+      tag(r.state, r.state === "active" ? "plain" : "accent")
+    ),
+    el(
+      "dl",
+      {},
+      figure("Clients", number(now?.clients)),
+      figure("Messages/s", number(now?.published_per_s)),
+      figure("Latency, p50", number(now?.latency_p50_ms, " ms")),
+      figure("Edges", number(now?.edges)),
+      figure("Core nodes", `${r.nodes.filter((n) => n.reachable).length} of ${r.nodes.length}`),
+      figure("Shards led", number(r.leads))
+    ),
+    el(
+      "ul",
+      {},
+      drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
+      now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
+      r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
+      r.state === "draining" && el("li", {}, remaining)
+    ),
+    may("operator") && controls(r)
+  );
+}
+function regionsPanel(regions, { source }, drill) {
+  const now = (r) => source.problem ? void 0 : source.data?.regions.find((a) => a.name === r.name);
+  return panel("Regions", regions, (data2) => data2.regions.map((r) => card(r, now(r), drillIn(r, drill))), {
+    kind: "regions",
+    sources: [regions, source]
+  });
+}
+
+// cluster/drill-records.ts
+var TONES2 = {
+  passed: "good",
+  recovered: "accent",
+  failed: "bad",
+  not_recovered: "bad",
+  inconclusive: "warn"
+};
+function limits({ verdict, test_clients, findings }) {
+  if (verdict === "pending") return "The verdict and the whole timeline follow after the outage.";
+  if (findings.length === 0) return "No process has reported on this drill.";
+  return !test_clients && "No test clients have reported, so lost messages and waits are not known. The command barrage drill measures them.";
+}
+function record(r) {
+  const event = ({ at_ms, text: text2 }) => el("li", {}, el("span", { class: "number soft" }, `${(at_ms / SECOND).toFixed(1)} s`), el("span", {}, capital(text2)));
+  return el(
+    "article",
+    { class: "drill", "data-key": r.id, "data-verdict": r.verdict, "aria-label": `Drill ${r.id}` },
+    el(
+      "div",
+      {},
+      el("p", {}, tag(r.verdict.replace("_", " "), TONES2[r.verdict]), " ", time(r.began)),
+      el("h3", {}, userText(describe(r.drill))),
+      r.findings.map((text2) => el("p", {}, `${capital(text2)}.`)),
+      note(limits(r))
+    ),
+    el("ol", { class: "timeline", "aria-label": "Timeline" }, r.timeline.map(event))
+  );
+}
+function drillsPage(life) {
+  const source = new Source(life, 3 * SECOND, () => get("v1/drills"));
+  return [
+    drillsPanel("Now", watchDrill(life), watchRegions(life)),
+    panel("Results", source, ({ drills, kept }) => {
+      if (!kept) return empty("Results are kept from level 4 of the cluster on: see barrage core level.");
+      return drills.length ? drills.map(record) : empty("There are no results yet.");
+    })
+  ];
+}
+
+// cluster/heartbeats.ts
+var row2 = (c) => ({
+  key: c.class,
+  cells: [
+    userText(c.class),
+    c.survives_seconds ? number(c.survives_seconds, " s") : "still learning",
+    number(c.outlived),
+    number(c.broken)
+  ]
+});
+function heartbeatsPage(life) {
+  const search = input({ type: "search", placeholder: "Filter, such as cellular", "aria-label": "Filter the networks" });
+  const source = new Source(
+    life,
+    10 * SECOND,
+    () => get("v1/heartbeats", { contains: search.value.trim() })
+  );
+  search.onchange = () => source.restart();
+  return panel(
+    "Learnt intervals",
+    source,
+    ({ classes, total }) => [
+      note(
+        "Edges learn how long each network keeps a silent connection, so that phones wake up less often. They use a shorter interval while they have few observations."
+      ),
+      table(
+        ["Network", "#Longest safe interval", "#Silences survived", "#Connections broken"],
+        classes.map(row2),
+        search.value ? "No network matches." : "Nothing is learnt yet. A network appears after its idle clients have tried a longer silence."
+      ),
+      total > classes.length && note(`These are the ${classes.length} of ${number(total)} networks with the most observations.`)
+    ],
+    { tools: search }
+  );
+}
+
+// cluster/machines.ts
+var GIB = 1 << 30;
+var BEHIND = SECOND;
+function edgesPanel(regions, { source }) {
+  function row6(edge) {
+    const now = source.data?.edges.find((e) => e.name === edge.name);
+    const reports = typeof now?.clients === "number";
+    const state2 = !reports ? tag("no report", "bad") : edge.draining ? tag("draining", "warn") : tag("serving", "good");
+    const age = typeof now?.age_ms === "number" ? `${duration(now.age_ms)} ago` : "–";
+    const cells = [el("b", {}, edge.name), edge.region, state2, number(now?.clients), number(now?.published_per_s), age];
+    return { key: edge.name, cells };
+  }
+  const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
+  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row6), "No edge is attached.");
+  return panel("Edges", regions, draw, { sources: [regions, source] });
+}
+function lag({ lag_ms, state: state2 }) {
+  if (lag_ms === void 0) return tag(state2 === "stopped" ? state2 : "no leader", "bad");
+  return lag_ms > BEHIND ? tag(number(lag_ms, " ms"), "warn") : number(lag_ms, " ms");
+}
+function nodesPanel(regions, replicas) {
+  function row6(node) {
+    const now = replicas.data?.nodes?.find((n) => n.id === node.id);
+    const problem = now?.problem ?? node.problem;
+    const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
+    const state2 = !node.reachable ? tag("does not answer", "bad") : problem ? tag("has a problem", "warn") : tag("answers", "good");
+    const cells = [
+      el("b", {}, node.id),
+      node.region,
+      [state2, problem && el("small", {}, capital(problem))],
+      node.voter ? "voter" : "learner",
+      node.version ?? "–",
+      number(node.leads),
+      worst ? lag(worst) : "–",
+      number(now?.disk_total_bytes ? now.disk_free_bytes / GIB : null, " GiB")
+    ];
+    return { key: node.id, cells };
+  }
+  const headings = ["Node", "Region", "State", "Role", "Version", "#Shards led", "#Highest lag", "#Free disk"];
+  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row6), "No core nodes.");
+  return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
+}
+function shards({ nodes: nodes3 }) {
+  const all2 = (nodes3 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
+  const rows = [...new Set(all2.map((r) => r.shard))].sort((a, b) => a - b).map((shard) => {
+    const own = all2.filter((r) => r.shard === shard);
+    const leader = own.find((r) => r.state === "leader");
+    const others = own.filter((r) => r !== leader);
+    const cells = [
+      el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
+      leader?.node ?? tag("no leader answers", "bad"),
+      others.length ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`)) : "–"
+    ];
+    return { key: `${shard}`, cells };
+  });
+  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node answers.");
+}
+function machinesPage(life, activity) {
+  const regions = watchRegions(life);
+  const replicas = new Source(life, 4 * SECOND, () => get("v1/replicas"));
+  return [edgesPanel(regions, activity), nodesPanel(regions, replicas), panel("Shards", replicas, shards)];
+}
+
+// rooms.ts
+var BUSIEST = 10;
+var PAGE = 50;
+var TYPING_PAUSE = 250;
+var busiestPanel = ({ source }) => panel(
+  "Busiest rooms",
+  source,
+  ({ rooms }) => table(
+    ["Room", "#Messages/s", "#Members"],
+    rooms.slice(0, BUSIEST).map((r) => ({ key: r.room, cells: [roomLink(r.room), number(r.messages_per_s), number(r.members)] })),
+    "Nobody is writing now."
+  )
+);
+function searchPanel(life) {
+  const search = input({ type: "search", required: true, "aria-label": "Room name", placeholder: "Name, or a part of it" });
+  const pages2 = new Pages(() => source.restart());
+  const source = new Source(life, 5 * SECOND, () => {
+    const name = search.value.trim();
+    const pattern = name && !name.includes("*") ? `*${name}*` : name;
+    return get("v1/rooms", { pattern, limit: PAGE, cursor: pages2.cursor });
+  });
+  let typing = 0;
+  search.oninput = () => {
+    clearTimeout(typing);
+    typing = setTimeout(() => pages2.reset(), TYPING_PAUSE);
+  };
+  const onsubmit = (event) => {
+    event.preventDefault();
+    location.hash = roomAddress(search.value.trim());
+  };
+  const row6 = (r) => ({ key: r.room, cells: [roomLink(r.room), number(r.members), number(r.head), ago(r.active)] });
+  const none = () => search.value ? "No such room exists now. You can still open it by its full name, for its settings and queue." : "No rooms yet.";
+  return panel(
+    "All rooms",
+    source,
+    ({ rooms, cursor }) => [
+      table(["Room", "#Members", "#Messages", "#Last active"], rooms.map(row6), none()),
+      pages2.controls(cursor)
+    ],
+    { tools: el("form", { role: "search", onsubmit }, search, el("button", { type: "submit" }, "Open")) }
+  );
+}
+var roomsPage = (life, activity) => el("div", { class: "columns wide-first" }, searchPanel(life), busiestPanel(activity));
 
 // cluster/overview.ts
 function overviewPage(life, activity) {
   const regions = watchRegions(life);
+  const drill = watchDrill(life);
+  const results = el("a", { href: "#/drills" }, "Results");
   return [
-    regionsPanel(regions, activity),
+    regionsPanel(regions, activity, drill),
     graphsPanel(activity),
-    el("div", { class: "columns" }, busiestPanel(activity), drillsPanel(life, regions))
+    el("div", { class: "columns" }, busiestPanel(activity), drillsPanel("Drills", drill, regions, results))
   ];
 }
 
@@ -1089,7 +1327,7 @@ function notice(m) {
   const what = m.purge ? purged : `retracted message ${m.retracts}`;
   return el("p", { class: "text" }, userText(actor(m.sender ?? "")), ` ${what}`, m.text && [": ", userText(m.text)]);
 }
-function row2(room, m, current) {
+function row3(room, m, current) {
   const tabindex = current ? 0 : -1;
   const attributes = { "data-key": m.seq, tabindex, title: `Message ${m.seq}` };
   if (m.retracts || m.purge) return el("li", { ...attributes, class: "notice" }, time(m.time_ms), notice(m));
@@ -1160,7 +1398,7 @@ function messagesPanel(life, room) {
     const current = messages.find((m) => `${m.seq}` === focused) ?? messages.at(-1);
     update(
       list2,
-      messages.map((m) => row2(room, m, m === current))
+      messages.map((m) => row3(room, m, m === current))
     );
   }
   function draw() {
@@ -1202,7 +1440,7 @@ function membersPanel(life, room) {
       ifMissing({ members: [], total: 0 })
     )
   );
-  const row5 = (m) => el(
+  const row6 = (m) => el(
     "li",
     { "data-key": m.user },
     el(
@@ -1218,7 +1456,7 @@ function membersPanel(life, room) {
   );
   return panel("Members", source, ({ members, total, cursor, counted }) => [
     note(total > 0 && plural(total, "member")),
-    list(members.map(row5), counted ? "This room only counts its members." : "Nobody is listed."),
+    list(members.map(row6), counted ? "This room only counts its members." : "Nobody is listed."),
     pages2.controls(cursor)
   ]);
 }
@@ -1238,7 +1476,7 @@ function sanctionsPanel(life, room) {
     3 * SECOND,
     () => get(roomPath(room, "moderation"), { limit: PAGE2, cursor: pages2.cursor })
   );
-  const row5 = (s) => el(
+  const row6 = (s) => el(
     "li",
     { "data-key": [s.user, s.action, s.rank, s.rooms].join(" ") },
     el(
@@ -1257,7 +1495,7 @@ function sanctionsPanel(life, room) {
   return panel(
     "Sanctions",
     source,
-    ({ sanctions, cursor }) => [list(sanctions.map(row5), "Nobody is muted or banned."), pages2.controls(cursor)],
+    ({ sanctions, cursor }) => [list(sanctions.map(row6), "Nobody is muted or banned."), pages2.controls(cursor)],
     { tools }
   );
 }
@@ -1289,7 +1527,7 @@ function controls2(room, { id, source, message }) {
     user && button("Ban", () => sanction(room, "ban", user), { class: "quiet" })
   );
 }
-var row3 = (room, item) => el(
+var row4 = (room, item) => el(
   "li",
   { "data-key": item.id },
   el("div", { class: "head grow" }, item.message && author(item.message)),
@@ -1317,7 +1555,7 @@ function queuePanel(life, room) {
     ({ items, cursor, waiting }) => [
       el("p", { class: "soft" }, waiting > 0 && `${number(waiting)} waiting`),
       list(
-        items.map((item) => row3(room, item)),
+        items.map((item) => row4(room, item)),
         none()
       ),
       pages2.controls(cursor)
@@ -1713,7 +1951,7 @@ function replay(w) {
     action: { label: "Replay", run }
   };
 }
-function row4(w) {
+function row5(w) {
   const control = (role, label, open) => may(role) && button(label, open, { "data-key": label.split(" ")[0] });
   const skipped = w.skipped?.[0];
   return el(
@@ -1738,7 +1976,7 @@ function row4(w) {
     )
   );
 }
-var webhooksPage = (life) => panel("Receivers", new Source(life, 3 * SECOND, all), (webhooks) => list(webhooks.map(row4), "No webhooks yet."), {
+var webhooksPage = (life) => panel("Receivers", new Source(life, 3 * SECOND, all), (webhooks) => list(webhooks.map(row5), "No webhooks yet."), {
   tools: may("admin") && button("Add a webhook", () => ask(edit2()))
 });
 
@@ -1754,9 +1992,12 @@ function showPages(nav2, main2, signedIn) {
   const activity = watchActivity(signedIn);
   const routes = [
     { path: "", title: "Overview", role: "viewer", page: (life) => overviewPage(life, activity) },
+    { path: "capacity", title: "Capacity", role: "viewer", page: (life) => capacityPage(life, activity) },
+    { path: "drills", title: "Drills", role: "viewer", page: drillsPage },
     { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
     { path: "placements", title: "Placements", role: "viewer", page: placementsPage },
     { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
+    { path: "heartbeats", title: "Heartbeats", role: "operator", page: heartbeatsPage },
     { path: "audit", title: "Audit log", role: "moderator", page: auditPage },
     { path: "webhooks", title: "Webhooks", role: "operator", page: webhooksPage }
   ];

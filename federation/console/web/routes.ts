@@ -1,6 +1,9 @@
 // Shows the page that the address names after its #.
 import { auditPage } from "./audit.ts";
 import { watchActivity } from "./cluster/activity.ts";
+import { capacityPage } from "./cluster/capacity.ts";
+import { drillsPage } from "./cluster/drill-records.ts";
+import { heartbeatsPage } from "./cluster/heartbeats.ts";
 import { machinesPage } from "./cluster/machines.ts";
 import { overviewPage } from "./cluster/overview.ts";
 import { placementsPage } from "./cluster/placements.ts";
@@ -32,9 +35,12 @@ export function showPages(nav: HTMLElement, main: HTMLElement, signedIn: AbortSi
   const activity = watchActivity(signedIn); // on all pages, so that the graphs have no gap afterwards
   const routes: Route[] = [
     { path: "", title: "Overview", role: "viewer", page: (life) => overviewPage(life, activity) },
+    { path: "capacity", title: "Capacity", role: "viewer", page: (life) => capacityPage(life, activity) },
+    { path: "drills", title: "Drills", role: "viewer", page: drillsPage },
     { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
     { path: "placements", title: "Placements", role: "viewer", page: placementsPage },
     { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
+    { path: "heartbeats", title: "Heartbeats", role: "operator", page: heartbeatsPage },
     { path: "audit", title: "Audit log", role: "moderator", page: auditPage },
     { path: "webhooks", title: "Webhooks", role: "operator", page: webhooksPage },
   ];

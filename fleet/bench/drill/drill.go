@@ -35,13 +35,13 @@ import (
 var ErrMissed = errors.New("the drill failed")
 
 const (
-	beforeOutage  = 3 * time.Second        // clients run this long first, to have something to compare with
-	afterOutage   = 10 * time.Second       // clients continue this long, while the part returns
-	returnTimeout = time.Minute            // after that, every node must respond again within this time
-	checkEvery    = time.Second            // time between two checks whether they do
-	defaultDelay  = 300 * time.Millisecond // a little more than half way around the world
-	rate          = 5                      // messages per second of each client
-	maxRate       = 200                    // messages per second of all clients
+	beforeOutage  = 3 * time.Second            // clients run this long first, to have something to compare with
+	afterOutage   = 10 * time.Second           // clients continue this long, while the part returns
+	returnTimeout = service.DrillReturnTimeout // after that, every node must respond again within this time
+	checkEvery    = time.Second                // time between two checks whether they do
+	defaultDelay  = 300 * time.Millisecond     // a little more than half way around the world
+	rate          = 5                          // messages per second of each client
+	maxRate       = 200                        // messages per second of all clients
 )
 
 type options struct {
@@ -126,6 +126,7 @@ type drill struct {
 	urls    [][]string // endpoints of their edges
 	votes   bool       // the part includes a core node that votes, or the link carries a room's log
 	began   time.Time
+	record  record
 
 	mu   sync.Mutex // held while printing to call
 	call *cli.Call
@@ -223,10 +224,15 @@ func (d *drill) run(ctx context.Context) error {
 	if err := context.Cause(talking); err != nil { // core has refused
 		return err
 	}
-	if err := d.awaitNodes(ctx); err != nil {
-		return err
+	d.record.note(time.Now(), "the test clients have checked every message")
+	err = d.awaitNodes(ctx)
+	if err == nil {
+		err = d.evaluate(account)
 	}
-	return d.evaluate(account)
+	if ctx.Err() == nil {
+		d.store(ctx, account, err)
+	}
+	return err
 }
 
 // prepare finds the part to isolate, and the endpoints for the clients. It refuses to
@@ -331,17 +337,19 @@ func (d *drill) known(state *rpc.ControlState) error {
 // startOutage starts the outage after the clients have exchanged messages for a while.
 func (d *drill) startOutage(ctx context.Context) error {
 	d.logf("%d clients exchange messages in %s, and as many only read", d.Clients*len(d.urls), strings.Join(d.regions, ", "))
+	d.record.note(time.Now(), fmt.Sprintf("%d test clients publish, and as many only read", d.Clients*len(d.urls)))
 	if !sleep(ctx, beforeOutage) {
 		return nil
 	}
 	requestCtx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	err := service.StartDrill(requestCtx, d.rpc, service.Drill{
+	id, err := service.StartDrill(requestCtx, d.rpc, service.Drill{
 		Part: d.part, Name: d.name, Other: d.other, ForMS: uint32(d.For.Milliseconds()), DelayMS: uint32(d.Delay.Milliseconds()), Reason: d.Reason,
 	})
 	if err != nil {
 		return fmt.Errorf("begin the drill: %w", err)
 	}
+	d.record.begin(id, time.Now())
 	switch name, other := operator.Printable(d.name), operator.Printable(d.other); d.part {
 	case rpc.PartPartition:
 		d.logf("the link between %s and %s is cut for %v, and returns by itself", name, other, human.Duration(d.For))
@@ -396,6 +404,7 @@ func (d *drill) evaluate(account *soak.Report) error {
 		why = append(why, fmt.Sprintf("a viewer received no message for %s; the objective is %v", seconds(account.ViewerSilence), human.Duration(d.Recovery)))
 	}
 	if !r.Touched {
+		d.record.inconclusive = len(why) == 0
 		why = append(why, d.untouched())
 	}
 	return fmt.Errorf("%w: %s", ErrMissed, strings.Join(why, "\n"))

@@ -4,22 +4,17 @@
 package heartbeat
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
-	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
@@ -54,50 +49,14 @@ observation counts half after a day. TEXT selects the classes whose names contai
 }
 
 func classes(ctx context.Context, c operator.Call, o *options) error {
-	known, err := c.Core.HeartbeatClasses(ctx, &rpc.StatusRequest{})
+	list, err := service.ListHeartbeats(ctx, c.Core, c.Arg(0), time.Now())
 	if err != nil {
 		return err
-	}
-	list, err := view(known, c.Arg(0))
-	if err != nil {
-		return fmt.Errorf("core node %s: %w", o.Server, err)
 	}
 	return show(c.Call, list, o.Limit)
 }
 
-// class is a class of networks as this command shows it; its JSON is for scripts.
-type class struct {
-	Class    string  `json:"class"`
-	Survives float64 `json:"survives_seconds"` // longest silence that connections survive; 0: not enough is known
-	Outlived float64 `json:"outlived"`         // number of silences that connections have survived; one that is a day old counts half
-	Broken   float64 `json:"broken"`           // number of silences that connections have not survived
-}
-
-// view returns the classes that contain a text. The classes with the most
-// observations come first.
-func view(known *rpc.HeartbeatShare, text string) ([]class, error) {
-	list := []class{}
-	for _, c := range known.GetClasses() {
-		if !strings.Contains(strings.ToLower(c.GetClass()), strings.ToLower(text)) {
-			continue
-		}
-		counts, err := idle.Parse(c.GetCounts())
-		if err != nil {
-			return nil, err
-		}
-		counts.Fade(time.Now())
-		alive, dead := counts.Total()
-		list = append(list, class{c.GetClass(), math.Round(counts.Known().Seconds()), round(alive), round(dead)})
-	}
-	slices.SortFunc(list, func(a, b class) int {
-		return cmp.Or(cmp.Compare(b.Outlived+b.Broken, a.Outlived+a.Broken), strings.Compare(a.Class, b.Class))
-	})
-	return list, nil
-}
-
-func round(n float64) float64 { return math.Round(10*n) / 10 }
-
-func show(c *cli.Call, list []class, limit int) error {
+func show(c *cli.Call, list []service.HeartbeatClass, limit int) error {
 	all := len(list)
 	list = list[:min(all, limit)]
 	if c.JSON {

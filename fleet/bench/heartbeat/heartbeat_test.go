@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/barrage-im/barrage/federation/service"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -22,7 +23,7 @@ func TestClassesAreShownWithWhatTheySurvive(t *testing.T) {
 	add("tcp/v4/cellular/AS1", 5*time.Minute, false, 3)
 	add("ws/v4/wifi/AS2", 20*time.Minute, false, 40)
 	add("quic/v6/any/AS3", time.Minute, true, 2)
-	list, err := view(share, "")
+	list, err := service.OfHeartbeats(share, "", time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,11 +38,11 @@ func TestClassesAreShownWithWhatTheySurvive(t *testing.T) {
 	if s := list[0].Survives; s < 19*60 || s > 20*60 {
 		t.Errorf("%v s, where connections outlived 20 minutes", s)
 	}
-	if only, err := view(share, "as3"); err != nil || len(only) != 1 || only[0].Survives != 0 || only[0].Broken != 2 {
+	if only, err := service.OfHeartbeats(share, "as3", time.Now()); err != nil || len(only) != 1 || only[0].Survives != 0 || only[0].Broken != 2 {
 		t.Errorf("by its name: %+v, %v", only, err)
 	}
 	share.Classes[0].Counts = []byte{0xff}
-	if _, err := view(share, ""); err == nil {
+	if _, err := service.OfHeartbeats(share, "", time.Now()); err == nil {
 		t.Error("damaged counts were shown")
 	}
 }

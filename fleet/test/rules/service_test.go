@@ -18,7 +18,7 @@ var frontEnds = []string{"federation", "core/cmd", "filter/cmd", "fleet/cmd", "f
 
 // readOnlyCalls may be made from anywhere. A new call counts as a change until it is listed here.
 var readOnlyCalls = []string{
-	"Audit", "ClusterStatus", "GetAnnouncements", "GetNode", "GetPolicies", "GetPolicyVersions", "HeartbeatClasses", "ListRooms",
+	"Audit", "ClusterStatus", "GetAnnouncements", "GetDrills", "GetNode", "GetPolicies", "GetPolicyVersions", "HeartbeatClasses", "ListRooms",
 	"Plan", "ReadReview", "ReadSettings", "RoomHistory", "RoomMembers", "RoomModeration", "ShowRoom", "TraceMessage",
 }
 

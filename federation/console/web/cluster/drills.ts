@@ -2,13 +2,16 @@
 import { change, get } from "../api.ts";
 import { may } from "../session.ts";
 import { act, ask } from "../ui/dialog.ts";
-import { el, fill } from "../ui/dom.ts";
+import { type Child, el, fill } from "../ui/dom.ts";
 import { duration, SECOND } from "../ui/format.ts";
 import { panel, Source } from "../ui/live.ts";
 import { button, buttons, empty, field, input, note, select, tag } from "../ui/parts.ts";
 import type { Region, Regions } from "./regions.ts";
 
-interface Drill {
+/** How long a drill still explains an outage after its planned end, if the server stops answering. */
+const RETURN_TIME = 5 * SECOND;
+
+export interface Drill {
   part: string;
   name: string;
   other?: string;
@@ -25,7 +28,7 @@ const FAULTS = {
   slow: "Slow down the link between two regions",
 };
 
-function describe({ part, name, other, delay_ms, for_ms, reason }: Drill) {
+export function describe({ part, name, other, delay_ms, for_ms, reason }: Drill) {
   const link = `The link between ${name} and ${other}`;
   const fault =
     { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ?? `${name} (${part}) off the network`;
@@ -82,12 +85,29 @@ function start(regions: Region[]) {
   });
 }
 
-export function drillsPanel(life: AbortSignal, regions: Regions) {
-  const source = new Source(life, 4 * SECOND, () => get<{ running: boolean; left_ms: number; drill?: Drill }>("v1/drill"));
+interface DrillStatus {
+  running: boolean;
+  left_ms: number;
+  drill?: Drill;
+}
+
+export type CurrentDrill = Source<DrillStatus>;
+
+export const watchDrill = (life: AbortSignal): CurrentDrill => new Source(life, 2 * SECOND, () => get<DrillStatus>("v1/drill"));
+
+/** Describes the running drill, if it affects the region. */
+export function drillIn(region: Region, { data, at }: CurrentDrill): string | undefined {
+  if (!data?.running || !data.drill || Date.now() > at + data.left_ms + RETURN_TIME) return undefined;
+  const { part, name, other } = data.drill;
+  const names = { core: region.nodes.map((n) => n.id), edge: region.edges.map((e) => e.name) }[part] ?? [region.name];
+  return names.some((n) => n === name || n === other) ? describe(data.drill) : undefined;
+}
+
+export function drillsPanel(title: string, source: CurrentDrill, regions: Regions, link?: Child) {
   const end = () => act("The drill has ended.", change("DELETE", "v1/drill"));
   const tools = may("operator") && button("Start a drill", () => start(regions.data?.regions ?? []));
   return panel(
-    "Drills",
+    title,
     source,
     ({ running, left_ms, drill }) => {
       if (!drill) return empty("There has been no drill yet.");
@@ -97,6 +117,6 @@ export function drillsPanel(life: AbortSignal, regions: Regions) {
         may("operator") && drill.other && buttons(button("End the drill", end)),
       ];
     },
-    { tools },
+    { tools: [link, tools] },
   );
 }

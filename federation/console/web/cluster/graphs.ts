@@ -27,7 +27,7 @@ const GRAPHS: Graph[] = [
 ];
 
 /** The next round number at or above n. */
-function ceiling(n: number): number {
+export function ceiling(n: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(n, 1)));
   return power * ([1, 2, 4, 6].find((step) => step * power >= n) ?? 10);
 }

@@ -2,15 +2,17 @@
 import { busiestPanel } from "../rooms.ts";
 import { el } from "../ui/dom.ts";
 import type { Activity } from "./activity.ts";
-import { drillsPanel } from "./drills.ts";
+import { drillsPanel, watchDrill } from "./drills.ts";
 import { graphsPanel } from "./graphs.ts";
 import { regionsPanel, watchRegions } from "./regions.ts";
 
 export function overviewPage(life: AbortSignal, activity: Activity) {
   const regions = watchRegions(life);
+  const drill = watchDrill(life);
+  const results = el("a", { href: "#/drills" }, "Results");
   return [
-    regionsPanel(regions, activity),
+    regionsPanel(regions, activity, drill),
     graphsPanel(activity),
-    el("div", { class: "columns" }, busiestPanel(activity), drillsPanel(life, regions)),
+    el("div", { class: "columns" }, busiestPanel(activity), drillsPanel("Drills", drill, regions, results)),
   ];
 }

@@ -2,11 +2,12 @@
 import { change, get } from "../api.ts";
 import { may } from "../session.ts";
 import { ask } from "../ui/dialog.ts";
-import { type Child, el } from "../ui/dom.ts";
+import { el } from "../ui/dom.ts";
 import { ago, capital, number, plural, SECOND } from "../ui/format.ts";
 import { panel, Source } from "../ui/live.ts";
-import { button, buttons, check, field, input, note, type Tone, tag } from "../ui/parts.ts";
+import { button, buttons, check, field, figure, input, note, type Tone, tag } from "../ui/parts.ts";
 import type { Activity, RegionActivity } from "./activity.ts";
+import { type CurrentDrill, drillIn } from "./drills.ts";
 
 export interface Region {
   name: string;
@@ -68,14 +69,20 @@ function controls(r: Region) {
   );
 }
 
-function card(r: Region, now: RegionActivity | undefined) {
+function card(r: Region, now: RegionActivity | undefined, drill: string | undefined) {
   const health = now?.health ?? "unknown";
-  const figure = (label: string, value: Child) => el("div", {}, el("dt", {}, label), el("dd", {}, value));
   const remaining = `${plural(r.sessions, "client")} and ${plural(r.leads, "leader")} remain.`;
   return el(
     "article",
     { class: `region ${TONES[health]}`, "aria-label": r.name, "data-key": r.name, "data-health": health, "data-state": r.state },
-    el("header", {}, el("h3", {}, r.name), tag(health, TONES[health]), tag(r.state, r.state === "active" ? "plain" : "accent")),
+    el(
+      "header",
+      {},
+      el("h3", {}, r.name),
+      tag(health, TONES[health]),
+      drill && tag("drill", "warn"),
+      tag(r.state, r.state === "active" ? "plain" : "accent"),
+    ),
     el(
       "dl",
       {},
@@ -89,6 +96,7 @@ function card(r: Region, now: RegionActivity | undefined) {
     el(
       "ul",
       {},
+      drill && el("li", { class: "problem" }, `This is a drill. ${drill}`),
       now?.problems?.map((problem) => el("li", { class: "problem" }, capital(problem))),
       r.state !== "active" && el("li", {}, capital(r.state), r.since && ` ${ago(r.since)}`, r.reason && `: ${r.reason}`),
       r.state === "draining" && el("li", {}, remaining),
@@ -97,10 +105,10 @@ function card(r: Region, now: RegionActivity | undefined) {
   );
 }
 
-export function regionsPanel(regions: Regions, { source }: Activity) {
+export function regionsPanel(regions: Regions, { source }: Activity, drill: CurrentDrill) {
   // Without a fresh report, health is unknown: a card must not stay green.
   const now = (r: Region) => (source.problem ? undefined : source.data?.regions.find((a) => a.name === r.name));
-  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r))), {
+  return panel("Regions", regions, (data) => data.regions.map((r) => card(r, now(r), drillIn(r, drill))), {
     kind: "regions",
     sources: [regions, source],
   });

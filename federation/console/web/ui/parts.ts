@@ -11,6 +11,7 @@ export const tag = (text: string, tone: Tone = "plain") => el("span", { class: `
 export const note = (...text: Child[]) => el("p", { class: "soft" }, text);
 export const empty = (text: string) => el("p", { class: "empty" }, text);
 export const buttons = (...all: Child[]) => el("div", { class: "buttons" }, all);
+export const figure = (label: string, value: Child) => el("div", {}, el("dt", {}, label), el("dd", {}, value));
 export const time = (at: string | number) => el("time", { datetime: new Date(at).toISOString() }, clock(at));
 
 /** Text of a user. Its direction does not affect what is around it. */

@@ -221,7 +221,14 @@ await run(async () => {
     const limited = await open(office, viewer);
     await region(limited, "eu").waitFor();
     assert.equal(await limited.locator("main button").count(), 0);
-    assert.deepEqual(await limited.locator("nav a").allTextContents(), ["Overview", "Machines", "Placements", "Rooms"]);
+    assert.deepEqual(await limited.locator("nav a").allTextContents(), [
+      "Overview",
+      "Capacity",
+      "Drills",
+      "Machines",
+      "Placements",
+      "Rooms",
+    ]);
     await limited.goto(`${office}#/rooms/lobby`);
     await says(limited, "need the role moderator");
     await limited.context().close();

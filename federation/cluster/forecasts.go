@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Forecasts are the predictors' reports in the memory of the core nodes. Every node gets every
+// report, so the last forecast of a lost region can still be read.
+type Forecasts struct{ Watcher *Watcher }
+
+// Send succeeds if any node has kept the forecast.
+func (f Forecasts) Send(ctx context.Context, forecast *rpc.Forecast) error {
+	s := f.Watcher.Latest()
+	if s.State == nil {
+		s = f.Watcher.Refresh(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
+	defer cancel()
+	err := errors.New("no core node is known yet")
+	for _, r := range callMembers(f.Watcher.nodes, s.State.GetNodes(), func(c rpc.ActivityClient) (*rpc.ActivityKept, error) {
+		return c.ReportForecast(ctx, forecast)
+	}) {
+		if r.err == nil {
+			return nil
+		}
+		err = fmt.Errorf("core node %s: %w", r.node, r.err)
+	}
+	return err
+}
+
+// Read returns the copies of all nodes that respond.
+func (f Forecasts) Read(ctx context.Context) (all []*rpc.Forecast) {
+	ctx, cancel := context.WithTimeout(ctx, activityTimeout)
+	defer cancel()
+	for _, r := range callMembers(f.Watcher.nodes, f.Watcher.Latest().State.GetNodes(), func(c rpc.ActivityClient) (*rpc.Forecasts, error) {
+		return c.ReadForecasts(ctx, &rpc.ActivityRequest{})
+	}) {
+		all = append(all, r.value.GetForecasts()...)
+	}
+	return all
+}

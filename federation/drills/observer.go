@@ -1,0 +1,106 @@
+// Package drills watches the cluster's status during every drill, whoever has started it, and
+// stores a timeline and a verdict in core. It has no clients, so it says nothing about messages.
+package drills
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/federation/cluster"
+	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/federation/service"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	interval = time.Second
+	// lateStart is how long after its end a short drill may first show in the status.
+	lateStart = 15 * time.Second
+	// maxUnsent bounds the reports that wait for core.
+	maxUnsent = 8
+)
+
+// Cluster is what an Observer watches.
+type Cluster interface {
+	Latest() cluster.Status
+	Activity(ctx context.Context) *region.Activity
+}
+
+// An Observer reports on drills. Every federation process has one, and core keeps the first report.
+type Observer struct {
+	Cluster Cluster
+	Core    rpc.OperatorClient
+	Log     *slog.Logger
+
+	// Owned by Run.
+	before  *region.View // the last view without a new drill; nil: there was none yet
+	newest  uint64       // id of the newest drill that was seen
+	current *timeline    // nil: no drill is being watched
+	unsent  []*rpc.DrillReport
+}
+
+// Run watches until ctx ends. Between drills, it makes no calls.
+func (o *Observer) Run(ctx context.Context) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			o.observe(ctx)
+			o.send(ctx)
+		}
+	}
+}
+
+func (o *Observer) observe(ctx context.Context) {
+	s := o.Cluster.Latest()
+	if s.View == nil {
+		return
+	}
+	d := s.State.GetDrill()
+	if d.GetId() > o.newest {
+		if o.current != nil {
+			o.finish(o.current.report(service.VerdictUnknown, "the next drill began before the cluster was seen to recover"))
+		}
+		// A process that has just started, or was cut off throughout, has nothing to report.
+		if next := newTimeline(d, o.before); o.before != nil && time.Since(next.end()) < lateStart {
+			o.current = next
+		}
+	}
+	o.before, o.newest = s.View, max(o.newest, d.GetId())
+	if o.current == nil {
+		return
+	}
+	if report := o.current.observe(s, o.Cluster.Activity(ctx), time.Now()); report != nil {
+		o.finish(report)
+	}
+}
+
+func (o *Observer) finish(report *rpc.DrillReport) {
+	o.current = nil
+	o.unsent = append(o.unsent[max(len(o.unsent)+1-maxUnsent, 0):], report)
+}
+
+// send waits with a report while core cannot take it, because a drill that has ended badly matters most.
+func (o *Observer) send(ctx context.Context) {
+	if len(o.unsent) == 0 || o.Cluster.Latest().Err != nil {
+		return
+	}
+	report := o.unsent[0]
+	err := service.ReportDrill(ctx, o.Core, report)
+	if refusal, ok := errors.AsType[*protocol.Error](err); ok && slices.Contains(finalRefusals, refusal.Code) {
+		o.Log.Warn("core refused the result of a drill", "drill", report.GetId(), "verdict", report.GetVerdict(), "error", err)
+	} else if err != nil {
+		o.Log.Warn("could not store the result of a drill; retrying", "drill", report.GetId(), "error", err)
+		return
+	}
+	o.unsent = o.unsent[1:]
+}
+
+var finalRefusals = []protocol.Code{protocol.NotFound, protocol.Forbidden, protocol.BadArgument}

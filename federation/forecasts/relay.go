@@ -1,0 +1,136 @@
+// Package forecasts reads the predictors next to a federation process, and passes their forecasts
+// to the core nodes. They keep them in memory, for the federation processes of all regions.
+package forecasts
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/format/outlook"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	interval    = 5 * time.Second
+	readTimeout = 2 * time.Second
+	maxReplicas = 8        // that are read behind one name
+	maxPage     = 64 << 10 // bytes
+)
+
+// A Relay copies forecasts from predictors to core.
+type Relay struct {
+	Predictors []string // host:port; each is one predictor, whose name may resolve to several replicas
+	Cluster    string
+	Send       func(context.Context, *rpc.Forecast) error
+	Log        *slog.Logger
+}
+
+// Run copies until ctx ends.
+func (r Relay) Run(ctx context.Context) {
+	client := &http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	var wg sync.WaitGroup
+	for _, address := range r.Predictors {
+		wg.Go(func() { r.follow(ctx, client, address) })
+	}
+	wg.Wait()
+}
+
+func (r Relay) follow(ctx context.Context, client *http.Client, address string) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for failures := 0; ; {
+		if err := r.relay(ctx, client, address); err == nil {
+			failures = 0
+		} else if ctx.Err() == nil {
+			failures++
+			if failures&(failures-1) == 0 { // log only the 1st, 2nd, 4th, 8th … failure
+				r.Log.Warn("could not pass on a forecast, so the console shows an old one or none", "predictor", address, "failures", failures, "error", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+	}
+}
+
+func (r Relay) relay(ctx context.Context, client *http.Client, address string) error {
+	reading, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	replicas, err := resolve(reading, address)
+	if err != nil {
+		return err
+	}
+	best, err := readBest(reading, client, replicas)
+	if err != nil {
+		return err
+	}
+	report, err := json.Marshal(best)
+	if err != nil {
+		return err
+	}
+	return r.Send(ctx, &rpc.Forecast{Region: best.Region, Cluster: r.Cluster, Report: report})
+}
+
+func resolve(ctx context.Context, address string) (replicas []string, err error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := net.DefaultResolver.LookupHost(ctx, host)
+	for _, h := range hosts[:min(len(hosts), maxReplicas)] {
+		replicas = append(replicas, net.JoinHostPort(h, port))
+	}
+	return replicas, err
+}
+
+// readBest returns the outlook of the replica that holds the lease or, without one, of any that responds.
+func readBest(ctx context.Context, client *http.Client, replicas []string) (best *outlook.Outlook, _ error) {
+	all, errs := make([]*outlook.Outlook, len(replicas)), make([]error, len(replicas))
+	var wg sync.WaitGroup
+	for i, address := range replicas {
+		wg.Go(func() { all[i], errs[i] = read(ctx, client, address) })
+	}
+	wg.Wait()
+	for _, o := range all {
+		if o != nil && (best == nil || o.Leader) {
+			best = o
+		}
+	}
+	if best == nil {
+		return nil, fmt.Errorf("no replica has a forecast: %w", errors.Join(errs...))
+	}
+	return best, nil
+}
+
+func read(ctx context.Context, client *http.Client, address string) (*outlook.Outlook, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+outlook.Path, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return nil, fmt.Errorf("%s is not ready yet", address)
+	}
+	o := &outlook.Outlook{}
+	if resp.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(resp.Body, maxPage)).Decode(o) != nil || o.Region == "" {
+		return nil, fmt.Errorf("%s has no forecast (%s); predictors must name the ops listener of a predictor newer than 0.3.0", req.URL, resp.Status)
+	}
+	return o, nil
+}
