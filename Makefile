@@ -29,8 +29,8 @@ export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(T
 ##@ Every day
 .PHONY: run test check lint gen help
 
-run: bin/barrage-dev ## build and start a dev server: everything in one process
-	bin/barrage-dev dev --data .data/dev
+run: bin/barrage-dev ## build and start a dev server: three regions in one process
+	bin/barrage-dev dev --demo --data .data/dev
 
 test: ## the quick tests, the JavaScript tests, and smoke tests on real processes
 	@$(MAKE) -j2 .npm .test-build

@@ -22,6 +22,7 @@ type Config struct {
 	QUIC    string        `yaml:"quic" value:"HOST:PORT" help:"address (UDP) for QUIC and WebTransport, with its own certificate; with regions, the address of the first one; empty: no QUIC"`
 	Access  config.Secret `yaml:"access_token" help:"token that visitors need; the printed address contains it. Empty: no token if only this machine can connect, otherwise a new one"`
 	Regions []string      `yaml:"regions" help:"regions to simulate, such as eu,us,ap: a core node and an edge in each"`
+	Demo    bool          `yaml:"demo" help:"simulate the regions eu, us and ap with sample viewers and predictors, and let visitors take a region down; data that was created without it continues without it"`
 	Delay   time.Duration `yaml:"delay" help:"one-way delay between two regions; a round trip takes twice as long"`
 	Log     ops.LogConfig `yaml:"log"`
 	Tracing trace.Config  `yaml:"tracing"`
@@ -86,6 +87,9 @@ func (c Config) Validate() error {
 	}
 	if len(c.Regions) > maxRegions {
 		errs = append(errs, fmt.Errorf("--regions: at most %d", maxRegions))
+	}
+	if c.Demo && len(c.Regions) > 0 && len(c.Regions) < minDemoRegions {
+		errs = append(errs, fmt.Errorf("--demo needs at least %d regions, so that one can fail; name more, or leave out --regions", minDemoRegions))
 	}
 	seen := map[string]bool{}
 	for _, r := range c.Regions {

@@ -59,8 +59,13 @@ func (f *federation) startConsole(ctx, life context.Context) error {
 	for _, s := range f.sites {
 		cfg.Core = append(cfg.Core, s.address)
 	}
-	status, err := ops.Start(ops.Config{}, f.log)
-	if err != nil {
+	var status *ops.Ops
+	if f.demo != nil {
+		status = f.demo.events
+		for _, p := range f.demo.predictors {
+			cfg.Predictors = append(cfg.Predictors, p.Addr().String())
+		}
+	} else if status, err = ops.Start(ops.Config{}, f.log); err != nil {
 		return err
 	}
 	service, err := regions.Open(ctx, cfg, status, f.log.With("federation", cfg.Name))

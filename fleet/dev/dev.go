@@ -41,6 +41,7 @@ func Command() *cli.Command {
 			if c.JSON {
 				remarks = c.Err
 			}
+			*cfg = resolveDemo(*cfg, remarks)
 			if len(cfg.Regions) < 2 {
 				c.Ignoref([]string{"delay"}, "without --regions")
 			}
@@ -88,11 +89,16 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 		return fmt.Errorf("--data: %w", err)
 	}
 	defer lock.Close()
+	if cfg.Demo {
+		if err := os.MkdirAll(filepath.Join(cfg.Data, folderDemo), 0o700); err != nil {
+			return fmt.Errorf("--data: %w", err)
+		}
+	}
 	ca, err := loadCA(filepath.Join(cfg.Data, folderCA))
 	if err != nil {
 		return fmt.Errorf("--data: %w", err)
 	}
-	if len(cfg.Regions) > 1 {
+	if len(cfg.Regions) > 1 && !cfg.json {
 		fmt.Fprintf(stdout, "starting %d regions …\n", len(cfg.Regions))
 	}
 	f, err := start(ctx, cfg, ca, log)

@@ -32,8 +32,9 @@ type federation struct {
 	wan    *wan
 	sites  []*site
 	gate   *gate
+	demo   *demoParts                   // nil without --demo
 	ports  atomic.Pointer[[]regionPort] // nil until all regions are running
-	failed chan error                   // has room for one error of each site, and one of the console
+	failed chan error                   // has room for one error of each site, of the console and of the demo
 	stop   context.CancelFunc
 	watch  sync.WaitGroup // the console, and the goroutines that wait for a core node to fail
 
@@ -57,7 +58,7 @@ type site struct {
 // start starts the regions, and returns when all of them accept clients.
 func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *federation, err error) {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
-	f := &federation{cfg: cfg, ca: ca, log: log, wan: newWAN(cfg.Delay), failed: make(chan error, len(cfg.regions())+1), stop: stop}
+	f := &federation{cfg: cfg, ca: ca, log: log, wan: newWAN(cfg.Delay), failed: make(chan error, len(cfg.regions())+2), stop: stop}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.close())
@@ -68,6 +69,12 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	for i, region := range cfg.regions() {
 		if err := f.place(ctx, i, region); err != nil {
 			return nil, err
+		}
+	}
+	if cfg.Demo {
+		f.demo = &demoParts{}
+		if err := f.demo.listen(f); err != nil {
+			return nil, fmt.Errorf("demo: %w", err)
 		}
 	}
 	if f.gate, err = openGate(filepath.Join(cfg.Data, folderVisitors), cfg.Access.Reveal(), cfg.closed()); err != nil {
@@ -122,6 +129,9 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	}
 	if err := f.startConsole(ctx, life); err != nil {
 		return nil, err
+	}
+	if f.demo != nil {
+		f.demo.start(life, f)
 	}
 	f.publishPorts()
 	return f, nil
@@ -225,10 +235,14 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	cfg.Drain = 3 * time.Second // a user who tries "barrage region drain" should not have to wait long
 	cfg.Limits.PerUser = 10_000 // all clients of "barrage bench" have the same user id
 	cfg.Limits.FrameRate, cfg.Limits.FrameBurst = 100_000, 100_000
-	own := &page{region: s.region, ports: f.allPorts, state: s.core.State, gate: f.gate, words: newWords(f.operatorDir(), f.sites[0].address)}
-	s.edge, err = edgenode.Start(ctx, cfg, edgenode.Options{
+	own := &page{region: s.region, ports: f.allPorts, state: s.core.State, gate: f.gate, demo: f.demo, words: newWords(f.operatorDir(), f.sites[0].address)}
+	opts := edgenode.Options{
 		Credentials: secure, Dial: f.wan.dialer(s.region), Page: own.handler(), PageAPI: true, Log: f.log.With("edge", name),
-	})
+	}
+	if f.demo != nil {
+		opts.Registry = f.demo.edges[s.region].Registry()
+	}
+	s.edge, err = edgenode.Start(ctx, cfg, opts)
 	if err != nil {
 		return err
 	}
@@ -279,6 +293,9 @@ func (f *federation) allPorts() []regionPort {
 func (f *federation) close() error {
 	f.stop()
 	f.watch.Wait()
+	if f.demo != nil {
+		f.demo.close()
+	}
 	for _, s := range f.sites {
 		if s.edge != nil {
 			s.edge.Close()

@@ -43,6 +43,9 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 			label = ""
 		}
 	}
+	if cfg.Demo {
+		line("try", "send a message, then press \"Take down\" and watch the viewers move; the console has forecasts and drills")
+	}
 	tcp, web := localAddress(first.tcp), localAddress(first.http)
 	if cfg.closed() {
 		line("chat", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, ops.ShellWord(f.gate.ownToken()))

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/barrage-im/barrage/fleet/dev/demo"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -26,7 +27,8 @@ type page struct {
 	ports  func() []regionPort                         // read at every request, because it is empty until all regions are running
 	state  func() (*rpc.ControlState, <-chan struct{}) // nil: the page runs by itself
 	gate   *gate
-	words  *words // nil: visitors cannot hold messages for moderation
+	demo   *demoParts // nil without --demo
+	words  *words     // nil: visitors cannot hold messages for moderation
 }
 
 // A regionPort is the port of a region's page. The host is the one in the request.
@@ -38,6 +40,7 @@ type info struct {
 	Regions []regionLink `json:"regions"`
 	Closed  bool         `json:"closed"` // visitors need the access token
 	Words   bool         `json:"words"`  // visitors can have messages with certain words held
+	Demo    bool         `json:"demo,omitempty"`
 }
 
 type regionLink struct {
@@ -60,6 +63,10 @@ func (p *page) handler() http.Handler {
 	if p.words != nil {
 		mux.HandleFunc("GET /dev/words", p.gate.guard(p.words.serveHeld))
 		mux.HandleFunc("POST /dev/words", p.gate.guard(p.words.serveHold))
+	}
+	if p.demo != nil {
+		mux.HandleFunc("GET /dev/demo", p.gate.guard(p.demo.handler((*demo.Demo).ServeBoard)))
+		mux.HandleFunc("POST /dev/demo/outage", p.gate.guard(p.demo.handler((*demo.Demo).ServeOutage)))
 	}
 	own := http.NewCrossOriginProtection().Handler(mux) // pages of other origins may read, but not change anything
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +96,7 @@ func (p *page) serveInfo(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		host = strings.Trim(r.Host, "[]")
 	}
-	response := info{Region: p.region, Regions: []regionLink{}, Closed: p.gate.access != "", Words: p.words != nil}
+	response := info{Region: p.region, Regions: []regionLink{}, Closed: p.gate.access != "", Words: p.words != nil, Demo: p.demo != nil}
 	for _, at := range p.ports() {
 		response.Regions = append(response.Regions, regionLink{at.name, "//" + net.JoinHostPort(host, at.port) + "/"})
 	}

@@ -97,6 +97,73 @@ async function token({ signal }) {
   return text;
 }
 
+// demo.ts
+var POLL_EVERY = 500;
+async function takeDown(region) {
+  const response = await request(`/dev/demo/outage?${new URLSearchParams({ region })}`, { method: "POST" }).catch(
+    () => void 0
+  );
+  if (!response?.ok) notice(await response?.text() ?? "The dev server cannot be reached.");
+}
+function addCard({ name, viewers }, index) {
+  const [count, you] = [make("span", "count"), make("span", "here", "you")];
+  const groups = viewers.map((_, home) => make("span", `home-${home}`));
+  const action = button("Take down", () => takeDown(name));
+  action.ariaLabel = `Take down ${name}`;
+  const card = make(
+    "li",
+    `home-${index}`,
+    make("p", "", make("b", "", name), you, count),
+    make("div", "dots", ...groups),
+    action
+  );
+  card.dataset.region = name;
+  at("demo-regions").append(card);
+  return (now, busy, visitorsRegion) => {
+    const total = now.viewers.reduce((a, b) => a + b);
+    count.replaceChildren(String(total), make("span", "wide", total === 1 ? " viewer" : " viewers"));
+    you.hidden = visitorsRegion !== name;
+    card.classList.toggle("down", now.down_ms > 0);
+    action.disabled = busy;
+    setText(action, now.down_ms > 0 ? `Down, ${Math.ceil(now.down_ms / 1e3)} s` : "Take down");
+    for (const [home, group] of groups.entries()) {
+      const wanted = now.viewers[home] ?? 0;
+      while (group.childElementCount > wanted) group.lastElementChild?.remove();
+      while (group.childElementCount < wanted) group.append(make("i"));
+    }
+  };
+}
+function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
+}
+function describe({ regions: regions2, drill }, wasDown) {
+  const down = regions2.find((r) => r.down_ms > 0);
+  if (down) return `Drill: ${down.name} is off the network. Its viewers notice the silence and move. Keep chatting!`;
+  if (drill.running && wasDown) return `${drill.region} is back, and new viewers join it. Checking every test message …`;
+  if (drill.running) return `Starting test clients. ${drill.region} goes down in a few seconds …`;
+  if (drill.region) return `The drill of ${drill.region} ${drill.passed ? "passed." : "did not pass:"} ${drill.result}`;
+  return "Each dot is a sample viewer with a real connection. Take a region down, and watch them move.";
+}
+async function showDemo(client2) {
+  let cards;
+  let wasDown = false;
+  async function refresh() {
+    const board = await (await request("/dev/demo")).json();
+    if (!cards) client2.room(board.clock);
+    cards ??= board.regions.map(addCard);
+    const down = board.regions.some((r) => r.down_ms > 0);
+    wasDown = board.drill.running && (wasDown || down);
+    for (const [i, region] of board.regions.entries()) cards[i]?.(region, down || board.drill.running, client2.state.region);
+    setText(at("demo-status"), describe(board, wasDown));
+    at("demo").hidden = false;
+  }
+  for (; ; ) {
+    if (!document.hidden)
+      await refresh().catch(() => setText(at("demo-status"), "The dev server cannot be reached, so these numbers are old."));
+    await new Promise((resolve) => setTimeout(resolve, POLL_EVERY));
+  }
+}
+
 // desk.ts
 var MINUTE = 6e4;
 var MAX_NAME = 128;
@@ -524,7 +591,7 @@ function showSample(room2) {
 }
 
 // sanctions.ts
-function describe({ action, until, reason }) {
+function describe2({ action, until, reason }) {
   const what = action === "ban" ? "You are banned from this room" : "You are muted in this room";
   const end = until ? ` until ${new Date(until).toLocaleTimeString()}` : "";
   return `${what}${end}${reason ? `: ${reason}` : "."}`;
@@ -532,10 +599,10 @@ function describe({ action, until, reason }) {
 function explain(room2, { phase, error, sanction }, before) {
   if (phase === "lost") {
     if (before?.phase === "lost" && before.error === error) return;
-    const text = sanction ? describe(sanction) : `You are not in #${room2}: ${error?.message}`;
+    const text = sanction ? describe2(sanction) : `You are not in #${room2}: ${error?.message}`;
     notice(text, { label: "Choose another", run: () => at("room").click() }, true);
   } else if (sanction) {
-    if (sanction !== before?.sanction) notice(describe(sanction), void 0, true);
+    if (sanction !== before?.sanction) notice(describe2(sanction), void 0, true);
   } else if (before?.phase === "lost") notice(`You are back in #${room2}.`);
   else if (before?.sanction) notice("You are no longer muted.");
 }
@@ -1114,7 +1181,9 @@ async function showHome(name) {
 }
 async function regions() {
   const answer = await request("/dev/info");
-  const { region, regions: all } = await answer.json();
+  const info = await answer.json();
+  const { region, regions: all } = info;
+  if (info.demo) showDemo(client);
   if (all.length < 2) return;
   for (const { name, url } of all) {
     const link = make("a", "", name);

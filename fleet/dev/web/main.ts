@@ -1,6 +1,7 @@
 // The dev server's page: a room's messages fly over an animated scene, and any visitor can send one. It uses
 // only the public SDK.
 import { type Ack, type ConnectionState, createClient, type Message, type Room, type RoomState } from "/sdk/barrage.js";
+import { showDemo } from "./demo.js";
 import { Desk } from "./desk.js";
 import { Lines } from "./lines.js";
 import { at, button, hueOf, make, memory, notice } from "./page.js";
@@ -209,7 +210,9 @@ async function showHome(name: string): Promise<void> {
 // Links to the other simulated regions.
 async function regions(): Promise<void> {
   const answer = await request("/dev/info");
-  const { region, regions: all } = (await answer.json()) as { region: string; regions: { name: string; url: string }[] };
+  const info = (await answer.json()) as { region: string; regions: { name: string; url: string }[]; demo?: boolean };
+  const { region, regions: all } = info;
+  if (info.demo) showDemo(client);
   if (all.length < 2) return;
   for (const { name, url } of all) {
     const link = make("a", "", name);

@@ -55,6 +55,19 @@ func TestConsole(t *testing.T) {
 	script(t, node, append([]string{"console.mjs", url, r.token(t, "admin"), r.token(t, "operator"), r.token(t, "viewer"), link}, r.pages...)...)
 }
 
+// TestDemo follows a newcomer. Its console is that of a second federation process, which knows no
+// predictor, like one in another region.
+func TestDemo(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	node := browser(t)
+	r := startConsoleRig(t, "--demo")
+	script(t, node, "console/demo.mjs", r.office(t, "office"), r.token(t, "operator"), r.pages[0])
+	if out := r.operator.Run(t, "core", "status"); !regexp.MustCompile(`(?m)^eu +active +(yes|no): `).MatchString(out) {
+		t.Errorf("core status does not say whether eu can be lost:\n%s", out)
+	}
+}
+
 // TestConsoleForModerators signs in at a real identity provider, which has a private certificate
 // CA. Requests take turns between two federation processes. It also works in a room.
 func TestConsoleForModerators(t *testing.T) {

@@ -1,0 +1,114 @@
+package dev
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"github.com/barrage-im/barrage/fleet/dev/demo"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/ops"
+)
+
+const (
+	// folderDemo also marks a data directory as that of a demo. No region can have this name.
+	folderDemo = "_demo"
+	// minDemoRegions keep a quorum without one of them.
+	minDemoRegions = 3
+)
+
+// resolveDemo chooses the regions of a demo. It turns the demo off if that would hide earlier data,
+// or cannot work with the addresses.
+func resolveDemo(cfg Config, remarks io.Writer) Config {
+	switch {
+	case !cfg.Demo:
+	case hasPlainData(cfg.Data):
+		fmt.Fprintf(remarks, "continuing without the demo, because %s has earlier data; move that directory away to get the demo\n", cfg.Data)
+		cfg.Demo = false
+	case !isLoopback(cfg.HTTP) || !isLoopback(cfg.TCP):
+		fmt.Fprintln(remarks, "continuing without the demo, because its regions need loopback addresses")
+		cfg.Demo = false
+	case len(cfg.Regions) == 0:
+		cfg.Regions = []string{"eu", "us", "ap"}
+	}
+	return cfg
+}
+
+// hasPlainData reports whether a dev server without the demo has created the data in dir.
+func hasPlainData(dir string) bool {
+	entries, _ := os.ReadDir(dir) // Run reports a directory that cannot be used
+	has := func(name string) bool {
+		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
+	}
+	return has(folderCA) && !has(folderDemo)
+}
+
+// demoParts connects a demo to the dev server.
+type demoParts struct {
+	events            *ops.Ops            // the ops listener of the federation process
+	edges, predictors map[string]*ops.Ops // by region
+	opened            []*ops.Ops
+	running           atomic.Pointer[demo.Demo] // nil until all regions are running
+}
+
+// listen opens the ops listeners through which edges, predictors and the federation process read each other.
+func (d *demoParts) listen(f *federation) error {
+	for range 1 + 2*len(f.sites) {
+		status, err := ops.Start(ops.Config{Listen: "127.0.0.1:0"}, f.log)
+		if err != nil {
+			return err
+		}
+		status.SetReady("demo", nil)
+		d.opened = append(d.opened, status)
+	}
+	d.events, d.edges, d.predictors = d.opened[0], map[string]*ops.Ops{}, map[string]*ops.Ops{}
+	for i, s := range f.sites {
+		d.edges[s.region], d.predictors[s.region] = d.opened[1+2*i], d.opened[2+2*i]
+	}
+	return nil
+}
+
+// start runs the demo until life ends.
+func (d *demoParts) start(life context.Context, f *federation) {
+	cfg := demo.Config{
+		Dir: filepath.Join(f.cfg.Data, folderDemo), EventsURL: fmt.Sprintf("http://%s/events", d.events.Addr()),
+		Operator: f.operatorDir(), TokenKey: filepath.Join(f.gate.dir, fileTokenKey), Log: f.log,
+		Token: func(user string) (string, error) { return f.gate.sign(user, "", protocol.RoleMember, certificateLife) },
+	}
+	for _, s := range f.sites {
+		cfg.Regions = append(cfg.Regions, demo.Region{
+			Name: s.region, Core: s.address, Edge: "tcp://" + s.tcp, State: s.core.State,
+			Metrics: fmt.Sprintf("http://%s/metrics", d.edges[s.region].Addr()), Predictor: d.predictors[s.region],
+		})
+	}
+	running := demo.New(cfg)
+	d.running.Store(running)
+	f.watch.Go(func() {
+		if err := running.Run(life); err != nil {
+			f.failed <- fmt.Errorf("demo: %w", err)
+		}
+	})
+}
+
+// handler serves a route of the demo, which starts after the pages.
+func (d *demoParts) handler(serve func(*demo.Demo, http.ResponseWriter, *http.Request)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		running := d.running.Load()
+		if running == nil {
+			http.Error(w, "The demo is still starting; try again.", http.StatusServiceUnavailable)
+			return
+		}
+		serve(running, w, r)
+	}
+}
+
+func (d *demoParts) close() {
+	for _, status := range d.opened {
+		_ = status.Close() // their readers have stopped
+	}
+}

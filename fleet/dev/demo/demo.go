@@ -1,0 +1,122 @@
+// Package demo is what "barrage dev --demo" adds to a dev server: sample viewers, a predictor for
+// each region, and drills that a visitor starts from the page. The viewers are real clients, and
+// only the predictors' history is made up.
+package demo
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A Region is a running region of the dev server.
+type Region struct {
+	Name      string
+	Core      string   // host:port
+	Edge      string   // client URL
+	Metrics   string   // URL of the edge's metrics
+	Predictor *ops.Ops // the listener for its predictor
+	State     func() (*rpc.ControlState, <-chan struct{})
+}
+
+// Config connects a demo to its dev server.
+type Config struct {
+	Regions   []Region
+	Dir       string // for the sample histories
+	EventsURL string
+	Operator  string // directory with an operator's certificate
+	TokenKey  string // file with the key that signs clients' tokens
+	Token     func(user string) (string, error)
+	Log       *slog.Logger
+}
+
+// A Demo is safe for concurrent use.
+type Demo struct {
+	cfg      Config
+	audience *audience
+	outages  *outages
+}
+
+// New makes a demo; Run starts it.
+func New(cfg Config) *Demo {
+	return &Demo{cfg, &audience{cfg: cfg, viewers: make([][]*client.Client, len(cfg.Regions))}, &outages{cfg: cfg, requests: make(chan int, 1)}}
+}
+
+// Run runs until ctx ends, or a predictor fails.
+func (d *Demo) Run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { d.outages.run(ctx); return nil })
+	group.Go(func() error { d.audience.runClock(ctx); return nil })
+	for i := range d.cfg.Regions {
+		group.Go(func() error {
+			d.audience.adjust(ctx, i) // first, so that the predictor's readings continue its history
+			group.Go(func() error { return runPredictor(ctx, d.cfg, i) })
+			d.audience.run(ctx, i)
+			return nil
+		})
+	}
+	return group.Wait()
+}
+
+// A board is what the page shows.
+type board struct {
+	Clock   string        `json:"clock"` // the room
+	Regions []boardRegion `json:"regions"`
+	Drill   drillState    `json:"drill"`
+}
+
+type boardRegion struct {
+	Name    string `json:"name"`
+	DownMS  int64  `json:"down_ms"` // how much longer a drill keeps it off the network
+	Viewers []int  `json:"viewers"` // connected to it, by the index of their home region
+}
+
+// ServeBoard responds with where the viewers are, and with the state of the visitors' last drill.
+func (d *Demo) ServeBoard(w http.ResponseWriter, _ *http.Request) {
+	b := board{Clock: clockRoom, Drill: d.outages.current()}
+	for _, r := range d.cfg.Regions {
+		b.Regions = append(b.Regions, boardRegion{r.Name, r.downFor().Milliseconds(), d.audience.connectedTo(r.Name)})
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(b) // the browser may have disconnected
+}
+
+// ServeOutage starts a drill of the region in the query.
+func (d *Demo) ServeOutage(w http.ResponseWriter, r *http.Request) {
+	name := r.URL.Query().Get("region")
+	switch i := slices.IndexFunc(d.cfg.Regions, func(r Region) bool { return r.Name == name }); {
+	case i < 0:
+		http.Error(w, fmt.Sprintf("There is no region %.40q; use one such as %s.", name, d.cfg.Regions[0].Name), http.StatusBadRequest)
+	case !d.outages.request(i):
+		http.Error(w, "Another drill is still running; wait for its result.", http.StatusConflict)
+	default:
+		w.WriteHeader(http.StatusAccepted)
+	}
+}
+
+// downFor returns the rest of the region's outage, whoever has started it.
+func (r Region) downFor() time.Duration {
+	state, _ := r.State()
+	d := state.GetDrill()
+	elapsed := time.Since(time.UnixMilli(d.GetDayMs()))
+	if d.GetPart() != rpc.PartRegion || d.GetName() != r.Name || elapsed < 0 {
+		return 0
+	}
+	return max(time.Duration(d.GetForMs())*time.Millisecond-elapsed, 0)
+}
+
+// accepts reports whether new viewers would come to the region.
+func (r Region) accepts() bool {
+	state, _ := r.State()
+	return r.downFor() == 0 && rpc.InActiveRegion(state, r.Name)
+}

@@ -1,0 +1,52 @@
+package demo
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/barrage-im/barrage/predictor"
+)
+
+// The sample is small, so that real clients can continue it, and fast, so that a visitor sees it change.
+const (
+	meanViewers    = 24
+	swing          = 12
+	noise          = 1.0
+	period         = 40 * time.Minute
+	sampleLength   = 48 * time.Hour
+	viewersPerEdge = 20 // what the predictors plan with
+)
+
+// sampleViewers returns the size of a region's audience. It is the same throughout a minute.
+func sampleViewers(region int, at time.Time) int {
+	minute := at.Unix() / 60
+	wave := math.Sin(2 * math.Pi * (float64(minute)/period.Minutes() + float64(region)/3))
+	random := rand.New(rand.NewPCG(uint64(region), uint64(minute)))
+	return max(int(math.Round(meanViewers+swing*wave+noise*random.NormFloat64())), 1)
+}
+
+func sampleHistory(region int, now time.Time) []byte {
+	csv := []byte("time,connections\n")
+	for at := now.Add(-sampleLength).Truncate(time.Minute); !at.After(now); at = at.Add(time.Minute) {
+		// A reading at the start of a minute still finds the audience of the previous one.
+		csv = fmt.Appendf(csv, "%s,%d\n", at.UTC().Format(time.RFC3339), sampleViewers(region, at.Add(-time.Second)))
+	}
+	return csv
+}
+
+// runPredictor stores no state, so every start has a history without a gap.
+func runPredictor(ctx context.Context, demo Config, region int) error {
+	r, cfg := demo.Regions[region], predictor.Default()
+	cfg.Region, cfg.EventsURL, cfg.Demand.Edges = r.Name, demo.EventsURL, []string{r.Metrics}
+	cfg.History, cfg.Plan.PerPod = sampleLength, viewersPerEdge
+	cfg.Seed = filepath.Join(demo.Dir, "sample-"+r.Name+".csv")
+	if err := os.WriteFile(cfg.Seed, sampleHistory(region, time.Now()), 0o600); err != nil {
+		return err
+	}
+	return predictor.RunSample(ctx, cfg, demo.Log.With("predictor", r.Name), r.Predictor)
+}
