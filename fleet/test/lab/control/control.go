@@ -171,6 +171,5 @@ func (p Plane) controllers() []string {
 		// Shorter than the defaults, so that tests need not wait minutes. Each is still a
 		// multiple of the kubelet's 4 s.
 		"--node-monitor-period=2s", "--node-monitor-grace-period=16s", "--node-startup-grace-period=20s",
-		"--horizontal-pod-autoscaler-sync-period=5s", "--horizontal-pod-autoscaler-downscale-stabilization=10s",
 	}
 }

@@ -6,9 +6,12 @@
 //	GET /            the pod's host name
 //	GET /resolve?name=N   N's addresses, one a line
 //	GET /fetch?url=U      the response of U
+//
+// With -sleep it only waits. As an init container, that makes a pod start as slowly as on a new machine.
 package main
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -25,6 +28,12 @@ const (
 )
 
 func main() {
+	sleep := flag.Duration("sleep", 0, "wait this long and exit")
+	flag.Parse()
+	if *sleep > 0 {
+		time.Sleep(*sleep)
+		return
+	}
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		name, err := os.Hostname()
 		respond(w, name, err)
