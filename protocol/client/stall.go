@@ -12,6 +12,8 @@ const (
 	// A token bucket limits these pings to about the rate of heartbeats.
 	stallPingBurst    = 5
 	stallPingInterval = 30 * time.Second
+	// After batches without a pause of minStall for this long, the bucket has at least one token.
+	steadyFlow = 10 * time.Second
 	// The wait for a response doubles each time it runs out, up to maxStallTimeout, so that clients do not keep
 	// moving between slow edges. It is reset when it has not run out for stallTimeoutReset.
 	maxStallTimeout   = 32 * time.Second
@@ -22,23 +24,31 @@ const (
 // (docs/reference/protocol.md, section 8.4). Its limits apply across connections.
 type stallDetector struct {
 	batches    [2]time.Time  // the last two that counted, oldest first
+	flowSince  time.Time     // the first batch after the last pause
 	silence    time.Duration // after which to ping; 0: the client is not busy
 	refilledAt time.Time     // when the token bucket is full again
 	timeout    time.Duration // of the last ping
 	timedOutAt time.Time
 }
 
-// batch records a batch of messages, and reports whether the client has become busy.
-func (d *stallDetector) batch(now time.Time, random func() float64) bool {
+// batch records a batch of messages, and reports whether the next ping may be due earlier than before.
+func (d *stallDetector) batch(now time.Time, random func() float64) (changed bool) {
 	if now.Sub(d.batches[1]) < busyStep {
 		return false
+	}
+	if now.Sub(d.batches[1]) >= minStall {
+		d.flowSince = now
+	}
+	if now.Sub(d.flowSince) >= steadyFlow && d.allowedAt().After(now) {
+		d.refilledAt = d.refilledAt.Add(now.Sub(d.allowedAt()))
+		changed = true
 	}
 	becameBusy := d.silence == 0 && now.Sub(d.batches[0]) <= busyWindow
 	d.batches = [2]time.Time{d.batches[1], now}
 	if becameBusy {
 		d.silence = within(minStall, maxStall, random)
 	}
-	return becameBusy
+	return changed || becameBusy
 }
 
 // pingAt returns when to ping, or zero if the client is not busy.
@@ -46,7 +56,12 @@ func (d *stallDetector) pingAt(lastReceived time.Time) time.Time {
 	if d.silence == 0 {
 		return time.Time{}
 	}
-	return latest(lastReceived.Add(d.silence), d.refilledAt.Add(-(stallPingBurst-1)*stallPingInterval))
+	return latest(lastReceived.Add(d.silence), d.allowedAt())
+}
+
+// allowedAt returns from when the bucket has a token.
+func (d *stallDetector) allowedAt() time.Time {
+	return d.refilledAt.Add(-(stallPingBurst - 1) * stallPingInterval)
 }
 
 // pinged records a ping, and returns the deadline of its response.

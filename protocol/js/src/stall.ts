@@ -13,6 +13,8 @@ const maxSilence = 2500;
 /** A token bucket limits these pings to about the rate of heartbeats. */
 const pingBurst = 5;
 const pingInterval = 30_000;
+/** After batches without a pause of minSilence for this long, the bucket has at least one token. */
+const steadyFlow = 10_000;
 /** The timeout of a ping doubles each time it runs out, so that clients do not keep moving between slow edges. */
 const maxTimeout = 32_000;
 const timeoutReset = 120_000;
@@ -20,6 +22,8 @@ const timeoutReset = 120_000;
 export class StallDetector {
   /** The times of the last two batches that counted, oldest first. */
   private batches: [number, number] = [-never, -never];
+  /** The time of the first batch after the last pause. */
+  private flowSince = 0;
   /** The silence after which to ping; 0 if the client is not busy. */
   private silence = 0;
   /** When the token bucket is full again. */
@@ -28,20 +32,22 @@ export class StallDetector {
   private timedOutAt = 0;
   private deadline = never;
 
-  /** Records a batch of messages. Returns whether the client has become busy. */
+  /** Records a batch of messages. Returns whether the next ping may be due earlier than before. */
   batch(): boolean {
     const [older, newer] = this.batches;
     if (now() - newer < busyStep) return false;
     this.batches = [newer, now()];
-    if (this.silence || now() - older > busyWindow) return false;
+    if (now() - newer >= minSilence) this.flowSince = now();
+    const granted = now() - this.flowSince >= steadyFlow && this.allowedAt() > now();
+    if (granted) this.refilledAt -= this.allowedAt() - now();
+    if (this.silence || now() - older > busyWindow) return granted;
     this.silence = between(minSilence, maxSilence);
     return true;
   }
 
   /** Pings a busy session that has gone silent, and marks it if that times out. */
   check(due: Due, session: Session, hidden: boolean): void {
-    const allowedAt = this.refilledAt - (pingBurst - 1) * pingInterval;
-    if (this.silence && due(Math.max(session.receivedAt + this.silence, allowedAt))) {
+    if (this.silence && due(Math.max(session.receivedAt + this.silence, this.allowedAt()))) {
       this.silence = 0;
       if (!hidden && !session.pingedAt) this.ping(session);
     }
@@ -50,6 +56,11 @@ export class StallDetector {
       this.timedOutAt = now();
       this.timeout = Math.min(2 * this.timeout, maxTimeout);
     }
+  }
+
+  /** Returns from when the bucket has a token. */
+  private allowedAt(): number {
+    return this.refilledAt - (pingBurst - 1) * pingInterval;
   }
 
   private ping(session: Session): void {
