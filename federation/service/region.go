@@ -17,18 +17,34 @@ type Region struct {
 	*region.Region
 
 	configured Endpoints // unlike Region.Endpoints, never those of its edges
+	outdated   string    // a process that cannot make a drain wait for room; empty: none
 }
 
 // FindRegion returns a region of a view that was made from state.
 func FindRegion(view *region.View, state *rpc.ControlState, name string) (Region, error) {
 	if r := view.Region(name); r != nil {
-		return Region{r, rpc.RegionOf(state, name).GetEndpoints()}, nil
+		return Region{r, rpc.RegionOf(state, name).GetEndpoints(), withoutDrainQuota(state, name)}, nil
 	}
 	var names []string
 	for _, r := range view.Regions {
 		names = append(names, r.Name)
 	}
 	return Region{}, protocol.Errorf(protocol.NotFound, "unknown region %.80q; known regions: %s", name, strings.Join(names, ", "))
+}
+
+// withoutDrainQuota names an edge of a region, or a core node, that is too old to know drain quotas.
+func withoutDrainQuota(state *rpc.ControlState, name string) string {
+	for _, e := range state.GetEdges() {
+		if e.GetRegion() == name && e.GetLevel() < rpc.LevelOverload {
+			return "edge " + e.GetName()
+		}
+	}
+	for _, n := range state.GetNodes() {
+		if !n.GetRemoved() && n.GetLevel() < rpc.LevelOverload {
+			return "core node " + n.GetId()
+		}
+	}
+	return ""
 }
 
 // DrainOptions are the arguments of Drain. "barrage region drain" sets all three switches. The
@@ -59,6 +75,9 @@ func (r Region) Drain(ctx context.Context, core rpc.OperatorClient, o DrainOptio
 			reasons = append(reasons, obstacle.Message)
 		}
 		return nil, conflictf(DrainObstacles, "region %s should not be drained: %s", r.Name, strings.Join(reasons, "; "))
+	case r.Failover.Missing > 0 && r.outdated != "":
+		return nil, conflictf(DrainObstacles, "a drain of %s would lock clients out: %s, and %s is too old to wait for room; "+
+			"add edges in the other regions, finish the upgrade, or mark the region as lost", r.Name, r.Failover.Message, r.outdated)
 	}
 	return r.put(ctx, core, rpc.RegionDraining, o.Reason, r.configured)
 }

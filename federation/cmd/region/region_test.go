@@ -286,6 +286,7 @@ func TestMissingRoomIsReportedWithNumbers(t *testing.T) {
 	t.Parallel()
 	f := newFleet()
 	f.stuck, f.state.Edges[2].Load = true, &rpc.EdgeLoad{Capacity: 8}
+	f.upgrade()
 	flags := operatortest.Serve(t, f)
 	const want = "4 clients to move, but the other regions have room for 1, which is 3 too few"
 	for _, args := range []string{"list", "show eu", "drain eu --no-wait"} {
@@ -297,5 +298,32 @@ func TestMissingRoomIsReportedWithNumbers(t *testing.T) {
 	_, err := run(t, flags, "drain", "eu", "--timeout", "1s")
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the drain ended with %v", err)
+	}
+}
+
+// upgrade gives all edges and nodes the current release.
+func (f *fleet) upgrade() {
+	for _, e := range f.state.Edges {
+		e.Level = rpc.Level
+	}
+	for _, n := range f.state.Nodes {
+		n.Level = rpc.Level
+	}
+}
+
+func TestDrainThatCannotWaitForRoomIsRejected(t *testing.T) {
+	for name, downgrade := range map[string]func(*rpc.ControlState){
+		"e-eu-1": func(s *rpc.ControlState) { s.Edges[0].Level = 3 },
+		"c-us":   func(s *rpc.ControlState) { s.Nodes[1].Level = 3 },
+	} {
+		f := newFleet()
+		f.upgrade()
+		downgrade(f.state)
+		f.state.Edges[2].Load = &rpc.EdgeLoad{Capacity: 8}
+		flags := operatortest.Serve(t, f)
+		_, err := run(t, flags, "drain", "eu", "--no-wait")
+		if err == nil || !strings.Contains(err.Error(), "3 too few") || !strings.Contains(err.Error(), name) || len(f.put) > 0 {
+			t.Errorf("with an old %s: %v; core got %v", name, err, f.put)
+		}
 	}
 }
