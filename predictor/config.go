@@ -42,17 +42,21 @@ type Config struct {
 	History time.Duration `yaml:"history" help:"length of the history that is kept, and learnt from at the start"`
 
 	State      string        `yaml:"state" value:"FILE" help:"file that stores the history for a restart; empty: the history is read from Prometheus again"`
-	StateEvery time.Duration `yaml:"state_every" help:"how often the file is written"`
+	StateEvery time.Duration `yaml:"state_every" help:"how often the history is stored"`
 	Seed       string        `yaml:"seed" value:"FILE" help:"table of times and connections, such as a CSV file, that is learnt if there is no stored history; empty: none"`
+
+	StateConfigMap string `yaml:"state_config_map" value:"NAME" help:"existing ConfigMap, in the namespace of the Lease, in which the leader stores the history for new pods; empty: none"`
 
 	Events      string  `yaml:"events" value:"FILE" help:"YAML or JSON file with announced events; it is read again when it changes; empty: none"`
 	EventsURL   string  `yaml:"events_url" value:"URL" help:"where the admin API's events are read: /events on the ops listener of barrage federation, such as http://127.0.0.1:8090/events; empty: nowhere"`
 	EventsShare float64 `yaml:"events_share" help:"share of an event's size that these edges carry, if the region has edges of several autoscalers"`
-	Failover    string  `yaml:"failover" value:"MODE" help:"capacity for other regions' clients, read from events_url: drains (those of draining regions), reserve (also for the loss of any other region) or none; empty: drains"`
+	Failover    string  `yaml:"failover" value:"MODE" help:"capacity for other regions' clients, read from events_url: drains (those of draining and lost regions), reserve (also, in advance, for the loss of any other region) or none; empty: drains"`
 
 	Forecast Forecast `yaml:"forecast"`
 
 	Plan    Plan             `yaml:"plan"`
+	CPU     CPU              `yaml:"cpu"`
+	Scale   Scale            `yaml:"scale"`
 	Demand  demand.Config    `yaml:"demand"`
 	Ageing  signal.Ageing    `yaml:"ageing"`
 	KEDA    keda.Config      `yaml:"keda"`
@@ -69,6 +73,11 @@ type Forecast struct {
 	Method string `yaml:"method" help:"ensemble: several methods, weighted by their accuracy; emd-arima: only this method"`
 
 	IgnoreShows bool `yaml:"ignore_shows" help:"do not prepare for the daily and weekly shows in the history, for example to test a method alone"`
+}
+
+// Scale lets the predictor add edges itself, because an autoscaler ignores small changes.
+type Scale struct {
+	HPA string `yaml:"hpa" value:"NAME" help:"HorizontalPodAutoscaler of the edges, in the namespace of the Lease; in mode publish, the leader raises the replicas of its Deployment; empty: only the autoscaler adds edges"`
 }
 
 // Plan describes the load for which capacity is needed.
@@ -175,6 +184,10 @@ func (c Config) Validate() error {
 	if c.Plan.Overloaded != "" && (c.Plan.PerPod == 0 || c.Plan.Ready == "" || c.Demand.Prometheus == "") {
 		bad("plan.overloaded: set plan.per_pod as the start value, plan.ready, and demand.prometheus for the queries")
 	}
+	errs = append(errs, c.validateCPU())
+	if c.Scale.HPA != "" && c.Lease.Name == "" {
+		bad("scale.hpa: set lease.name too, so that only one predictor adds edges")
+	}
 	if c.Ageing.Fresh < 2*c.Tick {
 		bad("ageing.fresh %s: use two ticks of %s or more; otherwise a single late sample lowers the published load", c.Ageing.Fresh, c.Tick)
 	}
@@ -230,5 +243,5 @@ func (c Config) forecaster(levels []float64) (forecast.Config, error) {
 }
 
 func (c Config) usesKubernetes() bool {
-	return c.Lease.Name != "" || c.Adapter.Listen != "" || c.DeletionCost.Pods != ""
+	return c.Lease.Name != "" || c.Adapter.Listen != "" || c.DeletionCost.Pods != "" || c.StateConfigMap != ""
 }

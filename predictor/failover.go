@@ -27,7 +27,8 @@ const demandLife = 10 * time.Minute
 type failover struct {
 	mu      sync.Mutex       // guards the fields below
 	recent  []failoverDemand // the oldest first
-	missing bool             // the last response had no demand for this region
+	lost    lostRegions
+	missing bool // the last response had no demand for this region
 }
 
 type failoverDemand struct {
@@ -73,6 +74,10 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 		extra = d.Reserve
 	}
 	f.recent = slices.DeleteFunc(f.recent, failoverDemand.expired)
+	if own, share := f.lost.observe(time.Now(), demands, cfg.Region); share > 0 {
+		log.Info("another region no longer serves; adding capacity for its clients", "clients", share)
+		f.recent = append(f.recent, failoverDemand{own * cfg.EventsShare, share * cfg.EventsShare, time.Now()})
+	}
 	if extra == 0 {
 		return
 	}

@@ -46,3 +46,28 @@ func TestFailoverIsValidated(t *testing.T) {
 		}
 	}
 }
+
+func TestLostRegionRaisesFloor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Region = "us"
+		s := serviceOf(t, cfg, &fake{load: flat})
+		const after = `"us":{"clients":500},"ap":{}`
+		for i, c := range []struct {
+			wait    time.Duration
+			regions string
+			want    float64
+		}{
+			{0, `"us":{"clients":100},"ap":{},"eu":{"clients":1000}`, 0},
+			{time.Minute, `"us":{"clients":400},"ap":{},"eu":{"clients":900}`, 0},
+			{90 * time.Second, after, 600},
+			{time.Second, after, 600},
+			{demandLife, after, 0},
+		} {
+			time.Sleep(c.wait)
+			if _, err := s.feed.failover.update([]byte(`{"regions":{`+c.regions+`}}`), cfg, s.log); err != nil || s.published() != c.want {
+				t.Errorf("report %d: published %v, want %v; %v", i, s.published(), c.want, err)
+			}
+		}
+	})
+}

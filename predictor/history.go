@@ -84,3 +84,18 @@ func (h *history) last() time.Time {
 	}
 	return time.Time{}
 }
+
+// merge copies the samples of a history with the same step into the missing steps, or with overwrite into all steps.
+func (h *history) merge(other *history, overwrite bool) {
+	offset, n := h.place(other.begin()), h.inputs()
+	for i, y := range other.load {
+		at := offset + i
+		if at < 0 || at >= len(h.load) || math.IsNaN(y) || !overwrite && !math.IsNaN(h.load[at]) {
+			continue
+		}
+		h.load[at] = y
+		if other.inputs() == n {
+			copy(h.known[at*n:], other.known[i*n:(i+1)*n])
+		}
+	}
+}

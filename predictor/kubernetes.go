@@ -12,6 +12,7 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/adapter"
 	"github.com/barrage-im/barrage/predictor/lease"
+	"github.com/barrage-im/barrage/predictor/scale"
 )
 
 // kubernetes has the parts of a predictor that need the Kubernetes libraries.
@@ -43,6 +44,16 @@ func (k *kubernetes) attach(ctx context.Context, p *process) error {
 	if deletion != nil {
 		k.tasks = append(k.tasks, deletion.Run)
 	}
+	if err := k.attachScaler(s); err != nil {
+		return fmt.Errorf("scale.hpa: %w", err)
+	}
+	if cfg.StateConfigMap != "" {
+		api, err := lease.Config(cfg.Lease).Objects()
+		if err != nil {
+			return fmt.Errorf("state_config_map: %w", err)
+		}
+		s.archive = newArchive(s, api, k.leads)
+	}
 	if cfg.Adapter.Listen != "" {
 		l, err := adapter.Listen(ctx, cfg.Adapter, cfg.Region, adapter.Published{Predicted: s.published, Load: s.current}, s.log)
 		if err != nil {
@@ -50,6 +61,24 @@ func (k *kubernetes) attach(ctx context.Context, p *process) error {
 		}
 		p.listeners = append(p.listeners, l)
 	}
+	return nil
+}
+
+func (k *kubernetes) attachScaler(s *service) error {
+	if s.cfg.Scale.HPA == "" || s.cfg.Mode != Publish {
+		return nil
+	}
+	api, err := lease.Config(s.cfg.Lease).Objects()
+	if err != nil {
+		return err
+	}
+	shared := k.elector.Share(func() float64 { return s.wantedLoad().load })
+	scaler := &scale.Scaler{
+		API: api, HPA: s.cfg.Scale.HPA, Load: shared.Settled, Leads: k.leads, Log: s.log,
+		Planned: s.m.planned, ScaleUps: s.m.scaleUps, Errors: s.m.errors.WithLabelValues(errorScale),
+	}
+	s.floor, s.limited = shared.Floor, scaler.Limited
+	k.tasks = append(k.tasks, scaler.Run)
 	return nil
 }
 

@@ -15,6 +15,8 @@ const (
 	errorState    = "state"         // the stored history cannot be read or written
 	errorEvents   = "events"        // the schedule cannot be read
 	errorFleet    = "fleet"         // the number of ready or overloaded pods cannot be read
+	errorScale    = "scale"         // edges cannot be added
+	errorCPU      = "cpu"           // the CPU time of the edges cannot be read
 	errorDeletion = "deletion_cost" // an edge, or its pod, cannot be read, or the pod cannot be updated
 )
 
@@ -42,6 +44,8 @@ type metrics struct {
 	history   prometheus.Gauge
 	perPod    prometheus.Gauge
 	serving   prometheus.Gauge
+	planned   prometheus.Gauge
+	scaleUps  prometheus.Counter
 	costs     prometheus.Counter
 }
 
@@ -80,18 +84,21 @@ func newMetrics(reg prometheus.Registerer, s *service, leads func() bool) (*metr
 		history:   gauge("history_samples", "Samples in the history."),
 		perPod:    gauge("pod_load", "Load that one pod can carry, as configured or learnt; 0: not used."),
 		serving:   gauge("serving_edges", "Edges that serve, as the scaling policy sees them; 0: none, or not known."),
+		planned:   gauge("planned_edges", "Edges that the published load needs, up to the maximum of scale.hpa; 0: the predictor adds none."),
+		scaleUps:  counter("scale_ups_total", "How often this predictor has added edges."),
 		costs:     counter("deletion_costs_total", "Updates of the deletion cost of edges' pods."),
 	}
 	for _, kind := range demand.Kinds {
 		m.errors.WithLabelValues(string(kind))
 	}
-	for _, kind := range []string{errorState, errorEvents, errorFleet, errorDeletion} {
+	for _, kind := range []string{errorState, errorEvents, errorFleet, errorScale, errorCPU, errorDeletion} {
 		m.errors.WithLabelValues(kind)
 	}
 	m.perPod.Set(s.cfg.Plan.PerPod)
 	for _, c := range []prometheus.Collector{
 		m.load, m.point, m.quantile, m.maximum, m.weight, m.own, m.mae, m.pinball, m.coverage, m.finished, m.samples, m.missing,
-		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.serving, m.costs,
+		m.errors, m.fits, m.fitTime, m.changes, m.scheduled, m.history, m.perPod, m.serving, m.costs, m.planned, m.scaleUps,
+		live("connection_weight_ratio", "Load of one announced connection; above 1, CPU time runs out first.", s.cost.weight),
 		live("published_load", "Load that autoscalers get; 0 has no influence on them.", s.published),
 		live("wanted_load", "Load that autoscalers would get in mode publish, reduced by the age of the forecast.", func() float64 { return s.wantedLoad().load }),
 		live("announced_load", "Floor that announced events put under the wanted load, from one lead before their start.", func() float64 { return s.wantedLoad().announced }),

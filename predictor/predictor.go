@@ -94,6 +94,9 @@ func start(ctx context.Context, cfg Config, log *slog.Logger, status *ops.Ops) (
 	if cfg.Mode == ForecastOnly {
 		log.Info("mode forecast-only: autoscalers get 0; check barrage_predictor_wanted_load, then set mode to publish")
 	}
+	if cfg.Mode == Publish && cfg.EventsURL == "" && cfg.Failover != failoverNone {
+		log.Warn("without events_url, no edges are added for the clients of a draining or lost region; run barrage federation and set events_url, or set failover to none")
+	}
 	log.Info("predictor serves", "region", cfg.Region, "mode", cfg.Mode, "demand", p.source.String())
 	return p, nil
 }
@@ -110,6 +113,7 @@ func (p *process) abandon(ctx context.Context) {
 	}
 	if p.service != nil {
 		p.service.fleet.Close()
+		p.service.cpu.Close()
 	}
 }
 
@@ -120,6 +124,7 @@ var errEnded = errors.New("a listener ended by itself")
 func (p *process) run(ctx context.Context) error {
 	defer p.source.Close()
 	defer p.service.fleet.Close()
+	defer p.service.cpu.Close()
 	group, inner := errgroup.WithContext(ctx)
 	for _, l := range p.listeners {
 		group.Go(func() error {

@@ -22,7 +22,7 @@ func (s *service) wantedLoad() (a wantedLoad) {
 	newest, ahead, more := s.newest, s.ahead, s.more
 	s.mu.Unlock()
 	now := steadyNow()
-	a.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead)) * more
+	a.announced = s.feed.failover.addTo(s.calendar.schedule().Peak(now.Add(ahead), s.cfg.Plan.Lead)) * s.cost.weight() * more
 	a.load, a.fresh = s.cfg.Ageing.Value(newest, now)
 	if limit := s.cfg.Plan.Max; limit > 0 {
 		a.capped = max(a.load, a.announced, limit) - limit
@@ -39,7 +39,7 @@ func (s *service) published() float64 {
 	if s.cfg.Mode != Publish {
 		return 0
 	}
-	return s.wantedLoad().load
+	return max(s.wantedLoad().load, s.floor())
 }
 
 // reportCapped logs when plan.max begins and ceases to lower the load.
@@ -77,7 +77,7 @@ func (s *service) age() float64 {
 // publish updates the load for autoscalers after a sample. If the sample is missing, the
 // load is not lowered; it only ages.
 func (s *service) publish(at time.Time, y float64) {
-	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead))
+	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead)*s.cost.weight())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := steadyNow()
@@ -95,6 +95,6 @@ func (s *service) publish(at time.Time, y float64) {
 	}
 	s.newest = f
 	if !math.IsNaN(y) {
-		s.load, s.unsure = y, s.partial.unfounded(now)
+		s.load, s.unsure = s.connections, s.partial.unfounded(now)
 	}
 }

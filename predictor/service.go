@@ -3,7 +3,7 @@ package predictor
 import (
 	"context"
 	"errors"
-	"io/fs"
+	"fmt"
 	"log/slog"
 	"math"
 	"math/rand/v2"
@@ -15,7 +15,6 @@ import (
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/series"
 	"github.com/barrage-im/barrage/predictor/signal"
-	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
 // A service reads the demand in each tick, and keeps the load for autoscalers up to
@@ -28,11 +27,16 @@ type service struct {
 	log    *slog.Logger
 	m      *metrics
 
+	cpu      *cpuLoad
+	cost     *connectionCost
+	archive  *archive
 	calendar *calendar
 	feed     *feed
 	seed     seed
 
-	report report
+	report  report
+	floor   func() float64 // the load that the leader has shared
+	limited func() bool    // whether the autoscaler does not allow the planned edges
 
 	onReady func() // called once the history is learnt, and the load has been requested
 
@@ -45,6 +49,8 @@ type service struct {
 	due           time.Time // the next step that needs a sample
 	gapFrom       time.Time // first step that was not read, but may be read later; zero: none
 	refillAt      time.Time // do not try that before this time
+	connections   float64   // the newest reading, without CPU time
+	serving       int       // edges; 0: not known
 	failures      int       // failed readings in a row
 	retryAt       time.Time // do not read the demand before this time
 	fleetBad      int       // failed readings of the fleet in a row
@@ -54,7 +60,7 @@ type service struct {
 
 	mu     sync.Mutex      // guards the fields below
 	newest signal.Forecast // newest forecast for autoscalers; At is by the clock of steadyNow
-	load   float64         // load of its sample
+	load   float64         // connections of its sample
 	unsure bool            // load is only a lower bound, which could make an autoscaler scale down
 	ahead  time.Duration   // the time of day minus the time of steadyNow; Run may read it without mu
 	more   float64         // configured load per pod / learnt load per pod
@@ -65,6 +71,8 @@ func (s *service) sourceID() string { return s.cfg.Region + " " + s.source.Strin
 
 func newService(cfg Config, source demand.Source, leads func() bool, log *slog.Logger, reg prometheus.Registerer) (*service, error) {
 	s := &service{cfg: cfg, source: source, log: log, more: 1, onReady: func() {}}
+	s.floor, s.limited = func() float64 { return 0 }, func() bool { return false }
+	s.cost = &connectionCost{cores: cfg.CPU.PerPod, connections: cfg.Plan.PerPod, tick: cfg.Tick}
 	s.calendar = &calendar{path: cfg.Events, region: cfg.Region, share: cfg.EventsShare}
 	s.feed = &feed{cfg: cfg, calendar: s.calendar, log: log}
 	s.history = &history{step: cfg.Step, limit: cfg.length()}
@@ -78,6 +86,10 @@ func newService(cfg Config, source demand.Source, leads func() bool, log *slog.L
 	if s.m, err = newMetrics(reg, s, leads); err != nil {
 		return nil, err
 	}
+	if s.cpu, err = openCPU(cfg, source, s.cost, log, s.m); err != nil {
+		return nil, fmt.Errorf("cpu: %w", err)
+	}
+	s.restoreCost()
 	s.feed.m = s.m
 	s.feed.restore()
 	s.readEvents() // before the first autoscaler's request
@@ -105,7 +117,7 @@ func (s *service) Run(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			wait.Stop()
-			s.store(s.now())
+			s.store(context.WithoutCancel(ctx), s.now())
 			return nil
 		case <-wait.C:
 			s.tick(ctx, next)
@@ -137,44 +149,11 @@ func (s *service) continueFrom(ctx context.Context, now time.Time, h *history) {
 		s.history.load, s.history.known, s.history.next = nil, nil, begin
 	}
 	s.skip(s.due)
+	s.archive.sync(ctx, s.history, false)
 	s.seed.fill(s.history, s.log)
 	s.refill(ctx, now)
 	s.recall(ctx)
 	s.stored = now
-}
-
-// loadStored loads the stored history, if it is recent enough; otherwise it returns nil.
-func (s *service) loadStored(due time.Time) *history {
-	s.stateDeferred = false
-	if s.cfg.State == "" {
-		return nil
-	}
-	h, err := readSnapshot(s.cfg.State, s.sourceID(), s.cfg.Step, s.cfg.inputs())
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		s.log.Info("no stored state yet", "path", s.cfg.State)
-		return nil
-	case err != nil:
-		s.m.errors.WithLabelValues(errorState).Inc()
-		s.log.Warn("could not use the stored state; reading the history again", "path", s.cfg.State, "error", err)
-		return nil
-	case h.next.Sub(due) > maxOff && !s.clockKnown:
-		s.stateDeferred = true
-		s.log.Warn("the stored state is from the future; keeping it until the source of the load has reported the time of day", "path", s.cfg.State, "until", h.next)
-		return nil
-	case h.next.Sub(due) > maxOff:
-		s.m.errors.WithLabelValues(errorState).Inc()
-		s.log.Warn("ignoring the part of the stored state that is from the future; check the clock", "path", s.cfg.State, "until", h.next)
-	case due.Sub(h.next) >= time.Duration(s.cfg.length())*s.cfg.Step:
-		s.log.Info("ignoring the stored state, because it is too old", "path", s.cfg.State, "until", h.next)
-		return nil
-	}
-	h.limit = s.cfg.length()
-	if s.cfg.inputs() > 0 && len(h.known) == 0 {
-		h.known = s.calendar.schedule().AppendRows(nil, h.begin(), h.step, len(h.load))
-	}
-	s.log.Info("stored state", "path", s.cfg.State, "steps", len(h.load), "until", h.next)
-	return h
 }
 
 // skip adds missing steps up to a time.
@@ -213,6 +192,11 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 		return
 	}
 	s.failures, s.retryAt = 0, time.Time{}
+	s.connections = y
+	if s.partial.n > 0 {
+		s.serving = 0 // the connections are assumed, so their cost cannot be measured
+	}
+	y = s.cpu.raise(ctx, of, y, s.serving)
 	s.m.load.Set(y)
 	if of.Equal(s.due) {
 		s.step(y)
@@ -222,8 +206,9 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 		s.refill(ctx, at)
 	}
 	s.publish(of, y)
+	s.retryArchive(ctx)
 	if at.Sub(s.stored) >= s.cfg.StateEvery {
-		s.store(at)
+		s.store(ctx, at)
 	}
 }
 
@@ -247,6 +232,7 @@ func (s *service) observeFleet(ctx context.Context, at time.Time, load float64) 
 }
 
 func (s *service) setFleet(perPod float64, ready int) {
+	s.serving = ready
 	s.m.serving.Set(float64(ready))
 	s.m.perPod.Set(perPod)
 	s.engine.plan.SetFleet(perPod, ready)
@@ -378,6 +364,7 @@ func (s *service) refill(ctx context.Context, now time.Time) {
 			}
 			return
 		default:
+			s.cpu.raisePast(ctx, points, from, end, s.cfg.Step)
 			if s.place(points, from, end) > 0 {
 				s.learnt = false
 			}
@@ -424,22 +411,10 @@ func (s *service) learn() {
 	nothingPublished := s.newest.At.IsZero()
 	s.mu.Unlock()
 	if last := s.history.last(); nothingPublished && !last.IsZero() { // after a restart, continue with the last known load
-		s.publish(last, s.history.load[s.history.place(last)])
+		s.connections = s.history.load[s.history.place(last)]
+		s.publish(last, s.connections)
 		s.mu.Lock()
-		s.unsure = s.unsure || s.cfg.Seed != "" // the sample may not be a reading of the connections
+		s.unsure = s.unsure || s.cfg.Seed != "" || s.cfg.CPU.PerPod > 0 // the sample may not be a reading of the connections
 		s.mu.Unlock()
-	}
-}
-
-// store writes the history to its file.
-func (s *service) store(now time.Time) {
-	s.stored = now
-	if s.cfg.State == "" || !s.clockKnown || s.history.samples() == 0 {
-		return
-	}
-	s.history.trim()
-	if err := durable.Write(s.cfg.State, 0o600, s.history.encode(s.sourceID())); err != nil {
-		s.m.errors.WithLabelValues(errorState).Inc()
-		s.log.Warn("could not store the state", "path", s.cfg.State, "error", err)
 	}
 }

@@ -25,6 +25,7 @@ const atOnce = 64
 // edges reads the connections of every edge.
 type edges struct {
 	*transport
+	cpuRates
 	lookup func(ctx context.Context, host string) ([]string, error)
 
 	responded atomic.Pointer[[]string] // the pages that the last Now has read
@@ -60,16 +61,19 @@ func (e *edges) Now(ctx context.Context, _ time.Time) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	counts, errs := make([]float64, len(pages)), make([]error, len(pages))
-	forEach(pages, func(i int, page string) { counts[i], errs[i] = e.scrape(ctx, page) })
+	readings, errs := make([]reading, len(pages)), make([]error, len(pages))
+	forEach(pages, func(i int, page string) { readings[i], errs[i] = e.scrape(ctx, page) })
 	sum := 0.0
+	byPage := map[string]reading{}
 	var responded []string
 	for i, page := range pages {
 		if errs[i] == nil {
-			sum += counts[i]
+			sum += readings[i].connections
+			byPage[page] = readings[i]
 			responded = append(responded, page)
 		}
 	}
+	e.record(byPage)
 	e.responded.Store(&responded)
 	sum, err = load(sum)
 	if err != nil || len(responded) == len(pages) {
@@ -156,42 +160,54 @@ func (e *edges) pages(ctx context.Context) ([]string, error) {
 	return pages, nil
 }
 
-// scrape reads the connections of one edge.
-func (e *edges) scrape(ctx context.Context, page string) (float64, error) {
+// scrape reads one edge.
+func (e *edges) scrape(ctx context.Context, page string) (reading, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)
 	if err != nil {
-		return 0, errorf(Garbage, "%s: %w", page, err)
+		return reading{}, errorf(Garbage, "%s: %w", page, err)
 	}
 	r.Header.Set("Accept", "text/plain;version=0.0.4")
 	response, err := e.client().Do(r)
 	if err != nil {
-		return 0, requestError(ctx, err, "edge "+page)
+		return reading{}, requestError(ctx, err, "edge "+page)
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return 0, errorf(Refused, "edge %s answers %s; check that this is the URL of its metrics", page, response.Status)
+		return reading{}, errorf(Refused, "edge %s answers %s; check that this is the URL of its metrics", page, response.Status)
 	}
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(response.Body)
 	if err != nil {
 		if KindOf(err) == TooLarge || ctx.Err() != nil {
-			return 0, requestError(ctx, err, "edge "+page)
+			return reading{}, requestError(ctx, err, "edge "+page)
 		}
-		return 0, errorf(Garbage, "edge %s does not return a page of metrics: %s", page, short(err.Error()))
+		return reading{}, errorf(Garbage, "edge %s does not return a page of metrics: %s", page, short(err.Error()))
 	}
 	family := families[Metric]
 	if family == nil || len(family.GetMetric()) == 0 {
-		return 0, errorf(Empty, "edge %s has no %s; check that this is the ops listener of an edge", page, Metric)
+		return reading{}, errorf(Empty, "edge %s has no %s; check that this is the ops listener of an edge", page, Metric)
 	}
 	sum := 0.0
 	for _, m := range family.GetMetric() {
 		n, err := load(value(m)) // check each value, because the sum could hide an invalid one
 		if err != nil {
-			return 0, &Error{Garbage, fmt.Errorf("edge %s: %w", page, err)}
+			return reading{}, &Error{Garbage, fmt.Errorf("edge %s: %w", page, err)}
 		}
 		sum += n
 	}
-	return sum, nil
+	return reading{at: time.Now(), connections: sum, cpu: only(families[CPUMetric]), started: only(families["process_start_time_seconds"])}, nil
+}
+
+// only returns the value of a metric with one series, otherwise -1.
+func only(family *dto.MetricFamily) float64 {
+	metrics := family.GetMetric()
+	if len(metrics) != 1 {
+		return -1
+	}
+	if counter := metrics[0].GetCounter(); counter != nil {
+		return counter.GetValue()
+	}
+	return value(metrics[0])
 }
 
 func value(m *dto.Metric) float64 {

@@ -81,6 +81,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 	of := &lease.Spec
 	if !e.free(of, now) {
 		e.renewed = time.Time{}
+		e.shared.observe(lease)
 		return nil
 	}
 	renewed := &metav1.MicroTime{Time: now}
@@ -88,6 +89,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 		of.AcquireTime, of.LeaseTransitions = renewed, new(value(of.LeaseTransitions)+1)
 	}
 	of.HolderIdentity, of.RenewTime, of.LeaseDurationSeconds = &e.cfg.Identity, renewed, new(int32(math.Ceil(e.cfg.Duration.Seconds())))
+	e.shared.annotate(lease)
 	switch err := e.write(ctx, lease); {
 	case apierrors.IsConflict(err), apierrors.IsAlreadyExists(err):
 		return nil // another predictor was faster; the next turn reads the new holder
@@ -95,6 +97,7 @@ func (e *Elector) claim(ctx context.Context, now time.Time) error {
 		return err
 	}
 	e.renewed = now
+	e.shared.observe(lease)
 	return nil
 }
 

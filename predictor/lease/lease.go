@@ -3,9 +3,8 @@
 //
 // All predictors read the same demand, make the same forecast and answer autoscalers. If
 // followers answered 0 or an error, the number of edges would change whenever a Service
-// sends an autoscaler to another predictor. Leading means only two things: queries and
-// dashboards use the leader's metrics, and the leader writes the deletion costs of the
-// edges.
+// sends an autoscaler to another predictor. Dashboards use the leader's metrics, and only the
+// leader writes to other objects of Kubernetes.
 package lease
 
 import (
@@ -45,6 +44,8 @@ type Elector struct {
 	log   *slog.Logger
 	cfg   Config // including the default namespace and identity
 	api   rest.Interface
+
+	shared *SharedLoad // nil: no load is shared
 
 	// Owned by Run.
 	renewed time.Time // when it started its last successful write to the Lease; zero if another predictor holds the Lease

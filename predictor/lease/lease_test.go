@@ -121,6 +121,7 @@ type candidate struct {
 	*Elector
 	store       *store
 	partitioned atomic.Bool // its requests fail
+	load        atomic.Int64
 	stop        func()
 }
 
@@ -140,6 +141,7 @@ func (s *store) candidate(name string) *candidate {
 		s.t.Fatal(err)
 	}
 	c := &candidate{Elector: e, store: s}
+	e.Share(func() float64 { return float64(c.load.Load()) })
 	e.api.(*rest.RESTClient).Client = &http.Client{Transport: c}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	ended := make(chan error, 1)
