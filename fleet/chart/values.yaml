@@ -94,7 +94,7 @@ predictor:
   enabled: false # true also creates cluster-wide objects
   mode: forecast-only # publish: the forecast scales the edges; needs an autoscaler
   autoscaler: none # adapter: the predictor becomes the cluster's only external metrics API; keda: a ScaledObject
-  prometheus: "" # URL; empty: the predictor reads the edges, and loses its history at every upgrade
+  prometheus: "" # URL; empty: the predictor reads the edges
   events: [] # announced events, besides those of the admin API: [{start: 2030-07-21 20:00, end: "23:00", timezone: Europe/Berlin, size: 80000}]
   resources:
     requests: {cpu: 100m, memory: 256Mi}

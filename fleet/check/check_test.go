@@ -158,7 +158,6 @@ func TestFindings(t *testing.T) {
 		{"kubernetes", Warning, "v1.30.0-gke.1 is not supported by the Flux", responses{"/version": `{"gitVersion":"v1.30.0-gke.1"}`}, nil},
 		{"kubernetes", Problem, "1.30 or later", responses{"/version": `{"gitVersion":"v1.29.9"}`}, nil},
 		{"kubernetes", Problem, "1.35 or later", nil, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ExactScaling = true }},
-		{"kubernetes", Note, "set options.exact_scaling", responses{"/version": `{"gitVersion":"v1.35.0"}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Predictor.Mode = "publish" }},
 		{"kubernetes", Problem, "Unauthorized", responses{"/version": "401"}, nil},
 		{"identity", Problem, "eu-1 and eu-2 lead to the same", nil, func(f *spec.Fleet, c *spec.Cluster) {
 			second := *c

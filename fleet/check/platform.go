@@ -31,8 +31,6 @@ func (c *cluster) version(server string) {
 		c.add(Problem, server+" is too old for options.exact_scaling", fmt.Sprintf("remove the option, or upgrade the cluster to %s or later", exactScaling))
 	case !c.Flux.Existing && v.LessThan(oldestForFlux):
 		c.add(Warning, server+" is not supported by the Flux that the fleet installs", fmt.Sprintf("upgrade the cluster to %s or later, or install an older Flux and set flux.existing", oldestForFlux))
-	case !exact && v.AtLeast(exactScaling) && c.fleet.Predictor.Mode == "publish" && c.Autoscaler != spec.None:
-		c.add(Note, server+"; the autoscaler ignores a forecast that needs less than 10 % more edges", fmt.Sprintf("set options.exact_scaling if all clusters run %s or later", exactScaling))
 	default:
 		c.add(OK, server, "")
 	}

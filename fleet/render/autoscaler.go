@@ -11,6 +11,9 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
+// cpuTarget is the share of its CPU request that an edge should use, in percent.
+const cpuTarget = 70
+
 // scaler is the autoscaler of the edges. It adds edges at once and removes them
 // slowly, because every removed edge forces its clients to reconnect.
 func (c *cluster) scaler() object {
@@ -36,7 +39,7 @@ func (c *cluster) scaler() object {
 		})
 	}
 	metrics := []autoscalingv2.MetricSpec{{Type: autoscalingv2.ResourceMetricSourceType, Resource: &autoscalingv2.ResourceMetricSource{
-		Name: corev1.ResourceCPU, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: new(int32(70))},
+		Name: corev1.ResourceCPU, Target: autoscalingv2.MetricTarget{Type: autoscalingv2.UtilizationMetricType, AverageUtilization: new(int32(cpuTarget))},
 	}}}
 	if c.f.Predictor.Mode != spec.Off && c.c.Autoscaler == spec.Adapter {
 		for _, name := range []string{"barrage_load", "barrage_predicted_load"} {
@@ -65,5 +68,5 @@ func (c *cluster) triggers() list {
 			"serverAddress": address, "query": p.text("demand.query"), "threshold": target, "ignoreNullValues": "false", // no response is not a load of 0
 		}}
 	}
-	return list{object{"type": "cpu", "metricType": "Utilization", "metadata": object{"value": "70"}}, load, object{"type": "external", "metadata": forecast}}
+	return list{object{"type": "cpu", "metricType": "Utilization", "metadata": object{"value": fmt.Sprint(cpuTarget)}}, load, object{"type": "external", "metadata": forecast}}
 }

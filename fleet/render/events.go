@@ -11,39 +11,45 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
-	"github.com/barrage-im/barrage/protocol/ops/config"
 )
+
+// forecastService is the headless Service through which federation processes read the forecasts.
+const forecastService = "predictor-ops"
 
 // eventsService is the Service through which predictors read the admin API's events.
 const eventsService = "federation-ops"
 
-// events returns the predictor's variables and files for announced events. They are variables
-// because older versions refuse unknown keys. The file is there even if it is empty, so that a new
-// event does not replace the pods.
-func (c *cluster) events() (env []corev1.EnvVar, files map[string]string) {
-	set := func(key string, value any) {
-		if c.f.Process(c.c, "predictor").Config[key] == nil {
-			env = append(env, corev1.EnvVar{Name: config.Variable(key), Value: fmt.Sprint(value)})
-		}
-	}
+// events returns the predictor's settings and files for announced events. The file is there even if
+// it is empty, so that a new event does not replace the pods.
+func (c *cluster) events() (settings object, files map[string]string) {
+	settings = object{}
 	if c.f.Federation.Replicas > 0 {
-		set("events_url", fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.f.Namespace, spec.OpsPort))
+		settings["events_url"] = fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.f.Namespace, spec.OpsPort)
 	}
 	edges := 0
 	for _, other := range c.region.Clusters {
 		edges += other.Max
 	}
 	if edges > c.c.Max {
-		set("events_share", float64(c.c.Max)/float64(edges))
+		settings["events_share"] = float64(c.c.Max) / float64(edges)
 	}
 	here := slices.DeleteFunc(append([]schedule.Event{}, c.f.Predictor.Events...), func(e schedule.Event) bool {
 		return e.Region != "" && e.Region != c.region.Name
 	})
-	return env, map[string]string{"events.yaml": string(text(schedule.List{Events: here}))}
+	return settings, map[string]string{"events.yaml": string(text(schedule.List{Events: here}))}
 }
 
 // reachEvents lets the predictor connect to the ops listeners of the cluster's federation processes.
 func (c *cluster) reachEvents() []object {
+	return c.reachOps("predictor", "federation", "events", eventsService, "")
+}
+
+// reachForecasts is reachEvents in the other direction.
+func (c *cluster) reachForecasts() []object {
+	return c.reachOps("federation", "predictor", "forecasts", forecastService, corev1.ClusterIPNone)
+}
+
+func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []object {
 	if c.f.Federation.Replicas == 0 {
 		return nil
 	}
@@ -52,23 +58,24 @@ func (c *cluster) reachEvents() []object {
 	}
 	port := ports(corev1.ProtocolTCP, spec.OpsPort)
 	return []object{
-		made("v1", "Service", eventsService, corev1.ServiceSpec{
-			Selector: labelled("federation"),
-			Ports:    []corev1.ServicePort{{Name: "http-ops", Port: spec.OpsPort, TargetPort: intstr.FromString("ops"), Protocol: corev1.ProtocolTCP}},
+		made("v1", "Service", service, corev1.ServiceSpec{
+			ClusterIP: clusterIP,
+			Selector:  labelled(to),
+			Ports:     []corev1.ServicePort{{Name: "http-ops", Port: spec.OpsPort, TargetPort: intstr.FromString("ops"), Protocol: corev1.ProtocolTCP}},
 		}),
-		allow("predictor", "events", networkingv1.NetworkPolicyEgressRule{To: pods("federation"), Ports: port}),
-		made("networking.k8s.io/v1", "NetworkPolicy", "federation-from-predictor", networkingv1.NetworkPolicySpec{
-			PodSelector: metav1.LabelSelector{MatchLabels: labelled("federation")},
+		allow(from, purpose, networkingv1.NetworkPolicyEgressRule{To: pods(to), Ports: port}),
+		made("networking.k8s.io/v1", "NetworkPolicy", to+"-from-"+from, networkingv1.NetworkPolicySpec{
+			PodSelector: metav1.LabelSelector{MatchLabels: labelled(to)},
 			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: pods("predictor"), Ports: port}},
+			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: pods(from), Ports: port}},
 		}),
 	}
 }
 
-// eventsOutsideMesh keeps the predictor's proxy from using the mesh's TLS, because ops ports bypass
+// opsOutsideMesh keeps a client's proxy from using the mesh's TLS, because ops ports bypass
 // their pod's proxy.
-func eventsOutsideMesh() object {
-	return made("networking.istio.io/v1", "DestinationRule", eventsService, object{
-		"host": eventsService, "trafficPolicy": object{"tls": object{"mode": "DISABLE"}},
+func opsOutsideMesh(service string) object {
+	return made("networking.istio.io/v1", "DestinationRule", service, object{
+		"host": service, "trafficPolicy": object{"tls": object{"mode": "DISABLE"}},
 	})
 }

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,7 +18,11 @@ func (c *cluster) federationProcess() *process {
 	if f.Webhooks != "" {
 		conf["webhooks"] = object{"secret": "/etc/barrage/webhooks/webhooks.secret", "private": f.Webhooks == spec.PrivateWebhooks}
 	}
-	p := c.process("federation", conf, nil)
+	var settings object
+	if c.f.Predictor.Mode != spec.Off {
+		settings = object{"cluster": c.c.Name, "predictors": fmt.Sprintf("%s.%s.svc:%d", forecastService, c.f.Namespace, spec.OpsPort)}
+	}
+	p := c.process("federation", conf, c.variables("federation", settings))
 	p.files = keys
 	return p
 }

@@ -50,7 +50,7 @@ func (c *cluster) istio() part {
 		p.objects = append(p.objects, authorize("edge", object{"to": toPort(port)}))
 	}
 	if c.f.Predictor.Mode != spec.Off && c.f.Federation.Replicas > 0 {
-		p.objects = append(p.objects, eventsOutsideMesh())
+		p.objects = append(p.objects, opsOutsideMesh(eventsService), opsOutsideMesh(forecastService))
 	}
 	if c.f.Predictor.Mode != spec.Off && c.c.Autoscaler == spec.KEDA {
 		p.objects = append(p.objects, authorize("predictor", object{

@@ -3,6 +3,8 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -15,12 +17,11 @@ import (
 // predictorProcess returns the settings of the cluster's predictors.
 func (c *cluster) predictorProcess() *process {
 	demand := object{"dns": fmt.Sprintf("edge-ops.%s.svc:%d", c.f.Namespace, spec.OpsPort)}
+	plan := object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod}
 	own, _ := lookUp(c.f.Process(c.c, "predictor").Config, "demand.prometheus").(string)
 	if address := cmp.Or(own, c.f.Predictor.Prometheus); address != "" {
-		edges := fmt.Sprintf("namespace=%q", c.f.Namespace)
-		if c.f.Options.ServiceMonitor { // it sets this label; a Prometheus may see several regions
-			edges += fmt.Sprintf(",region=%q", c.region.Name)
-		}
+		edges := c.edgeMatchers()
+		plan["ready"] = "count(barrage_edge_connections{" + edges + "})"
 		demand = object{
 			"prometheus": address, "query": "sum(barrage_edge_connections{" + edges + "})",
 			// An edge that has not started yet is not missing. Without the label pod, nothing is checked.
@@ -29,12 +30,12 @@ func (c *cluster) predictorProcess() *process {
 	}
 	conf := object{
 		"region": c.region.Name, "mode": c.f.Predictor.Mode, "demand": demand, "state": "/var/lib/barrage/state",
-		"plan": object{"lead": c.f.Predictor.Lead.String(), "per_pod": c.f.Edge.PerPod}, "events": "/etc/barrage/predictor/events.yaml",
+		"plan": plan, "events": "/etc/barrage/predictor/events.yaml",
 		"lease":         object{"name": "predictor"},
 		"deletion_cost": object{"pods": "app.kubernetes.io/name=edge", "port": spec.OpsPort}, // in every mode, because it depends on the current load, not on a forecast
 	}
 	if c.f.Predictor.Max > 0 {
-		conf["plan"].(object)["max"] = c.f.Predictor.Max
+		plan["max"] = c.f.Predictor.Max
 	}
 	switch c.c.Autoscaler {
 	case spec.KEDA:
@@ -42,8 +43,9 @@ func (c *cluster) predictorProcess() *process {
 	case spec.Adapter:
 		conf["adapter"] = object{"listen": listenOn(spec.AdapterPort)}
 	}
-	env, events := c.events()
-	p := c.process("predictor", conf, env)
+	settings, events := c.events()
+	maps.Copy(settings, c.scalingSettings(demand["prometheus"] != nil))
+	p := c.process("predictor", conf, c.variables("predictor", settings))
 	p.files = events
 	return p
 }
@@ -51,7 +53,7 @@ func (c *cluster) predictorProcess() *process {
 // predictor is the forecast, and the API through which an autoscaler reads it.
 func (c *cluster) predictor() part {
 	process := c.predictorProcess()
-	p := part{name: "predictor", after: []string{"base"}, objects: append(process.objects(), c.reachEvents()...)}
+	p := part{name: "predictor", after: []string{"base"}, objects: slices.Concat(process.objects(), c.reachEvents(), c.reachForecasts(), c.scalingRole())}
 	served := process.listeners(
 		listener{key: "keda.listen", name: "grpc-keda", outside: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", outside: spec.MetricsPort},
 	)

@@ -12,6 +12,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // secretsDir is where the user's Secrets are mounted.
@@ -48,6 +49,17 @@ func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *proces
 		part: part, namespace: c.f.Namespace, own: own, conf: spec.Merge(conf, own.Config), file: part + ".yaml", files: map[string]string{},
 		env: slices.SortedFunc(maps.Values(byName), func(a, b corev1.EnvVar) int { return cmp.Compare(a.Name, b.Name) }),
 	}
+}
+
+// variables passes settings that older versions do not know, unless the user has set them. Those
+// versions refuse unknown keys, but ignore unknown variables outside their sections.
+func (c *cluster) variables(part string, settings object) (env []corev1.EnvVar) {
+	for key, value := range settings {
+		if lookUp(c.f.Process(c.c, part).Config, key) == nil {
+			env = append(env, corev1.EnvVar{Name: config.Variable(key), Value: fmt.Sprint(value)})
+		}
+	}
+	return env
 }
 
 // confWithout returns the settings whose change restarts the pods. It leaves out keys that only

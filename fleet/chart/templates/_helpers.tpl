@@ -39,7 +39,7 @@ automountServiceAccountToken: false
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 {{ include "barrage.metadata" . }}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "barrage.name" .root }}-{{ .part }}}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ include "barrage.name" .root }}-{{ .name | default .part }}}
 subjects: [{kind: ServiceAccount, name: {{ include "barrage.name" .root }}-{{ .part }}, namespace: {{ quote .root.Release.Namespace }}}]
 {{- end }}
 

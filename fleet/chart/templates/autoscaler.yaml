@@ -1,4 +1,7 @@
-{{/* Edges are added at once and removed slowly, because the clients of a removed edge must reconnect. */}}
+{{/* The share of its CPU request that an edge should use, in percent. */}}
+{{- define "barrage.cpuTarget" }}70{{ end }}
+
+{{- /* Edges are added at once and removed slowly, because the clients of a removed edge must reconnect. */}}
 {{- define "barrage.behavior" -}}
 {{- $publish := eq .Values.predictor.mode "publish" -}}
 behavior:
@@ -26,7 +29,7 @@ spec:
   minReplicaCount: {{ $e.minReplicas }}
   maxReplicaCount: {{ $e.maxReplicas }}
   triggers:
-    - {type: cpu, metricType: Utilization, metadata: {value: "70"}}
+    - {type: cpu, metricType: Utilization, metadata: {value: {{ include "barrage.cpuTarget" . | quote }}}}
     {{- $demand := (include "barrage.config" (dict "root" $ "part" "predictor") | fromYaml).demand }}
     {{- if and $demand.prometheus (not (omit $demand "prometheus" "query" "complete" "timeout")) }}{{/* KEDA has no credentials */}}
     - type: prometheus
@@ -48,7 +51,7 @@ spec:
   minReplicas: {{ $e.minReplicas }}
   maxReplicas: {{ $e.maxReplicas }}
   metrics:
-    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}}
+    - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: {{ include "barrage.cpuTarget" . }}}}}
     {{- if eq .Values.predictor.autoscaler "adapter" }}
     {{- range list "barrage_load" "barrage_predicted_load" }}
     - type: External

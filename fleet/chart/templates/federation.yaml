@@ -21,6 +21,9 @@ container:
   args: [federation, --config=/etc/barrage/federation/federation.yaml, --name=$(POD_NAME), "--ops-listen=:8090"]
   env:
     - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+    {{- if and .Values.predictor.enabled (not ($f.config).predictors) }}
+    - {name: BARRAGE_PREDICTORS, value: "{{ $name }}-predictor-ops.{{ .Release.Namespace }}.svc:8090"}
+    {{- end }}
   ports: [{name: http-admin, containerPort: 8070}, {name: ops, containerPort: 8090}]
   readinessProbe: {httpGet: {path: /readyz, port: ops}, periodSeconds: 5}
   lifecycle: {preStop: {sleep: {seconds: {{ .Values.edge.beforeDrainSeconds }}}}}

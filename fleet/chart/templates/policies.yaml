@@ -48,6 +48,8 @@ spec:
         - {{ printf $labelled "metrics" }}
         {{- if and $parts.predictor (has $part (list "edge" "federation")) }}
         - {{ $pods.predictor }}
+        {{- else if and $parts.federation (eq $part "predictor") }}
+        - {{ $pods.federation }}
         {{- end }}
   {{- end }}
 
@@ -91,6 +93,9 @@ spec:
     - ports: [{{ range $v.networkPolicy.apiServerPorts }}{protocol: TCP, port: {{ . }}}, {{ end }}]
     {{- else }}
     - {to: [{{ $pods.core }}], ports: [{protocol: TCP, port: 7000}]}
+    {{- end }}
+    {{- if and $parts.predictor (eq $part "federation") }}
+    - {to: [{{ $pods.predictor }}], ports: [{protocol: TCP, port: 8090}]}
     {{- end }}
     {{- if eq $part "predictor" }}
     - {to: [{{ $pods.edge }}, {{ $pods.federation }}], ports: [{protocol: TCP, port: 8090}]}

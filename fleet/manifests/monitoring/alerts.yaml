@@ -284,6 +284,31 @@ groups:
           summary: Fewer edges are started than the expected load needs
           description: 'Region {{ $labels.region }}: the forecast or announced load is {{ $value | humanize }} above plan.max.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-load-cut.md
+      # Edges that start or stop cause a few partial readings, so most readings must be affected.
+      - alert: BarragePredictorPartialLoad
+        expr: max by (region) (increase(barrage_predictor_errors_total{kind=~"partial|cpu"}[5m])) > 15
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The forecast misses a part of the load
+          description: 'A predictor of region {{ $labels.region }} cannot read some edges, or their CPU time.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-partial-load.md
+      - alert: BarragePredictorCannotScale
+        expr: sum by (region) (increase(barrage_predictor_errors_total{kind="scale"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Planned edges are not added
+          description: 'A predictor of region {{ $labels.region }} cannot raise the replicas of the edges.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-cannot-scale.md
+      - alert: BarragePredictorHistoryNotSaved
+        expr: sum by (region) (increase(barrage_predictor_errors_total{kind="state"}[10m])) > 0
+        for: 20m
+        labels: {severity: warning}
+        annotations:
+          summary: A new predictor would forget the regular shows
+          description: 'A predictor of region {{ $labels.region }} cannot read or save its history.'
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-history-not-saved.md
       - alert: BarragePredictorEventsOld
         expr: max by (region) (barrage_predictor_events_age_seconds) > 300
         for: 5m

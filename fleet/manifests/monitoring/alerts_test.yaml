@@ -260,6 +260,23 @@ tests:
         eval_time: 10m
         exp_samples: [{labels: '{alertname="BarragePredictorBlind"}', value: 1}]
 
+  - name: a predictor keeps failing in eu, and fails briefly in us
+    interval: 1m
+    input_series:
+      - {series: 'barrage_predictor_errors_total{region="eu", kind="partial"}', values: '0+4x35'}
+      - {series: 'barrage_predictor_errors_total{region="us", kind="partial"}', values: '0x25 4x10'}
+      - {series: 'barrage_predictor_errors_total{region="eu", kind="scale"}', values: '0+4x35'}
+      - {series: 'barrage_predictor_errors_total{region="us", kind="scale"}', values: '0x25 4x10'}
+      - {series: 'barrage_predictor_errors_total{region="eu", kind="state"}', values: '0x4 1x4 2x4 3x4 4x4 5x4 6x4'}
+      - {series: 'barrage_predictor_errors_total{region="us", kind="state"}', values: '0x25 4x10'}
+    promql_expr_test:
+      - expr: count by (alertname, region) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="BarragePredictorPartialLoad", region="eu"}', value: 1}
+          - {labels: '{alertname="BarragePredictorCannotScale", region="eu"}', value: 1}
+          - {labels: '{alertname="BarragePredictorHistoryNotSaved", region="eu"}', value: 1}
+
   - name: an event is larger than plan.max
     interval: 1m
     input_series:

@@ -13,3 +13,4 @@ spec:
       interval: 15s
       relabelings:
         - {action: replace, sourceLabels: [__meta_kubernetes_pod_label_barrage_im_region], targetLabel: region}
+        - {action: replace, sourceLabels: [__meta_kubernetes_pod_label_barrage_im_cluster], targetLabel: barrage_cluster}

@@ -9,6 +9,12 @@ metadata: {name: predictor}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [get, create, update]}
   - {apiGroups: [""], resources: [pods], verbs: [list, patch]} # to set the deletion cost, an annotation of an edge's pod
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [predictor-history], verbs: [get, update]}
+---
+# The predictor writes the data. Flux leaves alone the fields that a manifest does not have.
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: predictor-history}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -35,7 +41,7 @@ spec:
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true" # otherwise the emptyDir keeps its machine from being removed
     spec:
       serviceAccountName: predictor
-      automountServiceAccountToken: true # for its Lease, the edges' pods, and to check who may read external metrics
+      automountServiceAccountToken: true # for its Lease and history, the edges, and to check who may read external metrics
       enableServiceLinks: false
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints:

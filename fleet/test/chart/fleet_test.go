@@ -22,9 +22,10 @@ var differences = map[string]string{
 	"the namespace may be shared":        `^chart .*(barrage\.im/release=|Policy/predictor\.spec\.validations\.1)|Role/predictor\.rules|^\w+ core ingress 7000/TCP pods`,
 	"Helm users expect these values":     `^chart .*(imagePullPolicy=IfNotPresent|spec\.type=ClusterIP)`,
 	"Helm waits for claims, or deletes":  `^chart (Job/backup-volume|PersistentVolumeClaim/backups\.metadata\.annotations\.(helm|argocd))`,
+	"a chart has one cluster":            `^fleet .*federation\.env\.BARRAGE_CLUSTER`,
 	"backups serve no metrics":           `^fleet backup ingress 8090`,
 	"the chart pins the shards":          `^chart .*volumeClaimTemplates\.0\.(apiVersion|kind|metadata\.annotations)`,
-	"older versions need these from env": `^fleet .*predictor\.env\.BARRAGE_|^chart .*predictor\.yaml\.(events_url|plan\.max)`,
+	"older versions need these from env": `^fleet .*predictor\.env\.BARRAGE_EVENTS_|^chart .*predictor\.yaml\.(events_url|plan\.max)`,
 }
 
 // The chart's names have a prefix, and a fleet's nodes are named after their cluster.

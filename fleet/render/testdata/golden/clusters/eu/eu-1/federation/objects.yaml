@@ -49,6 +49,10 @@ spec:
         - --name=$(POD_NAME)
         - --ops-listen=:8090
         env:
+        - name: BARRAGE_CLUSTER
+          value: eu-1
+        - name: BARRAGE_PREDICTORS
+          value: predictor-ops.barrage.svc:8090
         - name: POD_NAME
           valueFrom:
             fieldRef:

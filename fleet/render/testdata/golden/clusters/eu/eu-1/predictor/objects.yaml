@@ -32,6 +32,24 @@ rules:
   verbs:
   - list
   - patch
+- apiGroups:
+  - ""
+  resourceNames:
+  - predictor-history
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - update
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-history
+  namespace: barrage
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -91,8 +109,12 @@ spec:
         - --config=/etc/barrage/predictor/predictor.yaml
         - --ops-listen=:8090
         env:
+        - name: BARRAGE_CPU_PER_POD
+          value: "0.7"
         - name: BARRAGE_EVENTS_URL
           value: http://federation-ops.barrage.svc:8090/events
+        - name: BARRAGE_STATE_CONFIG_MAP
+          value: predictor-history
         image: registry.example.com/barrage@sha256:0f5a3b1c2d4e6f708192a3b4c5d6e7f80f5a3b1c2d4e6f708192a3b4c5d6e7f8
         livenessProbe:
           failureThreshold: 6
@@ -316,6 +338,70 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/name: federation
+  policyTypes:
+  - Ingress
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-ops
+  namespace: barrage
+spec:
+  clusterIP: None
+  ports:
+  - name: http-ops
+    port: 8090
+    protocol: TCP
+    targetPort: ops
+  selector:
+    app.kubernetes.io/name: predictor
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-forecasts
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 8090
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: predictor
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+  policyTypes:
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-from-federation
+  namespace: barrage
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: federation
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
   policyTypes:
   - Ingress
 ---

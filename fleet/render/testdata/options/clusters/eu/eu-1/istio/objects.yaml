@@ -179,6 +179,20 @@ spec:
     tls:
       mode: DISABLE
 ---
+apiVersion: networking.istio.io/v1
+kind: DestinationRule
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-ops
+  namespace: barrage
+spec:
+  host: predictor-ops
+  trafficPolicy:
+    tls:
+      mode: DISABLE
+---
 apiVersion: security.istio.io/v1
 kind: AuthorizationPolicy
 metadata:

@@ -17,6 +17,10 @@ spec:
       sourceLabels:
       - __meta_kubernetes_pod_label_barrage_im_region
       targetLabel: region
+    - action: replace
+      sourceLabels:
+      - __meta_kubernetes_pod_label_barrage_im_cluster
+      targetLabel: barrage_cluster
   selector:
     matchLabels:
       app.kubernetes.io/part-of: barrage
@@ -535,6 +539,39 @@ spec:
       expr: max by (region) (barrage_predictor_cut_load > 0 and barrage_predictor_published_load
         > 0)
       for: 5m
+      labels:
+        severity: warning
+    - alert: BarragePredictorPartialLoad
+      annotations:
+        description: A predictor of region {{ $labels.region }} cannot read some edges,
+          or their CPU time.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-partial-load.md
+        summary: The forecast misses a part of the load
+      expr: max by (region) (increase(barrage_predictor_errors_total{kind=~"partial|cpu"}[5m]))
+        > 15
+      for: 15m
+      labels:
+        severity: warning
+    - alert: BarragePredictorCannotScale
+      annotations:
+        description: A predictor of region {{ $labels.region }} cannot raise the replicas
+          of the edges.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-cannot-scale.md
+        summary: Planned edges are not added
+      expr: sum by (region) (increase(barrage_predictor_errors_total{kind="scale"}[5m]))
+        > 0
+      for: 15m
+      labels:
+        severity: warning
+    - alert: BarragePredictorHistoryNotSaved
+      annotations:
+        description: A predictor of region {{ $labels.region }} cannot read or save
+          its history.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/predictor-history-not-saved.md
+        summary: A new predictor would forget the regular shows
+      expr: sum by (region) (increase(barrage_predictor_errors_total{kind="state"}[10m]))
+        > 0
+      for: 20m
       labels:
         severity: warning
     - alert: BarragePredictorEventsOld

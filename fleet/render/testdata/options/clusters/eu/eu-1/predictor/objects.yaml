@@ -32,6 +32,24 @@ rules:
   verbs:
   - list
   - patch
+- apiGroups:
+  - ""
+  resourceNames:
+  - predictor-history
+  resources:
+  - configmaps
+  verbs:
+  - get
+  - update
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-history
+  namespace: barrage
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -73,7 +91,7 @@ spec:
   template:
     metadata:
       annotations:
-        barrage.im/config: 023533f67f8df014
+        barrage.im/config: a4058679dfb8cc23
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
@@ -90,8 +108,16 @@ spec:
         - --config=/etc/barrage/predictor/predictor.yaml
         - --ops-listen=:8090
         env:
+        - name: BARRAGE_CPU_PER_POD
+          value: "0.7"
+        - name: BARRAGE_CPU_QUERY
+          value: sum(rate(process_cpu_seconds_total{namespace="barrage",region="eu",pod=~"edge-.*"}[2m]))
         - name: BARRAGE_EVENTS_URL
           value: http://federation-ops.barrage.svc:8090/events
+        - name: BARRAGE_SCALE_HPA
+          value: keda-hpa-edge
+        - name: BARRAGE_STATE_CONFIG_MAP
+          value: predictor-history
         image: registry.example.com/barrage@sha256:0f5a3b1c2d4e6f708192a3b4c5d6e7f80f5a3b1c2d4e6f708192a3b4c5d6e7f8
         livenessProbe:
           failureThreshold: 6
@@ -250,6 +276,7 @@ data:
     plan:
       lead: 1m30s
       per_pod: 20000
+      ready: count(barrage_edge_connections{namespace="barrage",region="eu"})
     region: eu
     state: /var/lib/barrage/state
 kind: ConfigMap
@@ -347,6 +374,114 @@ spec:
       app.kubernetes.io/name: federation
   policyTypes:
   - Ingress
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-ops
+  namespace: barrage
+spec:
+  clusterIP: None
+  ports:
+  - name: http-ops
+    port: 8090
+    protocol: TCP
+    targetPort: ops
+  selector:
+    app.kubernetes.io/name: predictor
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-forecasts
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 8090
+      protocol: TCP
+    to:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: predictor
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+  policyTypes:
+  - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-from-federation
+  namespace: barrage
+spec:
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/name: federation
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+  policyTypes:
+  - Ingress
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-scale
+  namespace: barrage
+rules:
+- apiGroups:
+  - autoscaling
+  resourceNames:
+  - keda-hpa-edge
+  resources:
+  - horizontalpodautoscalers
+  verbs:
+  - get
+- apiGroups:
+  - apps
+  resourceNames:
+  - edge
+  resources:
+  - deployments/scale
+  verbs:
+  - get
+  - update
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-scale
+  namespace: barrage
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: predictor-scale
+subjects:
+- kind: ServiceAccount
+  name: predictor
+  namespace: barrage
 ---
 apiVersion: v1
 kind: Service
