@@ -77,6 +77,7 @@ func (s *service) age() float64 {
 // publish updates the load for autoscalers after a sample. If the sample is missing, the
 // load is not lowered; it only ages.
 func (s *service) publish(at time.Time, y float64) {
+	s.engine.powerless = s.cfg.Mode != Publish || s.cutting || s.limited()
 	want := s.engine.want(y, s.calendar.schedule().Peak(at, s.cfg.Plan.Lead)*s.cost.weight())
 	s.mu.Lock()
 	defer s.mu.Unlock()
