@@ -41,6 +41,7 @@ tests:
       - {series: 'barrage_filter_hook_open{region="eu"}', values: '0x20 1 0x38'}
       - {series: 'barrage_admission_open{region="eu"}', values: '0x20 1 0x38'}
       - {series: 'barrage_webhook_behind_seconds{region="eu", webhook="shop"}', values: '0x10 0+60x13 0x36'} # a receiver was away for 13 minutes
+      - {series: 'barrage_predictor_errors_total{region="eu", kind="partial"}', values: '0+1x60'}
       - {series: 'barrage_predictor_fresh_ratio{region="eu"}', values: '1x20 0.9x3 1x36'}
       - {series: 'barrage_predictor_cut_load{region="eu", pod="a"}', values: '0x17 9000x3 0x38'} # one absurd sample
       - {series: 'barrage_predictor_published_load{region="eu", pod="a"}', values: '20000x60'}
