@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/capacity"
-	"github.com/barrage-im/barrage/predictor/study/public"
-	"github.com/barrage-im/barrage/predictor/study/sim"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -262,122 +260,6 @@ func TestConfigurationsThatMakeNoSense(t *testing.T) {
 			t.Errorf("%s: %v, want ErrConfig", name, err)
 		}
 	}
-}
-
-// The bars are limits for the policy's overhead over the oracle's cost, relative to
-// the overhead of the reactive HPA. Both are compared at equal shares of minutes with
-// too few pods: 0.5 % if the HPA reaches that, otherwise 1 %.
-var bars = map[int]float64{90: 0.391, 300: 0.472}
-
-// If the load can hardly be forecast, the policy costs at most 5 % of the overhead
-// more than a reactive autoscaler. They are compared at 0.5 % of minutes with too few
-// pods, or at the lowest share that the autoscaler reaches.
-func TestNeverDearerThanAReactiveAutoscaler(t *testing.T) {
-	need.Tier(t, need.Slow)
-	for _, kind := range sim.MadeKinds() {
-		if kind == "shows" {
-			continue // the caller passes habits to the policy
-		}
-		y, err := sim.Made(kind, 11) // not a seed with which the policy was developed
-		if err != nil {
-			t.Fatal(err)
-		}
-		trace, err := sim.NewTrace(kind, y[12*1440:], 60, 5*1440, []int{1440})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, startup := range []int{90, 300} {
-			hpa, own := frontiers(t, trace, sim.Settings{StartupSeconds: startup, DrainSeconds: 120, Min: 2})
-			level := 100.0
-			for _, r := range hpa {
-				level = min(level, r.ViolationPct)
-			}
-			level = max(level, 0.5)
-			theirs, ok1 := hpa.CostAt(level)
-			ours, ok2 := own.CostAt(level)
-			if !ok1 || !ok2 {
-				t.Fatalf("%s at %d s: the policy or the HPA does not reach %v %%", kind, startup, level)
-			}
-			ratio := (ours - 1) / (theirs - 1)
-			t.Logf("%s, pods start in %d s: at %.3f %% short minutes %.3f of the oracle's cost, the HPA %.3f: %.2f of its overhead", kind, startup, level, ours, theirs, ratio)
-			if ratio > 1.05 {
-				t.Errorf("%s at %d s: dearer than the HPA", kind, startup)
-			}
-		}
-	}
-}
-
-func TestScalingOnPublicSeries(t *testing.T) {
-	need.Tier(t, need.Series)
-	var cfg public.Config
-	public.ReadJSON(t, public.Path(t, "config.json"), &cfg)
-	for _, startup := range cfg.Settings.Startup {
-		product, n := 1.0, 0
-		for name, c := range cfg.Traces {
-			trace := public.Trace(t, name, c)
-			s := sim.Settings{StartupSeconds: startup, DrainSeconds: cfg.Settings.Drain, Min: cfg.Settings.Min}
-			hpa, own := frontiers(t, trace, s)
-			level := 0.5
-			if _, ok := hpa.CostAt(level); !ok {
-				level = 1
-			}
-			theirs, ok1 := hpa.CostAt(level)
-			ours, ok2 := own.CostAt(level)
-			if !ok1 || !ok2 {
-				t.Fatalf("%s at %d s: neither the policy nor the HPA reaches %v %%", name, startup, level)
-			}
-			ratio := (ours - 1) / (theirs - 1)
-			t.Logf("%s, pods start in %d s: at %v %% short minutes %.4f of the oracle's cost, the HPA %.4f: %.3f of its overhead", name, startup, level, ours, theirs, ratio)
-			if ratio > 1 {
-				t.Errorf("%s at %d s: dearer than the HPA", name, startup)
-			}
-			product *= ratio
-			n++
-		}
-		mean := math.Pow(product, 1/float64(n))
-		t.Logf("pods start in %d s: %.3f of the HPA's overhead (bar %.2f)", startup, mean, bars[startup])
-		if mean > bars[startup] {
-			t.Errorf("%d s: the bar of %.2f is missed: %.3f", startup, bars[startup], mean)
-		}
-	}
-}
-
-// frontiers are those of the HPA and of the policy for a trace. Here the policy gets
-// the load of each tick, not a mean of four ticks.
-func frontiers(t *testing.T, trace *sim.Trace, s sim.Settings) (hpa, own sim.Frontier) {
-	t.Helper()
-	perPod := trace.Capacity()
-	hpa = sim.Sweep(trace, perPod, s, []float64{.4, .5, .6, .65, .7, .75, .8, .85, .9, .95}, func(target float64) sim.Policy {
-		return sim.Reactive(sim.NewHPA(target*perPod, s.Min))
-	})
-	c := capacity.Default()
-	c.Step, c.Seasons = time.Duration(trace.StepSeconds)*time.Second, trace.Seasons
-	c.Startup, c.Drain = time.Duration(s.StartupSeconds)*time.Second, time.Duration(s.DrainSeconds)*time.Second
-	c.PerPod, c.MinReplicas = perPod, s.Min
-	var prices []float64
-	for e := 0.5; e <= 4.5; e += 0.25 {
-		prices = append(prices, math.Pow(10, e))
-	}
-	c.ShortageCost = prices[0]
-	set, err := capacity.NewPolicySet(c, prices[1:]...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	set.Fit(trace.History)
-	var policies []sim.Policy
-	var load float64
-	for i := range prices {
-		policies = append(policies, func(v sim.View) (int, bool) {
-			if i == 0 {
-				load = trace.Load[trace.First+v.Tick-1]
-				if v.Tick > 0 {
-					set.Observe(load)
-				}
-			}
-			return set.Decide(i, capacity.Tick{Load: load, Replicas: v.Replicas, Ready: v.Ready}).Replicas, true
-		})
-	}
-	return hpa, sim.NewFrontier(trace, perPod, s, sim.ReplayAll(trace, perPod, s, policies...))
 }
 
 func FuzzDecide(f *testing.F) {

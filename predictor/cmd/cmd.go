@@ -30,8 +30,12 @@ load. With --prometheus and --query, the series comes from Prometheus instead.`
 				Action:   cli.Do(func() backtestOptions { return backtestOptions{Source: defaultSource(), Horizon: 15} }, backtestTool),
 			},
 			{
-				Name: "simulate", Args: "[FILE...]", Summary: "Test what autoscaling would have cost for a past load", About: sources,
-				Examples: "barrage predictor simulate load.csv --startup 90s --plot simulate.svg",
+				Name: "simulate", Args: "[FILE...]", Summary: "Test what autoscaling would have cost for a past load",
+				About: sources + `
+
+Without a series, it replays a generated nightly show with a plain HPA, with EMD-ARIMA alone and
+with the default ensemble, and draws the result into ` + showPlot + ` or the file of --plot.`,
+				Examples: "barrage predictor simulate\nbarrage predictor simulate load.csv --startup 90s --plot simulate.svg",
 				Action:   cli.Do(defaultSimulate, simulateTool),
 			},
 			{

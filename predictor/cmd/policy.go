@@ -14,7 +14,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/format/schedule"
 )
 
-// metricTicks is the number of ticks over which a replay's metric is averaged.
+// metricTicks is the number of ticks over which the metric of serve-lines is averaged.
 const metricTicks = 4
 
 // ticksOf computes the load of each tick from the running mean of four ticks: the new
@@ -51,7 +51,7 @@ func (o *ticksOf) next(metric float64) float64 {
 
 // prices of a tick with too few pods, in pods, for the frontier of the policy.
 func prices() (list []float64) {
-	for e := 0.0; e <= 4.5; e += 0.15 {
+	for e := 0.0; e <= 4.5; e += 0.25 {
 		list = append(list, math.Pow(10, e))
 	}
 	return list
@@ -74,7 +74,6 @@ type replayedPolicies struct {
 	perStep int // ticks
 
 	begun     bool
-	ticks     ticksOf
 	step      []float64 // ticks of the unfinished step
 	load      float64   // of the newest tick
 	expected  float64   // by the habits
@@ -106,12 +105,9 @@ func loadZone(name string) (*time.Location, error) {
 	return zone, nil
 }
 
-// observe begins a tick. NaN means that the metric is not known.
-func (p *replayedPolicies) observe(metric float64) {
-	p.load = metric
-	if !math.IsNaN(metric) {
-		p.load = p.ticks.next(metric)
-	}
+// observe begins a tick, with the load of the one before. NaN means that it is not known.
+func (p *replayedPolicies) observe(load float64) {
+	p.load = load
 	if !p.begun { // the history ends with the tick before the first
 		p.begun = true
 		return
@@ -128,31 +124,34 @@ func (p *replayedPolicies) decide(i, replicas, ready int) capacity.Decision {
 	return p.set.Decide(i, capacity.Tick{Load: p.load, Replicas: replicas, Ready: ready, Announced: max(p.expected, p.announced)})
 }
 
-// own replays the capacity policy with the default configuration and at each price.
-func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings) (policyResult, error) {
-	r := policyResult{Name: "barrage"}
-	all, err := newReplayedPolicies(policyOf(t, perPod, s), t.Start, t.Zone, t.History, prices()...)
+// own replays the default predictor next to the HPA, and one with each fixed price.
+func (o *simulateOptions) own(t *sim.Trace, perPod float64, s sim.Settings, prices ...float64) (policyResult, error) {
+	cfg := policyOf(t, perPod, s)
+	cfg.MinReplicas = 1 // as in the service: the HPA has the minimum
+	all, err := newReplayedPolicies(cfg, t.Start, t.Zone, t.History, prices...)
 	if err != nil {
-		return r, err
+		return policyResult{}, err
 	}
-	policies := make([]sim.Policy, 0, 1+len(prices()))
-	for i := range cap(policies) {
-		policies = append(policies, func(v sim.View) (int, bool) {
+	policies := make([]sim.Policy, 1+len(prices))
+	for i := range policies {
+		planned := 0
+		policies[i] = sim.Predictive(s.Rules(), perPod, func(v sim.View) int {
 			if i == 0 { // once per tick, for the first policy
-				all.observe(v.Metric)
+				all.observe(v.Load)
 				all.announced = o.Events.floor(t, s, v.Tick)
 			}
-			return all.decide(i, v.Replicas, v.Ready).Replicas, true
+			planned = all.decide(i, planned, v.Ready).Replicas
+			return planned
 		})
 	}
-	replays := sim.ReplayAll(t, perPod, s, policies...)
-	r.Plotted, r.ready = replays[0].Score(t, perPod), replays[0].Ready
-	r.Frontier = sim.NewFrontier(t, perPod, s, replays[1:])
-	return r, nil
+	return replayPolicies("barrage", t, perPod, s, policies...), nil
 }
 
 // linePolicy answers the lines of a conversation with Trace.
-type linePolicy struct{ *replayedPolicies }
+type linePolicy struct {
+	*replayedPolicies
+	ticks ticksOf
+}
 
 func newLinePolicy(o lineOpening) (*linePolicy, error) {
 	c := policyOf(&sim.Trace{StepSeconds: o.Step, Seasons: o.Periods}, o.Capacity, sim.Settings{StartupSeconds: o.Startup, DrainSeconds: o.Drain, Min: o.Min})
@@ -165,11 +164,15 @@ func newLinePolicy(o lineOpening) (*linePolicy, error) {
 		return nil, errors.New("timezone without start: give the time of the history's first sample")
 	}
 	p, err := newReplayedPolicies(c, o.Start, zone, o.History)
-	return &linePolicy{p}, err
+	return &linePolicy{replayedPolicies: p}, err
 }
 
 func (l *linePolicy) respond(q lineQuestion) (any, error) {
-	l.observe(values([]*float64{q.Metric})[0])
+	load := math.NaN()
+	if q.Metric != nil {
+		load = l.ticks.next(*q.Metric)
+	}
+	l.observe(load)
 	d := l.decide(0, q.Replicas, q.Ready)
 	return struct {
 		Desired  int     `json:"desired"`

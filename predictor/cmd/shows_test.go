@@ -18,26 +18,24 @@ func replayMade(t *testing.T, kind string, seed uint64, startup int) (need []flo
 	if err != nil {
 		t.Fatal(err)
 	}
-	trace, err := sim.NewTrace(kind, y, 60, 7*1440, []int{1440, 10080})
+	trace, err := sim.NewTrace(kind, y, 60, 7*1440, []int{1440, 10080}, sim.DefaultNoise)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, perPod := sim.Settings{StartupSeconds: startup, DrainSeconds: 120, Min: 2}, trace.Capacity()
+	s, perPod := sim.Settings{StartupSeconds: startup, DrainSeconds: 120, Min: 2}, trace.Capacity(50)
 	zone, err := loadZone(sim.MadeZone)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := newReplayedPolicies(policyOf(trace, perPod, s), sim.MadeStart(kind), zone, trace.History)
+	trace.Start, trace.Zone = sim.MadeStart(kind), zone
+	p, err := new(simulateOptions).own(trace, perPod, s)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, load := range trace.Load[trace.First:] {
 		need = append(need, math.Ceil(load/perPod))
 	}
-	return need, sim.ReplayAll(trace, perPod, s, func(v sim.View) (int, bool) {
-		p.observe(v.Metric)
-		return p.decide(0, v.Replicas, v.Ready).Replicas, true
-	})[0].Ready
+	return need, p.ready
 }
 
 // The week has seven nightly shows, the last one after a change of clocks, and the weekly one.

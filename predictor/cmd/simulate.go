@@ -25,7 +25,9 @@ type simulateOptions struct {
 	Startup  []string      `yaml:"startup" help:"time from the scaling decision until a pod is ready; one or more; --plot uses only the first default"`
 	Drain    time.Duration `yaml:"drain" help:"how long a removed pod still runs and costs"`
 	Min      int           `yaml:"min" help:"minimum number of pods"`
-	Capacity float64       `yaml:"capacity" help:"load that one pod can handle; 0: chosen so that 50 pods cover the load 99 % of the time"`
+	Capacity float64       `yaml:"capacity" help:"load that one pod can handle; 0: chosen so that --pods cover the load 99 % of the time"`
+	Pods     int           `yaml:"pods" help:"size of the fleet at the peak; used without --capacity"`
+	Noise    float64       `yaml:"noise" help:"random variation of the load every 15 s, in percent"`
 	Target   float64       `yaml:"target" help:"target utilisation of the plotted autoscalers"`
 	Violated []string      `yaml:"violated" help:"compare costs at these percentages of minutes with too few pods"`
 	Told     []string      `yaml:"told" help:"also replay an HPA that gets the forecast of this method as a metric: ensemble, emd-arima"`
@@ -45,8 +47,14 @@ func (o *simulateOptions) Validate() error {
 		return fmt.Errorf("test %d: use 0 or more", o.Test)
 	case o.Drain < 0 || o.Drain > time.Hour || o.Drain%tick != 0:
 		return fmt.Errorf("drain %v: use a multiple of %v, an hour at most", o.Drain, tick)
-	case o.Min < 1 || o.Min > maxPods:
-		return fmt.Errorf("min %d: use 1 to %d", o.Min, maxPods)
+	case o.Min < 1 || o.Min > sim.MaxPods:
+		return fmt.Errorf("min %d: use 1 to %d", o.Min, sim.MaxPods)
+	case o.Pods < 1 || o.Pods > maxPeakPods:
+		return fmt.Errorf("pods %d: use 1 to %d", o.Pods, maxPeakPods)
+	case !(o.Noise >= 0 && o.Noise <= 50):
+		return fmt.Errorf("noise %v: use 0 to 50 percent", o.Noise)
+	case len(o.Startup) == 0:
+		return errors.New("startup: give one time or more, such as 90s")
 	case !(o.Capacity >= 0) || math.IsInf(o.Capacity, 0):
 		return fmt.Errorf("capacity %v: use the load of one pod, or 0", o.Capacity)
 	case !(o.Target > 0 && o.Target <= 1):
@@ -73,28 +81,36 @@ func (o *simulateOptions) Validate() error {
 	return errors.Join(err, o.Source.Validate(), plot.CheckName(o.Plot), checkForecastMethods(o.Told))
 }
 
-const maxPods = 100_000
-
-// Target utilisations for the frontier of an autoscaler.
-func hpaTargets() []float64 { return []float64{.4, .5, .6, .65, .7, .75, .8, .85, .9, .95} }
+// maxPeakPods leaves the autoscalers room for loads far above the usual peak.
+const maxPeakPods = sim.MaxPods / 100
 
 func defaultSimulate() simulateOptions {
 	return simulateOptions{
 		Source: defaultSource(), Startup: []string{"90s", "300s"}, Drain: 120 * time.Second, Min: 2, Target: 0.7,
-		Violated: []string{"1", "0.5", "0.1"},
+		Violated: []string{"1", "0.5", "0.1"}, Pods: 50, Noise: 100 * sim.DefaultNoise,
 	}
 }
 
 func simulateTool(ctx context.Context, c *cli.Call, o *simulateOptions) error {
+	show := len(c.Args) == 0 && o.Source.Prometheus == ""
+	if show {
+		o.Plot = cmp.Or(o.Plot, showPlot)
+	}
+	if o.Plot != "" && !c.Given("startup") && slices.Equal(o.Startup, defaultSimulate().Startup) {
+		o.startups = o.startups[:1]
+	}
+	if show {
+		return showTool(c, o)
+	}
+	if o.Capacity > 0 {
+		c.Ignoref([]string{"pods"}, "with --capacity")
+	}
 	names, err := o.Source.names(c)
 	if err != nil {
 		return err
 	}
 	if err := o.Events.read(c); err != nil {
 		return err
-	}
-	if o.Plot != "" && !c.Given("startup") && slices.Equal(o.Startup, defaultSimulate().Startup) {
-		o.startups = o.startups[:1]
 	}
 	if len(names)*len(o.startups) > 1 && o.Plot != "" {
 		return ops.Usagef("a plot needs exactly one series and one start-up time: give one file and one --startup")
@@ -135,7 +151,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	if err != nil {
 		return nil, err
 	}
-	trace, err := sim.NewTrace(traceName(name), y.Values, int(y.Step/time.Second), test, seasons)
+	trace, err := sim.NewTrace(traceName(name), y.Values, int(y.Step/time.Second), test, seasons, o.Noise/100)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +166,7 @@ func (o *simulateOptions) simulate(ctx context.Context, c *cli.Call, name string
 	o.Events.known(c, y, 0) // for its warning
 	for _, startup := range o.startups {
 		c.Progressf("%s: replaying with a start-up time of %s", name, human.Duration(startup))
-		r, err := o.replay(trace, startup)
+		r, err := o.replay(trace, startup, prices()...)
 		c.Progressf("")
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -201,14 +217,44 @@ type simulation struct {
 	Oracle   sim.OracleResult `json:"oracle"`
 	Policies []policyResult   `json:"policies"`
 	Levels   []levelResult    `json:"cost_over_oracle_at_violated_minutes"`
-	settings sim.Settings
 }
 
 type policyResult struct {
 	Name     string       `json:"name"`
 	Frontier sim.Frontier `json:"frontier"`
 	Plotted  sim.Result   `json:"plotted"`
-	ready    []int
+	// Matched compares Plotted with the cheapest HPA that serves as well. The HPA itself has none.
+	Matched *matchedHPA `json:"cheapest_hpa,omitempty"`
+	ready   []int
+}
+
+// replayPolicies replays a policy with its usual setting, and with the further ones for its frontier.
+func replayPolicies(name string, t *sim.Trace, perPod float64, s sim.Settings, settings ...sim.Policy) policyResult {
+	replays := sim.ReplayAll(t, perPod, s, settings...)
+	return policyResult{
+		Name: name, Plotted: sim.NewFrontier(t, perPod, s, replays[:1])[0], ready: replays[0].Ready,
+		Frontier: sim.NewFrontier(t, perPod, s, replays[1:]),
+	}
+}
+
+type matchedHPA struct {
+	Violated float64  `json:"violated_percent"` // at most
+	Cost     float64  `json:"cost_vs_oracle"`
+	Overhead *float64 `json:"overhead_to_hpa,omitempty"`
+}
+
+func matchHPA(r sim.Result, hpas sim.Frontier) *matchedHPA {
+	level := hpas.Matching(r.ViolationPct)
+	cost, _ := hpas.CostAt(level) // Matching returns a level that is reached
+	return &matchedHPA{level, cost, overhead(&r.CostVsOracle, &cost)}
+}
+
+// overhead divides the part of a cost that is above the oracle's by that of the HPA. It is nil if that has no meaning.
+func overhead(cost, hpa *float64) *float64 {
+	if cost == nil || hpa == nil || *hpa <= 1 {
+		return nil
+	}
+	return new((*cost - 1) / (*hpa - 1))
 }
 
 type levelResult struct {
@@ -220,34 +266,32 @@ type levelResult struct {
 	Overheads []*float64 `json:"further_overheads_to_hpa,omitempty"`
 }
 
-// bar is the percentage of minutes with too few pods at which policies are compared
-// first. If the HPA does not reach it, its lowest percentage is used.
+// bar is the predictor's default percentage of minutes with too few pods.
 const bar = 0.5
 
-// compared returns the requested levels, and the lowest level that the HPA reaches if it
-// does not reach the bar.
-func compared(levels []float64, hpa sim.Frontier) []float64 {
-	lowest := math.Inf(1)
-	for _, r := range hpa {
-		lowest = min(lowest, r.ViolationPct)
+// compared returns the requested levels, and the level of the best HPAs if none reaches the bar.
+func compared(levels []float64, hpas sim.Frontier) []float64 {
+	if _, ok := hpas.CostAt(bar); ok || slices.Contains(levels, hpas.Matching(0)) {
+		return levels
 	}
-	if lowest > bar && !slices.Contains(levels, lowest) {
-		levels = append(slices.Clone(levels), lowest)
-	}
-	return levels
+	return append(slices.Clone(levels), hpas.Matching(0))
 }
 
-func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration) (*simulation, error) {
-	c := cmp.Or(o.Capacity, t.Capacity())
+func (o *simulateOptions) settings(startup time.Duration) sim.Settings {
+	return sim.Settings{StartupSeconds: int(startup / time.Second), DrainSeconds: int(o.Drain / time.Second), Min: o.Min}
+}
+
+// replay compares the autoscalers on a trace. prices are the settings for the predictor's frontier.
+func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration, prices ...float64) (*simulation, error) {
+	c := cmp.Or(o.Capacity, t.Capacity(o.Pods))
 	if !(c > 0) {
 		return nil, errors.New("the test has no load, so the capacity of a pod must be given with --capacity")
 	}
-	s := sim.Settings{StartupSeconds: int(startup / time.Second), DrainSeconds: int(o.Drain / time.Second), Min: o.Min}
-	r := &simulation{Capacity: c, Startup: startup.Seconds(), Oracle: sim.Oracle(t, c, s, 1), settings: s}
-	hpa := func(target float64) sim.Policy { return sim.Reactive(sim.NewHPA(target*c, o.Min)) }
-	plotted := sim.ReplayAll(t, c, s, hpa(o.Target))[0]
-	reactive := policyResult{Name: "hpa", Frontier: sim.Sweep(t, c, s, hpaTargets(), hpa), Plotted: plotted.Score(t, c), ready: plotted.Ready}
-	own, err := o.own(t, c, s)
+	s := o.settings(startup)
+	r := &simulation{Capacity: c, Startup: startup.Seconds(), Oracle: sim.Oracle(t, c, s, 1)}
+	reactive := replayPolicies("hpa", t, c, s, sim.Reactive(s.Rules(), o.Target*c))
+	reactive.Frontier = sim.CheapestHPAs(t, c, s)
+	own, err := o.own(t, c, s, prices...)
 	if err != nil {
 		return nil, err
 	}
@@ -259,6 +303,9 @@ func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration) (*simulati
 		}
 		r.Policies = append(r.Policies, p)
 	}
+	for i := 1; i < len(r.Policies); i++ {
+		r.Policies[i].Matched = matchHPA(r.Policies[i].Plotted, reactive.Frontier)
+	}
 	for _, pct := range compared(o.levels, reactive.Frontier) {
 		level := levelResult{Violated: pct}
 		for _, p := range r.Policies {
@@ -269,10 +316,7 @@ func (o *simulateOptions) replay(t *sim.Trace, startup time.Duration) (*simulati
 			level.Costs = append(level.Costs, cost)
 		}
 		for i, cost := range level.Costs[1:] {
-			var over *float64
-			if hpa := level.Costs[0]; hpa != nil && cost != nil && *hpa > 1 {
-				over = new((*cost - 1) / (*hpa - 1))
-			}
+			over := overhead(cost, level.Costs[0])
 			if i == 0 {
 				level.Overhead = over
 			} else {

@@ -39,10 +39,15 @@ func (r *simulation) print(w io.Writer) error {
 // printShortages shows how deep the shortages are, of which the table of costs counts only the minutes.
 func (r *simulation) printShortages(w io.Writer) error {
 	out := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	_, _ = fmt.Fprint(out, "\nwith its usual setting\tcost\tminutes short\tload not served\tin the worst tick\t\n")
+	_, _ = fmt.Fprint(out, "\nwith its usual setting\tcost\tminutes short\tload not served\tin the worst tick\tcheapest equal hpa\toverhead / its\t\n")
 	for _, p := range r.Policies {
 		s := p.Plotted
-		_, _ = fmt.Fprintf(out, "%s\t%.3f\t%.2f %%\t%.3f %%\t%.0f %%\t\n", p.Name, s.BilledPodHours/r.Oracle.BilledPodHours, s.ViolationPct, 100*s.Overload, 100*s.Deepest)
+		_, _ = fmt.Fprintf(out, "%s\t%.3f\t%.2f %%\t%.3f %%\t%.0f %%\t", p.Name, s.CostVsOracle, s.ViolationPct, 100*s.Overload, 100*s.Deepest)
+		if m := p.Matched; m != nil {
+			_, _ = fmt.Fprintf(out, "%.3f at %.2f %%\t%s\t\n", m.Cost, m.Violated, optional(m.Overhead))
+		} else {
+			_, _ = fmt.Fprint(out, "\t\t\n")
+		}
 	}
 	_, _ = fmt.Fprintln(out)
 	return out.Flush()
@@ -66,24 +71,14 @@ func printOverheads(w io.Writer, all []*simulation) error {
 	}
 	for _, s := range order {
 		if n[s] > 1 {
-			_, _ = fmt.Fprintf(w, "pods start in %.0f s: overhead / hpa's, geometric mean over %.0f series: %.3f\n", s, n[s], math.Exp(sums[s]/n[s]))
+			_, _ = fmt.Fprintf(w, "pods start in %.0f s: overhead with the usual setting / the cheapest equal hpa's, geometric mean over %.0f series: %.3f\n", s, n[s], math.Exp(sums[s]/n[s]))
 		}
 	}
 	return err
 }
 
-// headline returns the overhead at the bar, or at the lowest percentage that the HPA
-// reaches.
-func (r *simulation) headline() *float64 {
-	var best *float64
-	lowest := math.Inf(1)
-	for _, l := range r.Levels {
-		if l.Overhead != nil && l.Violated >= bar && l.Violated < lowest {
-			best, lowest = l.Overhead, l.Violated
-		}
-	}
-	return best
-}
+// headline returns the overhead of the predictor with its default setting.
+func (r *simulation) headline() *float64 { return r.Policies[1].Matched.Overhead }
 
 func optional(v *float64) string {
 	if v == nil {

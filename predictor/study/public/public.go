@@ -91,7 +91,7 @@ func Values(t testing.TB, name string) []float64 {
 // Trace reads one trace.
 func Trace(t testing.TB, name string, c TraceConfig) *sim.Trace {
 	t.Helper()
-	trace, err := sim.NewTrace(name, Values(t, name), c.Step, c.Test, []int{c.Day, c.Week})
+	trace, err := sim.NewTrace(name, Values(t, name), c.Step, c.Test, []int{c.Day, c.Week}, sim.DefaultNoise)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"time"
 
+	"github.com/barrage-im/barrage/predictor/hpa"
 	"github.com/barrage-im/barrage/predictor/study/public"
 	"github.com/barrage-im/barrage/predictor/study/sim"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -47,7 +49,7 @@ func TestBaselinesOnPublicSeries(t *testing.T) {
 }
 
 func compare(t *testing.T, trace *sim.Trace, s sim.Settings, want baseline) {
-	c := trace.Capacity()
+	c := trace.Capacity(50)
 	if math.Abs(c-want.Capacity) > 1e-6 || trace.Ticks() != want.Ticks {
 		t.Errorf("capacity %v and %d ticks, want %v and %d", c, trace.Ticks(), want.Capacity, want.Ticks)
 	}
@@ -60,7 +62,7 @@ func compare(t *testing.T, trace *sim.Trace, s sim.Settings, want baseline) {
 	var targets []float64
 	for _, r := range want.Policies["hpa_reactive"] {
 		targets = append(targets, r.Target)
-		got := sim.ReplayAll(trace, c, s, sim.Reactive(sim.NewHPA(r.Target*c, s.Min)))[0].Score(trace, c)
+		got := sim.ReplayAll(trace, c, s, referenceHPA(r.Target*c, s))[0].Score(trace, c)
 		got.CostVsOracle = r.CostVsOracle // computed by Sweep, see below
 		got.Deepest = 0                   // the reference program does not report it
 		if got != r.Result {
@@ -68,7 +70,7 @@ func compare(t *testing.T, trace *sim.Trace, s sim.Settings, want baseline) {
 		}
 	}
 	frontier := sim.Sweep(trace, c, s, targets, func(target float64) sim.Policy {
-		return sim.Reactive(sim.NewHPA(target*c, s.Min))
+		return referenceHPA(target*c, s)
 	})
 	for _, pct := range []float64{1, 0.5, 0.1, 0.05} {
 		cost, ok := frontier.CostAt(pct)
@@ -76,6 +78,17 @@ func compare(t *testing.T, trace *sim.Trace, s sim.Settings, want baseline) {
 		if !known || ok != (wanted != nil) || ok && math.Abs(cost-*wanted) > 1e-9 {
 			t.Errorf("cost at %v %%: %v (%v)", pct, cost, ok)
 		}
+	}
+}
+
+// referenceHPA is the reference program's autoscaler. Its window includes both ends, and is empty at the start.
+func referenceHPA(target float64, s sim.Settings) sim.Policy {
+	rules := hpa.Default(s.Min, sim.MaxPods)
+	rules.Down.Window += time.Second
+	controller := hpa.New(rules)
+	controller.Step(-time.Hour, s.Min)
+	return func(v sim.View) int {
+		return controller.Step(time.Duration(v.Tick)*hpa.Period, v.Replicas, hpa.Metric{Value: v.Metric, Target: target})
 	}
 }
 

@@ -28,8 +28,34 @@ func NewFrontier(t *Trace, capacity float64, s Settings, replays []Replayed) Fro
 		r.CostVsOracle = round(r.BilledPodHours/best.BilledPodHours, 4)
 		f = append(f, r)
 	}
-	slices.SortStableFunc(f, func(a, b Result) int { return cmp.Compare(a.BilledPodHours, b.BilledPodHours) })
+	slices.SortStableFunc(f, byCost)
 	return f
+}
+
+func byCost(a, b Result) int { return cmp.Compare(a.BilledPodHours, b.BilledPodHours) }
+
+// efficient drops the results for which a cheaper one serves as well.
+func (f Frontier) efficient() (kept Frontier) {
+	for _, r := range slices.SortedStableFunc(slices.Values(f), byCost) {
+		if len(kept) == 0 || r.ViolationPct < kept[len(kept)-1].ViolationPct {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}
+
+// sameService is the factor by which violations may differ and still count as equal. Where shortages cannot be
+// avoided, an HPA can double its cost to save one minute in fifty, and that setting would flatter any rival.
+const sameService = 1.1
+
+// Matching returns the percentage of violated minutes at which the frontier is compared with a rival that has pct. If
+// no setting serves as well as the rival, the best one sets the level.
+func (f Frontier) Matching(pct float64) float64 {
+	lowest := math.Inf(1)
+	for _, r := range f {
+		lowest = min(lowest, r.ViolationPct)
+	}
+	return round(sameService*max(pct, lowest), 4)
 }
 
 // CostAt returns the lowest cost, relative to the oracle's, at which at most pct % of the

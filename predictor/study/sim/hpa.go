@@ -2,47 +2,60 @@ package sim
 
 import (
 	"math"
-	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/predictor/hpa"
 )
 
-// An HPA simulates autoscaling/v2 with one External or Object metric, an AverageValue
-// target and the default behaviour: a tolerance of 10 %; scale-up by at most 100 % or 4
-// pods in 15 s; scale-down to the highest recommendation of the last 300 s.
-type HPA struct {
-	target   float64 // load per pod
-	min, max int
-	recent   []int // recommendations, the newest last
+// MaxPods is the upper bound of the simulated autoscalers.
+const MaxPods = 100_000
+
+// Rules returns the rules that a fleet and the chart render in the predictor's mode publish.
+func (s Settings) Rules() hpa.Rules { return hpa.Predictive(s.Min, MaxPods) }
+
+// Reactive is an HPA alone, with a target for the load per pod.
+func Reactive(rules hpa.Rules, target float64) Policy {
+	controller := hpa.New(rules)
+	return func(v View) int {
+		return controller.Step(time.Duration(v.Tick)*hpa.Period, v.Replicas, hpa.Metric{Value: v.Load, Target: target})
+	}
 }
 
-const (
-	hpaTolerance     = 0.1
-	hpaStabilization = 300 / TickSeconds
-	hpaMax           = 100_000
-)
-
-// NewHPA returns an HPA with this target load per pod.
-func NewHPA(target float64, minPods int) *HPA {
-	return &HPA{target: target, min: minPods, max: hpaMax}
+// Predictive is a predictor next to an HPA, as they are deployed. plan returns the number of pods that the predictor
+// wants. It raises the replicas to that number, and the HPA gets it as a second metric. Only the HPA removes pods.
+func Predictive(rules hpa.Rules, target float64, plan Policy) Policy {
+	controller := hpa.New(rules)
+	return func(v View) int {
+		planned := plan(v)
+		raised := max(v.Replicas, min(planned, rules.Max))
+		return controller.Step(time.Duration(v.Tick)*hpa.Period, raised, hpa.Metric{Value: v.Load, Target: target}, hpa.Metric{Value: float64(planned), Target: 1})
+	}
 }
 
-// Step makes one decision. usage is the total of the metric, replicas the current scale.
-func (h *HPA) Step(usage float64, replicas int) int {
-	n := replicas
-	want := n
-	if math.Abs(usage/(h.target*float64(n))-1) > hpaTolerance {
-		want = int(math.Ceil(usage / h.target))
+// Pods returns the number of pods for a load. A load that was computed from a number of pods gives that number again.
+func Pods(load, perPod float64) int { return int(min(math.Ceil(load/perPod-1e-9), MaxPods)) }
+
+// Targets returns the utilisations at which an HPA is replayed.
+func Targets() []float64 {
+	return []float64{.4, .45, .5, .55, .6, .65, .7, .75, .8, .825, .85, .875, .9, .925, .95, 1}
+}
+
+// CheapestHPAs returns the frontier of HPAs with the default tolerance. It tries each target with Kubernetes' default
+// behavior and with the rendered one, on the newest load and on the mean of a minute.
+func CheapestHPAs(t *Trace, capacity float64, s Settings) Frontier {
+	var all Frontier
+	for _, rules := range []hpa.Rules{hpa.Default(s.Min, MaxPods), s.Rules()} {
+		newest := func(target float64) Policy { return Reactive(rules, target*capacity) }
+		all = append(all, Sweep(t, capacity, s, Targets(), newest)...)
+		all = append(all, Sweep(t, capacity, s, Targets(), func(target float64) Policy { return averaged(newest(target)) })...)
 	}
-	if len(h.recent) > hpaStabilization {
-		copy(h.recent, h.recent[1:])
-		h.recent = h.recent[:hpaStabilization]
+	return all.efficient()
+}
+
+// averaged gives a policy the mean load of the last minute in place of the newest.
+func averaged(p Policy) Policy {
+	return func(v View) int {
+		v.Load = v.Metric
+		return p(v)
 	}
-	h.recent = append(h.recent, want)
-	if want < n {
-		// Scale down to the highest recommendation of the window, but never up.
-		want = min(slices.Max(h.recent), n)
-	}
-	if want > n {
-		want = min(want, max(2*n, n+4))
-	}
-	return min(max(want, h.min), h.max)
 }

@@ -27,6 +27,7 @@ var made = map[string]func(r *rand.Rand, y []float64){
 	"raids":    raids,
 	"shows":    shows,
 	"spikes":   spikes,
+	"viewers":  viewers,
 }
 
 // MadeKinds returns the kinds of load that Made generates.
@@ -55,8 +56,12 @@ func Made(kind string, seed uint64) ([]float64, error) {
 	r := rand.New(rand.NewPCG(seed, 20))
 	y := make([]float64, madeDays*aDay)
 	fill(r, y)
+	groups := 0.02
+	if kind == "viewers" {
+		groups = 0 // it has its own, slower noise
+	}
 	for i, v := range y { // users arrive independently, and sometimes in small groups
-		y[i] = math.Round(max(0, v*math.Exp(0.02*r.NormFloat64())+math.Sqrt(v)*r.NormFloat64()))
+		y[i] = math.Round(max(0, v*math.Exp(groups*r.NormFloat64())+math.Sqrt(v)*r.NormFloat64()))
 	}
 	return y, nil
 }
@@ -148,6 +153,18 @@ func spikes(r *rand.Rand, y []float64) {
 		for i := at; i < until; i++ {
 			y[i] *= size
 		}
+	}
+}
+
+// viewers is the smooth audience of a large site: a peak in the evening, a smaller one at noon, more towards the
+// weekend, and a random drift of about 5 % that lasts for hours.
+func viewers(r *rand.Rand, y []float64) {
+	night, noon, peak := drawn(r, 0.15, 0.4), drawn(r, 0.1, 0.3), drawn(r, 19, 22)
+	drift := 0.0
+	for i := range y {
+		drift = 0.997*drift + 0.004*r.NormFloat64()
+		weekend := 1 + 0.2*wave(i/7, 20)
+		y[i] = 600_000 * (night + math.Pow(wave(i, peak), 2) + noon*math.Pow(wave(i, 12.5), 16)) * weekend * math.Exp(drift)
 	}
 }
 

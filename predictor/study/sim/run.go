@@ -15,6 +15,7 @@ type Settings struct {
 // A View is the input of a policy at a tick. It has no data from after the tick.
 type View struct {
 	Tick     int     // number since the beginning of the test
+	Load     float64 // of the previous tick
 	Metric   float64 // mean load of the previous four ticks
 	Step     float64 // mean load of the step that has just ended
 	StepDone bool    // a step has just ended, so Step is valid
@@ -22,27 +23,8 @@ type View struct {
 	Ready    int
 }
 
-// A Policy returns the wanted number of replicas; if ok is false, the number does not
-// change.
-type Policy func(v View) (replicas int, ok bool)
-
-// Reactive is the HPA alone.
-func Reactive(h *HPA) Policy {
-	return func(v View) (int, bool) { return h.Step(v.Metric, v.Replicas), true }
-}
-
-// Predictive is the HPA with two metrics: the current load, and the load for which a
-// predictor wants capacity. The higher recommendation counts. If the predictor has no
-// response (ok is false), the HPA uses only the current load.
-func Predictive(h *HPA, load func(v View) (x float64, ok bool)) Policy {
-	return func(v View) (int, bool) {
-		usage := v.Metric
-		if x, ok := load(v); ok && x > usage {
-			usage = x
-		}
-		return h.Step(usage, v.Replicas), true
-	}
-}
+// A Policy returns the wanted number of replicas.
+type Policy func(v View) int
 
 // A Result has the scores of a replay, rounded like those of the reference program.
 type Result struct {
@@ -75,15 +57,14 @@ func ReplayAll(t *Trace, capacity float64, s Settings, policies ...Policy) []Rep
 	}
 	for i := range t.Ticks() {
 		j := t.First + i
+		v := View{Tick: i, Load: t.Load[j-1], Metric: t.Metric(j)}
+		v.Step, v.StepDone = t.Completed(j)
 		for k, policy := range policies {
 			r := &all[k]
 			f := r.Fleet
 			f.Tick(j)
-			v := View{Tick: i, Metric: t.Metric(j), Replicas: f.Replicas(), Ready: f.Ready()}
-			v.Step, v.StepDone = t.Completed(j)
-			if want, ok := policy(v); ok {
-				f.Scale(j, max(s.Min, want))
-			}
+			v.Replicas, v.Ready = f.Replicas(), f.Ready()
+			f.Scale(j, max(s.Min, policy(v)))
 			r.Ready[i], r.Billed[i] = f.Ready(), f.Billed()
 		}
 	}

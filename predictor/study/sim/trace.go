@@ -21,9 +21,12 @@ type Trace struct {
 	PerStep     int       // ticks per step
 }
 
-// NewTrace returns a trace of steps; the last "test" steps are replayed. Noise of 2 % is
-// added to the ticks, with the name as the seed.
-func NewTrace(name string, steps []float64, stepSeconds, test int, seasons []int) (*Trace, error) {
+// DefaultNoise is the noise of the reference program, which suits counts of requests.
+const DefaultNoise = 0.02
+
+// NewTrace returns a trace of steps; the last "test" steps are replayed. Each tick differs
+// at random by a share of about noise, with the name as the seed.
+func NewTrace(name string, steps []float64, stepSeconds, test int, seasons []int, noise float64) (*Trace, error) {
 	per := stepSeconds / TickSeconds
 	switch {
 	case stepSeconds%TickSeconds != 0 || per < 1:
@@ -46,7 +49,7 @@ func NewTrace(name string, steps []float64, stepSeconds, test int, seasons []int
 	}
 	random := newNoise(crc32.ChecksumIEEE([]byte(name)))
 	for j := range t.Load {
-		t.Load[j] = max(0, between(steps, float64(stepSeconds), float64(j*TickSeconds))*math.Exp(0.02*random.normal()))
+		t.Load[j] = max(0, between(steps, float64(stepSeconds), float64(j*TickSeconds))*math.Exp(noise*random.normal()))
 	}
 	return t, nil
 }
@@ -90,14 +93,14 @@ func (t *Trace) Completed(j int) (mean float64, ok bool) {
 // Ticks returns the number of ticks that are replayed.
 func (t *Trace) Ticks() int { return len(t.Load) - t.First }
 
-// Capacity returns the load per pod for which the 99th percentile of the test needs 50
-// pods.
-func (t *Trace) Capacity() float64 {
+// Capacity returns the load per pod for which the 99th percentile of the test needs this
+// number of pods.
+func (t *Trace) Capacity(pods int) float64 {
 	sorted := slices.Sorted(slices.Values(t.Load[t.First:]))
 	at := 0.99 * float64(len(sorted)-1)
 	i := int(at)
 	if i+1 >= len(sorted) {
-		return sorted[i] / 50
+		return sorted[i] / float64(pods)
 	}
-	return (sorted[i] + (at-float64(i))*(sorted[i+1]-sorted[i])) / 50
+	return (sorted[i] + (at-float64(i))*(sorted[i+1]-sorted[i])) / float64(pods)
 }
