@@ -38,7 +38,7 @@ type Observer struct {
 
 	// Owned by Run.
 	before  *region.View // the last view without a new drill; nil: there was none yet
-	newest  uint64       // id of the newest drill that was seen
+	newest  int64        // when the newest drill that was seen began; ids can repeat after a restore
 	current *timeline    // nil: no drill is being watched
 	unsent  []*rpc.DrillReport
 }
@@ -64,7 +64,7 @@ func (o *Observer) observe(ctx context.Context) {
 		return
 	}
 	d := s.State.GetDrill()
-	if d.GetId() > o.newest {
+	if d.GetDayMs() > o.newest {
 		if o.current != nil {
 			o.finish(o.current.report(service.VerdictUnknown, "the next drill began before the cluster was seen to recover"))
 		}
@@ -73,7 +73,7 @@ func (o *Observer) observe(ctx context.Context) {
 			o.current = next
 		}
 	}
-	o.before, o.newest = s.View, max(o.newest, d.GetId())
+	o.before, o.newest = s.View, max(o.newest, d.GetDayMs())
 	if o.current == nil {
 		return
 	}

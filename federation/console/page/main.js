@@ -607,7 +607,9 @@ function region({ name, state: state2, clients, edges, failover, obstacles, pred
     el(
       "div",
       {},
-      predictors.length ? predictors.map(forecastGraph) : empty("No forecast. It needs a predictor, and a federation process that names it in its setting predictors.")
+      predictors.length ? predictors.map(forecastGraph) : empty(
+        "No predictor has reported yet. If this stays so, check the setting “predictors” and the log of this region's federation processes."
+      )
     )
   );
 }
@@ -720,7 +722,7 @@ var FAULTS = {
 };
 function describe({ part, name, other, delay_ms, for_ms, reason }) {
   const link = `The link between ${name} and ${other}`;
-  const fault = { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ?? `${name} (${part}) off the network`;
+  const fault = { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ?? `${part === "core" ? "Core node" : capital(part)} ${name} off the network`;
   return `${fault} for ${duration(for_ms)}${reason ? `: ${reason}` : ""}`;
 }
 function start2(regions) {
@@ -914,7 +916,11 @@ function drillsPage(life) {
     drillsPanel("Now", watchDrill(life), watchRegions(life)),
     panel("Results", source, ({ drills, kept }) => {
       if (!kept) return empty("Results are kept from level 4 of the cluster on: see barrage core level.");
-      return drills.length ? drills.map(record) : empty("There are no results yet.");
+      if (drills.length === 0) return empty("There are no results yet.");
+      return [
+        drills.map(record),
+        note("A timeline shows when a change was seen, which can be several seconds after it happened.")
+      ];
     })
   ];
 }

@@ -55,7 +55,9 @@ function region({ name, state, clients, edges, failover, obstacles, predictors }
       {},
       predictors.length
         ? predictors.map(forecastGraph)
-        : empty("No forecast. It needs a predictor, and a federation process that names it in its setting predictors."),
+        : empty(
+            "No predictor has reported yet. If this stays so, check the setting “predictors” and the log of this region's federation processes.",
+          ),
     ),
   );
 }

@@ -58,7 +58,11 @@ export function drillsPage(life: AbortSignal) {
     drillsPanel("Now", watchDrill(life), watchRegions(life)),
     panel("Results", source, ({ drills, kept }) => {
       if (!kept) return empty("Results are kept from level 4 of the cluster on: see barrage core level.");
-      return drills.length ? drills.map(record) : empty("There are no results yet.");
+      if (drills.length === 0) return empty("There are no results yet.");
+      return [
+        drills.map(record),
+        note("A timeline shows when a change was seen, which can be several seconds after it happened."),
+      ];
     }),
   ];
 }

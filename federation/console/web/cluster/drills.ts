@@ -3,7 +3,7 @@ import { change, get } from "../api.ts";
 import { may } from "../session.ts";
 import { act, ask } from "../ui/dialog.ts";
 import { type Child, el, fill } from "../ui/dom.ts";
-import { duration, SECOND } from "../ui/format.ts";
+import { capital, duration, SECOND } from "../ui/format.ts";
 import { panel, Source } from "../ui/live.ts";
 import { button, buttons, empty, field, input, note, select, tag } from "../ui/parts.ts";
 import type { Region, Regions } from "./regions.ts";
@@ -31,7 +31,8 @@ const FAULTS = {
 export function describe({ part, name, other, delay_ms, for_ms, reason }: Drill) {
   const link = `The link between ${name} and ${other}`;
   const fault =
-    { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ?? `${name} (${part}) off the network`;
+    { partition: `${link} cut`, slow: `${link} slowed by ${delay_ms} ms` }[part] ??
+    `${part === "core" ? "Core node" : capital(part)} ${name} off the network`;
   return `${fault} for ${duration(for_ms)}${reason ? `: ${reason}` : ""}`;
 }
 

@@ -244,6 +244,8 @@ await run(async () => {
     await page.getByLabel("Length").fill("120");
     await confirm(page, "Start the drill");
     await says(region(page, "ap", ".bad"), /^down$/);
+    await says(region(page, "ap", ".bad"), "This is a drill");
+    assert.equal(await region(page, "eu").getByText("drill").count(), 0);
     await clients(page, /^2$/);
     assert.equal(await region(page, "ap").locator("dd").first().textContent(), "–");
     await button(region(page, "ap"), "Lose").click();
