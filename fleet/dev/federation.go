@@ -72,6 +72,8 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 		}
 	}
 	if cfg.Demo {
+		f.wan.link.Bypass.Store(true) // forming the cluster takes dozens of round trips, while the user waits
+		defer f.wan.link.Bypass.Store(false)
 		f.demo = &demoParts{}
 		if err := f.demo.listen(f); err != nil {
 			return nil, fmt.Errorf("demo: %w", err)

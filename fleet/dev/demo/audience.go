@@ -3,12 +3,14 @@ package demo
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 const (
@@ -78,8 +80,15 @@ func (a *audience) join(ctx context.Context, home int) *client.Client {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	user := fmt.Sprint("sample-viewer-", a.users.Add(1))
+	// An edge names the others only when a client connects, and it may not know them yet.
+	var endpoints []string
+	for _, r := range slices.Concat(a.cfg.Regions[home:], a.cfg.Regions[:home]) {
+		endpoints = append(endpoints, r.Edge)
+	}
+	others := endpoints[1:]
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	c, err := client.Dial(ctx, client.Config{
-		Endpoints: []string{a.cfg.Regions[home].Edge}, // the edge names the others
+		Endpoints: endpoints,
 		Token:     func(context.Context) (string, error) { return a.cfg.Token(user) },
 	})
 	if err == nil {
@@ -100,7 +109,7 @@ func (a *audience) runClock(ctx context.Context) {
 			home = (home + 1) % len(a.cfg.Regions)
 			if viewers := a.of(home); len(viewers) > 0 && a.cfg.Regions[home].accepts() {
 				// The next second makes up for a failure.
-				_ = viewers[0].PublishAsync(clockRoom, client.Message{Text: time.Now().Format(time.TimeOnly)}, func(client.Ack, error) {})
+				_ = viewers[0].PublishAsync(clockRoom, client.Message{Text: human.Time(time.Now())}, func(client.Ack, error) {})
 				return
 			}
 		}

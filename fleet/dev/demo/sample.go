@@ -18,8 +18,8 @@ const (
 	swing          = 12
 	noise          = 1.0
 	period         = 40 * time.Minute
-	sampleLength   = 48 * time.Hour
-	viewersPerEdge = 20 // what the predictors plan with
+	sampleLength   = 6 * time.Hour // learning days would keep a small machine busy for many seconds
+	viewersPerEdge = 20            // what the predictors plan with
 )
 
 // sampleViewers returns the size of a region's audience. It is the same throughout a minute.

@@ -4,6 +4,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,6 +15,9 @@ const readSize = 16 << 10
 type Link struct {
 	Send    time.Duration // delay of the data that is written to a wrapped connection
 	Receive time.Duration // delay of the data that is read from it
+
+	// Bypass turns the delays off while it is true. It may be changed at any time.
+	Bypass atomic.Bool
 
 	relays sync.WaitGroup
 
@@ -58,7 +62,11 @@ func (l *Link) relay(dst, src net.Conn, delay time.Duration) {
 	for {
 		n, err := src.Read(buffer)
 		if n > 0 {
-			_, _ = line.Write(out, buffer[:n], delay) // fails only after Stop
+			wait := delay
+			if l.Bypass.Load() {
+				wait = 0
+			}
+			_, _ = line.Write(out, buffer[:n], wait) // fails only after Stop
 		}
 		if err != nil {
 			break

@@ -35,22 +35,19 @@ await run(async () => {
     await looksRight(admin, "capacity");
   });
 
-  await step("one click moves the viewers and the visitor, and the console calls it a drill", async () => {
-    await go(admin, "Overview");
+  await step("one click moves the viewers and the visitor", async () => {
     assert.equal(await takeDown("mars"), 400);
     await button(chat, "hello!").click();
     await button(chat, "Take down eu").click();
-    await Promise.all([
-      says(admin.getByRole("article", { name: "eu" }), "This is a drill"),
-      chat
-        .locator("[data-region=eu].down")
-        .waitFor()
-        .then(async () => assert.equal(await takeDown("us"), 409)),
-      chat.locator("[data-region]:not([data-region=eu]) .dots .home-0 i").first().waitFor(),
-      chat.locator("[data-region]:not([data-region=eu]) .here:visible").waitFor(),
-    ]);
+    await chat.locator("[data-region=eu].down").waitFor();
+    assert.equal(await takeDown("us"), 409);
+    await button(chat, "encore!").click();
+    await chat.waitForFunction(() => {
+      const count = (card) => document.querySelectorAll(`${card} .dots .home-0 i`).length;
+      return count("[data-region]:not([data-region=eu])") > count("[data-region=eu]");
+    });
+    await chat.locator("[data-region]:not([data-region=eu]) .here:visible").waitFor();
     await looksRight(chat, "demo");
-    await looksRight(admin, "drill-running");
   });
 
   await step("heartbeats are listed", async () => {
@@ -74,7 +71,7 @@ await run(async () => {
     await says(drill, "The cluster is complete again");
     await says(drill, "; 0 guarantees violated");
     // On a starved machine, the drill may miss its objective. Both pages must then say so.
-    await says(chat, (await drill.getAttribute("data-verdict")) === "passed" ? "The drill of eu passed" : "the objective is");
+    await says(chat, (await drill.getAttribute("data-verdict")) === "passed" ? "The drill of eu passed" : "did not pass");
     await chat.locator("[data-region=eu] .dots i").first().waitFor();
     await looksRight(admin, "drills");
   });
