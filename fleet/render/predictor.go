@@ -21,7 +21,9 @@ func (c *cluster) predictorProcess() *process {
 	own, _ := lookUp(c.f.Process(c.c, "predictor").Config, "demand.prometheus").(string)
 	if address := cmp.Or(own, c.f.Predictor.Prometheus); address != "" {
 		edges := c.edgeMatchers()
-		plan["ready"] = "count(barrage_edge_connections{" + edges + "})"
+		if !c.customLoad() {
+			plan["ready"] = "count(barrage_edge_connections{" + edges + "})"
+		}
 		demand = object{
 			"prometheus": address, "query": "sum(barrage_edge_connections{" + edges + "})",
 			// An edge that has not started yet is not missing. Without the label pod, nothing is checked.

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops/config"
 )
 
 // edgeMatchers select this cluster's edges in a Prometheus that may see other clusters too. The
@@ -22,9 +23,30 @@ func (c *cluster) edgeMatchers() string {
 	return matchers
 }
 
+// customLoad reports whether the user defines the load, so that its unit and its labels are not known.
+func (c *cluster) customLoad() bool {
+	own := c.f.Process(c.c, "predictor")
+	for _, key := range []string{"demand.query", "demand.prometheus", "plan.per_pod"} {
+		name := config.Variable(key)
+		if _, set := own.Env[name]; set || own.SecretEnv[name] != "" {
+			return true
+		}
+	}
+	return lookUp(own.Config, "demand.query") != nil
+}
+
+// predictorSets reports whether the user gives a key of the predictor this value.
+func (c *cluster) predictorSets(key, value string) bool {
+	own := c.f.Process(c.c, "predictor")
+	if text, set := own.Env[config.Variable(key)]; set {
+		return text == value
+	}
+	return fmt.Sprint(lookUp(own.Config, key)) == value
+}
+
 // scaledHPA returns the name of the HPA for which the predictor adds edges; empty if it adds none.
 func (c *cluster) scaledHPA() string {
-	if c.f.Predictor.Mode != "publish" {
+	if c.f.Predictor.Mode != "publish" || c.predictorSets("lease.name", "") {
 		return ""
 	}
 	return map[string]string{spec.Adapter: "edge", spec.KEDA: "keda-hpa-edge"}[c.c.Autoscaler]
@@ -35,14 +57,12 @@ func (c *cluster) scalingSettings(prometheus bool) object {
 	settings := object{"state_config_map": "predictor-history"}
 	setText(settings, "scale.hpa", c.scaledHPA())
 	// With the user's own query or without a load per pod, CPU time cannot be converted to the load.
-	own := c.f.Process(c.c, "predictor")
-	if lookUp(own.Config, "demand.query") != nil || own.Env["BARRAGE_DEMAND_QUERY"] != "" ||
-		fmt.Sprint(lookUp(own.Config, "plan.per_pod")) == "0" || own.Env["BARRAGE_PLAN_PER_POD"] == "0" {
+	if c.customLoad() || c.predictorSets("plan.per_pod", "0") {
 		return settings
 	}
 	request := resource.MustParse(c.f.Edge.CPU)
 	settings["cpu.per_pod"] = float64(request.MilliValue()*cpuTarget) / (1000 * 100)
-	if prometheus {
+	if prometheus && !c.predictorSets("demand.prometheus", "") {
 		settings["cpu.query"] = "sum(rate(process_cpu_seconds_total{" + c.edgeMatchers() + `,pod=~"edge-.*"}[2m]))`
 	}
 	return settings

@@ -16,11 +16,18 @@ func TestPredictorFollowsAutoscaler(t *testing.T) {
 
 		"mode: publish, config: {scale: {hpa: ''}, cpu: {per_pod: 0}}": {},
 		"config: {plan: {per_pod: 0}}":                                 {},
+		"mode: publish, config: {lease: {name: ''}}":                   {"", 0.7},
+
+		"prometheus: 'http://prometheus:9090', config: {demand: {prometheus: '', dns: 'edges:8090'}}": {"", 0.7},
+		"config: {demand: {dns: ''}}, env: {BARRAGE_DEMAND_PROMETHEUS: 'http://prometheus:9090'}":     {},
+		"prometheus: 'http://prometheus:9090', env: {BARRAGE_DEMAND_QUERY: sum(viewers)}":             {},
 	} {
-		cfg, _ := predictorOf(t, render(t, fleet(t, "core:\n", "predictor: {"+settings+"}\ncore:\n")), "eu-1")
-		if cfg.Scale.HPA != want.hpa || cfg.CPU.PerPod != want.cores {
-			t.Errorf("%s: HPA %q and %v cores, want %v", settings, cfg.Scale.HPA, cfg.CPU.PerPod, want)
-		}
+		t.Run(settings, func(t *testing.T) {
+			cfg, _ := predictorOf(t, render(t, fleet(t, "core:\n", "predictor: {"+settings+"}\ncore:\n")), "eu-1")
+			if cfg.Scale.HPA != want.hpa || cfg.CPU.PerPod != want.cores {
+				t.Errorf("HPA %q and %v cores, want %v", cfg.Scale.HPA, cfg.CPU.PerPod, want)
+			}
+		})
 	}
 }
 
@@ -31,5 +38,13 @@ func TestPredictorQueriesOnlyItsCluster(t *testing.T) {
 		if !strings.Contains(query, `barrage_cluster=~"eu-2|"`) {
 			t.Errorf("%q also selects other clusters", query)
 		}
+	}
+}
+
+// A Prometheus that needs another query may not have the fleet's labels.
+func TestOwnQueryKeepsDefaultPodCount(t *testing.T) {
+	cfg, _ := predictorOf(t, render(t, fleet(t, "core:\n", "predictor: {prometheus: 'http://prometheus:9090', config: {demand: {query: sum(viewers)}}}\ncore:\n")), "eu-1")
+	if strings.Contains(cfg.Plan.Ready, "namespace") {
+		t.Errorf("plan.ready is %q", cfg.Plan.Ready)
 	}
 }

@@ -6,6 +6,14 @@
 {{- print "{" $edges "}" }}
 {{- end }}
 
+{{- /* Not empty if the user defines the load, so that its unit and its labels are not known. */}}
+{{- define "barrage.predictor.customLoad" }}
+{{- if ((.Values.predictor.config).demand).query }}true{{ end }}
+{{- range .Values.predictor.env }}
+{{- if has .name (list "BARRAGE_DEMAND_QUERY" "BARRAGE_DEMAND_PROMETHEUS" "BARRAGE_PLAN_PER_POD") }}true{{ end }}
+{{- end }}
+{{- end }}
+
 {{- /* These are variables, because an older image refuses unknown keys. The user's keys replace them. */}}
 {{- define "barrage.predictor.env" }}
 {{- $p := .Values.predictor }}
@@ -18,7 +26,7 @@
 {{- end }}
 {{- /* With the user's own query or without a load per pod, CPU time cannot be converted to the load. */}}
 {{- $request := (.Values.edge.resources.requests).cpu | default .Values.edge.resources.limits.cpu }}
-{{- if and $request (not ($own.demand).query) (ne (toString ($own.plan).per_pod) "0") }}
+{{- if and $request (not (include "barrage.predictor.customLoad" .)) (ne (toString ($own.plan).per_pod) "0") }}
 {{- if not (hasKey ($own.cpu | default dict) "per_pod") }}
 {{- $cores := divf (toString $request | trimSuffix "m") (ternary 1000 1 (toString $request | hasSuffix "m")) }}
 - {name: BARRAGE_CPU_PER_POD, value: {{ mulf $cores (include "barrage.cpuTarget" .) 0.01 | quote }}}
@@ -47,7 +55,7 @@ plan:
   lead: 1m30s
   per_pod: {{ int .Values.edge.perPod }}
   max: {{ mul .Values.edge.perPod .Values.edge.maxReplicas }}
-  {{- if $p.prometheus }}
+  {{- if and $p.prometheus (not (include "barrage.predictor.customLoad" .)) }}
   ready: count(barrage_edge_connections{{ $edges }})
   {{- end }}
 lease: {name: {{ $name }}-predictor}

@@ -113,11 +113,24 @@ func facts(path string, v any) (lines []string) {
 	return lines
 }
 
+// environ returns the variables of a container that have a literal value.
+func environ(container any) (list []string) {
+	env, _ := at(container, "env").([]any)
+	for _, e := range env {
+		if value, ok := at(e, "value").(string); ok && !strings.Contains(value, "$(") {
+			list = append(list, fmt.Sprint(at(e, "name"), "=", value))
+		}
+	}
+	return list
+}
+
 func TestProcessesAcceptTheirConfigurations(t *testing.T) {
 	need.Tier(t, need.Slow)
 	cases := []string{
 		"", read(t, "testdata/everything.yaml"), "predictor: {enabled: true, autoscaler: adapter}",
 		"{core: {replicas: 1}, federation: {replicas: 0}, predictor: {enabled: true}, keys: {create: false}, edge: {autoscaling: false, api: {enabled: false}}}",
+		"predictor: {enabled: true, config: {demand: {dns: ''}}, env: [{name: BARRAGE_DEMAND_PROMETHEUS, value: 'http://prometheus:9090'}]}",
+		"predictor: {enabled: true, env: [{name: BARRAGE_PLAN_PER_POD, value: '0'}]}",
 	}
 	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../docs/guide/helm.md"), -1) {
 		cases = append(cases, example[1])
@@ -136,11 +149,12 @@ func TestProcessesAcceptTheirConfigurations(t *testing.T) {
 			if err := os.WriteFile(dir+"/"+part+".yaml", []byte(at(all["ConfigMap/barrage-"+part], "data", part+".yaml").(string)), 0o600); err != nil {
 				t.Fatal(err)
 			}
+			container := at(all[workload], "spec", "template", "spec", "containers").([]any)[0]
 			var args []string
-			for _, arg := range at(at(all[workload], "spec", "template", "spec", "containers").([]any)[0], "args").([]any)[1:] {
+			for _, arg := range at(container, "args").([]any)[1:] {
 				args = append(args, strings.NewReplacer("$(POD_NAME)", "barrage-"+part+"-0", "/etc/barrage/"+part, dir).Replace(arg.(string)))
 			}
-			_, _, err := config.Load(cfg, args, nil)
+			_, _, err := config.Load(cfg, args, environ(container))
 			if err == nil {
 				err = cfg.Validate()
 			}
