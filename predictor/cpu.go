@@ -51,7 +51,7 @@ type cpuLoad struct {
 	failures int          // in a row
 }
 
-// cpuHold is how long the last CPU time applies while it cannot be read.
+// cpuHold is how long the last CPU time applies while it cannot be read from all edges.
 const cpuHold = 5 * time.Minute
 
 func openCPU(cfg Config, source demand.Source, cost *connectionCost, log *slog.Logger, m *metrics) (c *cpuLoad, err error) {
@@ -76,13 +76,16 @@ func (c *cpuLoad) Close() {
 }
 
 // raise returns the connections or the load by CPU time, whichever is higher. serving is the number of edges that have
-// these connections; 0 if it is not known.
-func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, serving int) float64 {
+// these connections; 0 if it is not known. partial means that some edges could not be read.
+func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, serving int, partial bool) float64 {
 	if c.perCore == 0 {
 		return connections
 	}
 	var err error
-	u := demand.Usage{Edges: serving, Connections: connections}
+	u := demand.Usage{Connections: connections}
+	if !partial { // otherwise the connections are assumed, so their cost cannot be measured
+		u.Edges = serving
+	}
 	if c.edges != nil {
 		u, err = c.edges.Usage()
 	} else {
@@ -93,14 +96,25 @@ func (c *cpuLoad) raise(ctx context.Context, at time.Time, connections float64, 
 	if err != nil {
 		c.failed(err)
 	} else if u.Edges > 0 || u.Cores > 0 {
-		c.failures, c.last = 0, series.Point{At: at, Value: c.convert(u.Cores)}
+		c.failures = 0
 		c.cost.observe(u)
+		lowerBound := partial || u.Connections < connections
+		if load := c.convert(u.Cores); !lowerBound || load >= c.held(at) {
+			c.last = series.Point{At: at, Value: load}
+		}
 	}
-	if at.Sub(c.last.At) > cpuHold {
-		return connections
-	}
-	return max(connections, c.last.Value)
+	return max(connections, c.held(at))
 }
+
+func (c *cpuLoad) held(at time.Time) float64 {
+	if at.Sub(c.last.At) > cpuHold {
+		return 0
+	}
+	return c.last.Value
+}
+
+// resume continues with a stored sample, because the CPU time of an edge is known only from its second reading on.
+func (c *cpuLoad) resume(at time.Time, load float64) { c.last = series.Point{At: at, Value: load} }
 
 // raisePast is raise for a history from Prometheus.
 func (c *cpuLoad) raisePast(ctx context.Context, connections []series.Point, from, end time.Time, step time.Duration) {

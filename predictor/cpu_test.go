@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
 	"github.com/barrage-im/barrage/predictor/demand"
 )
 
@@ -51,6 +53,28 @@ func TestPlanFollowsWhatRunsOutFirst(t *testing.T) {
 			pass(9 * time.Minute)
 			if got := math.Ceil(s.published() / cfg.Plan.PerPod); got != c.show {
 				t.Errorf("%s: %v edges for the show, want %v", name, got, c.show)
+			}
+		})
+	}
+}
+
+// An edge has a CPU rate only from its second reading on, also after one reading has failed.
+func TestUnmeasuredCPUDoesNotLowerLoad(t *testing.T) {
+	for name, usage := range map[string]demand.Usage{"no edge": {}, "one of two edges": {Edges: 1, Cores: 1, Connections: 250}} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg, edges := cpuConfig(), edgesUsing(2, 500)
+			cfg.State = filepath.Join(t.TempDir(), "state")
+			_, stop := begin(t, cfg, edges)
+			pass(10 * time.Minute)
+			stop()
+			edges.usage = usage
+			s, stop := begin(t, cfg, edges)
+			defer stop()
+			for _, want := range []float64{80_000, max(500, 40_000*usage.Cores)} {
+				pass(3 * time.Minute)
+				if got := testutil.ToFloat64(s.m.load); got != want {
+					t.Errorf("%s: the load is %v, want %v", name, got, want)
+				}
 			}
 		})
 	}

@@ -193,10 +193,7 @@ func (s *service) tick(ctx context.Context, at time.Time) {
 	}
 	s.failures, s.retryAt = 0, time.Time{}
 	s.connections = y
-	if s.partial.n > 0 {
-		s.serving = 0 // the connections are assumed, so their cost cannot be measured
-	}
-	y = s.cpu.raise(ctx, of, y, s.serving)
+	y = s.cpu.raise(ctx, of, y, s.serving, s.partial.n > 0)
 	s.m.load.Set(y)
 	if of.Equal(s.due) {
 		s.step(y)
@@ -412,6 +409,7 @@ func (s *service) learn() {
 	s.mu.Unlock()
 	if last := s.history.last(); nothingPublished && !last.IsZero() { // after a restart, continue with the last known load
 		s.connections = s.history.load[s.history.place(last)]
+		s.cpu.resume(last, s.connections)
 		s.publish(last, s.connections)
 		s.mu.Lock()
 		s.unsure = s.unsure || s.cfg.Seed != "" || s.cfg.CPU.PerPod > 0 // the sample may not be a reading of the connections
