@@ -35,6 +35,7 @@ type failoverDemand struct {
 	own   float64 // clients of these edges
 	extra float64 // clients that they should have room for besides; > 0
 	at    time.Time
+	lost  loss // nil for a drain or a reserve
 }
 
 func (d failoverDemand) expired() bool { return time.Since(d.at) > demandLife }
@@ -73,10 +74,10 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 	if cfg.Failover == failoverReserve {
 		extra = d.Reserve
 	}
-	f.recent = slices.DeleteFunc(f.recent, failoverDemand.expired)
-	if own, share := f.lost.observe(time.Now(), demands, cfg.Region); share > 0 {
+	f.recent = slices.DeleteFunc(f.recent, func(d failoverDemand) bool { return d.expired() || d.lost.undone(demands) })
+	if own, share, lost := f.lost.observe(time.Now(), demands, cfg.Region); share > 0 {
 		log.Info("another region no longer serves; adding capacity for its clients", "clients", share)
-		f.recent = append(f.recent, failoverDemand{own * cfg.EventsShare, share * cfg.EventsShare, time.Now()})
+		f.recent = append(f.recent, failoverDemand{own * cfg.EventsShare, share * cfg.EventsShare, time.Now(), lost})
 	}
 	if extra == 0 {
 		return
@@ -84,7 +85,7 @@ func (f *failover) set(demands map[string]headroom.Demand, cfg Config, log *slog
 	if len(f.recent) == 0 {
 		log.Info("capacity for the clients of other regions", "clients", extra, "from_drains", d.Incoming)
 	}
-	f.recent = append(f.recent, failoverDemand{float64(d.Clients) * cfg.EventsShare, float64(extra) * cfg.EventsShare, time.Now()})
+	f.recent = append(f.recent, failoverDemand{float64(d.Clients) * cfg.EventsShare, float64(extra) * cfg.EventsShare, time.Now(), nil})
 }
 
 // addTo raises the load of the announced events, which includes the region's own clients.

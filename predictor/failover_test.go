@@ -63,8 +63,34 @@ func TestLostRegionRaisesFloor(t *testing.T) {
 			{90 * time.Second, after, 600},
 			{time.Second, after, 600},
 			{demandLife, after, 0},
+			{time.Second, after + `,"eu":{"clients":1000}`, 0},
+			{time.Minute, after, 1000},
+			{time.Second, after + `,"eu":{"clients":10}`, 1000},
+			{time.Second, after + `,"eu":{"clients":990}`, 0},
 		} {
 			time.Sleep(c.wait)
+			if _, err := s.feed.failover.update([]byte(`{"regions":{`+c.regions+`}}`), cfg, s.log); err != nil || s.published() != c.want {
+				t.Errorf("report %d: published %v, want %v; %v", i, s.published(), c.want, err)
+			}
+		}
+	})
+}
+
+func TestLossDuringDrainAddsBothRegions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.Region = "us"
+		s := serviceOf(t, cfg, &fake{load: flat})
+		for i, c := range []struct {
+			regions string
+			want    float64
+		}{
+			{`"us":{"clients":100},"ap":{"clients":600},"eu":{"clients":1000}`, 0},
+			{`"us":{"clients":100,"incoming":500},"ap":{"clients":600,"incoming":500}`, 600},
+			{`"us":{"clients":100,"incoming":500},"ap":{"clients":600,"incoming":500}`, 600},
+			{`"us":{"clients":100,"incoming":1000}`, 1700},
+		} {
+			time.Sleep(90 * time.Second)
 			if _, err := s.feed.failover.update([]byte(`{"regions":{`+c.regions+`}}`), cfg, s.log); err != nil || s.published() != c.want {
 				t.Errorf("report %d: published %v, want %v; %v", i, s.published(), c.want, err)
 			}

@@ -22,36 +22,53 @@ type regionReport struct {
 	demands map[string]headroom.Demand
 }
 
-// observe returns the clients that a region had before others were lost, and its share of theirs. It
-// returns each loss once.
-func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand, region string) (own, share float64) {
+// A loss has the clients that the vanished regions had, by region.
+type loss map[string]uint64
+
+// undone reports whether the regions are back with most of their clients. Then only their leases had expired, as
+// they do while edges cannot reach core.
+func (l loss) undone(demands map[string]headroom.Demand) bool {
+	for name, clients := range l {
+		if demands[name].Clients < clients/2 {
+			return false
+		}
+	}
+	return len(l) > 0
+}
+
+// observe returns the clients that a region had before others were lost, and its share of theirs and of those that
+// were being drained. It returns each loss once.
+func (l *lostRegions) observe(now time.Time, demands map[string]headroom.Demand, region string) (own, share float64, lost loss) {
 	current, active := demands[region]
 	if !active {
-		return 0, 0
+		return 0, 0, nil
 	}
-	before, lost := current.Clients, uint64(0)
+	lost = loss{}
+	before, moving := current.Clients, uint64(0)
 	vanished := false // since the previous report
 	for _, r := range l.reports {
 		if now.Sub(r.at) > demandLife {
 			continue
 		}
-		var sum uint64
+		var sum, draining uint64
 		vanished = false
 		for name, d := range r.demands {
+			draining += d.Incoming
 			if _, there := demands[name]; !there {
 				sum += d.Clients
+				lost[name] = max(lost[name], d.Clients)
 				vanished = true
 			}
 		}
 		if sum > 0 {
-			before, lost = min(before, r.demands[region].Clients), max(lost, sum)
+			before, moving = min(before, r.demands[region].Clients), max(moving, sum+draining)
 		}
 	}
 	// Old reports are dropped last, because the failure may also have interrupted the reports.
 	l.reports = slices.DeleteFunc(l.reports, func(r regionReport) bool { return now.Sub(r.at) > lossWindow })
 	l.reports = append(l.reports, regionReport{now, demands})
 	if !vanished {
-		return 0, 0
+		return 0, 0, nil
 	}
-	return float64(before), float64(lost) / float64(len(demands))
+	return float64(before), float64(moving) / float64(len(demands)), lost
 }
