@@ -117,3 +117,11 @@ func TestSoakServerFlagsAreRegions(t *testing.T) {
 		t.Errorf("%v: %+v; want two regions", err, report)
 	}
 }
+
+func TestSoakViewersOnlyRead(t *testing.T) {
+	service := clienttest.New()
+	report, err := soakDuring(t, service, "--clients 1 --viewers 3 --server "+serve(t, service), func() { awaitMessages(t, service, 3) })
+	if err != nil || report.Delivered != 4*report.Sent || report.ViewerSilence == 0 || report.Regions[1].Acknowledged != 0 {
+		t.Errorf("%v: %+v", err, report)
+	}
+}

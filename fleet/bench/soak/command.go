@@ -22,6 +22,7 @@ import (
 type options struct {
 	Regions        regions       `yaml:"server" value:"URLS" help:"URLs of a region's edges (ws, wss, tcp, tcps, quic, https), separated by commas; repeat the flag for each region"`
 	Clients        int           `yaml:"clients" help:"clients, spread over the regions"`
+	Viewers        int           `yaml:"viewers" help:"additional clients that only read; the report has their longest silence"`
 	Rooms          int           `yaml:"rooms" help:"number of rooms; each has clients of every region"`
 	Rate           float64       `yaml:"rate" help:"messages per second and room"`
 	Size           int           `yaml:"size" help:"approximate size of a message's text, in bytes"`
@@ -33,11 +34,10 @@ type options struct {
 	JSON           string        `yaml:"json" value:"FILE" help:"file for the report; - is standard output"`
 	History        string        `yaml:"history" value:"FILE" help:"file for all events that the clients saw, one JSON object per line"`
 
-	filler  string
-	tls     *tls.Config
-	issuer  *Issuer
-	viewers int    // read-only clients, in addition to Clients
-	beside  func() // runs while the clients send messages; may be nil
+	filler string
+	tls    *tls.Config
+	issuer *Issuer
+	beside func() // runs while the clients send messages; may be nil
 }
 
 // Command returns the command "barrage bench soak".
@@ -131,8 +131,10 @@ func (o *options) Validate() error {
 		return errors.New("--server: name at least one edge, such as ws://127.0.0.1:8080/v1/ws")
 	case o.Rooms < 1 || o.Rate <= 0:
 		return errors.New("--rooms and --rate must be above 0")
-	case o.Clients < len(o.Regions.urls)*o.Rooms || o.Clients > maxClients:
-		return fmt.Errorf("--clients %d: use %d, one for each region and room, to %d", o.Clients, len(o.Regions.urls)*o.Rooms, maxClients)
+	case o.Clients < o.minClients() || o.Clients > maxClients:
+		return fmt.Errorf("--clients %d: use %d, one for each region and room, to %d", o.Clients, o.minClients(), maxClients)
+	case o.Viewers < 0 || o.Viewers > maxClients-o.Clients:
+		return fmt.Errorf("--viewers %d: use 0 to %d", o.Viewers, maxClients-o.Clients)
 	case o.Duration <= 0 || o.Duration > maxDuration:
 		return fmt.Errorf("--duration %s: use up to %s", o.Duration, maxDuration)
 	case o.Size > protocol.MaxMessage-maxID:
@@ -141,6 +143,12 @@ func (o *options) Validate() error {
 		return fmt.Errorf("--rate %g in %d rooms is %.1f messages a second for each of %d clients; rooms let a user publish %d", o.Rate, o.Rooms, o.Rate*float64(o.Rooms)/float64(o.Clients), o.Clients, maxUserRate)
 	}
 	return o.Tokens.Check()
+}
+
+// minClients gives each room a publisher, and a publisher or a viewer in every region.
+func (o *options) minClients() int {
+	regions := len(o.Regions.urls)
+	return regions*o.Rooms - min(max(o.Viewers, 0), regions-1)
 }
 
 // maxID is the longest id of a message, in bytes.

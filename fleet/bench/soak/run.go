@@ -26,7 +26,7 @@ func Run(ctx context.Context, cfg Config, beside func()) (*Report, error) {
 	opt := options{
 		Regions: regions{cfg.Regions}, Clients: cfg.Clients * len(cfg.Regions), Rooms: 1, Rate: cfg.Rate, Prefix: cfg.Room,
 		Duration: cfg.Duration, ConnectTimeout: defaultTimeout, tls: cfg.TLS, issuer: cfg.Tokens, beside: beside,
-		viewers: cfg.Viewers * len(cfg.Regions),
+		Viewers: cfg.Viewers * len(cfg.Regions),
 	}
 	return account(ctx, opt, io.Discard)
 }

@@ -139,7 +139,7 @@ func (r *run) age() float64 { return time.Since(r.group.Begin).Seconds() }
 func (r *run) enter(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.opt.ConnectTimeout)
 	defer cancel()
-	members := make([]checked.MemberConfig, r.opt.Clients+r.opt.viewers)
+	members := make([]checked.MemberConfig, r.opt.Clients+r.opt.Viewers)
 	for i := range members {
 		members[i] = r.memberConfig(i)
 	}
@@ -284,6 +284,9 @@ func (rep *Report) print(w io.Writer) error {
 		rep.Sent, rep.Acknowledged, rep.Delivered, rep.Seconds, len(rep.Errors), len(rep.Broken), rep.Reconnects, rep.Moves, rep.P50, rep.P99, rep.Max)
 	for _, g := range rep.Regions {
 		fmt.Fprintf(&b, "  %s: %d acknowledged, %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms\n", g.Server, g.Acknowledged, g.P50, g.P99, g.Silence)
+	}
+	if rep.Viewers > 0 {
+		fmt.Fprintf(&b, "  %d viewers: longest silence %.0f ms\n", rep.Viewers, rep.ViewerSilence)
 	}
 	for _, l := range slices.Concat(rep.Broken, rep.Errors) {
 		fmt.Fprintln(&b, "  "+l)

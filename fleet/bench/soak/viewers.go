@@ -31,12 +31,12 @@ func longestSilences(events []history.Event, from, to time.Duration) map[string]
 
 // reportViewers adds the silences of the read-only clients while the others were publishing.
 func (r *run) reportViewers(rep *Report, began time.Time, elapsed time.Duration) {
-	if r.opt.viewers == 0 {
+	if r.opt.Viewers == 0 {
 		return
 	}
 	from := began.Sub(r.group.Begin)
 	silences := longestSilences(r.group.History.Events(), from, from+elapsed)
-	rep.Viewers = r.opt.viewers
+	rep.Viewers = r.opt.Viewers
 	for i := r.opt.Clients; i < len(r.group.Members); i++ {
 		silence := float64(silences[r.group.Members[i].Name].Milliseconds())
 		region := &rep.Regions[i%len(rep.Regions)]
