@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	regions "github.com/barrage-im/barrage/federation/region"
 	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -179,7 +181,8 @@ func (c *Change) drain(l Live) *Action {
 	}
 	for _, e := range state.GetEdges() {
 		if slices.Contains(leaving, e.GetRegion()) && (!e.GetDraining() || e.GetSessions() > 0) {
-			return waitf("region %s still has clients; see barrage region show %[1]s", e.GetRegion())
+			balance := regions.DescribeBalance(headroom.New(state).Without(e.GetRegion()))
+			return waitf("region %s still has clients (%s); see barrage region show %[1]s", e.GetRegion(), balance)
 		}
 	}
 	return nil
