@@ -135,7 +135,7 @@ bench: bin/barrage-suite ## the whole service against its peers, with the flags 
 	$(if $(OLD),.ci/bench $(OLD),$(SCOPE) bin/barrage-suite --dir bin/bench $(ARGS))
 
 ##@ The lab: three Kubernetes clusters on this machine (Linux, root)
-.PHONY: lab-up lab-down test-lab test-mesh
+.PHONY: lab-up lab-down test-lab test-peak test-mesh
 
 lab-up: .lab-system bin/barrage-lab ## start the clusters
 	bin/barrage-lab up
@@ -147,7 +147,12 @@ lab-down: bin/barrage-lab ## stop them, and leave nothing behind
 test-lab: .lab-system .lab-programs .lab-lint test-mesh ## follow the Kubernetes guides, then inject faults under load
 	go test -C $(LAB) -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
 	BARRAGE_LAB=1 go test -C $(LAB) -count=1 ./control
-	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 60m .
+	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 60m -skip TestPeak .
+
+test-peak: .lab-system .lab-programs bin/barrage ## one show with three autoscalers, then the loss of regions while the rest is too small
+	go build -o bin/audience ./fleet/test/audience
+	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 60m -run TestPeak .
+	go test -count=1 -v -run TestModelMatchesRealController ./predictor/hpa -recordings "$$PWD/bin/peak"
 
 test-mesh: bin/barrage bin/barrage-lab ## an edge under xDS control planes, and Istio's analyzers
 	bin/barrage-lab build kube istiod

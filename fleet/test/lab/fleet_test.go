@@ -71,8 +71,16 @@ func runSection(t *testing.T, state string, given supply, name string, do func(*
 	})
 }
 
-// starts follows the guide until the fleet serves a chat.
+// starts installs the fleet of most sections.
 func (f *fleet) starts() {
+	f.install(inTheLab)
+	if f.servesMetrics("eu") {
+		f.t.Error("a new fleet takes the external metrics API")
+	}
+}
+
+// install follows the guide until the fleet serves a chat. It merges the changes into the guide's fleet file.
+func (f *fleet) install(changes ...string) {
 	for _, r := range f.regions() {
 		f.sh("kubectl config rename-context " + r + " " + r + "-1")
 	}
@@ -81,7 +89,7 @@ func (f *fleet) starts() {
 	f.step("three regions from nothing", func() {
 		digest := lastDigest.FindString(f.follow("1. What you need"))
 		f.follow("2. Keys")
-		f.changes = []string{f.printed("3. Describe it"), version("1.0.0", digest), small, inTheLab}
+		f.changes = append([]string{f.printed("3. Describe it"), version("1.0.0", digest), small}, changes...)
 		f.follow("3. Describe it")
 		careless := f.variant(`{core: {storage_class: ""}, regions: [{name: ap, clusters: [{name: ap-1, flux: {existing: false}}]}]}`)
 		if out, err := f.try("barrage fleet check " + careless); err == nil || !strings.Contains(out, "no default storage class") || !strings.Contains(out, "Flux is already installed") {
@@ -103,9 +111,6 @@ func (f *fleet) starts() {
 		}
 	})
 	f.sh(f.command("barrage fleet check"))
-	if f.servesMetrics("eu") {
-		f.t.Error("a new fleet takes the external metrics API")
-	}
 }
 
 // rollsBack tries two more bad versions. Each rollout begins while the canary region is still
@@ -287,7 +292,9 @@ type account struct {
 	P50                           float64 `json:"ack_p50_ms"`
 	P99                           float64 `json:"ack_p99_ms"`
 	Max                           float64 `json:"ack_max_ms"`
+	ViewerSilence                 float64 `json:"viewer_silence_ms"`
 	Regions                       []struct {
+		Ends    []string
 		Silence float64 `json:"silence_ms"`
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"sigs.k8s.io/kustomize/kyaml/kio"
+	"sigs.k8s.io/kustomize/kyaml/yaml"
 
 	"github.com/barrage-im/barrage/fleet/test/lab/plan"
 )
@@ -54,19 +55,22 @@ func (f *fleet) renderPredictor() (config, policy string) {
 	f.t.Helper()
 	dir := f.t.TempDir()
 	f.sh("barrage fleet render " + f.variant(fromPrometheus) + " --out " + dir)
-	objects, err := kio.FromBytes([]byte(f.text(dir + "/clusters/us/us-1/predictor/objects.yaml")))
+	objects := f.rendered(dir, "us", "predictor")
+	return objects["ConfigMap/predictor"].GetDataMap()["predictor.yaml"], objects["NetworkPolicy/predictor-prometheus"].MustString()
+}
+
+// rendered returns the objects of a part below dir, by kind and name.
+func (f *fleet) rendered(dir, region, part string) map[string]*yaml.RNode {
+	f.t.Helper()
+	objects, err := kio.FromBytes([]byte(f.text(filepath.Join(dir, "clusters", region, region+"-1", part, "objects.yaml"))))
 	if err != nil {
 		f.t.Fatal(err)
 	}
+	byName := map[string]*yaml.RNode{}
 	for _, o := range objects {
-		switch o.GetKind() + "/" + o.GetName() {
-		case "ConfigMap/predictor":
-			config = o.GetDataMap()["predictor.yaml"]
-		case "NetworkPolicy/predictor-prometheus":
-			policy = o.MustString()
-		}
+		byName[o.GetKind()+"/"+o.GetName()] = o
 	}
-	return config, policy
+	return byName
 }
 
 // foresees gives a region's predictor three days of history with a crowd at the same time
@@ -100,6 +104,7 @@ func (f *fleet) foresees() {
 			return !strings.Contains(f.read("us", fleetPods, "{.items[*].metadata.annotations}"), "restartedAt")
 		})
 		f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
+		f.wantStoredHistory("us")
 	}()
 	for _, part := range []string{"barrage-edge", "barrage-predictor"} {
 		f.suspend("us", part, true)
@@ -108,7 +113,8 @@ func (f *fleet) foresees() {
 	f.scalesBy("barrage_load")
 	f.shrinks()
 	f.kubectl("us", "", "-n", "barrage", "patch", "configmap", "predictor", "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
-	f.kubectl("us", "", "-n", "barrage", "rollout", "restart", "deployment/predictor")
+	f.kubectl("us", "", "-n", "barrage", "patch", "deployment/predictor", "-p", `{"spec":{"template":{"metadata":{"annotations":{"restartedAt":"now"}},
+"spec":{"containers":[{"name":"predictor","env":[{"name":"BARRAGE_CPU_PER_POD","value":"0"}]}]}}}}`) // as fromPrometheus renders it
 	f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
 	defer f.explainForecast() // before Flux replaces these predictors
 	f.scalesBy("barrage_predicted_load")
@@ -118,6 +124,15 @@ func (f *fleet) foresees() {
 		f.read("us", "/apis/autoscaling/v2/namespaces/barrage/horizontalpodautoscalers/edge", "{.status.currentMetrics}"))
 	f.scalesBy("barrage_load")
 	f.shrinks()
+}
+
+// wantStoredHistory checks that the newest predictor has read the history of earlier pods.
+func (f *fleet) wantStoredHistory(region string) {
+	f.t.Helper()
+	log := f.kubectl(region, "", "-n", "barrage", "logs", f.pod(region, "predictor"))
+	if !strings.Contains(log, `"stored history"`) {
+		f.t.Errorf("the predictor has no history:\n%s", indent(log))
+	}
 }
 
 // explainForecast shows what the predictors and the autoscaler of us have seen, if the test has failed.
@@ -145,6 +160,15 @@ func (f *fleet) announces() {
 	if n := f.edges("eu"); n != fewest {
 		f.t.Errorf("eu has %d edges for an event in us", n)
 	}
+	// With so few edges, one more is within the tolerance only if that is wider.
+	f.suspend("us", "barrage-edge", true)
+	defer f.suspend("us", "barrage-edge", false)
+	f.kubectl("us", "", "-n", "barrage", "patch", "hpa/edge", "--type=merge", "-p", `{"spec":{"behavior":{"scaleUp":{"tolerance":"5"}}}}`)
+	defer f.kubectl("us", "", "-n", "barrage", "patch", "hpa/edge", "--type=merge", "-p", `{"spec":{"behavior":{"scaleUp":{"tolerance":null}}}}`)
+	f.sh(strings.Replace(f.command("barrage event set final"), "55000", "95000", 1))
+	f.step("the predictor adds edges that are within the autoscaler's tolerance", func() {
+		f.within(3*time.Minute, "there are five edges", func() bool { return f.edges("us") >= 5 })
+	})
 }
 
 // crowds connects many clients to one region and disconnects them again. The number of
@@ -154,13 +178,7 @@ func (f *fleet) crowds() {
 	defer f.suspend("us", "barrage-edge", false)
 	const people, mean = 400, 400 / maxEdges
 	crowd := f.background(f.clientsOf("us", "10m") + fmt.Sprintf(" --clients %d --rate 1", people))
-	f.wait("the crowd is on the old edges", func() bool {
-		sum := 0
-		for _, n := range f.connections("us") {
-			sum += n
-		}
-		return sum >= people
-	})
+	f.wait("the crowd is on the old edges", func() bool { return f.connected("us") >= people })
 	before := f.connections("us")
 	f.scalesBy("barrage_load")
 	f.step("edges come with a crowd", func() {
@@ -191,6 +209,15 @@ func (f *fleet) crowds() {
 			return f.read("us", fleetPods, stopping)+f.read("eu", fleetPods, stopping) == ""
 		})
 	})
+}
+
+// connected returns the number of clients of a region.
+func (f *fleet) connected(region string) (sum int) {
+	f.t.Helper()
+	for _, n := range f.connections(region) {
+		sum += n
+	}
+	return sum
 }
 
 var connectionCount = regexp.MustCompile(`(?m)^barrage_edge_connections(?:\{.*\})? (\d+)$`)

@@ -3,8 +3,6 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -69,6 +67,13 @@ func TestHelm(t *testing.T) {
 		refusal, _ := c.try("kubectl --as system:serviceaccount:barrage:barrage-predictor -n barrage annotate pod -l app.kubernetes.io/name=core seen=yes")
 		c.wantText(refusal, "only the edges of its release")
 	})
+	c.step("a new predictor has the history", func() {
+		c.sh("kubectl -n barrage scale deployment/barrage-predictor --replicas 0")
+		c.wait("the predictors have stopped", func() bool { return c.read("eu", fleetPods+ofPredictor, "{.items[*].metadata.name}") == "" })
+		c.sh("kubectl -n barrage scale deployment/barrage-predictor --replicas 2")
+		c.sh("kubectl -n barrage rollout status deployment/barrage-predictor --timeout 2m")
+		c.wantStoredHistory("eu")
+	})
 	c.step("every option, with strict fields", func() {
 		c.sh("kubectl apply --server-side -f " + strings.Join(kinds, ",") + " && kubectl wait crd --all --for condition=established")
 		for _, autoscaler := range []string{"keda", "adapter"} {
@@ -93,11 +98,7 @@ func newChartUser(t *testing.T) chartUser {
 		t.Fatalf("%v; make test-lab installs it", err)
 	}
 	h := newHarness(t, t.TempDir())
-	t.Cleanup(func() {
-		if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
-			t.Errorf("down: %v", err)
-		}
-	})
+	t.Cleanup(h.down)
 	h.step("up", func() { h.lab("up", "--regions", "eu", "--nodes", "2") })
 	root, err := filepath.Abs("../../..")
 	if err != nil {

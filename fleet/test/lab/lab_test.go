@@ -92,11 +92,7 @@ func TestLab(t *testing.T) {
 	var given supply
 	h.step("what a fleet needs from outside of the lab", func() { given = supplies(t) })
 	if kept == "" {
-		t.Cleanup(func() { // only a failed test leaves something behind
-			if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
-				t.Errorf("down: %v", err)
-			}
-		})
+		t.Cleanup(h.down) // only a failed test leaves something behind
 	}
 	h.step("up", func() { h.lab("up", "--regions", "eu,us,ap", "--nodes", "2") })
 	if t.Run("network and power", func(t *testing.T) { newHarness(t, h.state).survives() }) {
@@ -355,6 +351,13 @@ func (h *harness) lab(args ...string) string {
 		h.t.Fatalf("lab %q: %v", args, err)
 	}
 	return out.String()
+}
+
+// down stops the lab, also after the test's context has ended.
+func (h *harness) down() {
+	if err := h.run(context.Background(), &bytes.Buffer{}, "down"); err != nil {
+		h.t.Errorf("down: %v", err)
+	}
 }
 
 func (h *harness) located() *Lab {
