@@ -146,7 +146,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	if err != nil {
 		return nil, fmt.Errorf("webhooks: %w", err)
 	}
-	shared := cluster.Forecasts{Watcher: s.watcher}
+	shared := &cluster.Forecasts{Watcher: s.watcher}
 	s.relay = forecasts.Relay{Predictors: cfg.Predictors, Cluster: cfg.Cluster, Send: shared.Send, Log: log}
 	s.drills = &drills.Observer{Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Log: log}
 	api, err := admin.New(admin.Options{

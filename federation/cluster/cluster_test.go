@@ -110,6 +110,7 @@ func start(t *testing.T, nodes ...*node) *cluster.Nodes {
 		}
 		n.address, n.server = l.Addr().String(), grpc.NewServer(grpc.Creds(credentials.NewTLS(core.ServerConfig("h2"))))
 		rpc.RegisterOperatorServer(n.server, n)
+		rpc.RegisterActivityServer(n.server, forecastServer{})
 		done := make(chan error, 1)
 		go func() { done <- n.server.Serve(l) }()
 		t.Cleanup(func() {
