@@ -114,3 +114,15 @@ func TestRoomReadsKeepReleasedDifferences(t *testing.T) {
 		t.Errorf("core got the limit %d, want %d", core.reviewLimit, protocol.MaxReviewPage)
 	}
 }
+
+func TestDrainThatCannotWaitDoesNotSuggestForce(t *testing.T) {
+	x := newTester(t)
+	x.core.state.Edges = []*rpc.Edge{
+		{Name: "old", Region: "eu", Sessions: 50, Level: 3},
+		{Name: "small", Region: "us", Load: &rpc.EdgeLoad{Capacity: 10}},
+	}
+	_, _, p := x.request(t, "operator", http.MethodPost, "/v1/regions/eu/drain", `{"force":true}`)
+	if p["code"] != "cannot_wait" || p["hint"] == conflictHints["obstacles"] {
+		t.Errorf("got %v", p)
+	}
+}

@@ -70,6 +70,7 @@ var hints = map[protocol.Code]string{
 var conflictHints = map[service.Conflict]string{
 	service.RegionNotActive:  "return it to service first, then drain it again",
 	service.DrainObstacles:   `clear them, or set "force": true`,
+	service.DrainCannotWait:  "force does not override this; see GET /v1/capacity",
 	service.PlacementExists:  "change it, or choose another name",
 	service.Unconfirmed:      "POST /v1/policies/plan, or dry_run for a placement, returns the whole plan",
 	service.DrillRunning:     "wait until it has ended; see GET /v1/drill",

@@ -76,7 +76,7 @@ func (r Region) Drain(ctx context.Context, core rpc.OperatorClient, o DrainOptio
 		}
 		return nil, conflictf(DrainObstacles, "region %s should not be drained: %s", r.Name, strings.Join(reasons, "; "))
 	case r.Failover.Missing > 0 && r.outdated != "":
-		return nil, conflictf(DrainObstacles, "a drain of %s would lock clients out: %s, and %s is too old to wait for room; "+
+		return nil, conflictf(DrainCannotWait, "a drain of %s would lock clients out: %s, and %s is too old to wait for room; "+
 			"add edges in the other regions, finish the upgrade, or mark the region as lost", r.Name, r.Failover.Message, r.outdated)
 	}
 	return r.put(ctx, core, rpc.RegionDraining, o.Reason, r.configured)

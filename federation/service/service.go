@@ -31,6 +31,7 @@ type Conflict string
 const (
 	RegionNotActive  Conflict = "not_active"
 	DrainObstacles   Conflict = "obstacles"
+	DrainCannotWait  Conflict = "cannot_wait"
 	PlacementExists  Conflict = "conflict"
 	Unconfirmed      Conflict = "confirmation_required" // rooms would lose messages or confinement
 	DrillRunning     Conflict = "drill_running"
