@@ -27,7 +27,7 @@ const (
 func resolveDemo(cfg Config, remarks io.Writer) Config {
 	switch {
 	case !cfg.Demo:
-	case hasPlainData(cfg.Data):
+	case hasFolder(cfg.Data, folderCA) && !hasFolder(cfg.Data, folderDemo):
 		fmt.Fprintf(remarks, "continuing without the demo, because %s has earlier data; move that directory away to get the demo\n", cfg.Data)
 		cfg.Demo = false
 	case !isLoopback(cfg.HTTP) || !isLoopback(cfg.TCP):
@@ -36,16 +36,15 @@ func resolveDemo(cfg Config, remarks io.Writer) Config {
 	case len(cfg.Regions) == 0:
 		cfg.Regions = []string{"eu", "us", "ap"}
 	}
+	if len(cfg.Regions) == 0 && hasFolder(cfg.Data, folderDemo) {
+		fmt.Fprintf(remarks, "the demo's rooms in %s are not served; to continue with them, use --demo and loopback addresses\n", cfg.Data)
+	}
 	return cfg
 }
 
-// hasPlainData reports whether a dev server without the demo has created the data in dir.
-func hasPlainData(dir string) bool {
+func hasFolder(dir, name string) bool {
 	entries, _ := os.ReadDir(dir) // Run reports a directory that cannot be used
-	has := func(name string) bool {
-		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
-	}
-	return has(folderCA) && !has(folderDemo)
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
 }
 
 // demoParts connects a demo to the dev server.

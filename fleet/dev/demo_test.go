@@ -21,6 +21,12 @@ func TestDemoContinuesEarlierData(t *testing.T) {
 	if again := resolveDemo(cfg, io.Discard); !again.Demo || len(again.Regions) != 3 {
 		t.Errorf("with a demo's data: %+v", again)
 	}
+	var remarks strings.Builder
+	cfg.Demo = false
+	resolveDemo(cfg, &remarks)
+	if !strings.Contains(remarks.String(), "--demo") {
+		t.Errorf("a demo's messages are left out with the note %q", &remarks)
+	}
 }
 
 func TestDemoNeedsThreeRegions(t *testing.T) {

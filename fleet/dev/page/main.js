@@ -975,13 +975,13 @@ function stage() {
   let drawn = -1;
   const frame = (time) => {
     const now = time / 1e3;
-    if (!still && !box.classList.contains("recorded") && now - drawn >= 1 / 31) {
+    if (!box.classList.contains("recorded") && now - drawn >= 1 / 31) {
       scene.draw(now + STILL);
       drawn = now;
     }
     requestAnimationFrame(frame);
   };
-  requestAnimationFrame(frame);
+  if (!still) requestAnimationFrame(frame);
   return createFlyingLayer(at("flying"), { top: () => at("bar").offsetHeight + 10 });
 }
 

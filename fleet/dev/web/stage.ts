@@ -25,12 +25,12 @@ export function stage(): FlyingLayer {
   let drawn = -1;
   const frame = (time: number) => {
     const now = time / 1000;
-    if (!still && !box.classList.contains("recorded") && now - drawn >= 1 / 31) {
+    if (!box.classList.contains("recorded") && now - drawn >= 1 / 31) {
       scene.draw(now + STILL);
       drawn = now;
     }
     requestAnimationFrame(frame);
   };
-  requestAnimationFrame(frame);
+  if (!still) requestAnimationFrame(frame);
   return createFlyingLayer(at<HTMLCanvasElement>("flying"), { top: () => at("bar").offsetHeight + 10 });
 }
