@@ -16,6 +16,9 @@ import (
 // The tests of this file drive the console with Chromium. With BARRAGE_CONSOLE_SCREENSHOTS they also
 // write pictures into that folder.
 
+// tourTime only stops a browser that hangs. A tour of the console has dozens of waits, and each has its own timeout.
+const tourTime = 10 * time.Minute
+
 // A consoleRig is a dev server, and a key for admin tokens.
 type consoleRig struct {
 	*dev
@@ -52,7 +55,7 @@ func TestConsole(t *testing.T) {
 	r := startConsoleRig(t, "--regions", "eu,us,ap")
 	url := r.office(t, "office", "--webhooks-secret", filepath.Join(r.operator.Dir, "..", "federation", "webhooks.secret"), "--webhooks-loopback")
 	link := regexp.MustCompile(`http://\S+/#token=\S+`).FindString(r.Output(t))
-	script(t, node, append([]string{"console.mjs", url, r.token(t, "admin"), r.token(t, "operator"), r.token(t, "viewer"), link}, r.pages...)...)
+	scriptWithin(t, tourTime, node, append([]string{"console.mjs", url, r.token(t, "admin"), r.token(t, "operator"), r.token(t, "viewer"), link}, r.pages...)...)
 }
 
 // TestDemo follows a newcomer. Its console is that of a second federation process, which knows no
@@ -62,10 +65,10 @@ func TestDemo(t *testing.T) {
 	t.Parallel()
 	node := browser(t)
 	r := startConsoleRig(t, "--demo")
-	script(t, node, "console/demo.mjs", r.office(t, "office"), r.token(t, "operator"), r.pages[0])
 	if out := r.operator.Run(t, "core", "status"); !regexp.MustCompile(`(?m)^eu +active +(yes|no): `).MatchString(out) {
 		t.Errorf("core status does not say whether eu can be lost:\n%s", out)
 	}
+	scriptWithin(t, tourTime, node, "console/demo.mjs", r.office(t, "office"), r.token(t, "operator"), r.pages[0])
 }
 
 // TestConsoleForModerators signs in at a real identity provider, which has a private certificate

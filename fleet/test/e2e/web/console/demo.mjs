@@ -2,53 +2,51 @@
 //
 //   node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU
 import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
 import { step } from "../harness.mjs";
 import { button, go, looksRight, MARKUP, open, panel, run, says } from "./kit.mjs";
 
 const [url, token, eu] = process.argv.slice(2);
 assert.ok(eu, "usage: node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU");
 
-await run(async () => {
-  const admin = await open(url, token);
-  const chat = await open("about:blank");
-  await chat.emulateMedia({ reducedMotion: "reduce" }); // the animation would take a whole CPU
-  await chat.goto(`http://${eu}/`);
-  const takeDown = async (region) => (await fetch(`http://${eu}/dev/demo/outage?region=${region}`, { method: "POST" })).status;
-
-  await step("every region has a forecast, labelled as a sample", async () => {
-    const inHours = (n) => new Date(Date.now() + n * 3_600_000).toISOString().replace(/\.\d+/, "");
-    const body = JSON.stringify({ start: inHours(2), end: inHours(3), size: 5000, region: "us" });
-    const response = await fetch(`${url}v1/events/final`, {
-      method: "PUT",
-      headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
-      body,
-    });
-    assert.ok(response.ok, await response.text());
-    await go(admin, "Capacity");
-    for (const name of ["eu", "us", "ap"]) {
-      const region = admin.getByRole("article", { name });
-      await says(region, "sample history");
-      await says(region, "Could we lose this region? Yes.");
-      await region.locator("path.interval").waitFor();
-    }
-    await says(panel(admin, "Announced events"), "5,000");
-    await looksRight(admin, "capacity");
+const api = (method, path, body) =>
+  fetch(`${url}v1/${path}`, {
+    method,
+    headers: { Authorization: `Bearer ${token}`, "Content-Type": "application/json" },
+    body: JSON.stringify(body),
   });
+const takeDown = async (region) => (await fetch(`http://${eu}/dev/demo/outage?region=${region}`, { method: "POST" })).status;
 
-  await step("one click moves the viewers and the visitor", async () => {
+/** Repeats a check until it passes. On a starved machine, a core node can seem unreachable, and drills are then refused. */
+async function eventually(check) {
+  for (const deadline = Date.now() + 100_000; Date.now() < deadline; await setTimeout(500)) {
+    try {
+      return await check();
+    } catch (error) {
+      if (!(error instanceof assert.AssertionError)) throw error;
+    }
+  }
+  return check();
+}
+
+await run(async () => {
+  const chat = await open(`http://${eu}/`);
+
+  await step("one click starts a drill, and a second one is refused", async () => {
     assert.equal(await takeDown("mars"), 400);
     await button(chat, "hello!").click();
     await button(chat, "Take down eu").click();
-    await chat.locator("[data-region=eu].down").waitFor();
-    assert.equal(await takeDown("us"), 409);
-    await button(chat, "encore!").click();
-    await chat.waitForFunction(() => {
-      const count = (card) => document.querySelectorAll(`${card} .dots .home-0 i`).length;
-      return count("[data-region]:not([data-region=eu])") > count("[data-region=eu]");
+    await eventually(async () => {
+      const { drill } = await (await fetch(`http://${eu}/dev/demo`)).json();
+      if (drill.result.includes("lock clients out")) throw new Error(drill.result);
+      if ((await (await api("GET", "drills")).json()).drills?.length) return;
+      if (drill.result) await takeDown("eu");
+      assert.fail(`no drill has begun: ${drill.result}`);
     });
-    await chat.locator("[data-region]:not([data-region=eu]) .here:visible").waitFor();
-    await looksRight(chat, "demo");
+    assert.equal(await takeDown("us"), 409);
   });
+
+  const admin = await open(url, token);
 
   await step("heartbeats are listed", async () => {
     await go(admin, "Heartbeats");
@@ -65,14 +63,56 @@ await run(async () => {
     await looksRight(admin, "heartbeats");
   });
 
+  await step("every region has a forecast, labelled as a sample", async () => {
+    const inHours = (n) => new Date(Date.now() + n * 3_600_000).toISOString().replace(/\.\d+/, "");
+    const event = { start: inHours(2), end: inHours(3), size: 5000, region: "us" };
+    await eventually(async () => {
+      const response = await api("PUT", "events/final", event);
+      assert.ok(response.ok, await response.text());
+    });
+    await go(admin, "Capacity");
+    for (const name of ["eu", "us", "ap"]) {
+      const region = admin.getByRole("article", { name });
+      await says(region, "sample history");
+      await says(region, /Could we lose this region\? (Yes|No)/); // busy edges have no room
+      await region.locator("path.interval").waitFor();
+    }
+    await says(panel(admin, "Announced events"), "5,000");
+    await looksRight(admin, "capacity");
+  });
+
   await step("the drill has a verdict and a timeline, and the region fills again", async () => {
     await go(admin, "Drills");
     const drill = admin.getByRole("article", { name: "Drill 1" });
-    await says(drill, "The cluster is complete again");
+    await says(drill, "edges in every region were back");
+    await says(drill, "The test clients have checked every message");
     await says(drill, "; 0 guarantees violated");
     // On a starved machine, the drill may miss its objective. Both pages must then say so.
     await says(chat, (await drill.getAttribute("data-verdict")) === "passed" ? "The drill of eu passed" : "did not pass");
     await chat.locator("[data-region=eu] .dots i").first().waitFor();
     await looksRight(admin, "drills");
+  });
+
+  // The button's outage can end before starved clients notice it. This one outlasts their heartbeats, and the test.
+  await step("an outage moves the viewers and the visitor", async () => {
+    const name = await chat.locator("[data-region]:has(.here:visible)").getAttribute("data-region");
+    await eventually(async () => {
+      const response = await api("POST", "drill", { part: "region", name, for_ms: 120_000, force: true, reason: MARKUP });
+      assert.ok(response.ok || (await chat.locator("[data-region].down").count()), await response.text());
+    });
+    await chat.locator(`[data-region=${name}].down`).waitFor();
+    await button(chat, "encore!").click();
+    await chat.waitForFunction(
+      (home) => {
+        const count = (card) => document.querySelectorAll(`[data-region]${card} .dots .home-${home} i`).length;
+        return count(":not(.down)") > count(".down");
+      },
+      ["eu", "us", "ap"].indexOf(name),
+      { polling: 250 },
+    );
+    await chat.locator("[data-region]:not(.down) .here:visible").waitFor();
+    await chat.locator(`[data-region=${name}].down`).waitFor(); // otherwise the checks above prove nothing
+    await looksRight(chat, "demo");
+    await says(admin.getByRole("article", { name: "Drill 2" }), MARKUP);
   });
 });

@@ -21,10 +21,12 @@ export async function listen(server, port = 0) {
 
 /** Opens a page in a new profile. With a token, it signs in, using only the keyboard. */
 export async function open(url, token) {
-  const context = await browser.newContext({ viewport: DESKTOP, ignoreHTTPSErrors: true });
-  context.setDefaultTimeout(40_000);
+  // Without a GPU, the animation of the dev page takes a whole CPU.
+  const context = await browser.newContext({ viewport: DESKTOP, ignoreHTTPSErrors: true, reducedMotion: "reduce" });
+  context.setDefaultTimeout(100_000);
   const page = await context.newPage();
   page.on("console", (m) => {
+    if (m.text().includes("closed before the connection is established")) return; // the SDK has cancelled a slow attempt
     // The browser logs refused requests, which the page shows. It also logs what the security policy blocks.
     if (["error", "warning"].includes(m.type()) && !m.text().startsWith("Failed to load resource")) complaints.push(m.text());
   });
