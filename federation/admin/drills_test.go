@@ -74,3 +74,14 @@ func TestWaitingDrainIsAnnouncedAndDiscoverable(t *testing.T) {
 		}
 	})
 }
+
+// A drill is announced, and its test clients start, before the outage begins.
+func TestOpenAPIAllowsEventsBeforeTheOutage(t *testing.T) {
+	_, _, schema := newTester(t).request(t, "", "GET", "/v1/openapi.json", "")
+	for _, key := range []string{"components", "schemas", "DrillEvent", "properties", "at_ms"} {
+		schema = schema[key].(map[string]any)
+	}
+	if minimum, has := schema["minimum"]; has {
+		t.Errorf("at_ms has the minimum %v", minimum)
+	}
+}

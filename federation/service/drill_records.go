@@ -55,7 +55,7 @@ type DrillRecord struct {
 
 // A DrillEvent is an entry of a drill's timeline.
 type DrillEvent struct {
-	AtMS int64  `json:"at_ms" doc:"since the outage began; a change of the status is seen a few seconds late"`
+	AtMS int64  `json:"at_ms" signed:"yes" doc:"since the outage began, and negative before it; a change of the status is seen a few seconds late"`
 	Text string `json:"text"`
 }
 

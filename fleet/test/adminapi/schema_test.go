@@ -2,6 +2,7 @@ package adminapi_test
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -61,7 +62,10 @@ func (o *office) faults(schema map[string]any, v any, at string) (list []string)
 	case "integer":
 		var n float64
 		n, ok = v.(float64)
-		ok = ok && n >= 0 && n == float64(uint64(n))
+		ok = ok && n == math.Trunc(n)
+		if minimum, has := schema["minimum"].(float64); has && n < minimum {
+			list = append(list, fmt.Sprintf("%s is %v, and should be at least %v", at, n, minimum))
+		}
 	case "array":
 		var items []any
 		if items, ok = v.([]any); ok {

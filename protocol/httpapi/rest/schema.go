@@ -17,6 +17,7 @@ type object = map[string]any
 //	doc:"text"    the description
 //	enum:"name"   the values are API.Enums[name]
 //	max:"name"    the largest number, length or count is API.Limits[name]
+//	signed:"yes"  an integer can be negative
 //	holds:"name"  a json.RawMessage has the form of API.Types[name]
 type schemas struct {
 	api   *API
@@ -139,6 +140,9 @@ func (s *schemas) field(f reflect.StructField, as use) object {
 			value = items
 		}
 		value["enum"] = lookUp(s.api.Enums, f, "enum")
+	}
+	if f.Tag.Get("signed") != "" {
+		delete(described, "minimum")
 	}
 	if f.Tag.Get("max") != "" {
 		keyword := map[any]string{"integer": "maximum", "string": "maxLength", "array": "maxItems"}[described["type"]]
