@@ -101,6 +101,7 @@ func TestSoakRefusesWhatItCannotDo(t *testing.T) {
 	for args, wantText := range map[string]string{
 		"soak": "--server", "soak --server http://x": "begin with ws://", "soak --server ws://x --rate 100": "messages a second for each",
 		"soak --server ws://x --clients 1 --rooms 2": "--clients 1", "soak --server ws://x --ca none": "--ca", "soak --server ws://x --duration 3h": "--duration",
+		"soak --server ws://127.0.0.1:0 --rate 1e-12": "--rate 1e-12",
 	} {
 		err := Command().Run(t.Context(), strings.Fields(args), io.Discard, io.Discard)
 		var usage *ops.UsageError

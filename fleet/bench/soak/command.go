@@ -21,10 +21,10 @@ import (
 
 type options struct {
 	Regions        regions       `yaml:"server" value:"URLS" help:"URLs of a region's edges (ws, wss, tcp, tcps, quic, https), separated by commas; repeat the flag for each region"`
-	Clients        int           `yaml:"clients" help:"clients, spread over the regions"`
+	Clients        int           `yaml:"clients" help:"clients that publish in turn, spread over the regions and rooms"`
 	Viewers        int           `yaml:"viewers" help:"additional clients that only read; the report has their longest silence"`
 	Rooms          int           `yaml:"rooms" help:"number of rooms; each has clients of every region"`
-	Rate           float64       `yaml:"rate" help:"messages per second and room"`
+	Rate           float64       `yaml:"rate" help:"messages per second and room; an average unless --clients is a multiple of --rooms"`
 	Size           int           `yaml:"size" help:"approximate size of a message's text, in bytes"`
 	Duration       time.Duration `yaml:"duration" help:"maximum time for sending messages"`
 	ConnectTimeout time.Duration `yaml:"patience" help:"how long to wait for the first connections"`
@@ -50,7 +50,8 @@ func Command() *cli.Command {
 		About: `
 The clients send messages for --duration, or until the first SIGINT or SIGTERM. Then every
 message is checked. Each --server is a region: a client connects to one of its URLs first,
-and also knows those of the other regions.`,
+and also knows those of the other regions. Every delivery to a client or viewer takes about
+200 bytes of memory until the end.`,
 		Examples: "barrage bench soak --server wss://eu.example.com --server wss://us.example.com --duration 10m",
 		Action: cli.Do(defaults, func(ctx context.Context, c *cli.Call, o *options) error {
 			return runCommand(ctx, *o, c.Out, c.Err)
@@ -131,8 +132,10 @@ func (o *options) Validate() error {
 		return errors.New("--server: name at least one edge, such as ws://127.0.0.1:8080/v1/ws")
 	case o.Rooms < 1 || o.Rate <= 0:
 		return errors.New("--rooms and --rate must be above 0")
+	case o.Rate*maxDuration.Seconds() < 1:
+		return fmt.Errorf("--rate %g: use at least one message in %s", o.Rate, maxDuration)
 	case o.Clients < o.minClients() || o.Clients > maxClients:
-		return fmt.Errorf("--clients %d: use %d, one for each region and room, to %d", o.Clients, o.minClients(), maxClients)
+		return fmt.Errorf("--clients %d: use %d to %d; each room needs a publisher, and a publisher or viewer in each region", o.Clients, o.minClients(), maxClients)
 	case o.Viewers < 0 || o.Viewers > maxClients-o.Clients:
 		return fmt.Errorf("--viewers %d: use 0 to %d", o.Viewers, maxClients-o.Clients)
 	case o.Duration <= 0 || o.Duration > maxDuration:
@@ -147,8 +150,7 @@ func (o *options) Validate() error {
 
 // minClients gives each room a publisher, and a publisher or a viewer in every region.
 func (o *options) minClients() int {
-	regions := len(o.Regions.urls)
-	return regions*o.Rooms - min(max(o.Viewers, 0), regions-1)
+	return max(o.Rooms, len(o.Regions.urls)*o.Rooms-o.Viewers)
 }
 
 // maxID is the longest id of a message, in bytes.

@@ -20,6 +20,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/history"
+	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
 // Limits of a run.
@@ -65,7 +66,7 @@ type Region struct {
 	P50          float64 `json:"ack_p50_ms"`
 	P99          float64 `json:"ack_p99_ms"`
 	// Silence is the longest time without an acknowledgement for any of the region's
-	// clients.
+	// clients. Like the percentiles, it is 0 if nothing was acknowledged.
 	Silence float64 `json:"silence_ms"`
 	// ViewerSilence is the longest time that one of its read-only clients got no message.
 	ViewerSilence float64 `json:"viewer_silence_ms,omitempty"`
@@ -110,7 +111,7 @@ func account(ctx context.Context, opt options, stderr io.Writer) (*Report, error
 	if err := r.enter(ctx); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), len(r.group.Members), opt.Rooms, len(opt.Regions.urls))
+	fmt.Fprintf(stderr, "%6.1fs  %d clients send messages in %d rooms over %d servers\n", r.age(), opt.Clients, opt.Rooms, len(opt.Regions.urls))
 	if opt.beside != nil {
 		var beside sync.WaitGroup
 		beside.Go(opt.beside)
@@ -146,10 +147,22 @@ func (r *run) enter(ctx context.Context) error {
 	return r.group.Join(ctx, members...)
 }
 
-func (r *run) memberConfig(i int) checked.MemberConfig {
+// regionOf returns the region of client i. Consecutive clients are in consecutive rooms and regions.
+// One region is skipped whenever the pairs would repeat, so that each room gets clients of all regions.
+func (r *run) regionOf(i int) int {
 	n := len(r.opt.Regions.urls)
-	name, room := fmt.Sprintf("soak-%d", i), fmt.Sprintf("%s%d", r.opt.Prefix, i/n%r.opt.Rooms)
-	endpoints := slices.Concat(r.opt.Regions.urls[i%n:], r.opt.Regions.urls[:i%n])
+	period := r.opt.Rooms // the least common multiple
+	for period%n != 0 {
+		period += r.opt.Rooms
+	}
+	i %= n * r.opt.Rooms
+	return (i + i/period) % n
+}
+
+func (r *run) memberConfig(i int) checked.MemberConfig {
+	region := r.regionOf(i)
+	name, room := fmt.Sprintf("soak-%d", i), fmt.Sprintf("%s%d", r.opt.Prefix, i%r.opt.Rooms)
+	endpoints := slices.Concat(r.opt.Regions.urls[region:], r.opt.Regions.urls[:region])
 	return checked.MemberConfig{
 		Name: name, Room: room,
 		Client: client.Config{
@@ -162,7 +175,7 @@ func (r *run) memberConfig(i int) checked.MemberConfig {
 				r.noteError("%s was not acknowledged after %.1f s: %v", result.ID, time.Since(result.Began).Seconds(), result.Err)
 				return
 			}
-			r.homes[i%n].acknowledged(result.Began)
+			r.homes[region].acknowledged(result.Began)
 		},
 		OnGap: func(g client.Gap) {
 			r.noteError("%s has a gap of %d messages in %s: %s", name, g.Count(), room, g.Reason)
@@ -210,10 +223,12 @@ func (r *run) talk(ctx context.Context) {
 		case <-progress.C:
 			fmt.Fprintf(r.stderr, "%6.1fs  %d sent, %d acknowledged, %d delivered\n", r.age(), r.group.Sent.Load(), r.group.Acked.Load(), r.group.Delivered.Load())
 		case <-ticks.C:
-			if r.group.Sent.Load() < maxSent {
-				r.group.Members[i%r.opt.Clients].Publish(ctx)
-				i++
+			if r.group.Sent.Load() >= maxSent {
+				fmt.Fprintf(r.stderr, "%6.1fs  stopping early: a run sends at most %d messages\n", r.age(), maxSent)
+				return
 			}
+			r.group.Members[i%r.opt.Clients].Publish(ctx)
+			i++
 		}
 	}
 }
@@ -262,7 +277,7 @@ func (r *run) report(elapsed time.Duration) *Report {
 		reg := Region{Server: h.server, Acknowledged: h.times.TotalCount(), P50: ms(h.times, 50), P99: ms(h.times, 99), Silence: float64(h.silence.Microseconds()) / 1e3}
 		h.mu.Unlock()
 		for j, m := range r.group.Members {
-			if e := m.Client.State().Endpoint; j%len(r.homes) == i && !slices.Contains(reg.Ends, e) {
+			if e := m.Client.State().Endpoint; r.regionOf(j) == i && !slices.Contains(reg.Ends, e) {
 				reg.Ends = append(reg.Ends, e)
 			}
 		}
@@ -283,10 +298,17 @@ func (rep *Report) print(w io.Writer) error {
 	fmt.Fprintf(&b, "%d sent, %d acknowledged, %d delivered in %.1f s; %d errors, %d promises broken; %d reconnects, %d moves\nacknowledged after %.1f ms (median), %.1f ms (99 %%), %.0f ms (longest)\n",
 		rep.Sent, rep.Acknowledged, rep.Delivered, rep.Seconds, len(rep.Errors), len(rep.Broken), rep.Reconnects, rep.Moves, rep.P50, rep.P99, rep.Max)
 	for _, g := range rep.Regions {
-		fmt.Fprintf(&b, "  %s: %d acknowledged, %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms\n", g.Server, g.Acknowledged, g.P50, g.P99, g.Silence)
+		fmt.Fprintf(&b, "  %s: %d acknowledged", g.Server, g.Acknowledged)
+		if g.Acknowledged > 0 {
+			fmt.Fprintf(&b, ", %.1f ms (median), %.1f ms (99 %%), longest silence %.0f ms", g.P50, g.P99, g.Silence)
+		}
+		if g.ViewerSilence > 0 {
+			fmt.Fprintf(&b, "; longest silence of a viewer %.0f ms", g.ViewerSilence)
+		}
+		b.WriteByte('\n')
 	}
 	if rep.Viewers > 0 {
-		fmt.Fprintf(&b, "  %d viewers: longest silence %.0f ms\n", rep.Viewers, rep.ViewerSilence)
+		fmt.Fprintf(&b, "  %s: longest silence %.0f ms\n", human.Count(rep.Viewers, "viewer", "viewers"), rep.ViewerSilence)
 	}
 	for _, l := range slices.Concat(rep.Broken, rep.Errors) {
 		fmt.Fprintln(&b, "  "+l)

@@ -39,7 +39,7 @@ func (r *run) reportViewers(rep *Report, began time.Time, elapsed time.Duration)
 	rep.Viewers = r.opt.Viewers
 	for i := r.opt.Clients; i < len(r.group.Members); i++ {
 		silence := float64(silences[r.group.Members[i].Name].Milliseconds())
-		region := &rep.Regions[i%len(rep.Regions)]
+		region := &rep.Regions[r.regionOf(i)]
 		region.ViewerSilence = max(region.ViewerSilence, silence)
 		rep.ViewerSilence = max(rep.ViewerSilence, silence)
 	}
