@@ -22,6 +22,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/transport"
 )
 
+// hostTimeout is how long the host may take to join. The SDK would retry a wrong URL forever.
+const hostTimeout = 3 * time.Minute
+
 // A show is one room, in which a host publishes every second.
 type show struct {
 	Server string // a URL of the region
@@ -48,7 +51,9 @@ func run(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("read the show: %w", err)
 	}
-	host, room, err := s.join(ctx, "host", client.Events{})
+	joining, cancel := context.WithTimeout(ctx, hostTimeout)
+	defer cancel()
+	host, room, err := s.join(joining, "host", client.Events{})
 	if err != nil {
 		return err
 	}
