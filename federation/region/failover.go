@@ -36,9 +36,18 @@ func DescribeBalance(b headroom.Balance) string {
 	case b.Unlimited > 0:
 		return fmt.Sprintf("%s to move, and the other regions have %s without a known limit", clients, human.Count(b.Unlimited, "edge", "edges"))
 	case b.Missing() > 0:
-		return fmt.Sprintf("%s to move, but the other regions have room for %d, which is %d too few", clients, b.Free, b.Missing())
+		return fmt.Sprintf("%s to move, but the other regions have room for %d, which is %d too few", clients, b.Free, b.Missing()) +
+			describeEdges(b.Overloaded, "overloaded") + describeEdges(b.NotReady, "not ready")
 	}
 	return fmt.Sprintf("%s to move, and the other regions have room for %d", clients, b.Free)
+}
+
+// describeEdges returns a clause about n edges that have no room because of their state.
+func describeEdges(n int, state string) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %s %s", human.Count(n, "edge there is", "edges there are"), state)
 }
 
 // WaitsForRoom reports whether the region is draining, and keeps clients that do not fit elsewhere.

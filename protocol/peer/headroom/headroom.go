@@ -23,6 +23,9 @@ type Balance struct {
 	Edges     int    // that accept clients in the other active regions
 	Free      uint64 // connections that those with a limit can still accept
 	Unlimited int    // those that have no limit, or are too old to report it
+
+	Overloaded int // edges that have no room because they are busy
+	NotReady   int // edges that have no room because they are starting, or cut off from core
 }
 
 // Missing returns the number of clients for which there is no room.
@@ -69,10 +72,10 @@ func New(state *rpc.ControlState) *Table {
 		if e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
 			continue
 		}
-		free, unlimited := room(e, state.GetLevel())
-		r.addEdge(free, unlimited)
-		t.total.addEdge(free, unlimited)
-		if free > 0 || unlimited {
+		own := room(e, state.GetLevel())
+		r.addEdge(own)
+		t.total.addEdge(own)
+		if own.Free > 0 || own.Unlimited > 0 {
 			t.targets = append(t.targets, e.GetIncarnation())
 			t.weights = append(t.weights, t.total.Free+uint64(t.total.Unlimited)*unlimitedWeight)
 		}
@@ -80,25 +83,27 @@ func New(state *rpc.ControlState) *Table {
 	return t
 }
 
-func (b *Balance) addEdge(free uint64, unlimited bool) {
+func (b *Balance) addEdge(edge Balance) {
 	b.Edges++
-	b.Free += free
-	if unlimited {
-		b.Unlimited++
-	}
+	b.Free += edge.Free
+	b.Unlimited += edge.Unlimited
+	b.Overloaded += edge.Overloaded
+	b.NotReady += edge.NotReady
 }
 
-// room returns how many more clients an edge can serve.
-func room(e *rpc.Edge, level uint32) (free uint64, unlimited bool) {
+// room returns how many more clients an edge can serve, or why it has no room.
+func room(e *rpc.Edge, level uint32) Balance {
 	switch load := e.GetLoad(); {
 	case load == nil && level >= rpc.LevelRebalancing && e.GetLevel() >= rpc.LevelOverload:
-		return 0, false // it has just started, and reports its limit within a second
+		return Balance{NotReady: 1} // it has just started, and reports its limit within a second
 	case load.GetCapacity() == 0:
-		return 0, true
-	case load.GetBusy(), load.GetState() == rpc.EdgeLoad_UNAVAILABLE:
-		return 0, false
+		return Balance{Unlimited: 1}
+	case load.GetState() == rpc.EdgeLoad_UNAVAILABLE:
+		return Balance{NotReady: 1}
+	case load.GetBusy():
+		return Balance{Overloaded: 1}
 	default:
-		return uint64(load.GetCapacity() - min(load.GetCapacity(), e.GetSessions())), false
+		return Balance{Free: uint64(load.GetCapacity() - min(load.GetCapacity(), e.GetSessions()))}
 	}
 }
 
@@ -110,6 +115,8 @@ func (t *Table) Without(name string) Balance {
 		b.Edges -= r.Edges
 		b.Free -= r.Free
 		b.Unlimited -= r.Unlimited
+		b.Overloaded -= r.Overloaded
+		b.NotReady -= r.NotReady
 	}
 	return b
 }
