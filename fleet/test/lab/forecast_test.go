@@ -148,27 +148,50 @@ func (f *fleet) explainForecast() {
 	}
 }
 
-// announces an event, as the guide does. The autoscaler must add an edge, just as it was rendered.
+// announces an event, as the guide does. Edges must be added even within the autoscaler's tolerance.
 func (f *fleet) announces() {
 	f.follow(asOperator)
 	f.shrinks()
-	f.follow("Predictive scaling")
-	defer f.sh("barrage event remove final")
-	f.step("an edge is added for the event", func() {
-		f.within(3*time.Minute, "there are more edges", func() bool { return f.edges("us") > fewest })
-	})
-	if n := f.edges("eu"); n != fewest {
-		f.t.Errorf("eu has %d edges for an event in us", n)
-	}
-	// With so few edges, one more is within the tolerance only if that is wider.
+	// With so few edges, more are within the tolerance only if that is wider.
 	f.suspend("us", "barrage-edge", true)
 	defer f.suspend("us", "barrage-edge", false)
-	f.kubectl("us", "", "-n", "barrage", "patch", "hpa/edge", "--type=merge", "-p", `{"spec":{"behavior":{"scaleUp":{"tolerance":"5"}}}}`)
+	f.kubectl("us", "", "-n", "barrage", "patch", "hpa/edge", "--type=merge", "-p", `{"spec":{"behavior":{"scaleUp":{"tolerance":"100"}}}}`)
 	defer f.kubectl("us", "", "-n", "barrage", "patch", "hpa/edge", "--type=merge", "-p", `{"spec":{"behavior":{"scaleUp":{"tolerance":null}}}}`)
-	f.sh(strings.Replace(f.command("barrage event set final"), "55000", "95000", 1))
-	f.step("the predictor adds edges that are within the autoscaler's tolerance", func() {
-		f.within(3*time.Minute, "there are five edges", func() bool { return f.edges("us") >= 5 })
+	f.follow("Predictive scaling")
+	defer f.sh("barrage event remove final")
+	f.step("edges are added for the event", func() {
+		f.within(3*time.Minute, "there are more edges", func() bool { return f.announced("us") >= 55000 && f.edges("us") > fewest })
 	})
+	// Its number of edges would say nothing: it also follows the CPU time of earlier sections.
+	if load := f.announced("eu"); load != 0 {
+		f.t.Errorf("eu expects a load of %v for an event in us", load)
+	}
+}
+
+var announcedLoad = regexp.MustCompile(`(?m)^barrage_predictor_announced_load\S* (\S+)`)
+
+// announced returns the highest load that a region's predictors expect from events; -1 if none responds.
+func (f *fleet) announced(region string) float64 {
+	f.t.Helper()
+	highest := -1.0
+	for _, page := range f.metrics(region, "?labelSelector=app.kubernetes.io/name=predictor") {
+		if match := announcedLoad.FindStringSubmatch(page); match != nil {
+			load, _ := strconv.ParseFloat(match[1], 64)
+			highest = max(highest, load)
+		}
+	}
+	return highest
+}
+
+// metrics returns a page for each selected pod. That of a silent pod is empty.
+func (f *fleet) metrics(region, selector string) (pages []string) {
+	f.t.Helper()
+	for pod := range strings.FieldsSeq(f.read(region, fleetPods+selector, `{range .items[?(@.status.podIP)]}{.spec.nodeName},{.status.podIP} {end}`)) {
+		node, ip, _ := strings.Cut(pod, ",")
+		page, _ := f.fetch(node, "http://"+ip+":8090/metrics")
+		pages = append(pages, page)
+	}
+	return pages
 }
 
 // crowds connects many clients to one region and disconnects them again. The number of
@@ -225,9 +248,7 @@ var connectionCount = regexp.MustCompile(`(?m)^barrage_edge_connections(?:\{.*\}
 // connections returns the number of clients of each edge. It queries from the pod's node, which no policy stops.
 func (f *fleet) connections(region string) (counts []int) {
 	f.t.Helper()
-	for pod := range strings.FieldsSeq(f.read(region, fleetPods+ofEdge, `{range .items[?(@.status.podIP)]}{.spec.nodeName},{.status.podIP} {end}`)) {
-		node, ip, _ := strings.Cut(pod, ",")
-		page, _ := f.fetch(node, "http://"+ip+":8090/metrics") // a silent edge counts as empty
+	for _, page := range f.metrics(region, ofEdge) {
 		sum := 0
 		for _, match := range connectionCount.FindAllStringSubmatch(page, -1) {
 			n, _ := strconv.Atoi(match[1])
