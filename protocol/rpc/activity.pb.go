@@ -148,6 +148,7 @@ type EdgeActivity struct {
 	RefusedPerS   float64                `protobuf:"fixed64,8,opt,name=refused_per_s,json=refusedPerS,proto3" json:"refused_per_s,omitempty"` // by rules and limits
 	Latency       []*LatencyBucket       `protobuf:"bytes,9,rep,name=latency,proto3" json:"latency,omitempty"`                                // of the acknowledgements of the last seconds; only buckets that have some
 	AgeMs         uint32                 `protobuf:"varint,10,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"`                     // set by Read
+	Version       string                 `protobuf:"bytes,82,opt,name=version,proto3" json:"version,omitempty"`                               // of the program; empty: 0.3.0 or older
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -250,6 +251,13 @@ func (x *EdgeActivity) GetAgeMs() uint32 {
 		return x.AgeMs
 	}
 	return 0
+}
+
+func (x *EdgeActivity) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
 }
 
 // LatencyBucket counts the publishes that took more than from_ms and at most to_ms. Both are the same in the last bucket.
@@ -516,7 +524,7 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\x06report\x18\x03 \x01(\fR\x06report\x12\x15\n" +
 	"\x06age_ms\x18\x04 \x01(\rR\x05ageMs\"C\n" +
 	"\tForecasts\x126\n" +
-	"\tforecasts\x18\x01 \x03(\v2\x18.barrage.rpc.v1.ForecastR\tforecasts\"\xdc\x02\n" +
+	"\tforecasts\x18\x01 \x03(\v2\x18.barrage.rpc.v1.ForecastR\tforecasts\"\xf6\x02\n" +
 	"\fEdgeActivity\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x06R\vincarnation\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -529,7 +537,8 @@ const file_protocol_rpc_activity_proto_rawDesc = "" +
 	"\rrefused_per_s\x18\b \x01(\x01R\vrefusedPerS\x127\n" +
 	"\alatency\x18\t \x03(\v2\x1d.barrage.rpc.v1.LatencyBucketR\alatency\x12\x15\n" +
 	"\x06age_ms\x18\n" +
-	" \x01(\rR\x05ageMs\"S\n" +
+	" \x01(\rR\x05ageMs\x12\x18\n" +
+	"\aversion\x18R \x01(\tR\aversion\"S\n" +
 	"\rLatencyBucket\x12\x17\n" +
 	"\afrom_ms\x18\x01 \x01(\x01R\x06fromMs\x12\x13\n" +
 	"\x05to_ms\x18\x02 \x01(\x01R\x04toMs\x12\x14\n" +
