@@ -42,11 +42,11 @@ var rules = func() map[string]rule {
 	add(rule{effect: "only counts when no node has data"}, "core", "bootstrap")
 
 	local := rule{effect: "only barrage fleet itself uses it"}
-	add(local, "", "version.tag waves "+cluster+".context")
+	add(local, "", "version.tag version.attempt waves "+cluster+".context")
 
 	waves := rule{effect: inWaves}
 	add(waves, "version", "image digest")
-	add(waves, "git", "secret signers interval")
+	add(waves, "git", "secret signers interval source_branch")
 	add(waves, "flux", "service_account provider registry images policy pull webhook alerts alert_key timeout")
 	add(waves, "secrets", "decryption certificates issuer public_issuer")
 	add(waves, "core edge", "cpu memory")

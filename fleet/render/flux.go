@@ -166,7 +166,7 @@ func (c *cluster) images() []object {
 		}),
 		c.fluxObject("image.toolkit.fluxcd.io/v1", "ImageUpdateAutomation", "barrage", object{
 			"interval": c.f.Git.Interval.String(), "sourceRef": object{"kind": "GitRepository", "name": c.c.Flux.Source()},
-			"git":    object{"checkout": object{"ref": object{"branch": c.f.Git.Branch}}, "commit": commit, "push": object{"branch": c.f.Git.Branch}},
+			"git":    object{"checkout": object{"ref": object{"branch": c.f.Git.Source()}}, "commit": commit, "push": object{"branch": c.f.Git.Source()}},
 			"update": object{"path": "./fleet", "strategy": "Setters"},
 		}),
 	}

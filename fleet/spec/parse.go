@@ -194,7 +194,11 @@ func (c *checker) git() {
 			c.bad("git.url", "the URL contains a password; put it into a Secret, and set git.secret to the name of that Secret")
 		}
 	}
-	if g.Branch == "" || strings.ContainsAny(g.Branch, " ~^:?*[\\") {
+	const notInBranch = " ~^:?*[\\"
+	if g.SourceBranch != "" && (g.SourceBranch == g.Branch || strings.ContainsAny(g.SourceBranch, notInBranch)) {
+		c.bad("git.source_branch", "%q: want the name of a branch other than git.branch", g.SourceBranch)
+	}
+	if g.Branch == "" || strings.ContainsAny(g.Branch, notInBranch) {
 		c.bad("git.branch", "%q is not a branch name", g.Branch)
 	}
 	if g.Interval < time.Second || g.Interval > time.Hour {

@@ -3,6 +3,7 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -47,6 +48,8 @@ type Version struct {
 	Image  string `yaml:"image" help:"repository, such as registry.example.com/barrage"`
 	Tag    string `yaml:"tag" help:"for people"`
 	Digest string `yaml:"digest" help:"sha256:…; it decides which image runs"`
+
+	Attempt int `yaml:"attempt" help:"raise it to retry a description that was rolled back"`
 }
 
 // Git is the repository with the rendered fleet.
@@ -56,7 +59,12 @@ type Git struct {
 	Secret   string        `yaml:"secret" help:"name of the Secret in Flux's namespace with the credentials; empty: none are needed"`
 	Signers  string        `yaml:"signers" help:"name of the Secret in Flux's namespace with the public keys, one of which every commit must be signed by; empty: commits are not verified"`
 	Interval time.Duration `yaml:"interval" help:"how often Flux reads the repository"`
+
+	SourceBranch string `yaml:"source_branch" help:"branch on which people and image automation change this description, so that only rollouts write branch; empty: there is one branch"`
 }
+
+// Source returns the branch that has the newest description.
+func (g Git) Source() string { return cmp.Or(g.SourceBranch, g.Branch) }
 
 // Flux has the settings of Flux in every cluster.
 type Flux struct {
