@@ -1,0 +1,109 @@
+// Package quorum decides whether voters may restart: only while each of their shards is known to
+// keep a majority. It is pure.
+package quorum
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// MinVoters is the size of the smallest shard that keeps its majority while a voter restarts.
+const MinVoters = 3
+
+// Health says whether a voter takes part in its shards.
+type Health int
+
+// A voter of unknown health is not counted towards a majority, but one may depend on it.
+const (
+	Unknown Health = iota
+	Up
+	Down
+)
+
+// A Voter is a core node that votes.
+type Voter struct {
+	Name     string
+	Group    string // its cluster, which restarts its voters one at a time
+	Health   Health
+	Restarts bool // the change would replace its pod
+}
+
+// A Shard has the names of its voters. Those that State.Voters lacks have an unknown health.
+type Shard struct {
+	ID     uint32
+	Voters []string
+}
+
+// State is what is known about core before a change.
+type State struct {
+	Voters []Voter
+	Shards []Shard // empty: unknown, so any three voters may form a shard
+}
+
+// Check says why group must not be changed now. Each of the other groups in busy may lose one more
+// voter at any time. A voter that is down may always be replaced. Shards of fewer than MinVoters
+// never refuse, because waiting would not help them.
+func (s State) Check(group string, busy ...string) error {
+	for _, v := range s.Voters {
+		if v.Group != group || !v.Restarts || v.Health == Down {
+			continue
+		}
+		if len(s.Shards) == 0 && len(s.Voters) >= MinVoters {
+			if away := absences(s.Voters, v, busy); len(away) > 0 {
+				return fmt.Errorf("restarting %s could cost a shard its majority: %s", v.Name, strings.Join(away, ", "))
+			}
+		}
+		for _, shard := range s.Shards {
+			n := len(shard.Voters)
+			if n < MinVoters || !slices.Contains(shard.Voters, v.Name) {
+				continue
+			}
+			if away := absences(s.votersOf(shard), v, busy); n-1-len(away) <= n/2 {
+				return fmt.Errorf("restarting %s could leave shard %d without a majority: %s", v.Name, shard.ID, strings.Join(away, ", "))
+			}
+		}
+	}
+	return nil
+}
+
+// Interrupts reports whether changing group restarts a voter of a shard with fewer than MinVoters.
+// The rooms of that shard accept no messages meanwhile.
+func (s State) Interrupts(group string) bool {
+	small := func(voters []Voter) bool {
+		return len(voters) < MinVoters && slices.ContainsFunc(voters, func(v Voter) bool { return v.Group == group && v.Restarts })
+	}
+	if len(s.Shards) == 0 {
+		return small(s.Voters)
+	}
+	return slices.ContainsFunc(s.Shards, func(shard Shard) bool { return small(s.votersOf(shard)) })
+}
+
+func (s State) votersOf(shard Shard) []Voter {
+	voters := make([]Voter, len(shard.Voters))
+	for i, name := range shard.Voters {
+		voters[i].Name = name
+		if at := slices.IndexFunc(s.Voters, func(v Voter) bool { return v.Name == name }); at >= 0 {
+			voters[i] = s.Voters[at]
+		}
+	}
+	return voters
+}
+
+// absences returns one reason for each other vote that may be missing during a restart.
+func absences(voters []Voter, restarting Voter, busy []string) (reasons []string) {
+	counted := map[string]bool{restarting.Group: true}
+	for _, v := range voters {
+		switch {
+		case v.Name == restarting.Name:
+		case v.Health == Down:
+			reasons = append(reasons, v.Name+" is down")
+		case v.Health == Unknown:
+			reasons = append(reasons, v.Name+" is not known to be ready")
+		case !counted[v.Group] && slices.Contains(busy, v.Group):
+			counted[v.Group] = true
+			reasons = append(reasons, v.Group+" is being updated")
+		}
+	}
+	return reasons
+}
