@@ -57,6 +57,7 @@ var rules = func() map[string]rule {
 	add(waves, "options", "service_monitor istio exact_scaling")
 	add(waves, "backup", "cluster every settings_every keep claim url_secret encrypt_to env secret_env secrets node_selector tolerations")
 	add(waves, "backup", "bucket endpoint region keys_secret service_account_annotations")
+	add(waves, "controller", "cluster git_secret ca_secret canary_keys manage_nodes skip_image_check env node_selector tolerations")
 	add(waves, cluster, "peers min max autoscaler flux.service_account")
 	for _, part := range []string{"core", "edge", "federation", "predictor"} {
 		add(waves, part+" "+cluster+".processes."+part, "config env secret_env secrets node_selector tolerations")

@@ -82,8 +82,11 @@ func (f *Fleet) processes() Processes {
 
 // Process returns the settings of a part's processes in a cluster.
 func (f *Fleet) Process(c *Cluster, part string) Process {
-	if part == "backup" { // it runs in one cluster
+	switch part { // these run in one cluster
+	case "backup":
 		return f.Backup.process()
+	case "controller":
+		return f.Controller.process()
 	}
 	all, own := f.processes().byName()[part], c.Processes.byName()[part]
 	p := Process{

@@ -156,6 +156,7 @@ func (c *checker) fleet() {
 	c.placements()
 	c.waves()
 	c.backup()
+	c.controller()
 	if len(c.errs) == 0 { // these need valid clusters
 		c.joined()
 		c.balancers()

@@ -26,6 +26,7 @@ type Fleet struct {
 	Federation Federation `yaml:"federation"`
 	Predictor  Predictor  `yaml:"predictor"`
 	Backup     Backup     `yaml:"backup"`
+	Controller Controller `yaml:"controller"`
 	Tracing    Tracing    `yaml:"tracing"`
 	Options    Options    `yaml:"options"`
 	Custom     `yaml:",inline"`

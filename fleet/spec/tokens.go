@@ -32,12 +32,16 @@ func (c *checker) keys(of string, keys []Key, jwks string) {
 		c.bad(of+".jwks", "%q: want https://…, where the issuer of tokens publishes its keys", jwks)
 	}
 	for i, k := range keys {
-		if publicKey(k.PEM) == nil {
-			c.bad(fmt.Sprintf("%s.keys[%d].pem", of, i), "want a public key, PEM, and nothing else: everyone who may read the repository can see this file (barrage token new-key makes a pair)")
-		}
-		if k.Algorithm == "" || strings.HasPrefix(k.Algorithm, "HS") {
-			c.bad(fmt.Sprintf("%s.keys[%d]", of, i), "algorithm %q: want a public key's, such as EdDSA", k.Algorithm)
-		}
+		c.key(fmt.Sprintf("%s.keys[%d]", of, i), k)
+	}
+}
+
+func (c *checker) key(at string, k Key) {
+	if publicKey(k.PEM) == nil {
+		c.bad(at+".pem", "want a public key, PEM, and nothing else: everyone who may read the repository can see this file (barrage token new-key makes a pair)")
+	}
+	if k.Algorithm == "" || strings.HasPrefix(k.Algorithm, "HS") {
+		c.bad(at, "algorithm %q: want a public key's, such as EdDSA", k.Algorithm)
 	}
 }
 
