@@ -47,7 +47,7 @@ lint: .lint-system .npm $(LINT) $(ACTIONLINT) $(GOTESTSUM) ## formatters, linter
 	.ci/protos --check
 	$(SDK)/node_modules/.bin/biome check
 	npm --prefix $(SDK) run typecheck
-	$(ACTIONLINT) .github/workflows/*.yml
+	$(ACTIONLINT) .github/workflows/*.yml docs/examples/fleet-plan/plan.yml
 
 gen: .lint-system .npm ## regenerate code from the schemas, and the bundles of the web pages
 	.ci/protos

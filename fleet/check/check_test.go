@@ -196,6 +196,7 @@ func TestFindings(t *testing.T) {
 		{"permissions", Problem, "not: get pods/portforward in barrage, create pods/portforward in barrage;", responses{"deny": `"subresource":"portforward"`}, nil},
 		{"permissions", Problem, "create customresourcedefinitions", responses{"deny": "apiextensions"}, nil},
 		{"permissions", OK, "roll out", running.with(responses{"deny": "apiextensions"}), nil},
+		{"secrets", Problem, "authorize creates controller-kubeconfig", running, func(f *spec.Fleet, c *spec.Cluster) { f.Controller.Cluster = c.Name }},
 		{"secrets", Note, ": barrage/core-eu-1-0-tls, barrage/edge-public-tls, barrage/edge-tls, barrage/federation-tls, flux-system/fleet-signers;", nil, nil},
 		{"secrets", Problem, "missing: flux-system/fleet-signers;", running, issued},
 		{"secrets", OK, "exist", responses{"/api/v1/namespaces/flux-system/secrets/fleet-signers": "{}"}, issued},

@@ -153,6 +153,9 @@ func (c *cluster) secrets(ctx context.Context) error {
 	if c.fleet.Secrets.Decryption != "" {
 		remedy += "; those of the fleet's namespace can be in secrets/" + c.Name + " instead"
 	}
+	if slices.Contains(missing, c.fleet.Namespace+"/"+render.KubeconfigSecret) {
+		remedy += "; barrage fleet authorize creates " + render.KubeconfigSecret + " after the rollout"
+	}
 	switch {
 	case len(missing) == 0:
 		c.add(OK, "all that you have to create exist", "")

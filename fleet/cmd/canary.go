@@ -25,7 +25,7 @@ type canaryFlags struct {
 
 // start starts sending canary messages. It returns nil if no wave needs them.
 func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, error) {
-	if !slices.ContainsFunc(f.Waves, func(w spec.Wave) bool { return w.Gate.Canary }) {
+	if !f.HasCanaries() {
 		return nil, nil //nolint:nilnil // no wave needs it
 	}
 	regions := map[string][]string{}
@@ -34,11 +34,17 @@ func (o canaryFlags) start(ctx context.Context, f *spec.Fleet) (*canary.Canary, 
 			regions[r.Name] = r.Endpoints
 		}
 	}
-	issuer, audience, err := o.claims(f.Edge.Tokens)
+	accepted := f.Edge.Tokens
+	accepted.Issuers = append(slices.Clip(accepted.Issuers), spec.Signer{Issuer: spec.CanaryIssuer, Keys: f.Controller.CanaryKeys})
+	issuer, audience, err := o.claims(accepted)
 	if err != nil {
 		return nil, fmt.Errorf("canary messages: %w", err)
 	}
-	c, err := canary.Open(ctx, canary.Options{Regions: regions, Key: o.Key, KeyID: o.KeyID, Issuer: issuer, Audience: audience, CA: o.CA})
+	options := canary.Options{Regions: regions, Key: o.Key, KeyID: o.KeyID, Issuer: issuer, Audience: audience, CA: o.CA}
+	if issuer == spec.CanaryIssuer {
+		options.Prefix = spec.CanaryPrefix
+	}
+	c, err := canary.Open(ctx, options)
 	if err != nil {
 		return nil, fmt.Errorf("canary messages: %w", err)
 	}

@@ -65,7 +65,7 @@ func Command() *cli.Command {
 				Name: "plan", Args: "FILE", Summary: "Show what a rollout would do, and what clients would notice", Without: []string{"sign", "signers"},
 				About:    "Compares the description with the repository, the clusters and core's members. It changes nothing,\nand exits with 1 if a rollout would be refused.",
 				Examples: "barrage fleet plan fleet/fleet.yaml --tls operator",
-				Action:   cli.Do(defaultPlan, showPlan),
+				Action:   cli.Do(defaultShowPlan, showPlan),
 			},
 			{
 				Name: "rollout", Args: "FILE", Summary: "Roll out a description: versions wave by wave, then disks, nodes and regions",
@@ -103,6 +103,12 @@ func Command() *cli.Command {
 				About:    "It says what will be missing, and asks. Then it stops all core nodes, sets their data aside, restores\non one, and starts them. It deletes no data. If it is interrupted, run it again.",
 				Examples: "barrage fleet restore fleet/fleet.yaml\nbarrage fleet restore fleet/fleet.yaml --survivor core-us-1-0\nbarrage fleet restore --release barrage --namespace barrage --from all.backup",
 				Action:   cli.Do(defaultRestore, restoreFleet),
+			},
+			{
+				Name: "authorize", Args: "FILE", Summary: "Give the rollout controller its credentials for the clusters",
+				About:    "Creates a token for the ServiceAccount controller in the other clusters, and writes the Secret\ncontroller-kubeconfig. Run it after a rollout that adds or moves the controller, or adds a cluster.",
+				Examples: "barrage fleet authorize fleet/fleet.yaml",
+				Action:   cli.Do(nil, authorize),
 			},
 			restore.VolumeCommand(),
 			{

@@ -47,11 +47,11 @@ func pullable(ctx context.Context, v spec.Version, plain bool) error {
 	case err == nil:
 		return nil
 	case status == 0:
-		return fmt.Errorf("check that the image exists: %w; if only the clusters can reach the registry, use --unchecked", err)
+		return fmt.Errorf("check that the image exists: %w; if only the clusters can reach the registry, use --unchecked (the controller: skip_image_check)", err)
 	case status == http.StatusNotFound:
 		return fmt.Errorf("the registry does not have %s (%s), so nothing was rolled out; push the image first", ref, v.Tag)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return fmt.Errorf("the registry denies access to %s: run docker login %s, or use --unchecked", ref, ref.RegistryStr())
+		return fmt.Errorf("the registry denies access to %s: run docker login %s, or use --unchecked (the controller: flux.pull or skip_image_check)", ref, ref.RegistryStr())
 	}
 	return fmt.Errorf("check that the image exists: %w", err)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -37,36 +38,54 @@ func defaultPlan() planFlags {
 	return planFlags{Operator: reach.Certificate{TLS: operator.Defaults().TLS}}
 }
 
-func showPlan(ctx context.Context, call *cli.Call, o *planFlags) error {
+// showPlanFlags are the flags of plan.
+type showPlanFlags struct {
+	Plan   planFlags `yaml:",inline"`
+	Output string    `yaml:"output" short:"o" value:"FORMAT" help:"table, json, or markdown for a pull request"`
+}
+
+func defaultShowPlan() showPlanFlags { return showPlanFlags{Plan: defaultPlan(), Output: "table"} }
+
+func showPlan(ctx context.Context, call *cli.Call, o *showPlanFlags) error {
+	if !slices.Contains([]string{"table", "json", "markdown"}, o.Output) {
+		return ops.Usagef("--output %.80q: use table, json or markdown", o.Output)
+	}
+	plan, err := o.Plan.makePlan(ctx, call)
+	switch {
+	case o.Output == "markdown":
+		_, failed := io.WriteString(call.Out, planMarkdown(plan, err))
+		err = cmp.Or(err, failed)
+	case err == nil:
+		err = call.Print(plan, func(w io.Writer) error {
+			_, err := io.WriteString(w, strings.Join(append(plan.Lines(), ""), "\n"))
+			return err
+		})
+	}
+	if err == nil && len(plan.Refused) > 0 {
+		return plan.Refused
+	}
+	return err
+}
+
+func (o planFlags) makePlan(ctx context.Context, call *cli.Call) (plan *change.Plan, err error) {
 	f, err := read(call)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+	err = o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
 		s, err := o.survey(ctx, repo, f)
 		if err != nil {
 			return err
 		}
-		plan, err := s.plan(ctx)
-		if err != nil {
+		if plan, err = s.plan(ctx); err != nil {
 			return err
 		}
 		if err := conflicts(ctx, f, o.Kubeconfig, func(string, error) {}); err != nil { // the plan names silent clusters
 			plan.Refused = append(plan.Refused, change.Refusal{Key: "regions.clusters", Cause: errors.Unwrap(err).Error(), Remedy: "see barrage fleet check"})
 		}
-		err = call.Print(plan, func(w io.Writer) error {
-			for _, line := range plan.Lines() {
-				if _, err := fmt.Fprintln(w, line); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if len(plan.Refused) > 0 {
-			return plan.Refused
-		}
-		return err
+		return nil
 	})
+	return plan, err
 }
 
 // A survey is a change as seen from one commit.

@@ -4,11 +4,11 @@ package manifests
 
 import "embed"
 
-// Bases has base, core, edge, federation, predictor and backup, each a directory with a
+// Bases has base, controller, core, edge, federation, predictor and backup, each a directory with a
 // kustomization.yaml. It also has monitoring and istio, for clusters that have the
 // custom resource definitions of their objects.
 //
-//go:embed base core edge federation predictor backup istio
+//go:embed base controller core edge federation predictor backup istio
 //go:embed monitoring/kustomization.yaml monitoring/podmonitor.yaml monitoring/dashboards
 var Bases embed.FS
 

@@ -250,7 +250,7 @@ func pods(o *unstructured.Unstructured) (p Pods) {
 	p.Ready, _, _ = unstructured.NestedInt64(o.Object, "status", "readyReplicas")
 	for i, container := range Objects(o, "spec", "template", "spec", "containers") {
 		// A patch may have put a sidecar first.
-		if i == 0 || slices.Contains([]string{"core", "edge", "federation", "predictor"}, Text(container, "name")) {
+		if i == 0 || slices.Contains([]string{"core", "edge", "federation", "predictor", "controller"}, Text(container, "name")) {
 			p.Image = Text(container, "image")
 		}
 	}

@@ -63,6 +63,7 @@ func (c *cluster) edgeProcess() *process {
 	}
 	p := c.process("edge", conf, c.environment(int64(e.Memory)))
 	p.files, p.own.Secrets = files, append(secrets, p.own.Secrets...)
+	c.trustCanaries(p, dir)
 	return p
 }
 

@@ -111,6 +111,9 @@ func (c *cluster) flux(parts []part, components []byte) {
 		if p.name == "backup" { // its claim may stay unbound until the first backup
 			more["wait"] = false
 		}
+		if p.name == "controller" { // it gets its kubeconfig only after the rollout that installs it
+			more["wait"] = false
+		}
 		if p.name == "edge" { // by itself, Flux takes a load balancer without an address for ready
 			more["healthCheckExprs"] = list{object{"apiVersion": "v1", "kind": "Service", "current": "spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)"}}
 		}

@@ -7,7 +7,7 @@
 //
 //	clusters/REGION/CLUSTER/flux-system/   Flux itself, and what it reads
 //	clusters/REGION/CLUSTER/barrage.yaml   the parts, in their order
-//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor, backup, extra
+//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor, controller, backup, extra
 package render
 
 import (
@@ -100,6 +100,9 @@ func (c *cluster) render(components Components) error {
 	if c.f.Predictor.Mode != spec.Off {
 		parts = append(parts, c.predictor())
 	}
+	if c.f.Controller.Cluster == c.c.Name {
+		parts = append(parts, c.controller())
+	}
 	if c.f.Options.ServiceMonitor {
 		p, err := c.monitoring(parts[1:]) // all but base run processes
 		if err != nil {
@@ -138,7 +141,7 @@ const FleetAnnotation = "barrage.im/fleet"
 
 // base is the namespace and the policies for everything in it.
 func (c *cluster) base() part {
-	p := part{name: "base"}
+	p := part{name: "base", outside: c.controllerAccess()}
 	meta := object{"name": c.f.Namespace, "annotations": object{FleetAnnotation: c.f.Name}}
 	if c.f.Options.Istio {
 		meta["labels"] = object{"istio-injection": "enabled"}

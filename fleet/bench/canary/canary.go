@@ -44,6 +44,7 @@ const (
 type Config struct {
 	Regions map[string][]string                     // URLs of each region's edges
 	Token   func(user, room string) (string, error) // nil: connect without a token
+	Prefix  string                                  // of the room and the users
 	TLS     *tls.Config
 	Dialer  client.Dialer // nil: real connections, with TLS
 }
@@ -88,7 +89,7 @@ func start(ctx context.Context, cfg Config) *Canary {
 	if cfg.Dialer == nil {
 		cfg.Dialer = network{cfg.TLS}
 	}
-	c := &Canary{cfg: cfg, room: "canary-" + rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
+	c := &Canary{cfg: cfg, room: cfg.Prefix + "canary-" + rand.Text()[:8], cancel: cancel, clients: map[string]*regionClient{}}
 	for region := range cfg.Regions {
 		c.clients[region] = &regionClient{region: region, err: errStarting}
 	}
@@ -106,7 +107,7 @@ func (c *Canary) Close() {
 
 // run connects and sends until ctx ends.
 func (c *Canary) run(ctx context.Context, region string) {
-	user := "canary-" + region
+	user := c.cfg.Prefix + "canary-" + region
 	cfg := client.Config{
 		Endpoints: c.cfg.Regions[region], PublishTimeout: lossTimeout, Dialer: stay{c.cfg.Dialer, c.cfg.Regions[region]},
 	}

@@ -22,12 +22,13 @@ type Options struct {
 	Key, KeyID string              // private key file that signs the tokens, and its kid; empty: no tokens are needed
 	Issuer     string              // iss of the tokens
 	Audience   []string            // their aud
+	Prefix     string              // that edges confine the issuer to
 	CA         string              // file with the CA certificates of the edges; empty: the system's
 }
 
 // Open reads the key and the CA certificates, and starts the canary.
 func Open(ctx context.Context, o Options) (*Canary, error) {
-	cfg := Config{Regions: o.Regions}
+	cfg := Config{Regions: o.Regions, Prefix: o.Prefix}
 	if o.CA != "" {
 		roots, err := pki.LoadRoots(o.CA)
 		if err != nil {

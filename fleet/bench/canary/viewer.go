@@ -11,7 +11,9 @@ import (
 // dialViewer connects the region's read-only client. The caller must close it.
 func (c *Canary) dialViewer(ctx context.Context, region string, cfg client.Config) (*client.Client, error) {
 	if c.cfg.Token != nil {
-		cfg.Token = func(context.Context) (string, error) { return c.cfg.Token("canary-"+region+"-viewer", c.room) }
+		cfg.Token = func(context.Context) (string, error) {
+			return c.cfg.Token(c.cfg.Prefix+"canary-"+region+"-viewer", c.room)
+		}
 	}
 	conn, err := client.Dial(ctx, cfg)
 	if err != nil {

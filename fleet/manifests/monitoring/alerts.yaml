@@ -19,7 +19,7 @@ groups:
       - alert: BarrageProcessesMissing
         expr: |
           group by (region, kind) (
-            region_kind:barrage_expected
+            region_kind:barrage_expected{kind!="controller"}
             or (
               last_over_time(region_kind:barrage_reporting[1d])
               or label_replace(up{namespace="barrage", container=~"core|edge|federation|predictor"}, "kind", "$1", "container", "(.*)")
@@ -344,3 +344,37 @@ groups:
           summary: The last good backup is too old, or there is none
           description: 'Region {{ $labels.region }}, content {{ $labels.content }}: {{ if gt $value 1e9 }}no backup has been taken{{ else }}the last backup is {{ $value | humanizeDuration }} old{{ end }}.'
           runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/backup-too-old.md
+      - alert: BarrageRolloutStuck
+        expr: max(barrage_fleet_rollout_stuck) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A rollout or a rollback makes no progress
+          description: Some regions may run an unproven or failed version. The controller logs what it waits for.
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/rollout-stuck.md
+      - alert: BarrageRolloutRejected
+        expr: max(barrage_fleet_rollout_rejected) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The description in Git is not being rolled out
+          description: It is invalid, unsigned, refused or unreadable, or it was rolled back. The controller logs the reason.
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/rollout-rejected.md
+      # A leader in any region counts, because the controller can be moved. The average also
+      # catches one that leads for a moment between its crashes.
+      - record: fleet:barrage_controller_leading
+        expr: |
+          max(barrage_fleet_controller_leader)
+          or 0 * group(
+            region_kind:barrage_expected{kind="controller"}
+            or last_over_time(barrage_fleet_controller_leader[1d])
+            or up{namespace="barrage", container="controller", pod=~"controller-.*"}
+          )
+      - alert: BarrageControllerAbsent
+        expr: avg_over_time(fleet:barrage_controller_leading[5m]) < 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: No rollout controller is leading
+          description: Merged changes are not rolled out, and a bad version is not rolled back.
+          runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/controller-absent.md

@@ -8,6 +8,10 @@ tests:
   - name: a busy day, with everything a little below its bounds
     interval: 1m
     input_series:
+      - {series: 'barrage_fleet_controller_leader{instance="controller-a"}', values: '1x10 0x50'}
+      - {series: 'barrage_fleet_controller_leader{instance="controller-b"}', values: '0x13 1x47'}
+      - {series: 'barrage_fleet_rollout_stuck{instance="controller-b"}', values: '0x26 1x3 0x30'}
+      - {series: 'barrage_fleet_rollout_rejected{instance="controller-b"}', values: '0x26 1x3 0x30'}
       - {series: 'barrage_core_backup_max_age_seconds{region="eu", instance="core-0", content="all"}', values: '600x60'}
       - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", instance="core-0", content="all"}', values: '-500+60x60'}
       - {series: 'barrage_core_backup_last_timestamp_seconds{region="eu", instance="joining", content="all"}', values: '0x60'}
@@ -442,3 +446,46 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 50m
         exp_samples: [{labels: '{alertname="BarrageBackupTooOld"}', value: 2}]
+
+  - name: the rollback of a failed version is stuck
+    interval: 1m
+    input_series:
+      - {series: 'barrage_fleet_controller_leader{instance="controller-a"}', values: '1x15'}
+      - {series: 'barrage_fleet_rollout_stuck', values: '0x5 1x10'}
+      - {series: 'barrage_fleet_rollout_rejected', values: '1x15'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="BarrageRolloutStuck"}', value: 1}
+          - {labels: '{alertname="BarrageRolloutRejected"}', value: 1}
+
+  - name: the controller disappears
+    interval: 1m
+    input_series:
+      - {series: 'barrage_fleet_controller_leader{instance="controller-a"}', values: '1x3 stale'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="BarrageControllerAbsent"}', value: 1}
+
+  - name: the controller has never started
+    interval: 1m
+    input_series:
+      - {series: 'region_kind:barrage_expected{region="eu", kind="controller"}', values: '1x15'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="BarrageControllerAbsent"}', value: 1}
+
+  - name: the controller crashes whenever it leads
+    interval: 1m
+    input_series:
+      - {series: 'barrage_fleet_controller_leader{instance="controller-a"}', values: '0 0 0 1 0 0 0 1 0 0 0 1 0 0 0 1'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="BarrageControllerAbsent"}', value: 1}

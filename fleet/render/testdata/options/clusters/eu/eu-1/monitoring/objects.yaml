@@ -207,7 +207,7 @@ spec:
         summary: All processes of one kind are down or missing
       expr: |
         group by (region, kind) (
-          region_kind:barrage_expected
+          region_kind:barrage_expected{kind!="controller"}
           or (
             last_over_time(region_kind:barrage_reporting[1d])
             or label_replace(up{namespace="barrage", container=~"core|edge|federation|predictor"}, "kind", "$1", "container", "(.*)")
@@ -616,6 +616,44 @@ spec:
         time() - max by (region, content) (barrage_core_backup_last_timestamp_seconds)
         > min by (region, content) (barrage_core_backup_max_age_seconds)
       for: 15m
+      labels:
+        severity: warning
+    - alert: BarrageRolloutStuck
+      annotations:
+        description: Some regions may run an unproven or failed version. The controller
+          logs what it waits for.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/rollout-stuck.md
+        summary: A rollout or a rollback makes no progress
+      expr: max(barrage_fleet_rollout_stuck) == 1
+      for: 5m
+      labels:
+        severity: critical
+    - alert: BarrageRolloutRejected
+      annotations:
+        description: It is invalid, unsigned, refused or unreadable, or it was rolled
+          back. The controller logs the reason.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/rollout-rejected.md
+        summary: The description in Git is not being rolled out
+      expr: max(barrage_fleet_rollout_rejected) == 1
+      for: 5m
+      labels:
+        severity: warning
+    - expr: |
+        max(barrage_fleet_controller_leader)
+        or 0 * group(
+          region_kind:barrage_expected{kind="controller"}
+          or last_over_time(barrage_fleet_controller_leader[1d])
+          or up{namespace="barrage", container="controller", pod=~"controller-.*"}
+        )
+      record: fleet:barrage_controller_leading
+    - alert: BarrageControllerAbsent
+      annotations:
+        description: Merged changes are not rolled out, and a bad version is not rolled
+          back.
+        runbook_url: https://github.com/barrage-im/barrage/blob/main/docs/runbooks/controller-absent.md
+        summary: No rollout controller is leading
+      expr: avg_over_time(fleet:barrage_controller_leading[5m]) < 0.5
+      for: 5m
       labels:
         severity: warning
   - name: barrage-expected

@@ -1,0 +1,50 @@
+package render
+
+import (
+	"slices"
+	"strings"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+)
+
+// controllerAccess is the controller's account in a cluster, with its roles. They belong to the part
+// base, so that the controller can still watch a cluster that leaves the fleet.
+func (c *cluster) controllerAccess() []object {
+	if c.f.Controller.Cluster == "" {
+		return nil
+	}
+	rule := func(verbs, group, resources string, names ...string) rbacv1.PolicyRule {
+		return rbacv1.PolicyRule{Verbs: strings.Fields(verbs), APIGroups: []string{group}, Resources: strings.Fields(resources), ResourceNames: names}
+	}
+	own := []rbacv1.PolicyRule{
+		rule("list", "apps", "deployments statefulsets"),
+		rule("list", "", "pods services events"),
+		rule("get create", "", "pods/portforward"),
+	}
+	flux := []rbacv1.PolicyRule{
+		rule("get", "source.toolkit.fluxcd.io", "gitrepositories", c.c.Flux.Source()),
+		rule("list", "kustomize.toolkit.fluxcd.io", "kustomizations"),
+		rule("list", "", "events"),
+	}
+	clusterWide := []rbacv1.PolicyRule{
+		rule("get", "", "namespaces", c.c.Flux.Namespace),
+		rule("list", "apiregistration.k8s.io", "apiservices", "v1beta1.external.metrics.k8s.io"),
+	}
+	if c.f.Controller.ManageNodes {
+		own = append(own, rule("list patch", "", "persistentvolumeclaims"), rule("delete", "apps", "statefulsets", "core-"+c.c.Name, "learner-"+c.c.Name))
+		clusterWide = append(clusterWide, rule("get", "storage.k8s.io", "storageclasses"))
+	}
+	grant := func(kind, namespace string, rules []rbacv1.PolicyRule) []object {
+		const name = "barrage-controller"
+		binding := bind(kind+"Binding", name, kind, name, ControllerAccount, c.f.Namespace)
+		setText(binding["metadata"].(object), "namespace", namespace)
+		return []object{{"apiVersion": binding["apiVersion"], "kind": kind, "metadata": binding["metadata"], "rules": rules}, binding}
+	}
+	account := object{
+		"apiVersion": "v1", "kind": "ServiceAccount", "metadata": object{"name": ControllerAccount, "namespace": c.f.Namespace}, "automountServiceAccountToken": false,
+	}
+	if c.c.Flux.Namespace == c.f.Namespace {
+		return slices.Concat([]object{account}, grant("Role", c.f.Namespace, slices.Concat(own, flux)), grant("ClusterRole", "", clusterWide))
+	}
+	return slices.Concat([]object{account}, grant("Role", c.f.Namespace, own), grant("Role", c.c.Flux.Namespace, flux), grant("ClusterRole", "", clusterWide))
+}
