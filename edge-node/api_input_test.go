@@ -202,7 +202,16 @@ func TestPortsDescribeTheirPurpose(t *testing.T) {
 		}
 	}
 	await.True(t, "the API to be ready", func() bool { return request(http.MethodGet, ready, "") == "200 OK ok\n" })
+	for _, url := range []string{clients + "/", clients + "/readyz", strings.TrimSuffix(ready, "readyz")} {
+		await.True(t, url+" to pass a health check", func() bool { return request(http.MethodGet, url, "") == "200 OK ok\n" })
+	}
+	if got := request(http.MethodGet, clients+"/typo", ""); !strings.HasPrefix(got, "404") {
+		t.Errorf("an unknown path: %s", got)
+	}
 	b.edge.Drain(t.Context())
+	if b.edge.health().Readable() == nil {
+		t.Error("a drained edge passes the health check")
+	}
 	if got := request(http.MethodGet, ready, ""); strings.HasPrefix(got, "200") {
 		t.Errorf("after a drain: %s", got)
 	}

@@ -326,7 +326,7 @@ func (e *Edge) startServices(opts Options) (err error) {
 	}); err != nil {
 		return err
 	}
-	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.readyForRequests, e.overload, opts.Registry)
+	e.api, err = api.New(e.rooms.Backend(), e.verifier, &e.revoked, e.health(), e.overload, opts.Registry)
 	return err
 }
 
@@ -383,6 +383,17 @@ func (e *Edge) readyForRequests() error {
 		return ops.ErrDraining
 	}
 	return e.Ready()
+}
+
+// health returns the checks for the ports of clients and of the server API.
+func (e *Edge) health() api.Health {
+	return api.Health{Ready: e.readyForRequests, Readable: func() error {
+		err := e.readyForRequests()
+		if errors.As(err, new(errLost)) {
+			return nil
+		}
+		return err
+	}}
 }
 
 // errLost makes an edge that has lost core count as draining: for session.LostGrace, so

@@ -237,6 +237,8 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	}
 	if opts.Page != nil {
 		mux.Handle("/", opts.Page)
+	} else {
+		e.health().Register(mux)
 	}
 	l.server = transport.NewHTTPServerWithPost(mux, tracks.DPlayerPath)
 	if opts.PageAPI {

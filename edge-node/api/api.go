@@ -51,8 +51,8 @@ type API struct {
 	downloads export.Downloads
 }
 
-// New makes the API. ready returns why the edge should get no requests, or nil.
-func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, ready func() error, m *overload.Manager, reg prometheus.Registerer) (*API, error) {
+// New makes the API.
+func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, health Health, m *overload.Manager, reg prometheus.Registerer) (*API, error) {
 	a := &API{
 		backend: backend, revoked: revoked, verifier: verifier, mux: http.NewServeMux(), overload: m, serving: overload.Shares{Limit: maxRequestBytes},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -70,7 +70,7 @@ func New(backend rooms.Backend, verifier Verifier, revoked *auth.Revocations, re
 	if a.document, err = describe(routes); err != nil {
 		return nil, fmt.Errorf("describe the API: %w", err)
 	}
-	a.mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { serveReady(w, ready()) })
+	health.Register(a.mux)
 	a.mux.HandleFunc("GET /v1/openapi.json", a.serveDocument)
 	a.mux.HandleFunc("/", a.serveUnknown)
 	return a, nil
@@ -192,14 +192,4 @@ func (a *API) serveUnknown(w http.ResponseWriter, r *http.Request) {
 func (a *API) serveDocument(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(a.document) // the caller may have disconnected
-}
-
-// serveReady responds to the health check of a load balancer that knows only this port. The caller
-// has no token, so the reason is left to /readyz on the ops port.
-func serveReady(w http.ResponseWriter, problem error) {
-	if problem != nil {
-		http.Error(w, "not ready", http.StatusServiceUnavailable)
-		return
-	}
-	_, _ = io.WriteString(w, "ok\n") // the caller may have disconnected
 }

@@ -3,8 +3,11 @@ package upstream
 import (
 	"context"
 
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
+
+var version = ops.Version().Version
 
 // ReportActivity gives the core node this edge's live figures. An older node returns codes.Unimplemented.
 func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) error {
@@ -14,6 +17,7 @@ func (c *Client) ReportActivity(ctx context.Context, figures *rpc.EdgeActivity) 
 	}
 	defer l.conn.release()
 	figures.Incarnation, figures.Name, figures.Region = c.cfg.Incarnation, c.cfg.Edge, c.cfg.Region
+	figures.Version = version
 	_, err := rpc.NewActivityClient(l.conn).Report(ctx, figures)
 	return err
 }
