@@ -28,6 +28,7 @@ type Config struct {
 
 	Predictors []string `yaml:"predictors" value:"HOST:PORT,..." help:"ops listeners of the predictors whose forecasts this process passes on to all consoles; a name may resolve to several replicas"`
 	Cluster    string   `yaml:"cluster" value:"NAME" help:"name of those predictors' Kubernetes cluster; needed if a region has several"`
+	Waves      string   `yaml:"waves" value:"FILE" help:"file with the order of rollouts, which the console shows: a line of regions for each wave"`
 
 	Proxy    proxy.Config   `yaml:"proxy"`
 	Auth     access.Config  `yaml:"auth"`

@@ -151,7 +151,7 @@ func Open(ctx context.Context, cfg Config, status *ops.Ops, log *slog.Logger) (_
 	s.drills = &drills.Observer{Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Log: log}
 	api, err := admin.New(admin.Options{
 		Cluster: s.watcher, Core: rpc.NewOperatorClient(s.nodes), Verifier: s.verifier, Webhooks: s.webhooks,
-		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client, Forecasts: shared.Read,
+		Recovery: rpc.NewRecoveryClient(s.nodes), Region: cfg.Region, Client: client, Forecasts: shared.Read, WavesFile: cfg.Waves,
 	}, log, status.Registry())
 	if err != nil {
 		return nil, err

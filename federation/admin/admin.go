@@ -49,6 +49,8 @@ type Options struct {
 	Webhooks *webhook.Service
 	Region   string // region of this process
 
+	// WavesFile has a line of regions for each wave of a rollout; empty: there are no waves.
+	WavesFile string
 	// Forecasts returns the predictors' reports that the core nodes have.
 	Forecasts func(context.Context) []*rpc.Forecast
 	// Client returns the address of the client that sent a request.
@@ -72,6 +74,7 @@ type API struct {
 	rates    *rates
 
 	forecasts func(context.Context) []*rpc.Forecast
+	versions  versionsPage
 	events    eventsPage
 	downloads export.Downloads
 
@@ -84,6 +87,7 @@ func New(o Options, log *slog.Logger, registry prometheus.Registerer) (*API, err
 	a := &API{
 		cluster: o.Cluster, core: o.Core, recovery: shardRecovery{o.Recovery}, verifier: o.Verifier, webhooks: o.Webhooks, region: o.Region, client: o.Client,
 		forecasts: o.Forecasts, log: log, mux: http.NewServeMux(), rates: newRates(), events: eventsPage{turn: make(chan struct{}, 1)},
+		versions: versionsPage{o.Cluster, o.WavesFile},
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "barrage_federation_requests_total", Help: "Requests to the admin API, by operation and HTTP status.",
 		}, []string{"operation", "status"}),

@@ -22,6 +22,7 @@ func (a *API) table() []route {
 
 		op(access.Viewer, "GET /v1/activity", "Live figures: the health and traffic of each region, its edges, and the busiest rooms. An unknown figure is null.", a.activity),
 		op(access.Viewer, "GET /v1/capacity", "Each region's load, edges and forecasts, and whether the cluster could lose it now.", a.capacity),
+		op(access.Viewer, "GET /v1/versions", "The versions that each region runs, its wave, and whether a rollout has reached it.", a.versions.list),
 		op(access.Operator, "GET /v1/heartbeats", "How long idle connections survive in the clients' networks. A class may name an address prefix.", a.heartbeats),
 		op(access.Viewer, "GET /v1/regions", "All regions: state, sessions, leaders, and reasons not to drain them.", a.listRegions),
 		op(access.Viewer, "GET /v1/regions/{region}", "One region.", a.showRegion),

@@ -51,6 +51,7 @@ type EdgeActivity struct {
 	Clients   uint32  `json:"clients"`
 	Published float64 `json:"published_per_s"`
 	AgeMS     uint32  `json:"age_ms" doc:"of the report"`
+	Version   string  `json:"version,omitempty" doc:"absent: 0.3.0 or older"`
 }
 
 // RoomActivity is a busy room.
@@ -102,7 +103,7 @@ func (v *View) Activity(state *rpc.ControlState, nodes map[string]Reading, lost 
 		out.Regions = append(out.Regions, one)
 	}
 	for _, e := range reports {
-		out.Edges = append(out.Edges, EdgeActivity{e.GetName(), e.GetRegion(), e.GetClients(), rounded(e.GetPublishedPerS()), e.GetAgeMs()})
+		out.Edges = append(out.Edges, EdgeActivity{e.GetName(), e.GetRegion(), e.GetClients(), rounded(e.GetPublishedPerS()), e.GetAgeMs(), e.GetVersion()})
 	}
 	slices.SortFunc(out.Edges, func(a, b EdgeActivity) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Name, b.Name))

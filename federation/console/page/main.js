@@ -311,7 +311,7 @@ var Source = class {
     return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to answer." : "");
   }
 };
-function frame({ title, sources: sources2, tools, kind = "" }, body, draw = () => {
+function frame({ title, sources: sources2, tools, kind = "" }, body, draw2 = () => {
 }) {
   const age = el("span", { class: "age" });
   const reason = el("p", { class: "reason" });
@@ -325,18 +325,18 @@ function frame({ title, sources: sources2, tools, kind = "" }, body, draw = () =
     if (!stale) update(age, loading ? "Loading" : "Live");
     else update(age, stale.data === void 0 ? "No data" : `Stale: ${duration(Date.now() - stale.at)} old`);
     update(reason, stale?.problem);
-    draw();
+    draw2();
   }
   register(painters, paint, sources2[0].life);
   paint();
   return section;
 }
-function panel(title, source, draw, more = {}) {
+function panel(title, source, draw2, more = {}) {
   const body = el("div", { class: "content" });
   return frame(
     { title, sources: [source], ...more },
     body,
-    () => update(body, source.data === void 0 ? empty(source.problem ? "Nothing to show." : "Loading…") : draw(source.data))
+    () => update(body, source.data === void 0 ? empty(source.problem ? "Nothing to show." : "Loading…") : draw2(source.data))
   );
 }
 
@@ -974,8 +974,8 @@ function edgesPanel(regions, { source }) {
     return { key: edge.name, cells };
   }
   const headings = ["Edge", "Region", "State", "#Clients", "#Messages/s", "#Last report"];
-  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row6), "No edge is attached.");
-  return panel("Edges", regions, draw, { sources: [regions, source] });
+  const draw2 = (data2) => table(headings, data2.regions.flatMap((r) => r.edges).map(row6), "No edge is attached.");
+  return panel("Edges", regions, draw2, { sources: [regions, source] });
 }
 function lag({ lag_ms, state: state2 }) {
   if (lag_ms === void 0) return tag(state2 === "stopped" ? state2 : "no leader", "bad");
@@ -1000,8 +1000,8 @@ function nodesPanel(regions, replicas) {
     return { key: node.id, cells };
   }
   const headings = ["Node", "Region", "State", "Role", "Version", "#Shards led", "#Highest lag", "#Free disk"];
-  const draw = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row6), "No core nodes.");
-  return panel("Core nodes", regions, draw, { sources: [regions, replicas] });
+  const draw2 = (data2) => table(headings, data2.regions.flatMap((r) => r.nodes).map(row6), "No core nodes.");
+  return panel("Core nodes", regions, draw2, { sources: [regions, replicas] });
 }
 function shards({ nodes: nodes3 }) {
   const all2 = (nodes3 ?? []).flatMap((n) => n.replicas.map((r) => ({ ...r, node: n.id })));
@@ -1207,6 +1207,39 @@ function placementsPage(life) {
   return [panel("Placements", source, placements), panel("Shards", source, shards2)];
 }
 
+// cluster/versions.ts
+function counts(all2) {
+  if (all2.length === 0) return "none";
+  return all2.map((c) => el("div", {}, `${number(c.count)} × `, c.version || tag("not reported", "warn")));
+}
+function progress(region2, underWay) {
+  if (region2.rollout) return tag("reached", "accent");
+  if (!region2.nodes.some((n) => n.version)) return tag("unknown", "warn");
+  return underWay ? tag("not reached") : "–";
+}
+function draw({ regions, waves_problem }) {
+  const rollouts = [...new Set(regions.flatMap((r) => r.rollout ?? []))];
+  const rows = regions.map((r) => ({
+    key: r.name,
+    cells: [el("b", {}, r.name), number(r.wave), counts(r.nodes), counts(r.edges), progress(r, rollouts.length > 0)]
+  }));
+  return [
+    rollouts.map((text2) => el("p", {}, el("b", {}, `${capital(text2)}.`))),
+    rollouts.length === 0 && note("No core node reports a rollout."),
+    waves_problem && el("p", { class: "warning" }, `The waves are not known: ${waves_problem}.`),
+    table(["Region", "Wave", "Core nodes", "Edges", "Rollout"], rows, "There are no regions.")
+  ];
+}
+function versionsPage(life) {
+  const versions = new Source(
+    life,
+    2 * SECOND,
+    () => get("v1/versions"),
+    ({ problem }) => problem && `${capital(problem)}.`
+  );
+  return panel("What the regions run", versions, draw);
+}
+
 // room/export.ts
 function exportMessages(room) {
   const [from, to] = [input({ type: "datetime-local" }), input({ type: "datetime-local" })];
@@ -1407,7 +1440,7 @@ function messagesPanel(life, room) {
       messages.map((m) => row3(room, m, m === current))
     );
   }
-  function draw() {
+  function draw2() {
     if (source.data !== drawn) {
       const [before, anchor] = [drawn, list2.firstElementChild];
       drawn = source.data;
@@ -1432,7 +1465,7 @@ function messagesPanel(life, room) {
   };
   list2.onkeydown = (event) => moveFocus(list2, event);
   list2.addEventListener("focusin", drawList);
-  return frame({ title: "Messages", sources: [source], kind: "messages" }, [scroller, footer], draw);
+  return frame({ title: "Messages", sources: [source], kind: "messages" }, [scroller, footer], draw2);
 }
 
 // room/people.ts
@@ -1741,9 +1774,9 @@ function settingsPanel(life, room) {
   function each(step) {
     for (const f of fields) if (source.data) f[step](source.data);
     failure.textContent = "";
-    draw();
+    draw2();
   }
-  function draw() {
+  function draw2() {
     const settings = source.data;
     form.hidden = !settings;
     if (!settings || saving) return;
@@ -1783,7 +1816,7 @@ function settingsPanel(life, room) {
   }
   const form = el(
     "form",
-    { onsubmit: save, oninput: draw },
+    { onsubmit: save, oninput: draw2 },
     pin,
     el(
       "div",
@@ -1798,7 +1831,7 @@ function settingsPanel(life, room) {
     )
   );
   addEventListener("beforeunload", (event) => fields.some((f) => f.edited) && event.preventDefault(), { signal: life });
-  return frame({ title: "Settings", sources: [source], kind: "settings" }, form, draw);
+  return frame({ title: "Settings", sources: [source], kind: "settings" }, form, draw2);
 }
 
 // room/page.ts
@@ -2001,6 +2034,7 @@ function showPages(nav2, main2, signedIn) {
     { path: "capacity", title: "Capacity", role: "viewer", page: (life) => capacityPage(life, activity) },
     { path: "drills", title: "Drills", role: "viewer", page: drillsPage },
     { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
+    { path: "versions", title: "Versions", role: "viewer", page: versionsPage },
     { path: "placements", title: "Placements", role: "viewer", page: placementsPage },
     { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
     { path: "heartbeats", title: "Heartbeats", role: "operator", page: heartbeatsPage },

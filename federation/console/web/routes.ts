@@ -7,6 +7,7 @@ import { heartbeatsPage } from "./cluster/heartbeats.ts";
 import { machinesPage } from "./cluster/machines.ts";
 import { overviewPage } from "./cluster/overview.ts";
 import { placementsPage } from "./cluster/placements.ts";
+import { versionsPage } from "./cluster/versions.ts";
 import { roomPage } from "./room/page.ts";
 import { roomsPage } from "./rooms.ts";
 import { may, type Role } from "./session.ts";
@@ -38,6 +39,7 @@ export function showPages(nav: HTMLElement, main: HTMLElement, signedIn: AbortSi
     { path: "capacity", title: "Capacity", role: "viewer", page: (life) => capacityPage(life, activity) },
     { path: "drills", title: "Drills", role: "viewer", page: drillsPage },
     { path: "machines", title: "Machines", role: "viewer", page: (life) => machinesPage(life, activity) },
+    { path: "versions", title: "Versions", role: "viewer", page: versionsPage },
     { path: "placements", title: "Placements", role: "viewer", page: placementsPage },
     { path: "rooms", title: "Rooms", role: "viewer", page: (life) => roomsPage(life, activity) },
     { path: "heartbeats", title: "Heartbeats", role: "operator", page: heartbeatsPage },

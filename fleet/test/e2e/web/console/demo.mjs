@@ -48,6 +48,11 @@ await run(async () => {
 
   const admin = await open(url, token);
 
+  await step("edges and core nodes report their versions", async () => {
+    await go(admin, "Versions");
+    await admin.locator("tr[data-key=eu]", { hasText: /×.*×/, hasNotText: "not reported" }).waitFor();
+    await looksRight(admin, "versions");
+  });
   await step("heartbeats are listed", async () => {
     await go(admin, "Heartbeats");
     await says(admin, "Edges learn how long");
