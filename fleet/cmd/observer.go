@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/observe"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 )
@@ -127,11 +126,10 @@ func (e *observer) evaluate(ctx context.Context, region, cluster string, gate sp
 func (e *observer) evaluateMetrics(ctx context.Context, cluster string, gate spec.Gate, w *window) rollout.Gate {
 	now := counted{at: time.Now()}
 	bounds := rollout.Bounds{Errors: gate.Errors, Latency: gate.Latency, Reconnects: gate.Reconnects}
-	if bounds != (rollout.Bounds{}) {
-		var err error
-		if now.edges, err = e.count(ctx, cluster); err != nil {
-			return rollout.Gate{Figures: err.Error()}
-		}
+	var err error
+	now.edges, err = e.count(ctx, cluster)
+	if err != nil && bounds != (rollout.Bounds{}) { // without bounds, the right to read edges is optional
+		return rollout.Gate{Figures: err.Error()}
 	}
 	switch {
 	case w.from.at.IsZero():
@@ -164,7 +162,5 @@ func (e *observer) count(ctx context.Context, cluster string) (map[string]rollou
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
-	defer cancel()
 	return api.Samples(ctx, spec.OpsPort)
 }

@@ -10,8 +10,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 	"golang.org/x/sync/errgroup"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 )
@@ -26,68 +25,75 @@ const podsAtOnce = 8
 // It reads them through the API server, so that no port of an edge has to be
 // reachable from outside. The user needs the verbs get and create for
 // pods/portforward in the namespace.
+//
+// Dead pods are left out. If another edge cannot be read, the rest is returned with the error.
 func (c *Cluster) Samples(ctx context.Context, port int) (map[string]rollout.Sample, error) {
-	var mu sync.Mutex // guards out
 	out := map[string]rollout.Sample{}
-	return out, c.pages(ctx, "edge", port, func(pod string, page []byte, err error) error {
-		if err != nil {
-			return err
-		}
+	failed, err := c.pages(ctx, "edge", port, func(pod types.UID, page []byte) error {
 		s, err := readSample(page)
-		if err != nil {
-			return err
+		if err == nil {
+			out[string(pod)] = s
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		out[pod] = s
-		return nil
+		return err
 	})
+	if err != nil || len(failed) == 0 {
+		return out, err
+	}
+	pods, err := c.listPods(ctx, "edge") // some may have gone meanwhile
+	if err != nil {
+		return out, errors.New(c.explain(err))
+	}
+	for _, p := range pods {
+		if err := failed[p.UID]; err != nil && shouldRespond(&p) {
+			return out, fmt.Errorf("edge %s: %s", p.Name, c.explain(err))
+		}
+	}
+	return out, nil
 }
 
 // Levels returns the levels of the core nodes that respond.
 func (c *Cluster) Levels(ctx context.Context, port int) (all rollout.Levels) {
-	var mu sync.Mutex                                                             // guards all
-	_ = c.pages(ctx, "core", port, func(_ string, page []byte, err error) error { // nodes that do not respond are left out
-		if err == nil {
-			mu.Lock()
-			defer mu.Unlock()
-			all = all.With(readLevels(page))
-		}
+	_, _ = c.pages(ctx, "core", port, func(_ types.UID, page []byte) error {
+		all = all.With(readLevels(page))
 		return nil
 	})
 	return all
 }
 
-// pages calls read for every pod of an application, with the pod's page of metrics or
-// the error. It stops at the first error that read returns.
-func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod string, page []byte, err error) error) error {
+// pages passes the metrics of an application's pods to read, one at a time. failed has the errors
+// of single pods.
+func (c *Cluster) pages(ctx context.Context, app string, port int, read func(pod types.UID, page []byte) error) (failed map[types.UID]error, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if _, err := c.Applied(ctx); err != nil { // fails if this is the wrong cluster
-		return errors.New(c.explain(err))
+		return nil, errors.New(c.explain(err))
 	}
-	pods, err := c.client.Resource(podResource).Namespace(c.place.Namespace).List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=" + app})
+	pods, err := c.listPods(ctx, app)
 	if err != nil {
-		return errors.New(c.explain(err))
+		return nil, errors.New(c.explain(err))
 	}
-	group, ctx := errgroup.WithContext(ctx)
+	failed = map[types.UID]error{}
+	var mu sync.Mutex // guards failed and read
+	var group errgroup.Group
 	group.SetLimit(podsAtOnce)
-	for _, p := range pods.Items {
-		if ip, _, _ := unstructured.NestedString(p.Object, "status", "podIP"); ip == "" || p.GetDeletionTimestamp() != nil {
+	for _, p := range pods {
+		if !shouldRespond(&p) {
 			continue
 		}
 		group.Go(func() error {
-			page, err := c.get(ctx, p.GetName(), port, "/metrics")
-			if err != nil {
-				err = errors.New(c.explain(err))
+			page, err := c.get(ctx, p.Name, port, "/metrics")
+			mu.Lock()
+			defer mu.Unlock()
+			if err == nil {
+				err = read(p.UID, page)
 			}
-			if err := read(string(p.GetUID()), page, err); err != nil {
-				return fmt.Errorf("%s %s: %w", app, p.GetName(), err)
+			if err != nil {
+				failed[p.UID] = err
 			}
 			return nil
 		})
 	}
-	return group.Wait()
+	return failed, group.Wait()
 }
 
 // readLevels reads a core node's page of metrics. The first release does not report
@@ -137,6 +143,7 @@ func readSample(page []byte) (s rollout.Sample, err error) {
 	s = rollout.Sample{
 		Published: sum("barrage_edge_published_total"), Connected: sum("barrage_edge_connections"),
 		Refused: by("barrage_edge_refused_total"), Closed: by("barrage_edge_closed_total"),
+		CutOff: sum("barrage_edge_core_useless") > 0 || families["barrage_edge_core_connected"] != nil && sum("barrage_edge_core_connected") == 0,
 	}
 	if m := families["barrage_edge_publish_seconds"].GetMetric(); len(m) > 0 {
 		for _, b := range m[0].GetHistogram().GetBucket() {

@@ -14,6 +14,7 @@ type Sample struct {
 	Closed    map[string]float64 // connections that ended, by reason
 	Latency   []Bucket           // acknowledgements by latency, in order
 	Connected float64            // connections now
+	CutOff    bool               // it has no core node that can serve it, although its pod may be ready
 }
 
 // A Bucket counts the acknowledgements that took at most UpTo. As in Prometheus'
@@ -43,8 +44,22 @@ const minPublishes = 50
 
 // Evaluate compares the counters of edges at two times, by the edges' names. A new edge
 // began at zero; an edge that no longer exists is ignored. Known is false while there
-// is too little traffic to evaluate. Without bounds it is always true.
+// is too little traffic to evaluate the bounds. It is also false while an edge is cut off
+// from core, unless a bound is broken: that edge's clients have left, so it counts no errors.
 func Evaluate(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gate {
+	g, cutOff := evaluateBounds(b, before, after, elapsed), 0
+	for _, s := range after {
+		if s.CutOff {
+			cutOff++
+		}
+	}
+	if cutOff > 0 && len(g.Broken) == 0 {
+		return Gate{Figures: fmt.Sprintf("%d of %d edges are cut off from core", cutOff, len(after))}
+	}
+	return g
+}
+
+func evaluateBounds(b Bounds, before, after map[string]Sample, elapsed time.Duration) Gate {
 	if b == (Bounds{}) {
 		return Gate{Known: true}
 	}

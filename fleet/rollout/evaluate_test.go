@@ -64,3 +64,12 @@ func TestQuantile(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestCutOffEdgeHoldsTheGate(t *testing.T) {
+	edges := map[string]Sample{"a": {Published: 900, Refused: map[string]float64{"timeout": 100}}, "b": {CutOff: true}}
+	for bound, broken := range map[float64]bool{0: false, 50: false, 1: true} {
+		if g := Evaluate(Bounds{Errors: bound}, nil, edges, time.Minute); g.Known != broken || len(g.Broken) > 0 != broken {
+			t.Errorf("at most %v %% of errors: %+v", bound, g)
+		}
+	}
+}
