@@ -178,7 +178,7 @@ func TestWavesKeepTheNodesAndDisks(t *testing.T) {
 		t.Error("the waves reshape the fleet")
 	}
 	contains(t, must(c.Plan(healthy(c))).Steps[0], "[eu-1/edge eu-1/federation eu-1/core-eu-1] "+leaderChange)
-	contains(t, must(c.Plan(healthy(c, "core-eu-1-2"))).Refused, "restarting another voter stops every room")
+	contains(t, must(c.Plan(healthy(c, "core-eu-1-2"))).Refused, "without a majority: core-eu-1-2 is down")
 	contains(t, must(c.Plan(Live{NoCore: "no certificate"})).Refused, "--tls")
 
 	l := healthy(c)
@@ -211,7 +211,7 @@ func TestFilesOfTheLastRelease(t *testing.T) {
 	if len(p.Refused) > 0 {
 		t.Fatal(p.Refused)
 	}
-	contains(t, p.Steps[0], "[eu-1/core-eu-1] no room accepts messages")
+	contains(t, p.Steps[0], "[eu-1/core-eu-1] "+smallShard)
 	contains(t, p.Steps, "start core-eu-1-1")
 }
 

@@ -24,6 +24,7 @@ type Layout map[string]*folder
 type folder struct {
 	region, dir      string
 	objects          map[string]object     // by KIND/NAME
+	configs          map[string][]object   // by part, newest first
 	sets             []*appsv1.StatefulSet // of core nodes, voters first
 	nodes            []spec.Node
 	voters, learners int
@@ -66,7 +67,7 @@ func IsEmptied(files render.Files, name string) bool {
 }
 
 func (f *folder) read(files render.Files) error {
-	cluster := path.Base(f.dir)
+	cluster, workloads := path.Base(f.dir), map[string]object{}
 	for _, name := range sorted(within(files, f.dir)) {
 		if base := path.Base(name); base != "objects.yaml" && base != "gotk-sync.yaml" {
 			continue
@@ -78,6 +79,9 @@ func (f *folder) read(files render.Files) error {
 			}
 			id := text(o, "kind") + "/" + text(o, "metadata", "name")
 			f.objects[id] = o
+			if o["kind"] == "Deployment" || o["kind"] == "StatefulSet" {
+				workloads[path.Base(path.Dir(name))] = o
+			}
 			switch {
 			case id == "StatefulSet/core-"+cluster, id == "StatefulSet/learner-"+cluster:
 				set := &appsv1.StatefulSet{Spec: appsv1.StatefulSetSpec{Replicas: new(int32(1))}}
@@ -101,7 +105,7 @@ func (f *folder) read(files render.Files) error {
 	if name := text(f.objects["Namespace/"+f.fixed["namespace"]], "metadata", "annotations", render.FleetAnnotation); name != "" {
 		f.fixed["name"] = name
 	}
-	return nil
+	return f.readConfigs(files, workloads)
 }
 
 func (f *folder) readSet(set *appsv1.StatefulSet) error {
@@ -109,11 +113,12 @@ func (f *folder) readSet(set *appsv1.StatefulSet) error {
 	if size, class := Disk(set); f.storage == 0 {
 		f.storage, f.fixed["core.storage_class"] = size, class
 	}
+	settings := f.config(f.objects["StatefulSet/"+set.Name])
 	for i := range *cmp.Or(set.Spec.Replicas, new(int32(1))) {
 		n := spec.Node{Name: fmt.Sprint(set.Name, "-", i), Region: f.region, Cluster: path.Base(f.dir)}
-		own := text(f.objects["ConfigMap/core"], "data", n.Name+".yaml")
+		own := text(settings, "data", n.Name+".yaml")
 		var conf object
-		if err := yaml.Unmarshal([]byte(cmp.Or(own, text(f.objects["ConfigMap/core"], "data", "core.yaml"))), &conf); err != nil {
+		if err := yaml.Unmarshal([]byte(cmp.Or(own, text(settings, "data", "core.yaml"))), &conf); err != nil {
 			return err
 		}
 		n.Address, n.Balanced = strings.ReplaceAll(setting(set, conf, "advertise"), "$(POD_NAME)", n.Name), own != ""
@@ -171,10 +176,16 @@ func setting(set *appsv1.StatefulSet, conf object, key string) string {
 	return value
 }
 
-// KeepSelectors makes a description render the selectors that its StatefulSets already have.
+// KeepSelectors makes a description render the selectors that its StatefulSets already have, and
+// the ConfigMaps that its pods may still use.
 func (l Layout) KeepSelectors(f *spec.Fleet) {
 	for name, have := range l {
-		if _, c := f.Cluster(name); c != nil && have.learners > 0 {
+		_, c := f.Cluster(name)
+		if c == nil {
+			continue
+		}
+		c.Configs = have.configs
+		if have.learners > 0 {
 			c.LabelLearners = at(have.objects["StatefulSet/learner-"+name], "spec", "selector", "matchLabels", render.LearnerLabel) != nil
 		}
 	}

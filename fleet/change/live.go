@@ -25,6 +25,7 @@ type Cluster struct {
 	Fetched   bool             // Flux has the folder as it is in the repository
 	Unsettled string           // why that is not applied and ready
 	Replicas  map[string]int64 // by StatefulSet
+	CorePods  CorePods
 
 	Storage   *Storage // only read if the Change needs it
 	NoStorage string   // why it is nil
@@ -47,9 +48,14 @@ type Claim struct {
 	Leaving             string // id of the member that a rollout was about to remove
 }
 
+// shards includes those of which no replica has answered.
+func (l Live) shards() []*rpc.ShardStatus {
+	return rpc.AllShards(l.Core.GetState(), l.Core.GetNodes())
+}
+
 // noCore says why core's response cannot be relied on; empty if it can.
 func (l Live) noCore() string {
-	shards := rpc.NewestShards(l.Core.GetNodes())
+	shards := l.shards()
 	if len(shards) == 0 {
 		return cmp.Or(l.NoCore, "the node that answered belongs to no cluster")
 	}
@@ -71,7 +77,7 @@ func (l Live) members() (ids []string) {
 			ids = append(ids, n.GetId())
 		}
 	}
-	for _, s := range rpc.NewestShards(l.Core.GetNodes()) {
+	for _, s := range l.shards() {
 		ids = slices.Concat(ids, s.GetVoters(), s.GetNonvoters())
 	}
 	return slices.Compact(slices.Sorted(slices.Values(ids)))
@@ -83,7 +89,7 @@ func (l Live) isMember(node string) bool {
 
 // commonShards returns the shards that every node has: control, and all others unless there is a layout.
 func (l Live) commonShards() []*rpc.ShardStatus {
-	return slices.DeleteFunc(rpc.NewestShards(l.Core.GetNodes()), func(s *rpc.ShardStatus) bool {
+	return slices.DeleteFunc(l.shards(), func(s *rpc.ShardStatus) bool {
 		return s.GetShard() != 0 && l.Core.GetState().GetLayout() != nil
 	})
 }

@@ -133,26 +133,6 @@ func (c *Change) checkPlacements(p *Plan, l Live) {
 	}
 }
 
-// checkWave looks for shards that lose their quorum when the voters of some clusters restart together, one of each.
-func (c *Change) checkWave(p *Plan, l Live, restarts []string) (notice []string) {
-	for _, r := range l.Core.GetState().GetLayout().GetReplicas() {
-		clusters, regions := map[string]bool{}, map[string]bool{}
-		for _, id := range r.GetVoters() {
-			if n := c.have.node(nameOf(id)); slices.Contains(restarts, n.Cluster+"/core-"+n.Cluster) {
-				clusters[n.Cluster], regions[n.Region] = true, true
-			}
-		}
-		switch name := rpc.PlacementOf(l.Core.GetState(), r.GetShard()).GetName(); {
-		case len(clusters) < 2 || 2*len(clusters) < len(r.GetVoters()):
-		case len(regions) > 1:
-			p.Refused.addf("waves", "put them into waves of their own", "%s restart together, and have the majority of a shard of the placement %s", strings.Join(sorted(regions), ", "), name)
-		default:
-			notice = append(notice, fmt.Sprintf("rooms of the placement %s may pause while voters in %s restart together", name, strings.Join(sorted(clusters), ", ")))
-		}
-	}
-	return notice
-}
-
 // place comes after new nodes have joined, and before old ones leave.
 func (c *Change) place(l Live) *Action {
 	if why := l.noCore(); why != "" && (len(c.in.Want.Placements) > 0 || c.movesHome()) {

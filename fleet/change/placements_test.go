@@ -17,6 +17,9 @@ func withPlacements(c *Change, more ...*rpc.Placement) Live {
 	l := healthy(c)
 	l.Core.State.Level = rpc.LevelPlacements
 	l.Core.State.Placements = append(more, &rpc.Placement{Name: rpc.DefaultPlacement, Shards: []uint32{1}, Survive: "region", Home: "eu"})
+	for _, id := range rpc.RoomShards(l.Core.State) {
+		l.Core.Nodes[0].Shards = append(l.Core.Nodes[0].Shards, &rpc.ShardStatus{Shard: id, State: "leader", Voters: l.Core.Nodes[0].Shards[0].Voters})
+	}
 	return l
 }
 
@@ -105,12 +108,12 @@ func TestWaveMustKeepQuorum(t *testing.T) {
 			"  - {name: ap, clusters: [{name: ap-1, domain: ap-1.example.com, voters: 5}]}"
 		together, apart = "{regions: [eu, us]}", "{regions: [eu]}" + wave
 	)
-	for _, x := range []struct{ waves, voters, refused, notice string }{
-		{together, "eu-1-0 eu-1-1 us-1-0", "eu, us restart together, and have the majority of a shard of the placement eu", ""},
-		{apart, "eu-1-0 eu-1-1 us-1-0", "", ""},
-		{apart, "eu-1-0 eu-2-0 us-1-0", "", "rooms of the placement eu may pause while voters in eu-1, eu-2 restart together"},
-		{together, "eu-1-0 eu-1-1 ap-1-0", "", ""},
-		{together, "eu-1-0 us-1-0 ap-1-0 ap-1-1 ap-1-2", "", ""},
+	for _, x := range []struct{ waves, voters, note string }{
+		{together, "eu-1-0 eu-1-1 us-1-0", "the wave of eu-1, eu-2, us-1 is split"},
+		{apart, "eu-1-0 eu-1-1 us-1-0", ""},
+		{apart, "eu-1-0 eu-2-0 us-1-0", "the wave of eu-1, eu-2 is split"},
+		{together, "eu-1-0 eu-1-1 ap-1-0", ""},
+		{together, "eu-1-0 us-1-0 ap-1-0 ap-1-1 ap-1-2", ""},
 	} {
 		edits := []string{"voters: 3}]}", more, "learners: 1, core: ['us-a:7000']", "voters: 1, domain: us-1.example.com", apart, x.waves + ", {regions: [ap]}"}
 		in := input(append(edits, "sha256:1", "sha256:2")...)
@@ -121,10 +124,10 @@ func TestWaveMustKeepQuorum(t *testing.T) {
 			shard.Voters = append(shard.Voters, "core-"+id)
 		}
 		l.Core.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{shard}}
+		l.Core.Nodes[0].Shards[2].Voters = shard.Voters
 		p := must(c.Plan(l))
-		contains(t, p.Refused, x.refused)
-		contains(t, p.Steps, x.notice)
-		if x.refused == "" && len(p.Refused) > 0 || x.notice == "" && strings.Contains(fmt.Sprint(p.Steps), "may pause") || !p.Waves {
+		contains(t, p.Notes, x.note)
+		if len(p.Refused) > 0 || x.note == "" && strings.Contains(fmt.Sprint(p.Notes), "is split") || !p.Waves {
 			t.Errorf("%v: %+v", x, p)
 		}
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/spec"
-	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A Plan tells an operator what a rollout will do.
@@ -97,9 +96,10 @@ func restarts(from, to Layout, cluster string) (list []string) {
 
 func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 	f, files := c.Waves()
+	voters := Voters(c.have, now, l)
 	for i, w := range f.Waves {
 		var step Step
-		var changed, notice []string
+		var changed, voting, notice []string
 		for _, region := range w.Regions {
 			for _, cl := range f.Region(region).Clusters {
 				dir, replaced := render.Dir(region, cl.Name), restarts(c.have, now, cl.Name)
@@ -113,41 +113,18 @@ func (c *Change) planWaves(p *Plan, now Layout, l Live) {
 					notice = append(notice, "those of "+cl.Name+" reconnect and resume")
 				}
 				if slices.Contains(replaced, cl.Name+"/core-"+cl.Name) {
-					notice = append(notice, c.voterRestarts(p, l))
+					voting = append(voting, cl.Name)
 				}
 			}
 		}
 		if len(changed) > 0 {
-			notice = append(notice, c.checkWave(p, l, step.Restarts)...)
+			notice = append(notice, c.planRestarts(p, voters, voting)...)
 			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changed, ", "), w.Soak)
 			step.Clients = strings.Join(slices.Compact(slices.Sorted(slices.Values(notice))), "; ")
 			p.Steps, p.Waves = append(p.Steps, step), true
 		}
 	}
 }
-
-// voterRestarts returns what clients notice while one voter is away.
-func (c *Change) voterRestarts(p *Plan, l Live) string {
-	const outage = "no room accepts messages while a voter restarts, because the others are no majority"
-	for _, s := range rpc.NewestShards(l.Core.GetNodes()) {
-		down := slices.DeleteFunc(slices.Clone(s.GetVoters()), func(id string) bool { return l.status(nameOf(id)) != nil })
-		if voters := len(s.GetVoters()); voters-len(down)-1 > voters/2 {
-			continue
-		}
-		for _, id := range down {
-			if !c.want.has(nameOf(id)) { // a node that stays may need this very rollout
-				p.Refused.addf("regions", "first roll out only the change of nodes, or run barrage core remove "+id, "%s votes but does not answer, so restarting another voter stops every room", id)
-			}
-		}
-		return outage
-	}
-	if len(slices.DeleteFunc(c.have.nodes(), func(n spec.Node) bool { return !n.Votes })) < 3 {
-		return outage
-	}
-	return leaderChange
-}
-
-const leaderChange = "publishes wait for a moment when a leader changes"
 
 func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
 	stepf := func(clients, format string, args ...any) {

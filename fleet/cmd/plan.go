@@ -182,6 +182,9 @@ func (s *survey) cluster(ctx context.Context, r *row) change.Cluster {
 	for name, pods := range r.Replicas {
 		c.Replicas[name] = pods.Wanted
 	}
+	if r.Known {
+		c.CorePods = s.o.corePods(ctx, s.Clusters(), r.Cluster)
+	}
 	if s.NeedsStorage() || s.AddsBackupClaim(r.Cluster) {
 		ctx, cancel := context.WithTimeout(ctx, observe.Timeout)
 		defer cancel()

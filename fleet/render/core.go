@@ -94,6 +94,7 @@ func (c *cluster) core() (part, error) {
 		set("learner", "learner-"+c.c.Name, c.c.Learner, true)
 	}
 	p.objects = append(p.objects, c.corePolicy()...)
+	p.outside = append(p.outside, c.quorumGuard()...)
 	return p, nil
 }
 

@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,8 +20,9 @@ import (
 func find[T any](t *testing.T, files Files, cluster, name string) (found *T) {
 	t.Helper()
 	want := reflect.TypeFor[T]().Name()
+	named := regexp.MustCompile(`\n  name: ` + regexp.QuoteMeta(name) + `(-[0-9a-f]{16})?\n`)
 	objects(t, files, func(file, kind string, raw []byte) {
-		if kind == want && strings.Contains(file, "/"+cluster+"/") && strings.Contains(string(raw), "\n  name: "+name+"\n") {
+		if kind == want && strings.Contains(file, "/"+cluster+"/") && named.Match(raw) {
 			found = new(T)
 			if err := yaml.UnmarshalStrict(raw, found); err != nil {
 				t.Fatal(err)

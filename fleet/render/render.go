@@ -220,15 +220,21 @@ func (c *cluster) build(p part) error {
 
 // write applies the user's patches to a part's objects, and writes its folder.
 func (c *cluster) write(p part, objects []byte) error {
-	objects, err := c.applyPatches(objects)
+	patched, err := c.applyPatches(objects)
 	if err != nil {
 		return err
 	}
+	objects, config, err := nameConfig(p.name, objects, patched)
+	if err != nil {
+		return err
+	}
+	beside := c.previousConfigs(p.name, config)
+	maps.Copy(beside, p.beside)
 	dir := path.Join(Dir(c.region.Name, c.c.Name), p.name)
 	c.files[path.Join(dir, "objects.yaml")] = objects
 	names := list{"objects.yaml"}
-	for _, name := range slices.Sorted(maps.Keys(p.beside)) {
-		c.files[path.Join(dir, name)] = text(p.beside[name])
+	for _, name := range slices.Sorted(maps.Keys(beside)) {
+		c.files[path.Join(dir, name)] = text(beside[name])
 		names = append(names, name)
 	}
 	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile(names...))

@@ -97,6 +97,10 @@ func (r *Restore) stop(ctx context.Context) error {
 		if err := r.scale(ctx, true); err != nil { // each time, because Flux may just have been applying the set
 			return err
 		}
+		// The quorum guard keeps the StatefulSet from stopping ready pods while one is down.
+		if err := r.eachPod(ctx, "core", func(c *Cluster, p *corev1.Pod) error { return c.remove(ctx, pods, p.Name) }); err != nil {
+			return err
+		}
 		return r.gone(ctx, "core")
 	})
 }

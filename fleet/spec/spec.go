@@ -223,6 +223,8 @@ type Cluster struct {
 	Storage       config.Bytes // 0: core.storage
 	LabelLearners bool         // the learners' selector has a label of its own
 
+	Configs map[string][]map[string]any // the ConfigMaps in the repository, by part, newest first
+
 	Name    string   `yaml:"name" help:"such as eu-1; unique in the fleet"`
 	Context string   `yaml:"context" help:"in the kubeconfig of the user who runs barrage fleet; empty: the name"`
 	Domain  string   `yaml:"domain" help:"only for clusters that share a pod network, instead of core: the domain of its Services, as the other clusters resolve it"`

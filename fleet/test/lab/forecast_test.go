@@ -48,6 +48,15 @@ predictor:
     plan: {per_pod: 0}
 `
 
+// predictorConfig names the ConfigMap that a region's predictors read.
+func (f *fleet) predictorConfig(region string) string {
+	f.t.Helper()
+	return "configmap/" + f.read(region, "/apis/apps/v1/namespaces/barrage/deployments/predictor", `{.spec.template.spec.volumes[?(@.name=="config")].configMap.name}`)
+}
+
+// configHash ends the name of a ConfigMap with settings.
+var configHash = regexp.MustCompile(`-[0-9a-f]{16}$`)
+
 // renderPredictor returns the configuration of the predictors of us with fromPrometheus, and
 // the NetworkPolicy that it needs. Without that, a pod reaches Prometheus only if it connects
 // before its node has set up the pod's firewall.
@@ -68,7 +77,7 @@ func (f *fleet) rendered(dir, region, part string) map[string]*yaml.RNode {
 	}
 	byName := map[string]*yaml.RNode{}
 	for _, o := range objects {
-		byName[o.GetKind()+"/"+o.GetName()] = o
+		byName[o.GetKind()+"/"+configHash.ReplaceAllString(o.GetName(), "")] = o
 	}
 	return byName
 }
@@ -112,7 +121,7 @@ func (f *fleet) foresees() {
 	}
 	f.scalesBy("barrage_load")
 	f.shrinks()
-	f.kubectl("us", "", "-n", "barrage", "patch", "configmap", "predictor", "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
+	f.kubectl("us", "", "-n", "barrage", "patch", f.predictorConfig("us"), "--type=merge", "-p", `{"data":{"predictor.yaml":`+strconv.Quote(config)+`}}`)
 	f.kubectl("us", "", "-n", "barrage", "patch", "deployment/predictor", "-p", `{"spec":{"template":{"metadata":{"annotations":{"restartedAt":"now"}},
 "spec":{"containers":[{"name":"predictor","env":[{"name":"BARRAGE_CPU_PER_POD","value":"0"}]}]}}}}`) // as fromPrometheus renders it
 	f.kubectl("us", "", "-n", "barrage", "rollout", "status", "deployment/predictor", "--timeout=120s")
@@ -141,7 +150,7 @@ func (f *fleet) explainForecast() {
 		return
 	}
 	for _, command := range []string{
-		"describe horizontalpodautoscaler edge", "get configmap predictor -o yaml", "logs --prefix --tail 50 -l app.kubernetes.io/name=predictor",
+		"describe horizontalpodautoscaler edge", "get " + f.predictorConfig("us") + " -o yaml", "logs --prefix --tail 50 -l app.kubernetes.io/name=predictor",
 		"get --raw /apis/external.metrics.k8s.io/v1beta1/namespaces/barrage/barrage_predicted_load", "get networkpolicies",
 	} {
 		_, _ = f.try("kubectl --context us-1 --request-timeout=10s -n barrage " + command) // try logs the output

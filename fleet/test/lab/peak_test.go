@@ -152,7 +152,7 @@ func (f *fleet) resetScaling(setups map[string]predictorSetup) {
 		kubectl(r, "scale", "deployment/edge", fmt.Sprint("--replicas=", fewest))
 		kubectl(r, "patch", "configmap/predictor-history", "--type=merge", "-p", `{"binaryData":null}`)
 		kubectl(r, "delete", "lease/predictor", "--ignore-not-found")
-		kubectl(r, "patch", "configmap/predictor", "--type=merge", "--patch-file", f.predictorPatch(r, setups[r]))
+		kubectl(r, "patch", f.predictorConfig(r), "--type=merge", "--patch-file", f.predictorPatch(r, setups[r]))
 		kubectl(r, "scale", "deployment/predictor", "--replicas=2")
 	}
 	for _, r := range f.regions() {

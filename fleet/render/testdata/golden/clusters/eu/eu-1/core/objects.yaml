@@ -52,6 +52,7 @@ spec:
     metadata:
       annotations:
         barrage.im/config: 32e671617b30332e
+        barrage.im/template: e438c5c6448e6593
         prometheus.io/path: /metrics
         prometheus.io/port: "8090"
         prometheus.io/scrape: "true"
@@ -249,7 +250,7 @@ spec:
               name: core-eu-1-8-tls
               optional: true
       - configMap:
-          name: core
+          name: core-5ee85ef16c2f2892
         name: config
       - configMap:
           name: core-rollout
@@ -343,7 +344,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: core
+  name: core-5ee85ef16c2f2892
   namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1

@@ -165,7 +165,7 @@ spec:
           defaultMode: 288
           secretName: edge-public-tls
       - configMap:
-          name: edge
+          name: edge-7c403610940d2ffe
         name: config
       - name: tls
         secret:
@@ -256,7 +256,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: edge
+  name: edge-7c403610940d2ffe
   namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1

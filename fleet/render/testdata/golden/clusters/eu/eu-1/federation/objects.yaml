@@ -119,7 +119,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: federation
+          name: federation-d143d332fb471cc7
         name: config
       - name: tls
         secret:
@@ -191,7 +191,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: federation
+  name: federation-d143d332fb471cc7
   namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1

@@ -171,7 +171,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: predictor
+          name: predictor-52e75a98a823e843
         name: config
       - emptyDir:
           sizeLimit: 64Mi
@@ -275,7 +275,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: predictor
+  name: predictor-52e75a98a823e843
   namespace: barrage
 ---
 apiVersion: v1

@@ -52,6 +52,7 @@ spec:
     metadata:
       annotations:
         barrage.im/config: 32e671617b30332e
+        barrage.im/template: 663ebfcda7db4126
         sidecar.istio.io/nativeSidecar: "true"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
@@ -254,7 +255,7 @@ spec:
               name: core-eu-1-8-tls
               optional: true
       - configMap:
-          name: core
+          name: core-5ee85ef16c2f2892
         name: config
       - configMap:
           name: core-rollout
@@ -348,7 +349,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: core
+  name: core-5ee85ef16c2f2892
   namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1

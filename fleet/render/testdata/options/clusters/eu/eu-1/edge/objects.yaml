@@ -175,7 +175,7 @@ spec:
           defaultMode: 288
           secretName: edge-public-tls
       - configMap:
-          name: edge
+          name: edge-e86af6b1387c15ba
         name: config
       - name: tls
         secret:
@@ -275,7 +275,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: edge
+  name: edge-e86af6b1387c15ba
   namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1

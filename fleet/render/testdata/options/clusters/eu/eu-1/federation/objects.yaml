@@ -127,7 +127,7 @@ spec:
           defaultMode: 288
           secretName: federation-webhooks
       - configMap:
-          name: federation
+          name: federation-efcc624e7166381d
         name: config
       - name: tls
         secret:
@@ -202,7 +202,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: federation
+  name: federation-efcc624e7166381d
   namespace: barrage
 ---
 apiVersion: cert-manager.io/v1

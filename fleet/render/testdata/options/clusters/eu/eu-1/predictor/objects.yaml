@@ -176,7 +176,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: predictor
+          name: predictor-e0c4c6ecc8e218bd
         name: config
       - emptyDir:
           sizeLimit: 64Mi
@@ -284,7 +284,7 @@ metadata:
   labels:
     barrage.im/cluster: eu-1
     barrage.im/region: eu
-  name: predictor
+  name: predictor-e0c4c6ecc8e218bd
   namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1

@@ -1,0 +1,135 @@
+package change
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/barrage-im/barrage/fleet/quorum"
+	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CorePods is what Kubernetes reports about the core nodes of one cluster.
+type CorePods struct {
+	Pods  map[string]Pod   // by name; empty if they cannot be listed
+	Ready map[string]int64 // by StatefulSet; nil if the cluster cannot be read
+}
+
+// A Pod runs a core node.
+type Pod struct {
+	Ready, Stopping bool
+	Template        corev1.PodTemplateSpec
+}
+
+// ReadCore is Read for the core nodes alone, which is all that Voters needs.
+func ReadCore(files render.Files) (Layout, error) {
+	files = maps.Clone(files)
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !strings.HasSuffix(name, coreFile) })
+	return Read(files)
+}
+
+// Voters returns the health of the voters, and which of them a change from now to target restarts.
+func Voters(now, target Layout, l Live) (s quorum.State) {
+	for _, n := range now.nodes() {
+		if !n.Votes {
+			continue
+		}
+		set, seen := "core-"+n.Cluster, l.Clusters[n.Cluster].CorePods
+		was, is := now[n.Cluster].template(set), target[n.Cluster].template(set)
+		s.Voters = append(s.Voters, quorum.Voter{
+			Name: n.Name, Group: n.Cluster,
+			Health:   l.health(n.Name, seen.health(n.Name, set, now[n.Cluster].voters), seen.Pods[n.Name].Stopping),
+			Restarts: !target.has(n.Name) || !reflect.DeepEqual(was, is) && !seen.Pods[n.Name].runs(is),
+		})
+	}
+	if !l.hasControl() { // the node that answered may have old members
+		return s
+	}
+	for _, id := range l.members() {
+		if name := nameOf(id); !now.node(name).Votes {
+			s.Voters = append(s.Voters, quorum.Voter{Name: name, Health: l.health(name, quorum.Unknown, false)})
+		}
+	}
+	for _, shard := range l.shards() {
+		voters := slices.Clone(shard.GetVoters())
+		for i, id := range voters {
+			voters[i] = nameOf(id)
+			if node := l.status(voters[i]); node != nil && node.GetNode().GetId() != id {
+				voters[i] = "the former member " + id
+			}
+		}
+		s.Shards = append(s.Shards, quorum.Shard{ID: shard.GetShard(), Voters: voters})
+	}
+	return s
+}
+
+// hasControl reports whether the leader of the control shard has answered.
+func (l Live) hasControl() bool {
+	return slices.ContainsFunc(l.shards(), func(s *rpc.ShardStatus) bool { return s.GetShard() == 0 && s.GetState() == "leader" })
+}
+
+// health combines core's view of a node with that of Kubernetes, which is slower.
+func (l Live) health(node string, pod quorum.Health, stopping bool) quorum.Health {
+	status := l.status(node)
+	serves := func(s *rpc.ShardStatus) bool { return s.GetProblem() == "" }
+	switch {
+	case stopping:
+		return quorum.Down
+	case len(l.shards()) == 0:
+		return pod
+	case status == nil && (pod == quorum.Down || pod == quorum.Unknown && l.hasControl()):
+		return quorum.Down
+	case status == nil: // perhaps only the node that answered cannot reach it
+		return quorum.Unknown
+	case status.GetProblem() == "":
+		return quorum.Up
+	case slices.ContainsFunc(status.GetShards(), serves):
+		return quorum.Unknown
+	}
+	return quorum.Down
+}
+
+func (c CorePods) health(node, set string, replicas int) quorum.Health {
+	pod, exists := c.Pods[node]
+	switch {
+	case pod.Ready:
+		return quorum.Up
+	case exists, c.Ready != nil && c.Ready[set] == 0:
+		return quorum.Down
+	case c.Ready[set] >= int64(replicas):
+		return quorum.Up
+	case len(c.Pods) > 0:
+		return quorum.Down
+	}
+	return quorum.Unknown
+}
+
+func (f *folder) template(set string) corev1.PodTemplateSpec {
+	if f != nil {
+		for _, s := range f.sets {
+			if s.Name == set {
+				return s.Spec.Template
+			}
+		}
+	}
+	return corev1.PodTemplateSpec{}
+}
+
+// runs reports whether the pod was made from a template. The templates of earlier releases have no
+// hash, so settings and image are compared too. A webhook may have changed the image's registry.
+func (p Pod) runs(template corev1.PodTemplateSpec) bool {
+	identity := func(t corev1.PodTemplateSpec) [3]string {
+		var digest string
+		for _, c := range t.Spec.Containers {
+			if c.Name == "core" {
+				digest = c.Image[strings.LastIndex(c.Image, ":")+1:]
+			}
+		}
+		return [3]string{t.Annotations[render.TemplateAnnotation], t.Annotations[render.ConfigAnnotation], digest}
+	}
+	return identity(p.Template) == identity(template)
+}

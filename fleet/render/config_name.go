@@ -1,0 +1,116 @@
+package render
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"regexp"
+
+	"sigs.k8s.io/yaml"
+)
+
+// Annotations of pods.
+const (
+	ConfigAnnotation   = "barrage.im/config"   // hash of the settings whose change restarts the pod
+	TemplateAnnotation = "barrage.im/template" // hash of the whole template of a core pod
+)
+
+// keptConfigs is how many earlier ConfigMaps a part keeps for pods that are not replaced yet. With
+// two, the working one outlasts a failed change and a failed correction.
+const keptConfigs = 2
+
+// PreviousConfig begins the names of the files with those ConfigMaps. They sort newest first.
+const PreviousConfig = "previous-"
+
+const separator = "\n---\n"
+
+var configOrWorkload = regexp.MustCompile(`(?m)^kind: (ConfigMap|Deployment|StatefulSet)$`)
+
+// A configuredPart has the documents of a part, of which those about its settings are parsed.
+type configuredPart struct {
+	documents [][]byte
+	parsed    map[int]object // by index in documents
+	config    object         // nil: the part has no ConfigMap of its own name
+	hash      any            // its pods' ConfigAnnotation
+}
+
+func parsePart(name string, stream []byte) (configuredPart, error) {
+	p := configuredPart{documents: bytes.Split(bytes.TrimSuffix(stream, []byte("\n")), []byte(separator)), parsed: map[int]object{}}
+	for i, document := range p.documents {
+		if !configOrWorkload.Match(document) {
+			continue
+		}
+		var o object
+		if err := yaml.Unmarshal(append(bytes.Clone(document), '\n'), &o); err != nil {
+			return p, err
+		}
+		if o["kind"] != "ConfigMap" {
+			p.parsed[i], p.hash = o, podAnnotations(o)[ConfigAnnotation]
+		} else if lookUp(o, "metadata.name") == name {
+			p.parsed[i], p.config = o, o
+		}
+	}
+	return p, nil
+}
+
+func podAnnotations(workload object) object {
+	annotations, _ := lookUp(workload, "spec.template.metadata.annotations").(object)
+	return annotations
+}
+
+// nameConfig adds the hash of its settings to the name of a part's ConfigMap, so that old pods never
+// read new settings. It runs after the user's patches, which know the plain name. It returns the new
+// stream and the new name, which is empty if the part has no settings.
+func nameConfig(part string, unpatched, stream []byte) (named []byte, name string, err error) {
+	p, err := parsePart(part, stream)
+	original := p
+	if err == nil && !bytes.Equal(unpatched, stream) {
+		original, err = parsePart(part, unpatched)
+	}
+	if err != nil || p.config == nil || original.hash == nil {
+		return stream, "", err
+	}
+	before, _ := original.config["data"].(object)
+	after, _ := p.config["data"].(object)
+	patched := maps.Clone(after)
+	maps.DeleteFunc(patched, func(file string, content any) bool { return content == before[file] })
+	shared := after[part+".yaml"] != nil // otherwise each pod has its own file
+	name = part + "-" + sum(original.hash, shared, patched, p.config["binaryData"])
+	p.config["metadata"].(object)["name"] = name
+	for i, o := range p.parsed {
+		renameConfig(o["spec"], part, name)
+		if annotations := podAnnotations(o); o["kind"] == "StatefulSet" && annotations != nil {
+			annotations[TemplateAnnotation] = sum(lookUp(o, "spec.template"))
+		}
+		p.documents[i] = bytes.TrimSuffix(text(o), []byte("\n"))
+	}
+	return append(bytes.Join(p.documents, []byte(separator)), '\n'), name, nil
+}
+
+// renameConfig changes the references of volumes and variables to a ConfigMap.
+func renameConfig(v any, from, to string) {
+	switch v := v.(type) {
+	case list:
+		for _, item := range v {
+			renameConfig(item, from, to)
+		}
+	case object:
+		for key, field := range v {
+			if ref, _ := field.(object); ref["name"] == from && (key == "configMap" || key == "configMapRef" || key == "configMapKeyRef") {
+				ref["name"] = to
+			}
+			renameConfig(field, from, to)
+		}
+	}
+}
+
+// previousConfigs returns the ConfigMaps that a part keeps beside the current one, by file.
+func (c *cluster) previousConfigs(part, current string) map[string]object {
+	kept := map[string]object{}
+	for _, o := range c.c.Configs[part] {
+		if current != "" && lookUp(o, "metadata.name") != current && len(kept) < keptConfigs {
+			kept[fmt.Sprint(PreviousConfig, len(kept)+1, ".yaml")] = o
+		}
+	}
+	return kept
+}
