@@ -12,6 +12,8 @@ imagePullSecrets: [] # [{name: registry}]
 fullnameOverride: ""
 region: local # in metrics and in the console. Alerts tell releases apart by it, so give each its own
 commonLabels: {} # on all objects and pods
+# Recommended: no core node restarts while another is down, whatever applies the chart. It creates cluster-wide admission policies.
+quorumGuard: false
 
 # For all pods.
 nodeSelector: {}
@@ -30,12 +32,14 @@ podSecurityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fs
 #   secrets    names of Secrets, which are mounted at /etc/barrage/secrets/NAME
 #
 # Each service takes type, annotations, labels, loadBalancerClass, loadBalancerIP,
-# loadBalancerSourceRanges and nodePort (of its first port).
+# loadBalancerSourceRanges, allocateLoadBalancerNodePorts, ipFamilyPolicy, ipFamilies, externalTrafficPolicy (default: Local),
+# internalTrafficPolicy and trafficDistribution, and nodePort and appProtocol for its first port.
 # Each ingress takes host, which turns it on, className, tlsSecret, annotations and labels.
 # Each route, an HTTPRoute of the Gateway API, takes host, which turns it on, parentRefs, annotations and labels.
 
 core:
   replicas: 3 # 1, 3, 5 or 7. If you lower it, helm upgrade says what to do first
+  ignoreQuorum: false # for one repair: restart or add nodes even if rooms may stop
   # shards and storageClass cannot be changed later. If you raise storage, helm upgrade says what to do first.
   shards: 1
   placements: {} # more shards, each on some of the nodes, such as {default: {voters: 3, shards: 7}}

@@ -19,10 +19,23 @@ filter-{{ $i }}.pub: {{ quote $pem }}
 {{- end }}
 {{- end }}
 
+{{/* The hash of a part's settings. It leaves out the list of core nodes, so that more nodes restart nothing. */}}
+{{- define "barrage.configHash" -}}
+{{- $values := get .root.Values .part }}
+{{- $config := omit (include "barrage.config" . | fromYaml) "join" "core" }}
+{{- list $config ($values.config).core ($values.auth).keys $values.filterKeys | toJson | sha256sum | trunc 16 }}
+{{- end }}
+
+{{- define "barrage.configName" -}}
+{{ include "barrage.name" .root }}-{{ .part }}-{{ include "barrage.configHash" . }}
+{{- end }}
+
+{{/* Old pods need it after an upgrade or a rollback has dropped it. See previous-configs.yaml. */}}
 {{- define "barrage.configMap" -}}
+{{- $keep := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "PruneLast=true" -}}
 apiVersion: v1
 kind: ConfigMap
-{{ include "barrage.metadata" . }}
+{{ include "barrage.metadata" (dict "root" .root "part" .part "name" (print .part "-" (include "barrage.configHash" .)) "annotations" $keep) }}
 data:
   {{- include "barrage.files" . | nindent 2 }}
 {{- end }}

@@ -63,8 +63,8 @@ apiVersion: v1
 kind: Service
 {{ include "barrage.metadata" (dict "root" .root "part" .part "name" .name "labels" .service.labels "annotations" .service.annotations) }}
 spec:
-  {{- omit .service "labels" "annotations" "nodePort" | toYaml | nindent 2 }}
-  {{- if ne .service.type "ClusterIP" }}
+  {{- omit .service "labels" "annotations" "nodePort" "appProtocol" | toYaml | nindent 2 }}
+  {{- if and (ne .service.type "ClusterIP") (not .service.externalTrafficPolicy) }}
   externalTrafficPolicy: Local
   {{- end }}
   selector: {{ include "barrage.selector" . }}
@@ -74,6 +74,9 @@ spec:
       port: {{ get $.ports $name }}
       targetPort: {{ $name }}
       protocol: {{ ternary "UDP" "TCP" (eq $name "quic") }}
+      {{- if and $.service.appProtocol (eq $i 0) }}
+      appProtocol: {{ quote $.service.appProtocol }}
+      {{- end }}
       {{- if and $.service.nodePort (eq $i 0) }}
       nodePort: {{ $.service.nodePort }}
       {{- end }}

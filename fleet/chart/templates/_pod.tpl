@@ -1,7 +1,7 @@
 {{/*
 The template of a part's pods: what all parts share, the part's own "barrage.PART.pod", and the user's
 values. The part's template is a pod's spec, with one "container" instead of "containers", and with
-"spread", the topology keys over which its pods are spread. Optional: args, for the container, and
+"spread", the topology keys over which its pods are spread. Optional: annotations, args, for the container, and
 values, for a part that has none of its own.
 */}}
 {{- define "barrage.pod" -}}
@@ -13,10 +13,8 @@ values, for a part that has none of its own.
 {{- with .args }}{{ $_ := set $own.container "args" . }}{{ end }}
 {{- $server := not (has .part (list "keys" "backup" "placements")) }}
 
-{{- $annotations := dict }}
+{{- $annotations := .annotations | default dict }}
 {{- if $server }}
-  {{- /* A new configuration replaces the pods. */}}
-  {{- $_ := set $annotations "barrage.im/config" (include "barrage.files" . | sha256sum | trunc 16) }}
   {{- if not $v.monitoring.podMonitor.enabled }}
     {{- $_ := merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" "8090" "prometheus.io/path" "/metrics") }}
   {{- end }}
@@ -90,7 +88,7 @@ spec:
         {{- end }}
   volumes:
     {{- if $server }}
-    - {name: config, configMap: {name: {{ $name }}}}
+    - {name: config, configMap: {name: {{ include "barrage.configName" . }}}}
     {{- end }}
     {{- toYaml $own.volumes | nindent 4 }}
     {{- range $i, $secret := $values.secrets }}

@@ -41,7 +41,8 @@ spec:
   advanced:
     horizontalPodAutoscalerConfig:
       {{- include "barrage.behavior" . | nindent 6 }}
-{{- else if $e.autoscaling }}
+{{- else }}
+{{- /* It also sets a fixed number: Kubernetes would reset the replicas to 1 when they leave the Deployment. */}}
 {{- /* Without the annotation, KEDA would refuse the ScaledObject that replaces this object. */}}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
@@ -49,7 +50,7 @@ kind: HorizontalPodAutoscaler
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: {{ $name }}-edge}
   minReplicas: {{ $e.minReplicas }}
-  maxReplicas: {{ $e.maxReplicas }}
+  maxReplicas: {{ ternary $e.minReplicas $e.maxReplicas (not $e.autoscaling) }}
   metrics:
     - {type: Resource, resource: {name: cpu, target: {type: Utilization, averageUtilization: {{ include "barrage.cpuTarget" . }}}}}
     {{- if eq .Values.predictor.autoscaler "adapter" }}

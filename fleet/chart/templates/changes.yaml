@@ -77,6 +77,8 @@ a cluster, as in helm template and Argo CD, lookup finds nothing, so nothing is 
   {{- end }}
 {{- end }}
 
+{{- if and $set (not $core.ignoreQuorum) }}{{ include "barrage.checkQuorum" (dict "root" $ "set" $set) }}{{ end }}
+
 {{- $backup := .Values.backup | default dict }}
 {{- with and $backup.storage (lookup "v1" "PersistentVolumeClaim" $namespace (print $name "-backups")) }}
   {{- $class := .spec.storageClassName | default "" }}

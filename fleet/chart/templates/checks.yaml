@@ -60,7 +60,7 @@
 {{- end }}
 
 {{- range $key, $s := dict "edge" $e.service "edge.quic" $e.quic.service "edge.api" $e.api.service "federation" $v.federation.service }}
-  {{- if or (and $s.nodePort (eq $s.type "ClusterIP")) (and (or $s.loadBalancerClass $s.loadBalancerIP $s.loadBalancerSourceRanges) (ne $s.type "LoadBalancer")) }}
+  {{- if or (and (or $s.nodePort $s.externalTrafficPolicy) (eq $s.type "ClusterIP")) (and (or $s.loadBalancerClass $s.loadBalancerIP $s.loadBalancerSourceRanges (hasKey $s "allocateLoadBalancerNodePorts")) (ne $s.type "LoadBalancer")) }}
     {{- fail (printf "%s.service has settings that the type %s does not take; set its type to LoadBalancer, or remove them" $key $s.type) }}
   {{- end }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{/* All objects outside the release's namespace. Only the predictor needs any. */}}
+{{/* The predictor's objects outside the release's namespace. */}}
 {{- if .Values.predictor.enabled }}
 {{- $name := include "barrage.name" . }}
 {{- $prefix := print $name "." .Release.Namespace }}

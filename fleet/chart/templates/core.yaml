@@ -46,10 +46,13 @@ volumes:
   - name: tls
     projected:
       defaultMode: 0440
-      sources:
-        {{- range $i := until (int .Values.core.replicas) }}
+      sources: # of all possible nodes, so that more nodes restart nothing
+        {{- range $i := until 7 }}
         - secret:
             name: {{ $name }}-core-{{ $i }}-tls
+            {{- if $i }}
+            optional: true
+            {{- end }}
             items:
               {{- range list "ca.crt" "tls.crt" "tls.key" }}
               - {key: {{ . }}, path: {{ $name }}-core-{{ $i }}/{{ . }}}
@@ -75,7 +78,7 @@ spec:
 ---
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "barrage.metadata" $part }}
+{{ include "barrage.metadata" (dict "root" $ "part" "core" "annotations" (dict "barrage.im/values" (include "barrage.valuesHash" .))) }}
 spec:
   serviceName: {{ include "barrage.name" . }}-core
   replicas: {{ .Values.core.replicas }}
@@ -84,7 +87,7 @@ spec:
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector: {matchLabels: {{ include "barrage.selector" $part }}}
   template:
-    {{- include "barrage.pod" $part | nindent 4 }}
+    {{- include "barrage.pod" (dict "root" $ "part" "core" "annotations" (dict "barrage.im/template" (include "barrage.core.templateHash" .))) | nindent 4 }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -110,6 +110,25 @@ volumes: # of a signing key, only the public half is mounted
   {{- end }}
 {{- end }}
 
+{{/*
+The running number of edges, if leaving it out would reset it to 1. That is so if an earlier chart wrote
+it, until server-side apply has given the field to the autoscaler.
+*/}}
+{{- define "barrage.edge.inheritedReplicas" }}
+{{- $name := print (include "barrage.name" .) "-edge" }}
+{{- with lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+  {{- $scaled := false }}
+  {{- range list $name (print "keda-hpa-" $name) }}
+    {{- if lookup "autoscaling/v2" "HorizontalPodAutoscaler" $.Release.Namespace . }}{{ $scaled = true }}{{ end }}
+  {{- end }}
+  {{- $written := or (not $scaled) (dig "metadata" "annotations" "barrage.im/replicas" "" .) }}
+  {{- range .metadata.managedFields }}
+    {{- if and (hasPrefix "helm" .manager) (eq .operation "Apply") }}{{ $written = hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}{{ end }}
+  {{- end }}
+  {{- if $written }}{{ .spec.replicas | default $.Values.edge.minReplicas }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{- $part := dict "root" $ "part" "edge" }}
 {{- $e := .Values.edge }}
 {{ include "barrage.serviceAccount" $part }}
@@ -142,10 +161,11 @@ spec:
 ---
 apiVersion: apps/v1
 kind: Deployment
-{{ include "barrage.metadata" $part }}
+{{- $replicas := include "barrage.edge.inheritedReplicas" . }}
+{{ include "barrage.metadata" (dict "root" $ "part" "edge" "annotations" (and $replicas (dict "barrage.im/replicas" "inherited"))) }}
 spec:
-  {{- if not $e.autoscaling }}
-  replicas: {{ $e.minReplicas }}
+  {{- with $replicas }}
+  replicas: {{ . }}
   {{- end }}
   minReadySeconds: 5
   progressDeadlineSeconds: 600

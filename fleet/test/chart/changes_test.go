@@ -89,6 +89,7 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 	deleted := set("metadata deletionTimestamp", "2030-01-01T00:00:00Z", coreClaim+"1", coreClaim+"2")
 	unbound := set("status phase", "Pending", coreClaim+"1", coreClaim+"2")
 	enlarged := set("spec resources requests storage", "1Ti", coreClaim+"0", coreClaim+"1", coreClaim+"2")
+	down := func(i string) func(cluster) { return set("status conditions", []any{}, corePod+i) }
 	noSet := func(c cluster) { delete(c, coreSet) }
 	for name, c := range map[string]struct {
 		before       steps
@@ -97,25 +98,31 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 		"first installation": {steps{noSet, func(c cluster) {
 			c[coreClaim+"0"], c[coreClaim+"1"], c[coreClaim+"2"], c[metricsAPI] = nil, nil, nil, nil
 		}}, "core.shards=4", ""},
-		"more":                  {nil, "core.replicas=5,backup.storage=1Ti", ""},
-		"fewer":                 {nil, "core.replicas=1", "barrage core remove $(barrage core status | grep -o '^barrage-core-2[.0-9]*')"},
-		"fewer, only down":      {steps{unready}, "core.replicas=1", "delete pvc data-barrage-core-1"},
-		"fewer, still serving":  {steps{deleted}, "core.replicas=1", "lose their majority"},
-		"fewer, removed":        {steps{unready, deleted}, "core.replicas=1", ""},
-		"fewer, never started":  {steps{unready, unbound}, "core.replicas=1", ""},
-		"fewer, on old volumes": {steps{noSet, unready}, "core.replicas=1", "install with the earlier number"},
-		"shards":                {nil, "core.shards=2", "set core.shards to 1"},
-		"shards of old volumes": {steps{noSet}, "core.shards=2", "set core.shards to 1"},
-		"class":                 {nil, "core.storageClass=fast", `set core.storageClass to ""`},
-		"smaller":               {nil, "core.storage=20G", "set core.storage to 20Gi"},
-		"larger":                {nil, "core.storage=1024Gi", "--cascade=orphan"},
-		"larger, half done":     {steps{noSet}, "core.storage=1024Gi", "patch pvc data-barrage-core-2"},
-		"larger, done":          {steps{noSet, enlarged}, "core.storage=1024Gi", ""},
-		"smaller backups":       {nil, "backup.storage=5Gi", "set backup.storage to 50Gi"},
-		"class of backups":      {nil, "backup.storageClass=slow", "keep their class"},
-		"name":                  {nil, "fullnameOverride=chat", "set fullnameOverride to barrage"},
-		"foreign metrics API":   {steps{set("spec service namespace", "shop", metricsAPI)}, "", "belongs to shop/"},
-		"during a restore":      {steps{set("metadata annotations", object{"barrage.im/restore-replicas": "3"}, coreSet)}, "", "first finish it"},
+		"more":                       {nil, "core.replicas=5", ""},
+		"more, and another change":   {nil, "core.replicas=5,edge.config.typo=1", "change only that value"},
+		"many more":                  {nil, "core.replicas=7", "first raise core.replicas to 5"},
+		"restart, one down":          {steps{down("0")}, "image.tag=1.0.1", "barrage-core-0 is not ready"},
+		"restart, overridden":        {steps{down("0")}, "image.tag=1.0.1,core.ignoreQuorum=true", ""},
+		"restart, the first is down": {steps{down("2")}, "image.tag=1.0.1", ""},
+		"no restart, one down":       {steps{down("0")}, "backup.storage=1Ti,edge.perPod=100", ""},
+		"fewer":                      {nil, "core.replicas=1", "barrage core remove $(barrage core status | grep -o '^barrage-core-2[.0-9]*')"},
+		"fewer, only down":           {steps{unready}, "core.replicas=1", "delete pvc data-barrage-core-1"},
+		"fewer, still serving":       {steps{deleted}, "core.replicas=1", "lose their majority"},
+		"fewer, removed":             {steps{unready, deleted}, "core.replicas=1", ""},
+		"fewer, never started":       {steps{unready, unbound}, "core.replicas=1", ""},
+		"fewer, on old volumes":      {steps{noSet, unready}, "core.replicas=1", "install with the earlier number"},
+		"shards":                     {nil, "core.shards=2", "set core.shards to 1"},
+		"shards of old volumes":      {steps{noSet}, "core.shards=2", "set core.shards to 1"},
+		"class":                      {nil, "core.storageClass=fast", `set core.storageClass to ""`},
+		"smaller":                    {nil, "core.storage=20G", "set core.storage to 20Gi"},
+		"larger":                     {nil, "core.storage=1024Gi", "--cascade=orphan"},
+		"larger, half done":          {steps{noSet}, "core.storage=1024Gi", "patch pvc data-barrage-core-2"},
+		"larger, done":               {steps{noSet, enlarged}, "core.storage=1024Gi", ""},
+		"smaller backups":            {nil, "backup.storage=5Gi", "set backup.storage to 50Gi"},
+		"class of backups":           {nil, "backup.storageClass=slow", "keep their class"},
+		"name":                       {nil, "fullnameOverride=chat", "set fullnameOverride to barrage"},
+		"foreign metrics API":        {steps{set("spec service namespace", "shop", metricsAPI)}, "", "belongs to shop/"},
+		"during a restore":           {steps{set("metadata annotations", object{"barrage.im/restore-replicas": "3"}, coreSet)}, "", "first finish it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			api := installed(t, rendered)

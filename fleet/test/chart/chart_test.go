@@ -62,7 +62,9 @@ func template(t *testing.T, values string, args ...string) string {
 	return out
 }
 
-// objects returns the objects of a YAML stream by KIND/NAME.
+var configHash = regexp.MustCompile(`-[0-9a-f]{16}$`)
+
+// objects returns the objects of a YAML stream by KIND/NAME, without the hash of a ConfigMap.
 func objects(t *testing.T, text string) map[string]object {
 	t.Helper()
 	all := map[string]object{}
@@ -72,7 +74,7 @@ func objects(t *testing.T, text string) map[string]object {
 			t.Fatalf("%v in:\n%s", err, document)
 		}
 		if o != nil {
-			all[fmt.Sprint(o["kind"], "/", at(o, "metadata", "name"))] = o
+			all[configHash.ReplaceAllString(fmt.Sprint(o["kind"], "/", at(o, "metadata", "name")), "")] = o
 		}
 	}
 	return all
@@ -246,7 +248,7 @@ func TestChartIsDeterministic(t *testing.T) {
 	}
 	before, after := objects(t, first), objects(t, template(t, "edge: {config: {log: {level: debug}}}"))
 	for name, want := range map[string]bool{"Deployment/barrage-edge": true, "StatefulSet/barrage-core": false} {
-		if restarts := !slices.Equal(facts("", before[name]), facts("", after[name])); restarts != want {
+		if restarts := !slices.Equal(facts("", before[name]["spec"]), facts("", after[name]["spec"])); restarts != want {
 			t.Errorf("a new configuration of the edges restarts %s: %t", name, restarts)
 		}
 	}
@@ -285,6 +287,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"networkPolicy.apiServerPorts=null":         "apiServerPorts",
 		"edge.resources.requests.cpu=null":          "needs a CPU request",
 		"core.resources.requests.memory=4Gi":        "raise core.resources.limits.memory",
+		"edge.service.externalTrafficPolicy=Local":  "set its type",
 		"edge.service.nodePort=30080":               "set its type",
 		"federation.service.type=LoadBalancer":      "without TLS",
 		"edge.tlsSecret=t,edge.ingress.host=a.b":    "plain HTTP",

@@ -17,8 +17,10 @@ import (
 // differences match the facts that only the chart has, or only a fleet, on purpose.
 var differences = map[string]string{
 	"Flux and rollouts":                  `^fleet (Namespace|.*(fluxcd\.io|rollout|LEVEL_HOLD))`,
-	"a fleet grows without restarts":     `^fleet .*projected\.sources\.([3-8]\.|[12]\.secret\.optional)`,
-	"labels and hashes":                  `\.metadata\.(labels\.(barrage\.im/(cluster|region)|app\.kubernetes\.io/)|annotations\.barrage\.im/config)`,
+	"a fleet may have more nodes":        `^fleet .*projected\.sources\.[78]\.`,
+	"a fleet removes members itself":     `^chart Validating\w+/core-replicas`,
+	"a fleet keeps old settings in Git":  `^chart ConfigMap/\w+\.metadata\.annotations\.(helm|argocd)`,
+	"labels and hashes":                  `\.metadata\.(labels\.(barrage\.im/(cluster|region)|app\.kubernetes\.io/)|annotations\.barrage\.im/(config|template|values))`,
 	"the namespace may be shared":        `^chart .*(barrage\.im/release=|Policy/predictor\.spec\.validations\.1)|Role/predictor\.rules|^\w+ core ingress 7000/TCP pods`,
 	"Helm users expect these values":     `^chart .*(imagePullPolicy=IfNotPresent|spec\.type=ClusterIP)`,
 	"Helm waits for claims, or deletes":  `^chart (Job/backup-volume|PersistentVolumeClaim/backups\.metadata\.annotations\.(helm|argocd))`,
@@ -112,7 +114,7 @@ func normalised(t *testing.T, stream string) (lines []string) {
 			continue
 		}
 		for _, fact := range facts(name, o) {
-			lines = append(lines, sameNames.Replace(fact))
+			lines = append(lines, sameNames.Replace(configHash.ReplaceAllString(fact, "")))
 		}
 	}
 	slices.Sort(lines)

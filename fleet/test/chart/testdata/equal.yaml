@@ -24,6 +24,7 @@ regions:
 waves: [{regions: [local], soak: 1m}]
 ---
 image: {digest: $DIGEST}
+quorumGuard: true
 keys: {create: false}
 core: {resources: {requests: {cpu: "1", memory: 2Gi}}}
 edge:
