@@ -66,3 +66,31 @@ jobs:
           gh release create "$GITHUB_REF_NAME" release/* --repo "$GITHUB_REPOSITORY" --verify-tag --prerelease="$PRERELEASE" \
             --title "Barrage ${GITHUB_REF_NAME#v}" \
             --notes "[What has changed]($source/CHANGELOG.md). [How to verify and install these files]($source/docs/guide/install.md)."
+
+  # This job runs a registry client from go.sum, so it may push packages, but neither sign nor change the release.
+  registry:
+    needs: publish
+    runs-on: ubuntu-24.04 # has Docker and Helm
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      packages: write
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+          path: bin/release
+      - name: Push the image and the chart
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$TOKEN"
+          go run ./fleet/release/publish --version "${GITHUB_REF_NAME#v}" --to "ghcr.io/${GITHUB_REPOSITORY_OWNER,,}"

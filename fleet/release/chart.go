@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/release/pack"
 )
 
-// chartFiles are the files of the Helm chart. Its directory monitoring is a link, and has others too.
+// chartFiles are the files of the Helm chart.
 var chartFiles = []string{
 	"Chart.yaml", "values.yaml", "values.schema.json", "templates/*",
 	"monitoring/alerts.yaml", "monitoring/podmonitor.yaml", "monitoring/dashboards/*",

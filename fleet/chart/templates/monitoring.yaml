@@ -1,4 +1,4 @@
-{{/* The directory monitoring is a link to the files that fleets use. */}}
+{{/* The directory monitoring has copies of the files that fleets use: go generate ./fleet/manifests */}}
 {{- $m := .Values.monitoring }}
 {{- $name := include "barrage.name" . }}
 {{- if $m.podMonitor.enabled }}
