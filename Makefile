@@ -154,7 +154,7 @@ test-peak: .lab-system .lab-programs bin/barrage ## one show with three autoscal
 	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 60m -run TestPeak .
 	go test -count=1 -v -run TestModelMatchesRealController ./predictor/hpa -recordings "$$PWD/bin/peak"
 
-test-mesh: bin/barrage bin/barrage-lab ## an edge under xDS control planes, and Istio's analyzers
+test-mesh: .helm-system bin/barrage bin/barrage-lab ## an edge under xDS control planes, and Istio's analyzers and injector
 	bin/barrage-lab build kube istiod
 	go test -C $(LAB)/istio -count=1 -v .
 	go test -C $(LAB)/mesh -count=1 -v -timeout 10m .

@@ -163,6 +163,7 @@ func (c *Change) between(enlarged, grown bool) *spec.Fleet {
 	f := only(c.all, func(name string) bool { return c.have[name] != nil || grown && c.want[name] != nil })
 	fixed := c.have[sorted(c.have)[0]].fixed
 	f.Partial, f.Core.Home, f.Core.Bootstrap = true, fixed["core.home"], fixed["core.bootstrap_node"]
+	f.WaveOrder = text(c.have[sorted(c.have)[0]].objects["ConfigMap/waves"], "data", "waves")
 	f.Backup.Storage = cmp.Or(c.backupGrowsFrom(), f.Backup.Storage)
 	c.have.KeepSelectors(f)
 	for _, cl := range f.Clusters() {

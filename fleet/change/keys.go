@@ -82,6 +82,12 @@ func consequence(key string, was, is *spec.Fleet) string {
 	switch {
 	case key == "version.tag" && was.Version.Digest == is.Version.Digest:
 		return "the same image keeps running; for another version, change version.digest too"
+	case key == "waves" && was.WaveOrder != is.WaveOrder:
+		return "rollouts use the new order, and consoles show it"
+	case key == "secrets.certificates" && is.Secrets.Certificates == spec.ByJob:
+		return inWaves + "; every cluster needs the Secret " + spec.CASecret + " first, and an image newer than 0.3.0"
+	case key == "secrets.certificates" && is.Secrets.Certificates == spec.BySecret:
+		return inWaves + "; nothing renews the certificates any more"
 	case key == "edge.filter_keys" && len(is.Edge.FilterKeys) == 0:
 		return inWaves + "; new edges refuse all word lists"
 	case key == "federation.replicas" && is.Federation.Replicas == 0:

@@ -133,6 +133,9 @@ networkPolicy:
   enabled: true
   apiServerPorts: [443, 6443, 8443] # of the Kubernetes API server, behind its Service
 
+istio:
+  mode: "" # sidecar or ambient: puts the pods into the mesh; see docs/guide/mesh.md
+
 monitoring: # the labels are those by which your Prometheus operator and Grafana select objects
   podMonitor: {enabled: false, labels: {}}
   rules: {enabled: false, labels: {}}

@@ -191,6 +191,10 @@ func TestFindings(t *testing.T) {
 		{"apis", Problem, "ScaledObject of keda.sh/v1alpha1; install KEDA", nil, keda},
 		{"apis", Problem, "serve PrometheusRule of", responses{"/apis/monitoring.coreos.com/v1": `{"resources":[{"kind":"PodMonitor"}]}`}, func(f *spec.Fleet, _ *spec.Cluster) { f.Options.ServiceMonitor = true }},
 		{"issuers", Problem, "no ClusterIssuer own", nil, issued},
+		{"issuers", Problem, "the Issuer own is not ready", responses{"/apis/cert-manager.io/v1/namespaces/barrage/issuers/own": "{}"}, func(f *spec.Fleet, _ *spec.Cluster) {
+			f.Secrets = spec.Secrets{Certificates: spec.ByCertManager, Issuer: "own", IssuerKind: spec.Issuer}
+		}},
+		{"secrets", Note, ": barrage/ca, barrage/edge-public-tls, flux-system/", nil, func(f *spec.Fleet, _ *spec.Cluster) { f.Secrets.Certificates = spec.ByJob }},
 		{"issuers", Problem, "public is not ready", responses{issuer: "{}"}, issued},
 		{"issuers", Problem, "DNS-01", responses{issuer: `{"spec":{"acme":{"solvers":[{"http01":{}}]}},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`}, issued},
 		{"permissions", Problem, "not: get pods/portforward in barrage, create pods/portforward in barrage;", responses{"deny": `"subresource":"portforward"`}, nil},

@@ -15,6 +15,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/observe"
 	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/spec"
 )
 
 // objectsIn returns the objects of a cluster's folder. What the fleet needs is read from
@@ -84,31 +85,37 @@ func (c *cluster) apis(ctx context.Context) error {
 	return nil
 }
 
-// issuers checks the ClusterIssuers that the rendered Certificates name.
+// issuers checks the issuers that the rendered Certificates name.
 func (c *cluster) issuers(ctx context.Context) error {
 	queried := map[string]bool{}
 	for _, o := range c.rendered {
-		name := observe.Text(o, "spec", "issuerRef", "name")
-		if observe.Text(o, "spec", "issuerRef", "kind") != "ClusterIssuer" || queried[name] {
+		name, kind := observe.Text(o, "spec", "issuerRef", "name"), observe.Text(o, "spec", "issuerRef", "kind")
+		at := map[string]string{spec.ClusterIssuer: "clusterissuers/", spec.Issuer: "namespaces/" + o.GetNamespace() + "/issuers/"}[kind]
+		if at == "" || queried[at+name] {
 			continue
 		}
-		queried[name] = true
-		issuer, err := c.get(ctx, "/apis/cert-manager.io/v1/clusterissuers/"+name)
+		queried[at+name] = true
+		title := kind + " " + name
+		issuer, err := c.get(ctx, "/apis/cert-manager.io/v1/"+at+name)
 		if unlessMissing(err) != nil {
 			return err
 		}
+		if err != nil && slices.ContainsFunc(c.rendered, func(own *object) bool { return own.GetKind() == kind && own.GetName() == name }) {
+			c.add(OK, "the fleet creates the "+title, "")
+			continue
+		}
 		if err != nil {
-			c.add(Problem, "there is no ClusterIssuer "+name, "create it, or correct its name in the description")
+			c.add(Problem, "there is no "+title, "create it, or correct its name in the description")
 			continue
 		}
 		solvers := observe.Objects(issuer, "spec", "acme", "solvers")
 		switch ready, why := condition(issuer, "Ready"); {
 		case !ready:
-			c.add(Problem, "the ClusterIssuer "+name+" is not ready: "+why, "see why: kubectl describe clusterissuer "+name)
+			c.add(Problem, "the "+title+" is not ready: "+why, "see why: kubectl -n "+o.GetNamespace()+" describe "+strings.ToLower(title))
 		case name == c.fleet.Secrets.PublicIssuer && len(solvers) > 0 && !slices.ContainsFunc(solvers, func(s *object) bool { return s.Object["dns01"] != nil }):
-			c.add(Problem, "the ClusterIssuer "+name+" solves only HTTP-01 challenges, which edges do not serve", "give it a DNS-01 solver")
+			c.add(Problem, "the "+title+" solves only HTTP-01 challenges, which edges do not serve", "give it a DNS-01 solver")
 		default:
-			c.add(OK, "the ClusterIssuer "+name+" is ready", "")
+			c.add(OK, "the "+title+" is ready", "")
 		}
 	}
 	return nil
@@ -126,6 +133,9 @@ func (c *cluster) secrets(ctx context.Context) error {
 			made[in+cmp.Or(observe.Text(o, "spec", "target", "name"), o.GetName())] = true
 		default:
 			secretsIn("", o.Object["spec"], func(name string) { used[in+name] = true })
+			for name := range strings.FieldsSeq(o.GetAnnotations()[render.IssuesAnnotation]) {
+				made[in+name] = true
+			}
 		}
 	}
 	for _, n := range c.fleet.Nodes() { // their pods mount most of these as optional

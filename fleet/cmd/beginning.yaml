@@ -20,6 +20,7 @@ flux:
   # timeout: 10m                              # for a part to become ready; allow for new machines
 
 secrets:
+  certificates: auto                          # each cluster issues and renews them, with the Secret ca
   # public_issuer: letsencrypt                # cert-manager issues the certificate that clients see
   # decryption: sops-age                      # Flux decrypts secrets/CLUSTER with SOPS
 

@@ -117,6 +117,12 @@ func Command() *cli.Command {
 				Examples: "barrage fleet secrets --namespace barrage --name barrage --core-nodes 3",
 				Action:   cli.Do(defaultSecrets, ensureSecrets),
 			},
+			{
+				Name: "certificates", Summary: "Create and renew the certificates of one cluster of a fleet",
+				About:    "With secrets.certificates: auto, every cluster runs this daily. Certificates last a year, and are\nrenewed in their last 120 days.",
+				Examples: "barrage fleet certificates --dir pki --namespace barrage --issue core/core-eu-1-0,edge/edge",
+				Action:   cli.Do(defaultCertificates, renewCertificates),
+			},
 		},
 	}
 }

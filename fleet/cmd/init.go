@@ -3,8 +3,10 @@ package cmd
 import (
 	"context"
 	"embed"
+	"fmt"
 	"strings"
 
+	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
@@ -24,7 +26,7 @@ const endOfCluster = "        max: 20\n"
 
 type initFlags struct {
 	Name  string   `yaml:"name" value:"NAME" help:"name of the fleet, as in barrage cert init --cluster"`
-	Cloud []string `yaml:"cloud" value:"CLOUD" help:"add the settings for eks, gke, aks or ack: one for all three clusters, or one for each"`
+	Cloud []string `yaml:"cloud" value:"CLOUD" help:"add the settings for eks, gke, aks, ack or openshift: one for all three clusters, or one for each"`
 }
 
 func initialise(_ context.Context, c *cli.Call, o *initFlags) error {
@@ -37,7 +39,10 @@ func initialise(_ context.Context, c *cli.Call, o *initFlags) error {
 		cloud := o.Cloud[i%len(o.Cloud)]
 		keys, err := clouds.ReadFile("clouds/" + strings.ToLower(cloud) + ".yaml")
 		if err != nil {
-			return ops.Usagef("--cloud %q: use eks, gke, aks or ack", cloud)
+			return ops.Usagef("--cloud %q: use eks, gke, aks, ack or openshift", cloud)
+		}
+		if strings.EqualFold(cloud, "eks") { // new edges wait for their load balancer
+			pieces[0] = strings.Replace(pieces[0], "# timeout: 10m", fmt.Sprintf("timeout: %.0fm  ", spec.GatedTimeout.Minutes()), 1)
 		}
 		for line := range strings.Lines(string(keys)) {
 			pieces[i] += "        " + line

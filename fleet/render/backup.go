@@ -68,13 +68,7 @@ func (c *cluster) backupJob(name string, every time.Duration, minute int, args .
 		"schedule": spec.Cron(every, minute), "timeZone": "UTC", "concurrencyPolicy": "Forbid", "successfulJobsHistoryLimit": 1,
 		"jobTemplate": object{"spec": object{
 			"backoffLimit": 3, "activeDeadlineSeconds": int(max(every, time.Hour).Seconds()), // a run that hangs must not block later ones
-			"template": object{
-				"metadata": object{
-					"labels":      labels,
-					"annotations": object{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"}, // a Job with a proxy would never end
-				},
-				"spec": c.backupPod(args),
-			},
+			"template": object{"metadata": outsideMesh(labels), "spec": c.backupPod(args)},
 		}},
 	})
 	return spec.Merge(job, object{"metadata": object{"labels": labels}}) // a restore finds the volume by them
@@ -82,15 +76,7 @@ func (c *cluster) backupJob(name string, every time.Duration, minute int, args .
 
 func (c *cluster) backupPod(more []string) object {
 	b := c.f.Backup
-	pod := corev1.PodSpec{Containers: []corev1.Container{{
-		Name: "backup", Image: "barrage", Resources: resources("100m", 256<<20), TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
-		SecurityContext: &corev1.SecurityContext{
-			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-		},
-	}}}
-	if c.f.Flux.Pull != "" {
-		pod.ImagePullSecrets = []corev1.LocalObjectReference{{Name: c.f.Flux.Pull}}
-	}
+	pod := c.jobPod("backup", resources("100m", 256<<20))
 	mount(&pod, "tls", "backup-tls", "/etc/barrage/tls")
 	args := []string{"core", "backup", "--server=" + strings.Join(c.addresses(), ","), "--tls=/etc/barrage/tls"}
 	at, volume := corev1.VolumeMount{Name: "tmp", MountPath: "/tmp"}, object{"name": "tmp", "emptyDir": object{}}
@@ -112,11 +98,7 @@ func (c *cluster) backupPod(more []string) object {
 	container.Args, container.VolumeMounts = slices.Concat(args, more), append(container.VolumeMounts, at)
 	fields := c.process("backup", object{}, bucketEnv(b)).pod(pod).(object)
 	return spec.Merge(fields, object{
-		"serviceAccountName": "backup", "automountServiceAccountToken": false, "enableServiceLinks": false, "restartPolicy": "Never",
 		"volumes": append(fields["volumes"].(list), volume),
-		"securityContext": object{
-			"runAsNonRoot": true, "runAsUser": 65532, "runAsGroup": 65532, "fsGroup": 65532, "seccompProfile": object{"type": "RuntimeDefault"},
-		},
 		// Most volumes attach to one machine at a time.
 		"affinity": object{"podAffinity": object{"preferredDuringSchedulingIgnoredDuringExecution": list{object{
 			"weight": 100, "podAffinityTerm": object{"topologyKey": corev1.LabelHostname, "labelSelector": object{"matchLabels": labelled("backup")}},

@@ -68,14 +68,15 @@ func (c *cluster) core() (part, error) {
 			}},
 			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: certificates(name)}}}},
 		}
-		meta := c.annotated([]int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
+		meta := c.annotated("core", []int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
 		s := object{
 			"replicas": replicas, "volumeClaimTemplates": list{object{"metadata": object{"name": "data"}, "spec": claim}},
 			"template": object{"metadata": meta, "spec": process.pod(pod)},
 		}
 		if learner && c.c.LabelLearners {
-			meta["labels"] = object{LearnerLabel: "true"}
-			s["selector"] = object{"matchLabels": meta["labels"]}
+			own := object{LearnerLabel: "true"}
+			others, _ := meta["labels"].(object)
+			meta["labels"], s["selector"] = spec.Merge(others, own), object{"matchLabels": own}
 		}
 		p.patches = append(p.patches, patch{"StatefulSet", base, made("apps/v1", "StatefulSet", name, s)})
 	}

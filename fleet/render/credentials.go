@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"net/url"
@@ -16,9 +17,9 @@ import (
 // solverPort is where cert-manager's pods answer HTTP-01 challenges.
 const solverPort = 8089
 
-// certificate requests an identity from cert-manager. It is empty if secrets are made
-// by hand.
+// certificate requests an identity from cert-manager, or from the cluster's job, which needs no object.
 func (c *cluster) certificate(secret, role, name string) []object {
+	c.holders = append(c.holders, holder{secret, role, name})
 	if c.f.Secrets.Certificates != spec.ByCertManager {
 		return nil
 	}
@@ -27,7 +28,7 @@ func (c *cluster) certificate(secret, role, name string) []object {
 		"uris":       list{fmt.Sprintf("spiffe://barrage/%s/%s/%s", c.f.Name, role, name)},
 		"usages":     list{"digital signature", "server auth", "client auth"},
 		"privateKey": object{"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
-		"issuerRef":  object{"name": c.f.Secrets.Issuer, "kind": "ClusterIssuer", "group": "cert-manager.io"},
+		"issuerRef":  object{"name": c.f.Secrets.Issuer, "kind": cmp.Or(c.f.Secrets.IssuerKind, spec.ClusterIssuer), "group": "cert-manager.io"},
 	})}
 }
 

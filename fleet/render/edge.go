@@ -92,7 +92,7 @@ func (c *cluster) edge() part {
 	}
 	if len(api) > 0 {
 		own := c.f.Service(c.c, "edge-api")
-		p.objects = append(p.objects, service("edge", "edge-api", own, corev1.ServiceSpec{Ports: api.servicePorts()}))
+		p.objects = append(p.objects, c.service("edge", "edge-api", own, corev1.ServiceSpec{Ports: api.servicePorts()}))
 		in = append(in, networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/api"), Ports: api.policyPorts()})
 	}
 	p.objects = append(p.objects, c.scaler())
@@ -110,7 +110,7 @@ func (c *cluster) edge() part {
 		direct = append(direct, api[0].port)
 	}
 	deployment := made("apps/v1", "Deployment", "edge", object{
-		"template": object{"metadata": c.annotated(append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
+		"template": object{"metadata": c.annotated("edge", append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
 	})
 	if c.f.Options.Istio && len(udp) > 0 {
 		// Istio's analyzers report a conflict because two Services use port 443,
@@ -136,5 +136,5 @@ func (c *cluster) clientService(name string, on listeners, s corev1.ServiceSpec)
 			s.Ports[i].NodePort = int32(c.f.Edge.Port + i)
 		}
 	}
-	return []object{service("edge", name, own, s)}
+	return []object{c.service("edge", name, own, s)}
 }

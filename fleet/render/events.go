@@ -71,11 +71,3 @@ func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []objec
 		}),
 	}
 }
-
-// opsOutsideMesh keeps a client's proxy from using the mesh's TLS, because ops ports bypass
-// their pod's proxy.
-func opsOutsideMesh(service string) object {
-	return made("networking.istio.io/v1", "DestinationRule", service, object{
-		"host": service, "trafficPolicy": object{"tls": object{"mode": "DISABLE"}},
-	})
-}

@@ -18,9 +18,9 @@ func (c *cluster) federationProcess() *process {
 	if f.Webhooks != "" {
 		conf["webhooks"] = object{"secret": "/etc/barrage/webhooks/webhooks.secret", "private": f.Webhooks == spec.PrivateWebhooks}
 	}
-	var settings object
+	settings := object{"waves": "/etc/barrage/waves/waves"}
 	if c.f.Predictor.Mode != spec.Off {
-		settings = object{"cluster": c.c.Name, "predictors": fmt.Sprintf("%s.%s.svc:%d", forecastService, c.f.Namespace, spec.OpsPort)}
+		settings["cluster"], settings["predictors"] = c.c.Name, fmt.Sprintf("%s.%s.svc:%d", forecastService, c.f.Namespace, spec.OpsPort)
 	}
 	p := c.process("federation", conf, c.variables("federation", settings))
 	p.files = keys
@@ -33,7 +33,9 @@ func (c *cluster) federation() part {
 	admin := process.listeners(listener{key: "listen", name: "http-admin", outside: 80})
 	p := part{name: "federation", after: []string{"core"}}
 	p.objects = slices.Concat(process.objects(), c.certificate("federation-tls", "federation", "federation"), c.reachOthers("federation"))
-	p.objects = append(p.objects, service("federation", "federation", own, corev1.ServiceSpec{Ports: admin.servicePorts()}))
+	p.objects = append(p.objects, c.service("federation", "federation", own, corev1.ServiceSpec{Ports: admin.servicePorts()}))
+	// The waves are not in the configuration, so that a new region restarts no pod.
+	p.objects = append(p.objects, object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": "waves"}, "data": object{"waves": c.f.WaveOrder}})
 	pod := c.balancedPod(corev1.Container{Name: "federation", Ports: admin.containerPorts()}, 0)
 	if c.f.Federation.Webhooks != "" {
 		mount(&pod, "webhooks", "federation-webhooks", "/etc/barrage/webhooks")
@@ -45,7 +47,7 @@ func (c *cluster) federation() part {
 		admit("federation", networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/ingress"), Ports: admin.policyPorts()}),
 		patch{"Deployment", "federation", made("apps/v1", "Deployment", "federation", object{
 			"replicas": c.f.Federation.Replicas,
-			"template": object{"metadata": c.annotated([]int{spec.OpsPort}, process.confWithout("core"), process.files), "spec": process.pod(pod)},
+			"template": object{"metadata": c.annotated("federation", []int{spec.OpsPort}, process.confWithout("core"), process.files), "spec": process.pod(pod)},
 		})},
 	)
 	return p

@@ -60,7 +60,7 @@ func (c *cluster) predictor() part {
 		listener{key: "keda.listen", name: "grpc-keda", outside: spec.KEDAPort}, listener{key: "adapter.listen", name: "https-metrics", outside: spec.MetricsPort},
 	)
 	if len(served) > 0 { // to anyone: the API server has no fixed address, and KEDA no fixed namespace
-		p.objects = append(p.objects, service("predictor", "predictor", spec.Service{}, corev1.ServiceSpec{Ports: served.servicePorts()}))
+		p.objects = append(p.objects, c.service("predictor", "predictor", spec.Service{}, corev1.ServiceSpec{Ports: served.servicePorts()}))
 		p.patches = append(p.patches, admit("predictor", networkingv1.NetworkPolicyIngressRule{Ports: served.policyPorts()}))
 	}
 	direct := []int{spec.OpsPort}
@@ -73,7 +73,7 @@ func (c *cluster) predictor() part {
 	}
 	p.outside = append(p.outside, c.annotationsOnly()...)
 	p.patches = append(p.patches, patch{"Deployment", "predictor", made("apps/v1", "Deployment", "predictor", object{"template": object{
-		"metadata": c.annotated(direct, process.conf),
+		"metadata": c.annotated("predictor", direct, process.conf),
 		"spec":     process.pod(corev1.PodSpec{Containers: []corev1.Container{{Name: "predictor", Ports: served.containerPorts()}}}),
 	}})})
 	return p

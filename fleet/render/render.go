@@ -67,7 +67,7 @@ func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
 func clusters(f *spec.Fleet) (list []*cluster) {
 	for _, c := range f.Clusters() {
 		region, _ := f.Cluster(c.Name)
-		list = append(list, &cluster{f: f, region: region, c: c})
+		list = append(list, &cluster{f: f, region: region, c: c, direct: map[string][]int{}})
 	}
 	return list
 }
@@ -86,6 +86,10 @@ type cluster struct {
 
 	patched map[string]bool // whether a patch of the user has matched an object, by its key
 	ids     []resid.ResId   // of the objects rendered so far
+
+	holders []holder         // of the certificates that the parts so far need from the cluster's job
+	direct  map[string][]int // the ports without the mesh's TLS, by part
+	mistake error            // in the description, found while a part was put together
 }
 
 func (c *cluster) render(components Components) error {
@@ -116,6 +120,12 @@ func (c *cluster) render(components Components) error {
 	if c.f.Options.Istio {
 		parts = append(parts, c.istio())
 	}
+	if c.f.Secrets.Certificates == spec.ByJob {
+		parts = append(parts, c.renewal())
+	}
+	if c.mistake != nil {
+		return c.mistake
+	}
 	for _, p := range parts {
 		if err := c.build(p); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
@@ -143,9 +153,14 @@ const FleetAnnotation = "barrage.im/fleet"
 func (c *cluster) base() part {
 	p := part{name: "base", outside: c.controllerAccess()}
 	meta := object{"name": c.f.Namespace, "annotations": object{FleetAnnotation: c.f.Name}}
-	if c.f.Options.Istio {
-		meta["labels"] = object{"istio-injection": "enabled"}
+	labels := object{}
+	if c.f.Options.Sidecars() {
+		labels["istio-injection"] = "enabled"
 	}
+	for _, gate := range c.f.ReadinessGates(c.c) {
+		labels[gate] = "enabled"
+	}
+	meta["labels"] = labels
 	p.patches = append(p.patches, patch{"Namespace", "barrage", object{"apiVersion": "v1", "kind": "Namespace", "metadata": meta}})
 	return p
 }

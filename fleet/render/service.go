@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -60,12 +61,12 @@ func (all listeners) policyPorts() (list []networkingv1.NetworkPolicyPort) {
 
 // service is a Service of a part, with the user's settings. By default it selects all of the part's
 // pods, and keeps the addresses of callers from outside.
-func service(part, name string, own spec.Service, s corev1.ServiceSpec) object {
+func (c *cluster) service(part, name string, own spec.Service, s corev1.ServiceSpec) object {
 	s.Type = corev1.ServiceType(cmp.Or(own.Type, spec.ClusterIP))
 	if s.Type == spec.ClusterIP {
 		s.ExternalTrafficPolicy = ""
 	} else {
-		s.ExternalTrafficPolicy = cmp.Or(s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyLocal)
+		s.ExternalTrafficPolicy = cmp.Or(corev1.ServiceExternalTrafficPolicy(own.ExternalTrafficPolicy), s.ExternalTrafficPolicy, corev1.ServiceExternalTrafficPolicyLocal)
 	}
 	if s.Selector == nil {
 		s.Selector = labelled(part)
@@ -76,9 +77,29 @@ func service(part, name string, own spec.Service, s corev1.ServiceSpec) object {
 			s.LoadBalancerClass = &own.Class
 		}
 	}
+	if own.IPFamilyPolicy != "" {
+		s.IPFamilyPolicy = new(corev1.IPFamilyPolicy(own.IPFamilyPolicy))
+	}
+	c.setAppProtocols(name, s.Ports, own.AppProtocol)
+	labels := map[string]string{"app.kubernetes.io/name": part, "app.kubernetes.io/part-of": "barrage"}
+	maps.Copy(labels, own.Labels)
 	o := made("v1", "Service", name, s)
-	o["metadata"] = plain(object{"name": name, "annotations": own.Annotations, "labels": object{"app.kubernetes.io/name": part, "app.kubernetes.io/part-of": "barrage"}})
+	o["metadata"] = plain(object{"name": name, "annotations": own.Annotations, "labels": labels})
 	return o
+}
+
+func (c *cluster) setAppProtocols(service string, ports []corev1.ServicePort, byPort map[string]string) {
+	var names []string
+	for _, p := range ports {
+		names = append(names, p.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(byPort)) {
+		if i := slices.Index(names, name); i >= 0 {
+			ports[i].AppProtocol = new(byPort[name])
+		} else {
+			c.mistake = c.f.Errorf("services."+service+".app_protocol", "there is no port %q: use %s", name, strings.Join(names, " or "))
+		}
+	}
 }
 
 // nodeService is how other clusters reach one core node. Every machine forwards to the pod, so the
@@ -99,7 +120,7 @@ func (c *cluster) nodeService(n spec.Node) object {
 	if own.Type == spec.NodePort {
 		port.NodePort = port.Port
 	}
-	return service("core", n.Name, own, corev1.ServiceSpec{
+	return c.service("core", n.Name, own, corev1.ServiceSpec{
 		Selector: map[string]string{"statefulset.kubernetes.io/pod-name": n.Name}, Ports: []corev1.ServicePort{port},
 		ExternalTrafficPolicy:    corev1.ServiceExternalTrafficPolicyCluster,
 		PublishNotReadyAddresses: true, // nodes must find each other to become ready

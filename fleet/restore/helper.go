@@ -73,10 +73,11 @@ func (r *Restore) backupHelper(ctx context.Context) (*helper, error) {
 func (r *Restore) newHelper(ctx context.Context, c *Cluster, like *corev1.PodTemplateSpec, claim, machine string) (*helper, error) {
 	own, s, labels := ownContainer(like), like.Spec, maps.Clone(like.Labels)
 	labels[partLabel] = helperPart
+	labels["sidecar.istio.io/inject"], labels["istio.io/dataplane-mode"] = "false", "none"
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			GenerateName: "restore-" + claim + "-", Labels: labels,
-			Annotations: map[string]string{"sidecar.istio.io/inject": "false", "linkerd.io/inject": "disabled"},
+			Annotations: map[string]string{"linkerd.io/inject": "disabled"},
 		},
 		Spec: corev1.PodSpec{
 			NodeName: machine, NodeSelector: s.NodeSelector, Affinity: s.Affinity, Tolerations: s.Tolerations, PriorityClassName: s.PriorityClassName,

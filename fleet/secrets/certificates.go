@@ -60,7 +60,7 @@ func (r Release) dueCertificates(ctx context.Context, store Store, now time.Time
 		return nil, fmt.Errorf("the Secret %s: %w; restore it from a backup", certAuthority.Name, err)
 	}
 	for _, h := range holders {
-		s, err := r.renewed(h, ca, now)
+		s, err := h.renewed(ca, certAuthority.Name, r.secret, now)
 		if err != nil {
 			return nil, err
 		}
@@ -82,20 +82,26 @@ func (r Release) newCA(now time.Time) (*corev1.Secret, error) {
 
 // renewed returns the holder's Secret with a new certificate, or nil if the present one is good.
 // Certificates follow changes of the CA, as long as old and new ones accept each other.
-func (r Release) renewed(h holder, ca *pki.CA, now time.Time) (*corev1.Secret, error) {
-	fresh, err := ca.Issue(h.role, h.name, nil, certificateLife)
+func (h holder) renewed(ca *pki.CA, caSecret string, newSecret func(string, entries) *corev1.Secret, now time.Time) (*corev1.Secret, error) {
+	var old pki.Certificate
+	if h.secret != nil {
+		old = pki.Certificate{CA: h.secret.Data[pki.FileCA], Cert: h.secret.Data[pki.FileCert], Key: h.secret.Data[pki.FileKey]}
+	}
+	credentials, err := old.Credentials()
+	valid, name := err == nil, h.name
+	if valid { // it may have been issued by hand, and a running process refuses another name
+		name = credentials.Identity().Name
+	}
+	fresh, err := ca.Issue(h.role, name, nil, certificateLife)
 	if err != nil {
 		return nil, err
 	}
 	data := entries{pki.FileCA: fresh.CA, pki.FileCert: fresh.Cert, pki.FileKey: fresh.Key}
 	if h.secret == nil {
-		return r.secret(h.name+"-tls", data), nil
+		return newSecret(h.name+"-tls", data), nil
 	}
-	old := pki.Certificate{CA: h.secret.Data[pki.FileCA], Cert: h.secret.Data[pki.FileCert], Key: h.secret.Data[pki.FileKey]}
-	credentials, err := old.Credentials()
-	valid := err == nil
 	if !trusted(*fresh, old.CA) || valid && !trusted(old, fresh.CA) {
-		return nil, fmt.Errorf("the Secrets %s and %s-ca have different authorities; restore the one that was changed, or delete the first to get a new certificate", h.secret.Name, r.Name)
+		return nil, fmt.Errorf("the Secrets %s and %s have different authorities; restore the one that was changed, or delete the first to get a new certificate", h.secret.Name, caSecret)
 	}
 	if valid && bytes.Equal(old.CA, fresh.CA) && credentials.Expires().Sub(now) > renewBefore {
 		return nil, nil

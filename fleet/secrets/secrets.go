@@ -1,5 +1,5 @@
 // Package secrets creates the keys and certificates of a Helm release as Kubernetes Secrets, and
-// renews the certificates. It never replaces the CA or a signing key.
+// renews the certificates of releases and fleets. It never replaces the CA or a signing key.
 package secrets
 
 import (
@@ -111,11 +111,13 @@ func (r Release) missingKeys(ctx context.Context, store Store) (missing []*corev
 // secret returns a new Secret. It has no owner and no instance label, so that neither Helm nor
 // Argo CD deletes it with the release.
 func (r Release) secret(name string, data entries) *corev1.Secret {
-	return &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"barrage.im/release": r.Name}},
-		Data:       data,
-	}
+	s := newSecret(name, data)
+	s.Labels = map[string]string{"barrage.im/release": r.Name}
+	return s
+}
+
+func newSecret(name string, data entries) *corev1.Secret {
+	return &corev1.Secret{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}, ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
 }
 
 func tokenKey() (private, public []byte, err error) { return token.NewKey(token.EdDSA) }

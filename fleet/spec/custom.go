@@ -54,6 +54,11 @@ type Service struct {
 	IP          string            `yaml:"ip" help:"loadBalancerIP, an address that you have reserved"`
 	Annotations map[string]string `yaml:"annotations" help:"for a core node, {host} in a value stands for the host of its address"`
 	Sources     []string          `yaml:"sources" help:"networks (CIDR) that may connect: through its load balancer or, for edge-api and federation without one, to the pods"`
+
+	Labels                map[string]string `yaml:"labels" help:"in addition to the fleet's own"`
+	IPFamilyPolicy        string            `yaml:"ip_family_policy" help:"SingleStack, PreferDualStack or RequireDualStack; empty: SingleStack"`
+	ExternalTrafficPolicy string            `yaml:"external_traffic_policy" help:"Local, or Cluster, which hides clients' addresses; empty: Cluster for core nodes, otherwise Local"`
+	AppProtocol           map[string]string `yaml:"app_protocol" help:"appProtocol by the name of the port, such as http-ws: kubernetes.io/ws"`
 }
 
 // A Patch is a patch of Kustomize.
@@ -110,7 +115,8 @@ func (f *Fleet) Service(c *Cluster, names ...string) Service {
 	for _, name := range names {
 		for _, o := range []Service{f.Services[name], c.Services[name]} {
 			s.Type, s.Class, s.IP = cmp.Or(o.Type, s.Type), cmp.Or(o.Class, s.Class), cmp.Or(o.IP, s.IP)
-			s.Annotations = union(s.Annotations, o.Annotations)
+			s.Annotations, s.Labels, s.AppProtocol = union(s.Annotations, o.Annotations), union(s.Labels, o.Labels), union(s.AppProtocol, o.AppProtocol)
+			s.IPFamilyPolicy, s.ExternalTrafficPolicy = cmp.Or(o.IPFamilyPolicy, s.IPFamilyPolicy), cmp.Or(o.ExternalTrafficPolicy, s.ExternalTrafficPolicy)
 			if o.Sources != nil {
 				s.Sources = o.Sources
 			}

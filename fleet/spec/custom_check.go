@@ -113,6 +113,7 @@ func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
 			}
 		}
 		c.networks(key+".sources", s.Sources)
+		c.serviceFields(key, s, types[name])
 	}
 	for i, o := range x.Objects {
 		key := fmt.Sprintf("%sobjects[%d]", prefix, i)
@@ -121,6 +122,28 @@ func (c *checker) additions(prefix string, x Custom, clusters ...*Cluster) {
 			c.bad(key, "want a Kubernetes object, with apiVersion, kind and metadata.name")
 		} else if o["kind"] == "Secret" && (o["data"] != nil || o["stringData"] != nil) {
 			c.bad(key, "everyone who may read the repository could read this Secret: create it in the cluster, or use secrets.decryption")
+		}
+	}
+}
+
+// serviceFields checks what is passed on to a Service that has these types. The renderer checks the names of ports.
+func (c *checker) serviceFields(key string, s Service, types []string) {
+	if !slices.Contains([]string{"", "SingleStack", "PreferDualStack", "RequireDualStack"}, s.IPFamilyPolicy) {
+		c.bad(key+".ip_family_policy", "%q: use SingleStack, PreferDualStack or RequireDualStack", s.IPFamilyPolicy)
+	}
+	external := slices.Contains(types, LoadBalancer) || slices.Contains(types, NodePort)
+	if p := s.ExternalTrafficPolicy; p != "" && (!external || p != "Local" && p != "Cluster") {
+		c.bad(key+".external_traffic_policy", "%q: use Local or Cluster, with the type LoadBalancer or NodePort", p)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Labels)) {
+		c.label(key+".labels."+name, name, s.Labels[name])
+		if slices.Contains([]string{"app.kubernetes.io/name", "app.kubernetes.io/part-of", "barrage.im/region", "barrage.im/cluster"}, name) {
+			c.bad(key+".labels."+name, "the fleet sets this label itself: remove it")
+		}
+	}
+	for _, port := range slices.Sorted(maps.Keys(s.AppProtocol)) {
+		if len(validation.IsQualifiedName(s.AppProtocol[port])) > 0 {
+			c.bad(key+".app_protocol."+port, "%q: want a protocol such as HTTPS or kubernetes.io/ws", s.AppProtocol[port])
 		}
 	}
 }

@@ -65,6 +65,9 @@ func Parse(name string, text []byte) (*Fleet, error) {
 
 // fill sets the values that follow from other ones.
 func fill(f *Fleet) {
+	for _, w := range f.Waves {
+		f.WaveOrder += strings.Join(w.Regions, " ") + "\n"
+	}
 	for i := range f.Regions {
 		for j := range f.Regions[i].Clusters {
 			c := &f.Regions[i].Clusters[j]
@@ -147,11 +150,8 @@ func (c *checker) fleet() {
 	c.federation()
 	c.predictor()
 	c.tracing()
-	if s := f.Secrets; s.Certificates != BySecret && s.Certificates != ByCertManager {
-		c.bad("secrets.certificates", "%q: use %s or %s", s.Certificates, BySecret, ByCertManager)
-	} else if s.Certificates == ByCertManager && s.Issuer == "" {
-		c.bad("secrets.issuer", "set the name of the ClusterIssuer of the fleet's own authority")
-	}
+	c.secrets()
+	c.mesh()
 	c.regions()
 	c.placements()
 	c.waves()
@@ -160,6 +160,7 @@ func (c *checker) fleet() {
 	if len(c.errs) == 0 { // these need valid clusters
 		c.joined()
 		c.balancers()
+		c.readinessGates()
 		c.custom()
 	}
 }

@@ -39,6 +39,8 @@ type Fleet struct {
 	Warnings []error
 	// Partial marks a step on the way to a description. It may lack objects that patches select.
 	Partial bool
+	// WaveOrder is what consoles show: a line of regions for each wave.
+	WaveOrder string
 
 	lines config.Lines
 	file  string
@@ -100,8 +102,9 @@ func (x FluxInstall) Source() string {
 // Secrets says where keys and certificates come from.
 type Secrets struct {
 	Decryption   string `yaml:"decryption" help:"name of the Secret in Flux's namespace with which SOPS decrypts secrets/CLUSTER; empty: secrets are made by hand"`
-	Certificates string `yaml:"certificates" help:"secret: made by barrage cert; cert-manager: by the issuer"`
-	Issuer       string `yaml:"issuer" help:"ClusterIssuer of cert-manager, of the fleet's own authority"`
+	Certificates string `yaml:"certificates" help:"who issues and renews the processes' certificates; auto: a job in each cluster, with the Secret ca and an image newer than 0.3.0; cert-manager: the issuer; secret: you"`
+	Issuer       string `yaml:"issuer" help:"cert-manager's issuer of the fleet's own authority"`
+	IssuerKind   string `yaml:"issuer_kind" help:"Issuer, in the fleet's namespace, or ClusterIssuer, which signs for every namespace; empty: ClusterIssuer"`
 	PublicIssuer string `yaml:"public_issuer" help:"ClusterIssuer of the edges' public certificates; an ACME issuer must use DNS-01; empty: you create the Secret edge-public-tls"`
 }
 
@@ -203,9 +206,10 @@ type Tracing struct {
 
 // Options need features that not every cluster has.
 type Options struct {
-	ServiceMonitor bool `yaml:"service_monitor" help:"objects of the Prometheus operator"`
-	Istio          bool `yaml:"istio" help:"objects of Istio: strict mutual TLS, access rules, outlier detection"`
-	ExactScaling   bool `yaml:"exact_scaling" help:"the autoscaler also adds edges if less than 10 % more are needed; needs Kubernetes 1.35"`
+	ServiceMonitor bool   `yaml:"service_monitor" help:"objects of the Prometheus operator"`
+	Istio          bool   `yaml:"istio" help:"objects of Istio: strict mutual TLS, access rules, outlier detection"`
+	IstioMode      string `yaml:"istio_mode" help:"sidecar or ambient, with istio; empty: sidecar"`
+	ExactScaling   bool   `yaml:"exact_scaling" help:"the autoscaler also adds edges if less than 10 % more are needed; needs Kubernetes 1.35"`
 }
 
 // A Region has clusters.
@@ -262,6 +266,7 @@ type Gate struct {
 
 // Kinds of certificates and autoscalers.
 const (
+	ByJob         = "auto"
 	BySecret      = "secret"
 	ByCertManager = "cert-manager"
 	Adapter       = "adapter"

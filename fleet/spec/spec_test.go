@@ -94,7 +94,7 @@ func TestQUICNeedsTheEdgesOwnCertificate(t *testing.T) {
 }
 
 func TestPolicyWithoutImagesWarns(t *testing.T) {
-	f, err := Parse("fleet.yaml", []byte(good(t)+"flux: {policy: 1.x}\n"))
+	f, err := Parse("fleet.yaml", []byte(good(t)+"flux: {policy: 1.x}\nsecrets: {certificates: auto}\n"))
 	if err != nil || len(f.Warnings) != 1 || !strings.Contains(f.Warnings[0].Error(), "flux.policy: it has no effect") {
 		t.Errorf("%+v: %v", f, err)
 	}

@@ -20,11 +20,14 @@ values, for a part that has none of its own.
   {{- end }}
 {{- else }}
   {{- /* A Job with a mesh's proxy would never end. */}}
-  {{- $annotations = dict "sidecar.istio.io/inject" "false" "linkerd.io/inject" "disabled" }}
+  {{- $annotations = dict "linkerd.io/inject" "disabled" }}
 {{- end }}
 {{- if has .part (list "edge" "predictor") }}
   {{- $_ := set $annotations "cluster-autoscaler.kubernetes.io/safe-to-evict" "true" }}
 {{- end }}
+
+{{- $mesh := include "barrage.istio.metadata" (dict "root" .root "part" .part "server" $server) | fromYaml }}
+{{- $_ := merge $annotations ($mesh.annotations | default dict) }}
 
 {{- $spec := omit $own "container" "spread" "volumes" }}
 {{- $spread := list }}
@@ -51,7 +54,7 @@ values, for a part that has none of its own.
 {{- range $own.container.env }}{{ if not (has .name $given) }}{{ $env = append $env . }}{{ end }}{{ end -}}
 
 metadata:
-  labels: {{ include "barrage.labels" (dict "root" .root "part" .part "labels" $values.podLabels) }}
+  labels: {{ include "barrage.labels" (dict "root" .root "part" .part "labels" (merge (dict) ($values.podLabels | default dict) ($mesh.labels | default dict))) }}
   annotations: {{ mergeOverwrite $annotations ($values.podAnnotations | default dict) | toJson }}
 spec:
   serviceAccountName: {{ $name }}

@@ -88,6 +88,8 @@ spec:
     - to:
         - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
           podSelector: {matchLabels: {k8s-app: kube-dns}}
+    - to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: openshift-dns}}}]
+      ports: [{protocol: UDP, port: 5353}, {protocol: TCP, port: 5353}]
     - ports: [{protocol: UDP, port: 53}, {protocol: TCP, port: 53}]
     {{- if has $part (list "predictor" "keys") }}
     - ports: [{{ range $v.networkPolicy.apiServerPorts }}{protocol: TCP, port: {{ . }}}, {{ end }}]

@@ -17,6 +17,8 @@ spec:
     - to: # a policy applies to the port behind the Service, which is not always 53
         - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
           podSelector: {matchLabels: {k8s-app: kube-dns}}
+    - to: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: openshift-dns}}}]
+      ports: [{protocol: UDP, port: 5353}, {protocol: TCP, port: 5353}]
     - ports: # DNS caches on the nodes have their own addresses
         - {protocol: UDP, port: 53}
         - {protocol: TCP, port: 53}

@@ -43,9 +43,11 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/barrage/federation, readOnly: true}
             - {name: tls, mountPath: /etc/barrage/tls, readOnly: true}
+            - {name: waves, mountPath: /etc/barrage/waves, readOnly: true}
       volumes:
         - {name: config, configMap: {name: federation}}
         - {name: tls, secret: {secretName: federation-tls, defaultMode: 0440}}
+        - {name: waves, configMap: {name: waves, optional: true}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -16,7 +16,7 @@ import (
 
 // differences match the facts that only the chart has, or only a fleet, on purpose.
 var differences = map[string]string{
-	"Flux and rollouts":                  `^fleet (Namespace|.*(fluxcd\.io|rollout|LEVEL_HOLD))`,
+	"Flux and rollouts":                  `^fleet (Namespace|.*(fluxcd\.io|rollout|waves|WAVES|LEVEL_HOLD))`,
 	"a fleet may have more nodes":        `^fleet .*projected\.sources\.[78]\.`,
 	"a fleet removes members itself":     `^chart Validating\w+/core-replicas`,
 	"a fleet keeps old settings in Git":  `^chart ConfigMap/\w+\.metadata\.annotations\.(helm|argocd)`,
@@ -25,6 +25,9 @@ var differences = map[string]string{
 	"Helm users expect these values":     `^chart .*(imagePullPolicy=IfNotPresent|spec\.type=ClusterIP)`,
 	"Helm waits for claims, or deletes":  `^chart (Job/backup-volume|PersistentVolumeClaim/backups\.metadata\.annotations\.(helm|argocd))`,
 	"a chart has one cluster":            `^fleet .*federation\.env\.BARRAGE_CLUSTER`,
+	"a fleet owns its namespace":         `^fleet (PeerAuthentication/default|AuthorizationPolicy/nothing|backup egress 15012)`,
+	"a fleet's mesh spans regions":       `^fleet DestinationRule/core\.spec\.trafficPolicy\.(loadBalancer|outlierDetection)`,
+	"Istio's analyzers check fleets":     `^fleet .*analyze-suppress`,
 	"backups serve no metrics":           `^fleet backup ingress 8090`,
 	"the chart pins the shards":          `^chart .*volumeClaimTemplates\.0\.(apiVersion|kind|metadata\.annotations)`,
 	"older versions need these from env": `^fleet .*predictor\.env\.BARRAGE_EVENTS_|^chart .*predictor\.yaml\.(events_url|plan\.max)`,
@@ -46,7 +49,7 @@ func TestChartEqualsFleetOfOneCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	used := map[string]bool{}
-	for _, c := range []struct{ autoscaler, mode, prometheus, monitors, tlsSecret, scheme, backup string }{
+	for i, c := range []struct{ autoscaler, mode, prometheus, monitors, tlsSecret, scheme, backup string }{
 		{"none", "forecast-only", "", "false", "", "wss", "storage: 50GiB"},
 		{"adapter", "publish", "", "false", "edge-public-tls", "quic", "claim: mine, every: 6h, settings_every: 15m, keep: 3, secrets: [ca], tolerations: [{key: a}]"},
 		{"keda", "forecast-only", "", "false", "", "wss", "url_secret: bucket, every: 30m, encrypt_to: [" + ageKey + "]"},
@@ -55,7 +58,9 @@ func TestChartEqualsFleetOfOneCluster(t *testing.T) {
 		{"none", "forecast-only", "", "false", "", "wss", "bucket: 's3://chat', region: eu-west-1, service_account_annotations: {example.com/role: 'arn:a', b: 'true'}"},
 		{"keda", "publish", "http://prometheus.monitoring:9090", "true", "edge-public-tls", "quic", "claim: mine, every: 168h, settings_every: 0s"},
 	} {
+		mesh := []string{"", "sidecar", "ambient"}[i%3]
 		fill := strings.NewReplacer(
+			"$MESH", mesh, "$ISTIO", strconv.FormatBool(mesh != ""),
 			"$AUTOSCALER", c.autoscaler, "$MODE", c.mode, "$PROMETHEUS", c.prometheus, "$MONITORS", c.monitors, "$SECRET", c.tlsSecret, "$SCHEME", c.scheme,
 			"$BACKUP", c.backup, "$CHART_BACKUP", strings.NewReplacer("GiB", "Gi", "_a", "A", "_e", "E", "_s", "S", "_t", "T").Replace(c.backup),
 			"$TLS", strconv.FormatBool(c.tlsSecret != ""), "$KEY", strconv.Quote(string(key)), "$DIGEST", "sha256:"+strings.Repeat("1", 64),

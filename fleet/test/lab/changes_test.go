@@ -44,11 +44,6 @@ func (f *fleet) refuses() {
 // grows goes from three voters to five and a learner, and enlarges the disks.
 func (f *fleet) grows() {
 	f.follow(asOperator)
-	for node, cluster := range map[string]string{"core-us-1-1": "us-1", "core-ap-1-1": "ap-1", "learner-ap-1-0": "ap-1"} {
-		f.sh(fmt.Sprintf(`[ ! -d ../keys/%[1]s ] || exit 0
-barrage cert issue --dir ../keys/pki --role core --name %[1]s --out ../keys/%[1]s
-kubectl --context %[2]s -n barrage create secret generic %[1]s-tls --from-file=../keys/%[1]s`, node, cluster))
-	}
 	volume := f.volume("eu")
 	f.reshapes("more voters, a learner and larger disks", nil, `
 core: {storage: 2GiB}

@@ -26,6 +26,7 @@ func (f *fleet) directs() {
 		f.t.Errorf("clients of us are told %s", listed)
 	}
 	f.sh(`curl -fsSL $BARRAGE_ADMIN_API | grep -i '<title>.*barrage'`)
+	f.sh(`curl -fsS -H "Authorization: Bearer $(cat $BARRAGE_ADMIN_TOKEN_FILE)" $BARRAGE_ADMIN_API/v1/versions | tr -d ' \n' | grep '"name":"ap","wave":3'`)
 }
 
 func (f *fleet) token(user, audience string) string {

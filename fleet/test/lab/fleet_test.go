@@ -32,6 +32,7 @@ func testFleet(t *testing.T, state string, given supply) {
 	if !section("start", (*fleet).starts) {
 		return
 	}
+	section("certificates", (*fleet).renews)
 	section("drift", (*fleet).drifts)
 	section("discovery and console", (*fleet).directs)
 	section("back end", (*fleet).servesBackEnd)

@@ -64,6 +64,9 @@ func (f *fleet) upgrades() {
 			f.sh(old.Replace(c.text))
 		}
 	}
+	for role, name := range map[string]string{"core": "core-eu-1-0", "edge": "edge", "federation": "federation"} {
+		f.issueByHand(role, name, "1000h")
+	}
 	f.point("eu.example.com", "eu", "barrage", "edge")
 	f.sh(old.Replace(f.command("barrage fleet status")))
 	f.sh(f.released + " bench soak --duration 2s --room kept- --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
@@ -90,8 +93,9 @@ func (f *fleet) upgrades() {
 		return err == nil
 	})
 
-	f.changes = []string{`predictor: {mode: "off"}`}
+	f.changes = []string{`predictor: {mode: "off"}`, "secrets: {certificates: auto}"}
 	f.follow("Roll out a version")
+	f.awaitRenewal()
 	f.wait("a part that the description drops is gone", func() bool {
 		return !f.servesMetrics("eu") && f.kubectl("eu", "", "-n", "barrage", "get", "deployments,pods,services", "-l", "app.kubernetes.io/name=predictor", "-o", "name") == ""
 	})

@@ -16,7 +16,7 @@ edge:
 federation: {jwks: https://login.example.com/keys, webhooks: public}
 predictor: {mode: $MODE, autoscaler: $AUTOSCALER, prometheus: "$PROMETHEUS"}
 backup: {cluster: one, $BACKUP}
-options: {service_monitor: $MONITORS}
+options: {service_monitor: $MONITORS, istio: $ISTIO, istio_mode: "$MESH"}
 regions:
   - name: local
     endpoints: ["$SCHEME://chat.example.com:443"]
@@ -39,5 +39,6 @@ edge:
 federation: {auth: {jwks: https://login.example.com/keys}}
 predictor: {enabled: true, mode: $MODE, autoscaler: $AUTOSCALER, prometheus: "$PROMETHEUS"}
 backup: {$CHART_BACKUP}
+istio: {mode: "$MESH"}
 networkPolicy: {apiServerPorts: [443, 6443]}
 monitoring: {podMonitor: {enabled: $MONITORS}, rules: {enabled: $MONITORS}, dashboards: {enabled: $MONITORS}}

@@ -47,13 +47,20 @@ type world struct {
 	talk  *talk
 }
 
-func newWorld(t *testing.T) *world {
+// emptyWorld has no processes yet.
+func emptyWorld(t *testing.T) *world {
 	t.Helper()
 	w := &world{t: t, dir: t.TempDir()}
 	var err error
 	if w.ca, err = pki.NewCA("mesh", time.Now()); err != nil {
 		t.Fatal(err)
 	}
+	return w
+}
+
+func newWorld(t *testing.T) *world {
+	t.Helper()
+	w := emptyWorld(t)
 	addresses := freeAddresses(t, 2*cores)
 	for i := range cores {
 		name := fmt.Sprint("c", i+1)

@@ -45,6 +45,7 @@ func startIstio(w *world) *istio {
 	m.kubectl("", "create", "--filename", definitions)
 	m.kubectl("", "wait", "--for=condition=Established", "--all", "--timeout", timeout.String(), "customresourcedefinitions")
 	m.kubectl("", "create", "namespace", "istio-system")
+	m.registerInjector(at[4])
 
 	m.istiod = &process{
 		name: "istiod", program: binaries[1], address: at[3], probe: "http://" + at[4] + "/ready",
@@ -54,7 +55,7 @@ func startIstio(w *world) *istio {
 		},
 		env: []string{
 			"POD_NAME=istiod", "POD_NAMESPACE=istio-system", "PILOT_CERT_PROVIDER=none",
-			"VALIDATION_WEBHOOK_CONFIG_NAME=", "INJECTION_WEBHOOK_CONFIG_NAME=", // it serves neither here
+			"VALIDATION_WEBHOOK_CONFIG_NAME=", "INJECTION_WEBHOOK_CONFIG_NAME=", // it patches neither here
 		},
 	}
 	w.discard(m.istiod)
@@ -93,9 +94,9 @@ contexts: [{name: mesh, context: {cluster: mesh, user: admin}}]}`, address, file
 	}}
 }
 
-func (m *istio) kubectl(stdin string, args ...string) {
+func (m *istio) kubectl(stdin string, args ...string) string {
 	m.w.t.Helper()
-	m.w.output(stdin, m.kube, append([]string{"kubectl", "--kubeconfig", m.kubeconfig}, args...)...)
+	return m.w.output(stdin, m.kube, append([]string{"kubectl", "--kubeconfig", m.kubeconfig}, args...)...)
 }
 
 func (m *istio) apply(objects string) {

@@ -103,12 +103,13 @@ spec:
         metadata:
           annotations:
             linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
           labels:
             app.kubernetes.io/name: backup
             app.kubernetes.io/part-of: barrage
             barrage.im/cluster: eu-1
             barrage.im/region: eu
+            istio.io/dataplane-mode: none
+            sidecar.istio.io/inject: "false"
         spec:
           affinity:
             podAffinity:
@@ -199,12 +200,13 @@ spec:
         metadata:
           annotations:
             linkerd.io/inject: disabled
-            sidecar.istio.io/inject: "false"
           labels:
             app.kubernetes.io/name: backup
             app.kubernetes.io/part-of: barrage
             barrage.im/cluster: eu-1
             barrage.im/region: eu
+            istio.io/dataplane-mode: none
+            sidecar.istio.io/inject: "false"
         spec:
           affinity:
             podAffinity:

@@ -44,6 +44,15 @@ spec:
         matchLabels:
           k8s-app: kube-dns
   - ports:
+    - port: 5353
+      protocol: UDP
+    - port: 5353
+      protocol: TCP
+    to:
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: openshift-dns
+  - ports:
     - port: 53
       protocol: UDP
     - port: 53

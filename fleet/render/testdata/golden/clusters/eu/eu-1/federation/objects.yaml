@@ -53,6 +53,8 @@ spec:
           value: eu-1
         - name: BARRAGE_PREDICTORS
           value: predictor-ops.barrage.svc:8090
+        - name: BARRAGE_WAVES
+          value: /etc/barrage/waves/waves
         - name: POD_NAME
           valueFrom:
             fieldRef:
@@ -98,6 +100,9 @@ spec:
         - mountPath: /etc/barrage/tls
           name: tls
           readOnly: true
+        - mountPath: /etc/barrage/waves
+          name: waves
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 65532
@@ -125,6 +130,10 @@ spec:
         secret:
           defaultMode: 288
           secretName: federation-tls
+      - configMap:
+          name: waves
+          optional: true
+        name: waves
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -232,3 +241,17 @@ spec:
   selector:
     app.kubernetes.io/name: federation
   type: ClusterIP
+---
+apiVersion: v1
+data:
+  waves: |
+    eu
+    us
+    ap
+kind: ConfigMap
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: waves
+  namespace: barrage

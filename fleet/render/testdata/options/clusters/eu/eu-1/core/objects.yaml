@@ -52,14 +52,17 @@ spec:
     metadata:
       annotations:
         barrage.im/config: 32e671617b30332e
-        barrage.im/template: 663ebfcda7db4126
+        barrage.im/template: f55aa0dcc0a00c05
+        prometheus.istio.io/merge-metrics: "false"
         sidecar.istio.io/nativeSidecar: "true"
+        sidecar.istio.io/rewriteAppHTTPProbers: "false"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
         app.kubernetes.io/name: core
         app.kubernetes.io/part-of: barrage
         barrage.im/cluster: eu-1
         barrage.im/region: eu
+        sidecar.istio.io/inject: "true"
     spec:
       affinity:
         podAntiAffinity:

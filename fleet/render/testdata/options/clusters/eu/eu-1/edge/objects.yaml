@@ -57,13 +57,16 @@ spec:
       annotations:
         barrage.im/config: 9970f306866fff93
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
+        prometheus.istio.io/merge-metrics: "false"
         sidecar.istio.io/nativeSidecar: "true"
+        sidecar.istio.io/rewriteAppHTTPProbers: "false"
         traffic.sidecar.istio.io/excludeInboundPorts: 8443,8444,8090
       labels:
         app.kubernetes.io/name: edge
         app.kubernetes.io/part-of: barrage
         barrage.im/cluster: eu-1
         barrage.im/region: eu
+        sidecar.istio.io/inject: "true"
     spec:
       automountServiceAccountToken: false
       containers:

@@ -32,13 +32,16 @@ spec:
     metadata:
       annotations:
         barrage.im/config: afc0cc183392e7c4
+        prometheus.istio.io/merge-metrics: "false"
         sidecar.istio.io/nativeSidecar: "true"
+        sidecar.istio.io/rewriteAppHTTPProbers: "false"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
         app.kubernetes.io/name: federation
         app.kubernetes.io/part-of: barrage
         barrage.im/cluster: eu-1
         barrage.im/region: eu
+        sidecar.istio.io/inject: "true"
     spec:
       automountServiceAccountToken: false
       containers:
@@ -52,6 +55,8 @@ spec:
           value: eu-1
         - name: BARRAGE_PREDICTORS
           value: predictor-ops.barrage.svc:8090
+        - name: BARRAGE_WAVES
+          value: /etc/barrage/waves/waves
         - name: POD_NAME
           valueFrom:
             fieldRef:
@@ -100,6 +105,9 @@ spec:
         - mountPath: /etc/barrage/tls
           name: tls
           readOnly: true
+        - mountPath: /etc/barrage/waves
+          name: waves
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -133,6 +141,10 @@ spec:
         secret:
           defaultMode: 288
           secretName: federation-tls
+      - configMap:
+          name: waves
+          optional: true
+        name: waves
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -274,6 +286,20 @@ spec:
   selector:
     app.kubernetes.io/name: federation
   type: ClusterIP
+---
+apiVersion: v1
+data:
+  waves: |
+    eu
+    us
+    ap
+kind: ConfigMap
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: waves
+  namespace: barrage
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -146,6 +146,211 @@ spec:
     protocol: TLS
   resolution: NONE
 ---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: core-mesh
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 15008
+      protocol: TCP
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/part-of: barrage
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/api: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/ingress: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/metrics: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/operators: "true"
+    ports:
+    - port: 15008
+      protocol: TCP
+  - from:
+    - ipBlock:
+        cidr: 169.254.7.127/32
+    - ipBlock:
+        cidr: fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: core
+  policyTypes:
+  - Egress
+  - Ingress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge-mesh
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 15008
+      protocol: TCP
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/part-of: barrage
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/api: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/ingress: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/metrics: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/operators: "true"
+    ports:
+    - port: 15008
+      protocol: TCP
+  - from:
+    - ipBlock:
+        cidr: 169.254.7.127/32
+    - ipBlock:
+        cidr: fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: edge
+  policyTypes:
+  - Egress
+  - Ingress
+---
+apiVersion: security.istio.io/v1
+kind: PeerAuthentication
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge
+  namespace: barrage
+spec:
+  mtls:
+    mode: STRICT
+  portLevelMtls:
+    "8090":
+      mode: DISABLE
+    "8443":
+      mode: DISABLE
+    "8444":
+      mode: DISABLE
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: edge
+---
+apiVersion: security.istio.io/v1
+kind: AuthorizationPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge
+  namespace: barrage
+spec:
+  action: ALLOW
+  rules:
+  - to:
+    - operation:
+        ports:
+        - "8443"
+        - "8444"
+        - "8090"
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: edge
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation-mesh
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 15008
+      protocol: TCP
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/part-of: barrage
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/api: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/ingress: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/metrics: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/operators: "true"
+    ports:
+    - port: 15008
+      protocol: TCP
+  - from:
+    - ipBlock:
+        cidr: 169.254.7.127/32
+    - ipBlock:
+        cidr: fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+  policyTypes:
+  - Egress
+  - Ingress
+---
+apiVersion: security.istio.io/v1
+kind: PeerAuthentication
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: federation
+  namespace: barrage
+spec:
+  mtls:
+    mode: STRICT
+  portLevelMtls:
+    "8090":
+      mode: DISABLE
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: federation
+---
 apiVersion: security.istio.io/v1
 kind: AuthorizationPolicy
 metadata:
@@ -160,10 +365,135 @@ spec:
   - to:
     - operation:
         ports:
+        - "8090"
+  - to:
+    - operation:
+        ports:
         - "8070"
   selector:
     matchLabels:
       app.kubernetes.io/name: federation
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor-mesh
+  namespace: barrage
+spec:
+  egress:
+  - ports:
+    - port: 15008
+      protocol: TCP
+  ingress:
+  - from:
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/part-of: barrage
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/api: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/ingress: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/metrics: "true"
+    - namespaceSelector:
+        matchLabels:
+          barrage.im/operators: "true"
+    ports:
+    - port: 15008
+      protocol: TCP
+  - from:
+    - ipBlock:
+        cidr: 169.254.7.127/32
+    - ipBlock:
+        cidr: fd16:9254:7127:1337:ffff:ffff:ffff:ffff/128
+    ports:
+    - port: 8090
+      protocol: TCP
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+  policyTypes:
+  - Egress
+  - Ingress
+---
+apiVersion: security.istio.io/v1
+kind: PeerAuthentication
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor
+  namespace: barrage
+spec:
+  mtls:
+    mode: STRICT
+  portLevelMtls:
+    "8090":
+      mode: DISABLE
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+---
+apiVersion: security.istio.io/v1
+kind: AuthorizationPolicy
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: predictor
+  namespace: barrage
+spec:
+  action: ALLOW
+  rules:
+  - to:
+    - operation:
+        ports:
+        - "8090"
+  - from:
+    - source:
+        principals:
+        - '*/sa/keda-operator'
+    to:
+    - operation:
+        ports:
+        - "8071"
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: predictor
+---
+apiVersion: networking.istio.io/v1
+kind: DestinationRule
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge
+  namespace: barrage
+spec:
+  host: edge
+  trafficPolicy:
+    tls:
+      mode: DISABLE
+---
+apiVersion: networking.istio.io/v1
+kind: DestinationRule
+metadata:
+  labels:
+    barrage.im/cluster: eu-1
+    barrage.im/region: eu
+  name: edge-ops
+  namespace: barrage
+spec:
+  host: edge-ops
+  trafficPolicy:
+    tls:
+      mode: DISABLE
 ---
 apiVersion: networking.istio.io/v1
 kind: DestinationRule
@@ -192,26 +522,3 @@ spec:
   trafficPolicy:
     tls:
       mode: DISABLE
----
-apiVersion: security.istio.io/v1
-kind: AuthorizationPolicy
-metadata:
-  labels:
-    barrage.im/cluster: eu-1
-    barrage.im/region: eu
-  name: predictor
-  namespace: barrage
-spec:
-  action: ALLOW
-  rules:
-  - from:
-    - source:
-        principals:
-        - '*/sa/keda-operator'
-    to:
-    - operation:
-        ports:
-        - "8071"
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: predictor

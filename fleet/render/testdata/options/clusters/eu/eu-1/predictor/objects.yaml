@@ -93,13 +93,16 @@ spec:
       annotations:
         barrage.im/config: a4058679dfb8cc23
         cluster-autoscaler.kubernetes.io/safe-to-evict: "true"
+        prometheus.istio.io/merge-metrics: "false"
         sidecar.istio.io/nativeSidecar: "true"
+        sidecar.istio.io/rewriteAppHTTPProbers: "false"
         traffic.sidecar.istio.io/excludeInboundPorts: "8090"
       labels:
         app.kubernetes.io/name: predictor
         app.kubernetes.io/part-of: barrage
         barrage.im/cluster: eu-1
         barrage.im/region: eu
+        sidecar.istio.io/inject: "true"
     spec:
       automountServiceAccountToken: true
       containers:

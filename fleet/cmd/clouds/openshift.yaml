@@ -1,0 +1,7 @@
+# OpenShift: it assigns the pods' user itself. Install Flux first, as its documentation says for OpenShift.
+flux: {existing: true}
+patches:
+  - target: {kind: Deployment|StatefulSet|Job}
+    patch: {spec: {template: {spec: {securityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}}}}}
+  - target: {kind: CronJob}
+    patch: {spec: {jobTemplate: {spec: {template: {spec: {securityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}}}}}}}
