@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // New returns an empty bare repository with the branch main, and a clone of it. Until the
@@ -78,4 +80,22 @@ func RefusePushes(t *testing.T, bare string) (hook string) {
 		t.Fatal(err)
 	}
 	return hook
+}
+
+// Key returns the file of a new SSH key. Its public half has the suffix .pub.
+func Key(t *testing.T) string {
+	t.Helper()
+	key := filepath.Join(t.TempDir(), "key")
+	if out, err := exec.CommandContext(t.Context(), need.Program(t, "ssh-keygen"), "-q", "-t", "ed25519", "-N", "", "-f", key).CombinedOutput(); err != nil {
+		t.Fatalf("%s %v", out, err)
+	}
+	return key
+}
+
+// SignedBy returns the options for Push that sign with an SSH key, unless that is empty.
+func SignedBy(key string) []string {
+	if key == "" {
+		return nil
+	}
+	return []string{"-c", "gpg.format=ssh", "-c", "user.signingkey=" + key, "-c", "commit.gpgsign=true"}
 }

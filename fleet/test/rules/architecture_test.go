@@ -107,6 +107,7 @@ var allowedImporters = map[string][]string{
 	"gonum.org/v1/gonum":                      {"predictor"},
 	"golang.org/x/image":                      {"predictor/study/plot"},
 	"github.com/prometheus/client_golang/api": {"predictor/demand"},
+	"github.com/go-git":                       {"fleet/gitrepo", "fleet/rollout/gittest"},
 	"github.com/fluxcd":                       {"fleet/flux/gen"},
 	"sigs.k8s.io/kustomize":                   {"fleet/render"},
 	"github.com/google/go-containerregistry":  {"fleet"},

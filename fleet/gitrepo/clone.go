@@ -1,0 +1,141 @@
+// Package gitrepo reads, signs and pushes Git commits, with or without the program git.
+package gitrepo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"os/exec"
+	"regexp"
+	"time"
+
+	"github.com/go-git/go-billy/v5/osfs"
+	"github.com/go-git/go-git/v5"
+	"github.com/go-git/go-git/v5/config"
+	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/go-git/go-git/v5/plumbing/cache"
+	"github.com/go-git/go-git/v5/storage"
+	"github.com/go-git/go-git/v5/storage/filesystem"
+)
+
+// Errors of Fetch and Push.
+var (
+	// ErrConflict means that the branch has moved. Fetch, and decide again.
+	ErrConflict = errors.New("another commit was pushed in the meantime")
+	// ErrRefused means that the remote has rejected the push.
+	ErrRefused = errors.New("the remote refuses the push")
+	// ErrUnreachable means that the remote does not respond, or lacks the repository or the branch.
+	ErrUnreachable = errors.New("the repository cannot be read")
+	// ErrNoBranch comes together with ErrUnreachable.
+	ErrNoBranch = errors.New("there is no such branch")
+)
+
+const (
+	transferTimeout = 5 * time.Minute
+	cacheSize       = 8 * cache.MiByte
+
+	// The committer, unless git has one configured.
+	defaultName  = "barrage fleet"
+	defaultEmail = "fleet@barrage.invalid"
+)
+
+// A Backend does what needs credentials or keys.
+type Backend interface {
+	// Fetch stores the objects of a branch, and returns its newest commit.
+	Fetch(ctx context.Context, branch string) (plumbing.Hash, error)
+	// Commit stores a commit, and signs it if there is a key.
+	Commit(ctx context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error)
+	// Push creates a branch, or moves it forward.
+	Push(ctx context.Context, commit plumbing.Hash, branch string) error
+}
+
+// A Clone is a copy of a repository, without a work tree. It is not safe for concurrent use.
+type Clone struct {
+	store   storage.Storer
+	backend Backend
+	name    string // for errors
+}
+
+// New returns a clone whose backend writes to store.
+func New(name string, store storage.Storer, backend Backend) *Clone {
+	return &Clone{store: store, backend: backend, name: name}
+}
+
+// Options say where a repository is. Their files are read at each use, so they can be replaced.
+type Options struct {
+	URL         string
+	Dir         string // for the clone; it must be empty or not exist
+	Credentials string // directory with the entries of Flux's Git Secret; empty: git's own, if git is installed
+	Sign        string // file with an SSH key; empty: as git's settings say
+}
+
+// Open makes an empty clone.
+func Open(o Options) (*Clone, error) {
+	store := filesystem.NewStorage(osfs.New(o.Dir), cache.NewObjectLRU(cacheSize))
+	repo, err := git.Init(store, nil)
+	if err != nil {
+		return nil, fmt.Errorf("create a clone in %s: %w", o.Dir, err)
+	}
+	remote, err := repo.CreateRemote(&config.RemoteConfig{Name: git.DefaultRemoteName, URLs: []string{o.URL}})
+	if err != nil {
+		return nil, err
+	}
+	name := o.URL
+	if u, err := url.Parse(o.URL); err == nil {
+		name = u.Redacted()
+	}
+	if _, err := exec.LookPath("git"); err == nil && o.Credentials == "" {
+		return New(name, store, &program{o, store}), nil
+	}
+	return New(name, store, &library{o, store, remote}), nil
+}
+
+// Fetch returns the newest commit of a branch.
+func (c *Clone) Fetch(ctx context.Context, branch string) (head string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	hash, err := c.backend.Fetch(ctx, branch)
+	if err != nil {
+		return "", fmt.Errorf("%w: branch %s of %s: %w", ErrUnreachable, branch, c.name, err)
+	}
+	return hash.String(), nil
+}
+
+// Servers report why a push has failed only as text.
+var (
+	conflictText = regexp.MustCompile(`fetch first|non-fast-forward|cannot lock ref|failed to update ref|incorrect old value|object not found`)
+	refusalText  = regexp.MustCompile(`rejected|denied|\b403\b|command error on|authorization failed|authentication required|read.only`)
+)
+
+// Push moves a branch forward. After ErrUnreachable, only the next Fetch shows whether it has moved.
+func (c *Clone) Push(ctx context.Context, commit, branch string) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	switch err := c.backend.Push(ctx, plumbing.NewHash(commit), branch); {
+	case err == nil:
+		return nil
+	case conflictText.MatchString(err.Error()):
+		return fmt.Errorf("%w: %w", ErrConflict, err)
+	case refusalText.MatchString(err.Error()):
+		return fmt.Errorf("%w to %s: %w", ErrRefused, branch, err)
+	default:
+		return fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+}
+
+func fetchSpec(branch string) string {
+	return "+refs/heads/" + branch + ":refs/remotes/origin/" + branch
+}
+
+func pushSpec(commit plumbing.Hash, branch string) string {
+	return commit.String() + ":refs/heads/" + branch
+}
+
+func fetched(store storage.Storer, branch string) (plumbing.Hash, error) {
+	ref, err := store.Reference(plumbing.NewRemoteReferenceName(git.DefaultRemoteName, branch))
+	if err != nil {
+		return plumbing.ZeroHash, err
+	}
+	return ref.Hash(), nil
+}

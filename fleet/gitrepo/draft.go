@@ -1,0 +1,106 @@
+package gitrepo
+
+import (
+	"context"
+	"slices"
+	"sort"
+	"strings"
+
+	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/go-git/go-git/v5/plumbing/filemode"
+	"github.com/go-git/go-git/v5/plumbing/object"
+	"github.com/go-git/go-git/v5/storage"
+)
+
+// A Draft is the files of a new commit. Commit returns the first error of its edits.
+type Draft struct {
+	clone        *Clone
+	parent       string
+	before, root object.TreeEntry
+	err          error
+}
+
+// Draft begins a commit with the files of its parent.
+func (c *Clone) Draft(parent string) *Draft {
+	root, err := c.entry(parent, "")
+	return &Draft{clone: c, parent: parent, before: root, root: root, err: err}
+}
+
+// Write adds or replaces a file.
+func (d *Draft) Write(name string, content []byte) {
+	blob := &plumbing.MemoryObject{}
+	blob.SetType(plumbing.BlobObject)
+	_, _ = blob.Write(content) // to memory
+	hash, err := d.clone.store.SetEncodedObject(blob)
+	d.set(name, object.TreeEntry{Mode: filemode.Regular, Hash: hash}, err)
+}
+
+// Remove removes a file or folder, if it exists.
+func (d *Draft) Remove(name string) { d.set(name, object.TreeEntry{}, nil) }
+
+// Copy makes a file or folder as it is in another commit. The empty name is the whole tree.
+func (d *Draft) Copy(name, from string) {
+	e, err := d.clone.entry(from, name)
+	d.set(name, e, err)
+}
+
+// Unchanged reports whether the files are those of the parent.
+func (d *Draft) Unchanged() bool { return d.err == nil && d.root == d.before }
+
+// Commit stores the commit in the clone, and returns its hash.
+func (d *Draft) Commit(ctx context.Context, message string) (string, error) {
+	if d.err == nil && d.root.Hash.IsZero() {
+		d.root.Hash, d.err = save(d.clone.store, &object.Tree{})
+	}
+	if d.err != nil {
+		return "", d.err
+	}
+	hash, err := d.clone.backend.Commit(ctx, d.root.Hash, plumbing.NewHash(d.parent), message)
+	return hash.String(), err
+}
+
+func (d *Draft) set(name string, e object.TreeEntry, err error) {
+	if d.err == nil {
+		d.err = err
+	}
+	if d.err == nil {
+		d.root, d.err = d.replace(d.root, name, e)
+	}
+}
+
+// replace returns a folder with e at a path below it. Git has no empty folders, so their hash is zero.
+func (d *Draft) replace(folder object.TreeEntry, name string, e object.TreeEntry) (result object.TreeEntry, err error) {
+	if name == "" {
+		return e, nil
+	}
+	entries, err := d.clone.children(folder)
+	if err != nil {
+		return result, err
+	}
+	first, rest, _ := strings.Cut(name, "/")
+	var child object.TreeEntry
+	if i := slices.IndexFunc(entries, func(e object.TreeEntry) bool { return e.Name == first }); i >= 0 {
+		child = entries[i]
+		entries = slices.Delete(entries, i, i+1)
+	}
+	if child, err = d.replace(child, rest, e); err != nil {
+		return result, err
+	}
+	if child.Name = first; !child.Hash.IsZero() {
+		entries = append(entries, child)
+	}
+	if len(entries) == 0 {
+		return result, nil
+	}
+	sort.Sort(object.TreeEntrySorter(entries))
+	hash, err := save(d.clone.store, &object.Tree{Entries: entries})
+	return object.TreeEntry{Mode: filemode.Dir, Hash: hash}, err
+}
+
+func save(store storage.Storer, o object.Object) (plumbing.Hash, error) {
+	encoded := store.NewEncodedObject()
+	if err := o.Encode(encoded); err != nil {
+		return plumbing.ZeroHash, err
+	}
+	return store.SetEncodedObject(encoded)
+}

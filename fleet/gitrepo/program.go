@@ -1,0 +1,87 @@
+package gitrepo
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-git/go-git/v5/plumbing"
+	"github.com/go-git/go-git/v5/storage/filesystem"
+)
+
+// program is the Backend on people's machines. It runs git, which knows their credential helpers and agents.
+type program struct {
+	Options
+	store *filesystem.Storage
+}
+
+func (p *program) Fetch(ctx context.Context, branch string) (plumbing.Hash, error) {
+	defer p.store.Reindex()
+	// A garbage collection in the background would remove packs while they are read.
+	if _, err := p.git(ctx, []string{"gc.auto=0", "maintenance.auto=false"}, "", "fetch", "--quiet", "--no-tags", "origin", fetchSpec(branch)); err != nil {
+		if strings.Contains(err.Error(), "find remote ref") {
+			err = ErrNoBranch
+		}
+		return plumbing.ZeroHash, err
+	}
+	return fetched(p.store, branch)
+}
+
+func (p *program) Commit(ctx context.Context, tree, parent plumbing.Hash, message string) (plumbing.Hash, error) {
+	var settings []string
+	if _, err := p.git(ctx, nil, "", "var", "GIT_COMMITTER_IDENT"); err != nil {
+		settings = append(settings, "user.name="+defaultName, "user.email="+defaultEmail)
+	}
+	if p.Sign != "" {
+		settings = append(settings, "gpg.format=ssh", "user.signingkey="+p.Sign, "commit.gpgsign=true")
+	}
+	args := []string{"commit-tree", "-p", parent.String()}
+	if sign, err := p.git(ctx, settings, "", "config", "--type=bool", "--default=false", "commit.gpgsign"); err != nil {
+		return plumbing.ZeroHash, err
+	} else if sign == "true" { // commit-tree does not read this setting
+		args = append(args, "-S")
+	}
+	out, err := p.git(ctx, settings, message, append(args, tree.String())...)
+	return plumbing.NewHash(out), err
+}
+
+func (p *program) Push(ctx context.Context, commit plumbing.Hash, branch string) error {
+	_, err := p.git(ctx, nil, "", "push", "--quiet", "origin", pushSpec(commit, branch))
+	return err
+}
+
+func (p *program) git(ctx context.Context, settings []string, stdin string, args ...string) (string, error) {
+	options := []string{"--git-dir", p.Dir}
+	for _, s := range settings {
+		options = append(options, "-c", s)
+	}
+	return run(ctx, options, stdin, args...)
+}
+
+// run runs git. Its error includes git's message.
+func run(ctx context.Context, options []string, stdin string, args ...string) (string, error) {
+	var out, stderr strings.Builder
+	cmd := exec.CommandContext(ctx, "git", slices.Concat(options, args)...)
+	cmd.Env = append(os.Environ(), "GIT_TERMINAL_PROMPT=0", "LC_ALL=C")
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &out, &stderr
+	cmd.WaitDelay = 5 * time.Second // ssh or an HTTP helper may outlive git, and keep its output open
+	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		if ctx.Err() != nil {
+			return "", ctx.Err()
+		}
+		// Not wrapped: git's exit code must not become ours.
+		return "", fmt.Errorf("git %s: %s: %s", args[0], err.Error(), strings.TrimSpace(stderr.String()))
+	}
+	return strings.TrimSpace(out.String()), nil
+}
+
+// CheckedOut reports whether dir is in a work tree whose history has a commit.
+func CheckedOut(ctx context.Context, dir, commit string) bool {
+	_, err := run(ctx, []string{"-C", dir}, "", "merge-base", "--is-ancestor", commit, "HEAD")
+	return err == nil
+}
