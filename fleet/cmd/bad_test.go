@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/barrage-im/barrage/fleet/gitrepo"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
@@ -88,7 +89,7 @@ func TestBadInput(t *testing.T) {
 	w.save(text)
 	w.edit(next, "1.5.0")
 
-	if _, err := run(t, "rollout", w.desc, "--repo", w.remote+"x"); !errors.Is(err, rollout.ErrUnreachable) {
+	if _, err := run(t, "rollout", w.desc, "--repo", w.remote+"x"); !errors.Is(err, gitrepo.ErrUnreachable) {
 		t.Errorf("no repository: %v", err)
 	}
 	for wantText, set := range map[string]func(on bool){
@@ -116,7 +117,7 @@ func TestBadInput(t *testing.T) {
 	w.kubeconfig = up
 
 	hook := gittest.RefusePushes(t, w.remote)
-	if _, err := w.run("rollout"); !errors.Is(err, rollout.ErrRefused) || !strings.Contains(err.Error(), "commits must be signed") {
+	if _, err := w.run("rollout"); !errors.Is(err, gitrepo.ErrRefused) || !strings.Contains(err.Error(), "commits must be signed") {
 		t.Errorf("a push that is refused: %v", err)
 	}
 	same("a push that is refused")

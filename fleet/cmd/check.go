@@ -3,6 +3,7 @@ package cmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -12,8 +13,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/check"
+	"github.com/barrage-im/barrage/fleet/gitrepo"
 	"github.com/barrage-im/barrage/fleet/observe"
-	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
@@ -61,11 +62,20 @@ func (o *checkFlags) repository(ctx context.Context, git spec.Git) check.Finding
 	ctx, cancel := context.WithTimeout(ctx, repositoryTimeout)
 	defer cancel()
 	f := check.Finding{Check: "git", Result: check.OK, Message: "the repository has the branch " + git.Branch}
-	if has, err := rollout.HasBranch(ctx, cmp.Or(o.Repo, git.URL), git.Branch); err != nil {
+	var branch string
+	err := remote{Repo: o.Repo}.clone(git, func(clone *gitrepo.Clone) error {
+		for _, branch = range []string{git.Source(), git.Branch} {
+			if _, err := clone.Fetch(ctx, branch); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if missing := errors.Is(err, gitrepo.ErrNoBranch); err != nil && !missing {
 		f.Result, f.Blocks, f.Message = check.Problem, true, strings.Join(strings.Fields(err.Error()), " ")
 		f.Remedy = "correct git.url or git's credentials; use --repo if this machine needs another URL"
-	} else if !has {
-		f.Result, f.Message, f.Remedy = check.Note, "the repository answers, but has no branch "+git.Branch+" yet", "render the fleet, commit and push"
+	} else if missing {
+		f.Result, f.Message, f.Remedy = check.Note, "the repository answers, but has no branch "+branch+" yet", "render the fleet, commit and push"
 	}
 	return f
 }

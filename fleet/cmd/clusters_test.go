@@ -72,7 +72,7 @@ func newRunning(t *testing.T, description string) *running {
 	certificate, err := k.ca.Issue(pki.Operator, "tester", nil, time.Hour)
 	k.check(err)
 	k.check(certificate.Write(k.operator))
-	k.flux, err = rollout.Clone(t.Context(), remote, "main", t.TempDir(), "")
+	k.flux, err = rollout.Open(t.Context(), gittest.Clone(t, remote, ""), rollout.RepoOptions{Branch: "main"})
 	k.check(err)
 	api := httptest.NewServer(http.HandlerFunc(k.serve))
 	t.Cleanup(api.Close)
@@ -101,7 +101,7 @@ func (k *running) reconcile() (stopped []string) {
 	defer k.mu.Unlock()
 	if head := k.head(); head != k.revision {
 		k.check(k.flux.Fetch(k.t.Context()))
-		files, err := k.flux.Files(k.t.Context(), head)
+		files, err := k.flux.Files(head)
 		k.check(err)
 		k.revision, k.files = head, files
 	}

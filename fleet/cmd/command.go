@@ -88,6 +88,12 @@ func Command() *cli.Command {
 				Action:   cli.Do(nil, resume),
 			},
 			{
+				Name: "migrate", Args: "FILE", Summary: "Give the clusters a branch of their own, so that yours can require pull requests",
+				About:    "The current branch becomes git.source_branch. No pod restarts.",
+				Examples: "barrage fleet migrate fleet/fleet.yaml",
+				Action:   cli.Do(func() migrateFlags { return migrateFlags{Branch: "rendered"} }, migrate),
+			},
+			{
 				Name: "history", Args: "FILE", Summary: "List the rollouts and how they ended", Without: []string{"sign"},
 				Examples: "barrage fleet history fleet/fleet.yaml",
 				Action:   cli.Do(nil, history),

@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/gitrepo"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -19,15 +19,19 @@ import (
 
 // Outcomes of a rollout.
 const (
-	underWay   = "under way"
-	done       = "done"
-	rolledBack = "brought back" // scripts and queries depend on this value
+	underWay    = "under way"
+	done        = "done"
+	rollingBack = "rolling back"
+	superseded  = "superseded"   // another rollout began before the clusters ran the old version
+	rolledBack  = "brought back" // scripts and queries depend on this value
 )
 
 func outcome(r *rollout.Record) string {
 	switch {
 	case r.Reverted != "":
 		return rolledBack
+	case r.Reverting != "":
+		return rollingBack
 	case r.Done != "":
 		return done
 	}
@@ -38,7 +42,7 @@ func outcome(r *rollout.Record) string {
 type historyRow struct {
 	ID       string      `json:"id"`
 	Version  string      `json:"version"`
-	Outcome  string      `json:"outcome"` // under way, done or brought back
+	Outcome  string      `json:"outcome"` // one of the outcomes above
 	Waves    []time.Time `json:"waves"`   // when each wave was moved
 	Of       int         `json:"of"`
 	Ended    *time.Time  `json:"ended,omitempty"`
@@ -52,7 +56,7 @@ func history(ctx context.Context, c *cli.Call, o *remote) error {
 		return err
 	}
 	return o.with(ctx, f, func(repo *rollout.Repo) error {
-		records, err := repo.Rollouts(ctx)
+		records, err := repo.Rollouts()
 		if err != nil {
 			return err
 		}
@@ -63,13 +67,13 @@ func history(ctx context.Context, c *cli.Call, o *remote) error {
 
 func historyRows(records []*rollout.Record) []historyRow {
 	list := make([]historyRow, 0, len(records))
-	for _, r := range records {
-		p := historyRow{ID: r.ID, Version: r.Title, Outcome: outcome(r), Of: r.Waves, Commit: r.Moved[len(r.Moved)-1].Commit}
-		for _, m := range r.Moved {
-			p.Waves = append(p.Waves, m.At)
+	for i, r := range records {
+		p := historyRow{ID: r.ID, Version: r.Title, Outcome: outcome(r), Waves: r.WaveTimes(), Of: r.Waves, Commit: r.Newest}
+		if i > 0 && p.Outcome == rollingBack {
+			p.Outcome = superseded
 		}
 		if !r.UnderWay() {
-			p.Ended, p.Commit = &r.Ended, cmp.Or(r.Reverted, r.Done)
+			p.Ended = &r.Updated
 		}
 		if r.Evidence != "" {
 			p.Evidence = strings.Split(r.Evidence, "\n")
@@ -139,50 +143,10 @@ func printResult(c *cli.Call, commit string, err error, nothing, done string) er
 	switch {
 	case errors.Is(err, rollout.ErrNothing):
 		return c.Printf(map[string]any{"commit": nil}, "%s", nothing)
+	case errors.Is(err, gitrepo.ErrRefused):
+		return fmt.Errorf("%w\nIf the branch requires pull requests, add or remove the file fleet/paused with one", err)
 	case err != nil:
 		return err
 	}
 	return c.Printf(map[string]any{"commit": commit}, done, commit[:12])
-}
-
-type rollbackFlags struct {
-	Plan      planFlags     `yaml:",inline"`
-	Every     time.Duration `yaml:"every" help:"time between two checks of the clusters, while members change"`
-	Unchecked bool          `yaml:"unchecked" help:"do not check first whether the previous version can read the data of the core nodes"`
-}
-
-func (o *rollbackFlags) Validate() error { return (&rolloutFlags{Every: o.Every}).Validate() }
-
-func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
-	f, why, err := readWithReason(c)
-	if err != nil {
-		return err
-	}
-	return o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
-		records, err := repo.Rollouts(ctx)
-		if err != nil {
-			return err
-		}
-		if len(records) == 0 {
-			return errors.New("there was no rollout yet: nothing to roll back")
-		}
-		newest := records[0]
-		if newest.Reverted != "" {
-			return fmt.Errorf("%s was already rolled back by %s; to run an older version, change the description and roll it out", newest.Title, newest.Reverted[:12])
-		}
-		if reshaped, err := o.reshapeBack(ctx, c, repo, newest, why); reshaped || err != nil {
-			return err
-		}
-		if o.Unchecked {
-			c.Ignoref([]string{"kubeconfig"}, "with --unchecked")
-		} else if err := newest.Returnable(levels(ctx, f, o.Plan.Kubeconfig)); err != nil {
-			return err
-		}
-		commit, err := repo.Revert(ctx, newest, fmt.Sprintf("fleet: %s was rolled back by hand", newest.Title), why)
-		if err != nil {
-			return err
-		}
-		return c.Printf(map[string]any{"commit": commit, "version": newest.Title, "waves": len(newest.Moved)},
-			"%s was rolled back from %d waves by %s", newest.Title, len(newest.Moved), commit[:12])
-	})
 }

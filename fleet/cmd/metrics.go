@@ -11,16 +11,21 @@ import (
 
 // metrics exports the last known status of the fleet to Prometheus.
 type metrics struct {
-	mu      sync.Mutex // guards the fields below
-	rows    []row
-	records []*rollout.Record
-	paused  bool
+	mu sync.Mutex // guards the fields below
+	fleetState
 }
 
-func (m *metrics) show(rows []row, records []*rollout.Record, paused bool) {
+// fleetState is what a watcher knows after a step.
+type fleetState struct {
+	rows                    []row
+	newest                  *rollout.Record // nil: there was no rollout
+	paused, stuck, rejected bool
+}
+
+func (m *metrics) show(s fleetState) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.rows, m.records, m.paused = rows, records, paused
+	m.fleetState = s
 }
 
 func fleetGauge(name, help string, labels ...string) *prometheus.Desc {
@@ -39,6 +44,8 @@ var (
 	gaugeMoved    = fleetGauge("rollout_waves_moved", "Waves that the newest rollout has moved.")
 	gaugeState    = fleetGauge("rollout_state", "1 for the state of the newest rollout.", "state")
 	gaugePaused   = fleetGauge("rollouts_paused", "1 while rollouts are paused.")
+	gaugeStuck    = fleetGauge("rollout_stuck", "1 while a rollout or rollback has made no progress for longer than a wave and two soaks.")
+	gaugeRejected = fleetGauge("rollout_rejected", "1 while the description in Git is unreadable, invalid, unsigned or refused, or has failed.")
 )
 
 // Describe sends nothing, because the labels depend on the description.
@@ -66,13 +73,15 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		}
 	}
 	put(gaugePaused, one(m.paused))
-	if len(m.records) == 0 {
+	put(gaugeStuck, one(m.stuck))
+	put(gaugeRejected, one(m.rejected))
+	newest := m.newest
+	if newest == nil {
 		return
 	}
-	newest := m.records[0]
 	put(gaugeWaves, float64(newest.Waves))
-	put(gaugeMoved, float64(len(newest.Moved)))
-	for _, state := range []string{underWay, done, rolledBack} {
+	put(gaugeMoved, float64(len(newest.WaveTimes())))
+	for _, state := range []string{underWay, done, rollingBack, rolledBack} {
 		put(gaugeState, one(state == outcome(newest)), state)
 	}
 }

@@ -67,7 +67,7 @@ func (e *observer) look(ctx context.Context, moved []rollout.Moved) map[string]r
 	rows := readClusters(ctx, e.f, e.kubeconfig)
 	e.rows = rows
 	waveOf := func(r row) int {
-		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Wave == r.Wave-1 })
+		return slices.IndexFunc(moved, func(m rollout.Moved) bool { return m.Has(r.Wave-1, r.Cluster) })
 	}
 	moving := slices.ContainsFunc(rows, func(r row) bool {
 		at := waveOf(r)

@@ -73,7 +73,7 @@ func (o planFlags) makePlan(ctx context.Context, call *cli.Call) (plan *change.P
 		return nil, err
 	}
 	err = o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
-		s, err := o.survey(ctx, repo, f)
+		s, err := o.survey(repo, f)
 		if err != nil {
 			return err
 		}
@@ -92,32 +92,30 @@ func (o planFlags) makePlan(ctx context.Context, call *cli.Call) (plan *change.P
 type survey struct {
 	*change.Change
 	o              planFlags
-	head, paused   string
+	heads          [2]string
+	paused         string
 	waves, reshape *rollout.Record          // under way, or nil
 	current        map[string]rollout.Moved // by cluster
 }
 
-func (o planFlags) survey(ctx context.Context, repo *rollout.Repo, f *spec.Fleet) (s *survey, err error) {
-	s = &survey{o: o, paused: repo.Paused(), current: map[string]rollout.Moved{}}
+func (o planFlags) survey(repo *rollout.Repo, f *spec.Fleet) (s *survey, err error) {
+	s = &survey{o: o, heads: repo.Heads(), paused: repo.Paused(), current: map[string]rollout.Moved{}}
 	in := change.Input{Want: f, Lost: o.Lost}
-	if s.head, err = repo.Head(ctx); err != nil {
-		return nil, err
-	}
-	if s.waves, s.reshape, err = repo.UnderWay(ctx); err != nil {
+	if s.waves, s.reshape, err = repo.UnderWay(); err != nil {
 		return nil, err
 	}
 	if in.Components, err = renderable(f); err != nil {
 		return nil, err
 	}
-	if in.Files, err = repo.Files(ctx, s.head); err != nil {
+	if in.Files, err = repo.Files(repo.Head()); err != nil {
 		return nil, err
 	}
-	if in.Earlier, err = repo.Descriptions(ctx, s.head); err != nil {
+	if in.Earlier, err = repo.Descriptions(repo.Head()); err != nil {
 		return nil, err
 	}
 	if s.reshape != nil {
 		in.MembersChanged = s.reshape.Title != titleDisks && s.reshape.Title != titlePlacements
-		if in.Began, err = repo.Files(ctx, s.reshape.Base); err != nil {
+		if in.Began, err = repo.Files(s.reshape.Base); err != nil {
 			return nil, err
 		}
 	}
@@ -126,7 +124,7 @@ func (o planFlags) survey(ctx context.Context, repo *rollout.Repo, f *spec.Fleet
 	}
 	all := s.Clusters()
 	for i, dir := range change.Folders(all) {
-		if s.current[all.Clusters()[i].Name], err = repo.Current(ctx, dir); err != nil {
+		if s.current[all.Clusters()[i].Name], err = repo.Current(dir); err != nil {
 			return nil, err
 		}
 	}

@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -33,8 +32,13 @@ func (r *runner) reshape(ctx context.Context) (waits string, err error) {
 	if err := r.repo.Fetch(ctx); err != nil {
 		return "", err
 	}
-	if err := r.refresh(ctx); err != nil {
+	if err := r.refresh(); err != nil {
 		return "", err
+	}
+	if r.dir == "" && r.undoes == "" {
+		if err := checkMerged(r.repo, r.text); err != nil {
+			return "", err
+		}
 	}
 	s := r.survey
 	switch ours := s.reshape != nil && s.reshape.Version == r.version(); {
@@ -70,11 +74,7 @@ func (r *runner) version() string { return sum(render.Files{rollout.Description:
 
 // begin records the goal before anything is touched. It also turns a reshaping that is under way.
 func (r *runner) begin(ctx context.Context) (waits string, err error) {
-	if r.pushed {
-		if now, err := r.repo.Show(ctx, "HEAD", rollout.Description); err != nil || !bytes.Equal(now, r.text) {
-			return "the repository has a newer description", err
-		}
-	} else if r.undoes == "" {
+	if r.dir != "" {
 		if err := r.repo.CheckUpToDate(ctx, r.text, r.dir); err != nil {
 			return "", err
 		}
@@ -154,25 +154,28 @@ func (r *runner) act(ctx context.Context, a *change.Action) (err error) {
 // before it. It returns false for other rollouts, which one commit can undo.
 func (o *rollbackFlags) reshapeBack(ctx context.Context, c *cli.Call, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
 	layout := func(commit string) (change.Layout, error) {
-		files, err := repo.Files(ctx, commit)
+		files, err := repo.Files(commit)
 		if err != nil {
 			return nil, err
 		}
 		return change.Read(files)
 	}
 	before, errBefore := layout(rec.Base)
-	now, errNow := layout("HEAD")
+	now, errNow := layout(repo.Head())
 	if err := cmp.Or(errBefore, errNow); err != nil || !rec.Reshapes && (len(before) == 0 || before.SameShape(now)) {
 		return false, err
 	}
-	texts, err := repo.Descriptions(ctx, rec.Base)
+	if repo.TwoBranches() {
+		return true, fmt.Errorf("the newest rollout changed nodes, regions or disks; to undo it, revert its description on the branch %s", repo.Source)
+	}
+	texts, err := repo.Descriptions(rec.Base)
 	resumed := rec.Reshapes && rec.Title == titleRollback
 	if resumed {
 		if !rec.UnderWay() {
 			return true, errors.New("the newest rollout was itself a rollback; change the description and roll it out")
 		}
 		texts = make([][]byte, 1)
-		texts[0], err = repo.Show(ctx, rec.Moved[len(rec.Moved)-1].Commit, rollout.Description)
+		texts[0], err = repo.Show(rec.Moved[len(rec.Moved)-1].Commit, rollout.Description)
 	}
 	if err != nil {
 		return true, err

@@ -90,7 +90,7 @@ func (k *running) roll(text, last string) {
 	k.t.Helper()
 	f, err := spec.Parse("fleet.yaml", []byte(text))
 	k.check(err)
-	repo, err := rollout.Clone(k.t.Context(), k.remote, "main", k.t.TempDir(), "")
+	repo, err := rollout.Open(k.t.Context(), gittest.Clone(k.t, k.remote, ""), rollout.RepoOptions{Branch: "main"})
 	k.check(err)
 	fresh := runner{repo: repo, f: f, text: []byte(text), dir: k.t.TempDir(), logf: func(string, ...any) {}}
 	fresh.o.Plan = planFlags{Kubeconfig: k.kubeconfig, Operator: reach.Certificate{TLS: k.operator}}
@@ -217,10 +217,10 @@ func TestMissingBranchHasRemedy(t *testing.T) {
 	w := newWorld(t)
 	w.save(strings.Replace(w.text(), "git:\n", "git:\n  branch: other\n", 1))
 	_, err := w.run("plan", "--kubeconfig", w.kubeconfig)
-	if err == nil || !strings.Contains(err.Error(), "has no branch other; correct git.branch") {
+	if err == nil || !strings.Contains(err.Error(), "no such branch; correct git.branch") {
 		t.Errorf("got %v", err)
 	}
-	_, noRepo := rollout.Clone(t.Context(), t.TempDir(), "main", t.TempDir(), "")
+	_, noRepo := gittest.Clone(t, t.TempDir(), "").Fetch(t.Context(), "main")
 	var coded interface{ ExitCode() int }
 	if errors.As(errors.Join(err, noRepo), &coded) {
 		t.Errorf("the command exits with git's %d", coded.ExitCode())

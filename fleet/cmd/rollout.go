@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
@@ -9,11 +8,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/barrage-im/barrage/fleet/quorum"
 	"github.com/barrage-im/barrage/fleet/render"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
@@ -22,63 +21,34 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 
-// remote has the flags for reading and writing the repository.
-type remote struct {
-	Repo    string `yaml:"repo" value:"URL" help:"URL of the repository, as reached from this machine; empty: git.url of the description"`
-	Sign    string `yaml:"sign" value:"FILE" help:"SSH key file that signs commits; empty: git's own settings"`
-	Signers string `yaml:"signers" value:"FILE" help:"file with the public SSH keys of git.signers; refuses to commit on top of unsigned changes, except for a new version of the image"`
+// quorumFlags are shared by rollout and rollback.
+type quorumFlags struct {
+	Ignore bool `yaml:"ignore_quorum" help:"restart voters even if a shard may lose its majority; for repairs"`
 }
 
-// with clones the repository into a temporary folder, calls use, and removes the clone.
-func (o remote) with(ctx context.Context, f *spec.Fleet, use func(*rollout.Repo) error) error {
-	dir, err := os.MkdirTemp("", "barrage-fleet-")
-	if err != nil {
-		return err
+// fleet returns the observer's clusters for a rollout or a rollback.
+func (o quorumFlags) fleet(p planFlags, repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
+	f := e.f
+	fleet := rollout.Fleet{
+		Repo: repo, Timeout: settles(f), Observe: e.look, Logf: logf, Now: time.Now,
+		Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, p.Kubeconfig) },
+		Folders: func(cluster string) string {
+			r, c := f.Cluster(cluster)
+			return render.Dir(r.Name, c.Name)
+		},
 	}
-	defer os.RemoveAll(dir)
-	if o.Sign != "" {
-		if o.Sign, err = filepath.Abs(o.Sign); err == nil {
-			_, err = os.Stat(o.Sign)
-		}
-		if err != nil {
-			return ops.Usagef("--sign: %w", err)
-		}
-	}
-	repo, err := rollout.Clone(ctx, cmp.Or(o.Repo, f.Git.URL), f.Git.Branch, filepath.Join(dir, "fleet"), o.Sign)
-	if err != nil {
-		return err
-	}
-	if o.Signers != "" {
-		if err := repo.RequireSignatures(o.Signers, onlyVersion); err != nil {
-			return ops.Usagef("--signers: %w", err)
+	if !o.Ignore {
+		fleet.Voters = func(ctx context.Context, now, target map[string][]byte) quorum.State {
+			return p.voters(ctx, f, now, target)
 		}
 	}
-	return use(repo)
-}
-
-// onlyVersion reports whether two descriptions differ only in the image's tag and
-// digest, which image automation changes without a signature.
-func onlyVersion(before, after []byte) bool {
-	a, err := spec.Parse(rollout.Description, before)
-	if err != nil {
-		return false
-	}
-	b, err := spec.Parse(rollout.Description, after)
-	if err != nil {
-		return false
-	}
-	b.Version.Tag, b.Version.Digest = a.Version.Tag, a.Version.Digest
-	was, err := json.Marshal(a)
-	if err != nil {
-		return false
-	}
-	is, err := json.Marshal(b)
-	return err == nil && bytes.Equal(was, is)
+	return fleet
 }
 
 // rolloutFlags are the flags of rollout.
 type rolloutFlags struct {
 	Plan      planFlags     `yaml:",inline"`
+	Quorum    quorumFlags   `yaml:",inline"`
 	Every     time.Duration `yaml:"every" help:"time between two checks of the clusters"`
 	Again     bool          `yaml:"again" help:"retry a version that was rolled back"`
 	PlainHTTP bool          `yaml:"plain_http" help:"allow plain HTTP to an image registry with a public address"`
@@ -116,8 +86,30 @@ func roll(ctx context.Context, c *cli.Call, o *rolloutFlags) error {
 		}
 		r := &runner{o: *o, repo: repo, f: f, text: text, dir: filepath.Dir(c.Args[0]), logf: logf(c)}
 		defer r.close()
+		if repo.TwoBranches() {
+			r.dir = ""
+			if err := checkMerged(repo, text); err != nil {
+				return err
+			}
+			if err := repo.CopySecrets(ctx); err != nil {
+				return err
+			}
+		}
 		return rollout.Repeat(ctx, o.Every, r.step)
 	})
+}
+
+// checkMerged returns an error unless Git asks for a description.
+func checkMerged(repo *rollout.Repo, text []byte) error {
+	wanted, err := repo.Wanted()
+	if err != nil {
+		return err
+	}
+	same, err := equalExcept(text, wanted, func(*spec.Fleet) {})
+	if err == nil && !same {
+		err = fmt.Errorf("the branch %s has another description; merge your change there, or run git pull", repo.Source)
+	}
+	return err
 }
 
 // logf returns a function that prints a line with the current time. A rollout continues even if
@@ -137,26 +129,11 @@ func logf(c *cli.Call) func(format string, args ...any) {
 func (o rolloutFlags) job(repo *rollout.Repo, e *observer, made render.Files, logf func(string, ...any)) *rollout.Job {
 	f := e.f
 	j := &rollout.Job{
-		Repo: repo, Timeout: settles(f), Files: made, Version: sum(made), Title: f.Version.Tag,
-		LevelPins: render.LevelPins(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way"),
-		Again:     o.Again, Observe: e.look, Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, o.Plan.Kubeconfig) }, Logf: logf, Every: o.Every, Now: time.Now,
-		Folders: func(cluster string) string {
-			r, c := f.Cluster(cluster)
-			return render.Dir(r.Name, c.Name)
-		},
+		Fleet: o.Quorum.fleet(o.Plan, repo, e, logf), Version: sum(made), Title: f.Version.Tag, Same: sameRollout, Again: o.Again,
+		Manifests: rollout.Manifests{Files: made, LevelPins: render.LevelPins(f, "the rollout of "+cmp.Or(f.Version.Tag, f.Version.Digest)+" is under way")},
 	}
-	warned := map[string]bool{} // by cluster
-	j.Ready = func(ctx context.Context) error {
-		err := conflicts(ctx, f, o.Plan.Kubeconfig, func(cluster string, err error) {
-			if !warned[cluster] {
-				logf("%s is not checked for conflicts: %v", cluster, err)
-			}
-			warned[cluster] = true
-		})
-		if err != nil || o.Unchecked {
-			return err
-		}
-		return pullable(ctx, f.Version, o.PlainHTTP)
+	if f.Version.Attempt != 0 {
+		j.Version += fmt.Sprint("-", f.Version.Attempt)
 	}
 	if j.Title == "" {
 		j.Title = f.Version.Digest[:19]

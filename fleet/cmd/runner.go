@@ -14,20 +14,21 @@ import (
 
 // A runner rolls out one description: it plans, moves the waves, and reshapes the fleet.
 type runner struct {
-	o      rolloutFlags
-	repo   *rollout.Repo
-	f      *spec.Fleet
-	text   []byte
-	dir    string // of the description's file
-	pushed bool   // the description comes from the repository
-	undoes string // reason of a rollback
-	logf   func(format string, args ...any)
+	o        rolloutFlags
+	repo     *rollout.Repo
+	f        *spec.Fleet
+	text     []byte
+	dir      string // of the description's file; empty: it comes from the repository
+	watching bool
+	undoes   string // reason of a rollback
+	logf     func(format string, args ...any)
 
 	survey   *survey
 	plan     *change.Plan // nil: a new one is needed
 	shown    string       // the plan that was printed last
 	observer *observer
 	job      *rollout.Job // nil: no waves are left
+	checked  bool         // the clusters and the registry are ready for the first wave
 
 	begun    bool      // the repository has the reshaping towards this description
 	lastLine string    // the last line of the reshaping
@@ -44,14 +45,18 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 	}
 	if r.job != nil {
 		waits, err = r.job.Step(ctx)
-		if waits != "" {
+		if errors.Is(err, rollout.ErrStale) {
+			r.plan = nil
+			return r.note(err.Error()), nil
+		}
+		if waits != "" || r.job.Begun() { // after an error too, the job must keep its timers
 			return waits, err
 		}
 	}
 	if err == nil && r.plan.Reshapes {
 		r.close()
 		waits, err = r.reshape(ctx)
-		if errors.Is(err, rollout.ErrConflict) || errors.Is(err, rollout.ErrUnreachable) {
+		if rollout.Temporary(err) {
 			waits, err = r.note(err.Error()), nil
 		}
 	}
@@ -64,7 +69,7 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 // prepare prints the plan, and returns its refusals.
 func (r *runner) prepare(ctx context.Context) error {
 	r.close()
-	if err := r.refresh(ctx); err != nil {
+	if err := r.refresh(); err != nil {
 		return err
 	}
 	plan, err := r.survey.plan(ctx)
@@ -77,15 +82,8 @@ func (r *runner) prepare(ctx context.Context) error {
 			r.logf("%s", line)
 		}
 	}
-	switch {
-	case len(plan.Refused) > 0:
-		return fmt.Errorf("nothing was rolled out: %w", plan.Refused)
-	case r.undoes != "" && plan.Waves:
-		return errors.New("the rollout also changed versions or settings, which have to go back in waves: restore the earlier description (git log fleet/fleet.yaml), and roll it out")
-	case plan.Reshapes:
-		if err := conflicts(ctx, r.f, r.o.Plan.Kubeconfig, func(string, error) {}); err != nil { // the plan names silent clusters
-			return err
-		}
+	if err := r.refuse(ctx, plan); err != nil {
+		return err
 	}
 	if plan.Waves || !plan.Reshapes || r.survey.waves != nil {
 		f, made := r.survey.Waves()
@@ -93,19 +91,68 @@ func (r *runner) prepare(ctx context.Context) error {
 			return err
 		}
 		r.job = r.o.job(r.repo, r.observer, made, r.logf)
-		if !r.pushed {
-			r.job.Text, r.job.Dir = r.text, r.dir
-		}
+		r.job.Text, r.job.Dir, r.job.Watching, r.job.Permit = r.text, r.dir, r.watching, r.permit
 	}
-	r.plan, r.begun = plan, false
+	r.plan, r.begun, r.checked = plan, false, false
 	return nil
 }
 
+// refuse returns why a plan cannot be carried out.
+func (r *runner) refuse(ctx context.Context, plan *change.Plan) error {
+	switch {
+	case r.continues(): // it may have to be rolled back; permit stops its waves
+	case len(plan.Refused) > 0:
+		return fmt.Errorf("nothing was rolled out: %w", plan.Refused)
+	case r.undoes != "" && plan.Waves:
+		return errors.New("the rollout also changed versions or settings, which have to go back in waves: restore the earlier description (git log fleet/fleet.yaml), and roll it out")
+	case plan.Reshapes:
+		return conflicts(ctx, r.f, r.o.Plan.Kubeconfig, func(string, error) {}) // the plan names silent clusters
+	}
+	return nil
+}
+
+// continues reports whether the description has an unfinished rollout.
+func (r *runner) continues() bool {
+	rec := r.repo.Unfinished()
+	if rec == nil {
+		return false
+	}
+	same, err := sameRollout(r.repo.Describing(rec), r.text)
+	return err == nil && same
+}
+
+// permit is rollout.Job.Permit.
+func (r *runner) permit(ctx context.Context, first bool) error {
+	if len(r.plan.Refused) > 0 {
+		plan, err := r.survey.plan(ctx)
+		if err != nil {
+			return err
+		}
+		if r.plan = plan; len(plan.Refused) > 0 {
+			return fmt.Errorf("no further wave is moved: %w", plan.Refused)
+		}
+	}
+	if !first || r.checked {
+		return nil
+	}
+	warned := map[string]bool{} // by cluster
+	err := conflicts(ctx, r.observer.f, r.o.Plan.Kubeconfig, func(cluster string, err error) {
+		if !warned[cluster] {
+			r.logf("%s is not checked for conflicts: %v", cluster, err)
+		}
+		warned[cluster] = true
+	})
+	if err == nil && !r.o.Unchecked {
+		err = pullable(ctx, r.f.Version, r.o.PlainHTTP)
+	}
+	r.checked = err == nil
+	return err
+}
+
 // refresh makes a new survey if the clone has another commit.
-func (r *runner) refresh(ctx context.Context) error {
-	head, err := r.repo.Head(ctx)
-	if err == nil && (r.survey == nil || r.survey.head != head) {
-		r.survey, err = r.o.Plan.survey(ctx, r.repo, r.f)
+func (r *runner) refresh() (err error) {
+	if r.survey == nil || r.survey.heads != r.repo.Heads() {
+		r.survey, err = r.o.Plan.survey(r.repo, r.f)
 	}
 	return err
 }

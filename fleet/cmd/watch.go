@@ -2,8 +2,10 @@ package cmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
@@ -18,13 +20,15 @@ type watcher struct {
 	repo    *rollout.Repo
 	logf    func(format string, args ...any)
 	metrics *metrics
+	cluster string // in which it runs as the controller; empty: none
 
-	runner  *runner // of the current description
-	settled string  // head at which there was nothing left to do
-	lastErr string  // the last error, so that it is logged only once
+	runner  *runner   // of the current description
+	settled [2]string // heads at which there was nothing left to do
+	verdict error     // why the description at settled is not rolled out
+	idle    time.Time // when it last waited for nothing, or was paused
 }
 
-// watch runs until ctx ends. It logs errors and retries.
+// watch runs a watcher with an ops listener.
 func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call) error {
 	ops.StayUp() // SIGHUP needs no action: all files are read again anyway
 	log := ops.DefaultLog()
@@ -39,79 +43,117 @@ func (o rolloutFlags) watch(ctx context.Context, repo *rollout.Repo, c *cli.Call
 	w := &watcher{o: o, repo: repo, logf: logf(c), metrics: &metrics{}}
 	status.Registry().MustRegister(w.metrics)
 	status.SetReady("rollout", nil)
+	w.run(ctx)
+	return nil
+}
+
+// run runs until ctx ends. It logs errors once, and retries.
+func (w *watcher) run(ctx context.Context) {
 	defer w.closeRunner()
-	for ctx.Err() == nil {
-		err := w.step(ctx)
-		lastErr := ""
-		if err != nil && ctx.Err() == nil {
-			lastErr = err.Error()
+	for logged := ""; ctx.Err() == nil; {
+		waits, err := w.step(ctx)
+		if ctx.Err() != nil {
+			return
 		}
-		if lastErr != "" && lastErr != w.lastErr {
-			w.logf("%s", lastErr)
+		w.metrics.show(w.report(ctx, waits, err))
+		if err == nil {
+			logged = ""
+		} else if err.Error() != logged {
+			logged = err.Error()
+			w.logf("%s", logged)
 		}
-		w.lastErr = lastErr
 		select {
 		case <-ctx.Done():
-		case <-time.After(o.Every):
+		case <-time.After(w.o.Every):
 		}
 	}
-	return nil
 }
 
 func (w *watcher) closeRunner() {
 	if w.runner != nil {
 		w.runner.close()
+		w.o.Again = w.runner.o.Again
 	}
+	w.runner, w.settled = nil, [2]string{}
 }
 
-func (w *watcher) step(ctx context.Context) error {
+func (w *watcher) step(ctx context.Context) (waits string, err error) {
 	if err := w.repo.Fetch(ctx); err != nil {
-		return err
+		return "", err
 	}
-	if err := w.load(ctx); err != nil {
-		return err
+	text, rejected := w.repo.Next(sameRollout, time.Now())
+	if text == nil {
+		return "", rejected
 	}
-	head, err := w.repo.Head(ctx)
-	if err != nil {
-		return err
+	if err := w.load(text); err != nil {
+		return "", err
 	}
-	if head != w.settled {
-		var waits string
-		waits, err = w.runner.step(ctx)
-		if errors.Is(err, rollout.ErrReverted) || errors.Is(err, rollout.ErrLevel) || err == nil && waits == "" {
-			w.settled = head // a commit by this step changes the head, so one more step follows
-		}
+	rejected = cmp.Or(rejected, w.repo.CopySecrets(ctx))
+	heads := w.repo.Heads()
+	if heads == w.settled {
+		return "", cmp.Or(rejected, w.verdict)
 	}
-	rows := w.runner.rows(ctx)
-	records, e := w.repo.Rollouts(ctx)
-	w.metrics.show(rows, records, w.repo.Paused() != "")
-	return errors.Join(err, e)
+	waits, err = w.runner.step(ctx)
+	if isVerdict(err) || err == nil && waits == "" {
+		w.settled, w.verdict = heads, err // a commit by this step changes the heads, so one more step follows
+	}
+	return waits, cmp.Or(err, rejected)
 }
 
-// load reads the description to roll out. While a rollout is under way, that is the
-// rollout's own description, so that there are never two at once. Otherwise it is the
-// repository's newest one.
-func (w *watcher) load(ctx context.Context) error {
-	records, err := w.repo.Rollouts(ctx)
-	if err != nil {
-		return err
-	}
-	at := "HEAD"
-	if len(records) > 0 && records[0].UnderWay() && !records[0].Reshapes {
-		at = records[0].Moved[0].Commit
-	}
-	text, err := w.repo.Show(ctx, at, rollout.Description)
-	if err != nil {
-		return err
-	}
+// isVerdict reports whether an error holds until the repository changes.
+func isVerdict(err error) bool {
+	return errors.Is(err, rollout.ErrReverted) || errors.Is(err, rollout.ErrLevel)
+}
+
+// load makes the runner of a description.
+func (w *watcher) load(text []byte) error {
 	if w.runner != nil && bytes.Equal(text, w.runner.text) {
 		return nil
 	}
 	f, err := spec.Parse(rollout.Description, text)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case f.Git.Branch != w.repo.Branch || f.Git.Source() != w.repo.Source:
+		return fmt.Errorf("the description is for the source %s and the branch %s, but this process follows %s and %s; correct git.source_branch and git.branch, or start it again",
+			f.Git.Source(), f.Git.Branch, w.repo.Source, w.repo.Branch)
+	case w.cluster != "" && f.Controller.Cluster != w.cluster:
+		return fmt.Errorf("controller.cluster is no longer %s, and the controller cannot move or remove itself; run barrage fleet rollout", w.cluster)
 	}
 	w.closeRunner()
-	w.runner, w.settled = &runner{o: w.o, repo: w.repo, f: f, text: text, logf: w.logf, pushed: true}, ""
+	w.runner = &runner{o: w.o, repo: w.repo, f: f, text: text, logf: w.logf, watching: true}
 	return nil
+}
+
+// report returns the state after a step.
+func (w *watcher) report(ctx context.Context, waits string, err error) (s fleetState) {
+	s.paused, s.rejected = w.repo.Paused() != "", err != nil && !errors.Is(err, rollout.ErrIncomplete)
+	var updated time.Time
+	if records, _ := w.repo.Rollouts(); len(records) > 0 { // the step reports the error
+		s.newest, updated = records[0], records[0].Updated
+	}
+	if s.paused || !s.newest.UnderWay() && (waits == "" || w.idle.IsZero()) {
+		w.idle = time.Now()
+	}
+	if w.runner == nil {
+		return s
+	}
+	s.stuck = min(time.Since(w.idle), time.Since(updated)) > stuckAfter(w.runner.f, s.newest)
+	s.rows = w.runner.rows(ctx)
+	if text, err := w.repo.Newest(); err == nil {
+		if wanted, err := spec.Parse(rollout.Description, text); err == nil {
+			for i := range s.rows {
+				s.rows[i].Desired = wanted.Version.Image + "@" + wanted.Version.Digest
+			}
+		}
+	}
+	return s
+}
+
+// stuckAfter returns how long a rollout may go without a commit. A restart repeats a soak.
+func stuckAfter(f *spec.Fleet, rec *rollout.Record) time.Duration {
+	if !rec.UnderWay() || rec.Reshapes || rec.Reverting != "" {
+		return settles(f)
+	}
+	return settles(f) + 2*f.Waves[min(len(rec.WaveTimes()), len(f.Waves))-1].Soak
 }

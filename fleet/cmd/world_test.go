@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -37,6 +38,7 @@ type world struct {
 	work       string // clone of remote
 	desc       string // path of the description, in work
 	kubeconfig string
+	branch     string // that the clusters follow; empty: main
 
 	digests sync.Map // by head and cluster
 	lists   sync.Map // fixed items as JSON, or forbidden, by CLUSTER/RESOURCE
@@ -108,7 +110,7 @@ func (w *world) show(name string) string { return gittest.Git(w.t, w.remote, "sh
 
 // head returns the remote's newest commit.
 func (w *world) head() string {
-	b, err := os.ReadFile(filepath.Join(w.remote, "refs/heads/main"))
+	b, err := os.ReadFile(filepath.Join(w.remote, "refs/heads", cmp.Or(w.branch, "main")))
 	if err != nil {
 		w.t.Error(err)
 	}
@@ -145,7 +147,7 @@ func (w *world) run(command string, more ...string) (string, error) {
 	case "rollout":
 		args = append(args, "--kubeconfig", w.kubeconfig, "--every", "100ms", "--unchecked")
 	case "rollback":
-		args = append(args, "--kubeconfig", w.kubeconfig)
+		args = append(args, "--kubeconfig", w.kubeconfig, "--every", "100ms")
 	}
 	return run(w.t, append(args, more...)...)
 }
@@ -171,7 +173,7 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	if w.existing {
 		namespace, source = "gitops", "barrage"
 	}
-	revision, runs := "main@sha1:"+w.head(), w.runs(cluster) //nolint:contextcheck // git is asked for all requests, not for one
+	revision, runs := cmp.Or(w.branch, "main")+"@sha1:"+w.head(), w.runs(cluster) //nolint:contextcheck // git is asked for all requests, not for one
 	w.readings++
 	type object = map[string]any
 	list := func(kind, version string, items ...object) object {

@@ -22,21 +22,39 @@ type Plan struct {
 	Timeout time.Duration // how long a moved wave may take to be applied and ready
 }
 
-// A Wave is the clusters that are moved by one commit.
+// A Wave is the clusters that soak together.
 type Wave struct {
 	Clusters []string
 	Soak     time.Duration // how long the wave must stay healthy
 }
 
-// Moved is a wave that the repository has moved.
+// clusters returns those that a commit has moved.
+func (p Plan) clusters(m Moved) []string {
+	return slices.DeleteFunc(slices.Clone(p.Waves[m.Wave].Clusters), func(c string) bool { return !m.Has(m.Wave, c) })
+}
+
+// unmoved returns the clusters of a wave that no commit has moved.
+func (p Plan) unmoved(wave int, moved []Moved) []string {
+	return slices.DeleteFunc(slices.Clone(p.Waves[wave].Clusters), func(c string) bool {
+		return slices.ContainsFunc(moved, func(m Moved) bool { return m.Has(wave, c) })
+	})
+}
+
+// Moved is a commit that has moved a wave, or a part of it.
 type Moved struct {
-	Wave   int
-	Commit string
-	At     time.Time
+	Wave     int
+	Clusters []string // empty: all of the wave
+	Commit   string
+	At       time.Time
 	// Revisions are the revisions at which the folder of each cluster has the content
 	// of this wave: the commit itself, and later ones that did not change the
 	// folders.
 	Revisions []string
+}
+
+// Has reports whether the commit has moved a cluster of a wave.
+func (m Moved) Has(wave int, cluster string) bool {
+	return m.Wave == wave && (len(m.Clusters) == 0 || slices.Contains(m.Clusters, cluster))
 }
 
 // Observation is the state of a cluster. The zero Observation is a cluster that
@@ -96,7 +114,7 @@ type Kind int
 const (
 	Wait   Kind = iota // check again later
 	Move               // commit the next wave
-	Revert             // undo all moved waves, by one commit
+	Revert             // undo all moved waves
 	Done               // every wave has the version and has been healthy
 )
 
@@ -106,6 +124,7 @@ func (k Kind) String() string { return [...]string{"wait", "move", "revert", "do
 type Action struct {
 	Kind     Kind
 	Wave     int      // the wave that is moved or waited for
+	Clusters []string // that are left to move in it
 	Reason   string   // for people
 	Evidence []string // reasons for a revert, one in each line
 	// HealthySince is since when the wave that is waited for has been healthy; zero
@@ -119,7 +138,7 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	// No moved wave may fail, not even an earlier one.
 	var evidence []string
 	for _, m := range moved {
-		for _, c := range p.Waves[m.Wave].Clusters {
+		for _, c := range p.clusters(m) {
 			evidence = append(evidence, failures(c, m, seen[c], p.Timeout, now)...)
 		}
 	}
@@ -128,7 +147,7 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	}
 	recheck := Action{HealthySince: healthySince}
 	for _, m := range moved {
-		for _, c := range p.Waves[m.Wave].Clusters {
+		for _, c := range p.clusters(m) {
 			switch why, rechecking := unready(c, m, seen[c]); {
 			case why == "":
 			case !rechecking:
@@ -143,6 +162,9 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 	}
 	next := 0
 	if len(moved) > 0 {
+		next = moved[len(moved)-1].Wave
+	}
+	if len(moved) > 0 && len(p.unmoved(next, moved)) == 0 {
 		m := moved[len(moved)-1]
 		next = m.Wave + 1
 		if healthySince.IsZero() || healthySince.Before(m.At) {
@@ -153,10 +175,11 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 		}
 	}
 	if next == len(p.Waves) {
-		return Action{Kind: Done, Wave: next - 1, Reason: "every wave runs it and is healthy"}
+		return Action{Kind: Done, Wave: next - 1, HealthySince: healthySince, Reason: "every wave runs it and is healthy"}
 	}
 	// A cluster in an unknown state may already be unhealthy, so it is not moved.
-	for _, c := range p.Waves[next].Clusters {
+	left := p.unmoved(next, moved)
+	for _, c := range left {
 		o := seen[c]
 		if !o.Known {
 			return Action{Kind: Wait, Wave: next, HealthySince: healthySince, Reason: fmt.Sprintf("%s is unknown: %s", c, o.Why)}
@@ -167,7 +190,7 @@ func Decide(p Plan, moved []Moved, seen map[string]Observation, healthySince, no
 			}
 		}
 	}
-	return Action{Kind: Move, Wave: next, Reason: "wave " + fmt.Sprint(next+1) + ": " + strings.Join(p.Waves[next].Clusters, ", ")}
+	return Action{Kind: Move, Wave: next, Clusters: left, HealthySince: healthySince, Reason: "wave " + fmt.Sprint(next+1) + ": " + strings.Join(left, ", ")}
 }
 
 // failures returns the reasons to roll back, if there are any.

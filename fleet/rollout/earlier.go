@@ -2,71 +2,96 @@ package rollout
 
 import (
 	"bytes"
-	"context"
-	"fmt"
+	"cmp"
+	"errors"
+	"io/fs"
 	"slices"
-	"strconv"
-	"strings"
+
+	"github.com/barrage-im/barrage/fleet/gitrepo"
 )
 
+// Show returns a file as it was at a commit.
+func (r *Repo) Show(commit, name string) ([]byte, error) { return r.git.File(commit, name) }
+
 // Files returns the rendered files of a commit.
-func (r *Repo) Files(ctx context.Context, commit string) (map[string][]byte, error) {
-	out, err := r.git(ctx, "ls-tree", "-r", "--name-only", commit, "--", clusters)
-	if err != nil {
-		return nil, err
-	}
-	names := strings.Split(out, "\n")
-	files := map[string][]byte{}
-	return files, r.blobs(ctx, commit+":", names, "", func(name string, content []byte) { files[name] = content })
-}
+func (r *Repo) Files(commit string) (map[string][]byte, error) { return r.git.Files(commit, clusters) }
 
 // Descriptions returns the descriptions up to a commit, each once. First come those that
 // were there when folders changed, from the newest on. The others may never have run.
-func (r *Repo) Descriptions(ctx context.Context, commit string) (texts [][]byte, err error) {
-	var commits []string
+func (r *Repo) Descriptions(commit string) (texts [][]byte, err error) {
 	for _, changed := range []string{clusters, Description} {
-		out, err := r.git(ctx, "rev-list", "--max-count="+strconv.Itoa(maxHistory), commit, "--", changed)
-		if err != nil {
-			return nil, err
-		}
-		commits = append(commits, strings.Fields(out)...)
-	}
-	err = r.blobs(ctx, "", commits, ":"+Description, func(_ string, text []byte) {
-		if !slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) }) {
-			texts = append(texts, text)
-		}
-	})
-	return texts, err
-}
-
-// blobs reads the files prefix+name+suffix with one git command. It skips missing ones.
-func (r *Repo) blobs(ctx context.Context, prefix string, names []string, suffix string, found func(name string, content []byte)) error {
-	var request bytes.Buffer
-	for _, name := range names {
-		fmt.Fprintln(&request, prefix+name+suffix)
-	}
-	out, err := run(ctx, r.dir, &request, "cat-file", "--batch=%(objectsize) %(objecttype)")
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		var header []byte
-		header, out, _ = bytes.Cut(out, []byte("\n"))
-		number, kind, _ := strings.Cut(string(header), " ")
-		if size, err := strconv.Atoi(number); err == nil && size < len(out) {
-			if kind == "blob" {
-				found(name, out[:size])
+		for at, n := commit, 0; at != "" && n < gitrepo.MaxHistory; n++ {
+			last, err := r.git.LastChange(at, changed)
+			if err != nil {
+				return nil, err
 			}
-			out = out[size+1:]
+			text, err := r.Show(last.Hash, Description)
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+			if err == nil && !slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) }) {
+				texts = append(texts, text)
+			}
+			at = last.Parent()
 		}
 	}
-	return nil
+	return texts, nil
 }
 
-// Current returns the revisions at which a folder is as it is now.
-func (r *Repo) Current(ctx context.Context, folder string) (m Moved, err error) {
-	if m.Commit, err = r.git(ctx, "rev-list", "--max-count=1", "HEAD", "--", folder); err == nil && m.Commit != "" {
-		m.Revisions, err = r.Revisions(ctx, m.Commit, []string{folder})
+// Current returns the revisions since the last change of a folder.
+func (r *Repo) Current(folder string) (m Moved, err error) {
+	last, err := r.git.LastChange(r.Head(), folder)
+	if err != nil {
+		return m, err
 	}
+	m.Commit = last.Hash
+	m.Revisions, err = r.Revisions(m.Commit, []string{folder})
 	return m, err
+}
+
+// Revisions returns a commit and the later ones at which folders are the same, as Flux names them.
+func (r *Repo) Revisions(commit string, folders []string) (list []string, err error) {
+	for _, c := range append([]string{commit}, r.after(commit)...) {
+		if same, err := r.git.Same(commit, c, folders...); err != nil {
+			return nil, err
+		} else if same {
+			list = append(list, r.Branch+"@sha1:"+c)
+		}
+	}
+	return list, nil
+}
+
+// after returns the commits of the branch that are not in the history of a commit, the oldest first.
+func (r *Repo) after(commit string) (later []string) {
+	earlier := map[string]bool{commit: true}
+	for _, c := range r.log {
+		if !earlier[c.Hash] {
+			later = append(later, c.Hash)
+			continue
+		}
+		for _, parent := range c.Parents {
+			earlier[parent] = true
+		}
+	}
+	slices.Reverse(later)
+	return later
+}
+
+// describedBefore returns the commit with the description from which the folders before the newest
+// rollout were made. With one branch, the last commit before it may already have the new description.
+func (r *Repo) describedBefore() (string, error) {
+	for i := 0; ; i++ {
+		touched, err := r.git.LastChange(r.records[i].Base, clusters)
+		if err != nil || i+1 == len(r.records) {
+			return touched.Hash, err
+		}
+		switch before := r.records[i+1]; {
+		case slices.Contains(r.after(before.Newest), touched.Hash): // rendered by hand since then
+			return touched.Hash, nil
+		case before.Reshapes:
+			return cmp.Or(before.Reverted, before.Moved[len(before.Moved)-1].Commit), nil
+		case before.Reverting == "":
+			return before.Moved[0].Commit, nil
+		}
+	}
 }

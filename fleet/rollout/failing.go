@@ -1,6 +1,9 @@
 package rollout
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // applyTimeout is how long Flux may fail to apply a part before a rollout is rolled
 // back. It allows four retries, which outlast the restart of an admission webhook.
@@ -38,4 +41,20 @@ func (p Part) failingFor(from, now time.Time) time.Duration {
 		return 0
 	}
 	return min(now.Sub(p.FailingSince), now.Sub(from))
+}
+
+// setUnsuspended sets since when each cluster has been known and not suspended.
+func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[string]Observation {
+	if j.unsuspended == nil {
+		j.unsuspended = map[string]time.Time{}
+	}
+	for c, o := range seen {
+		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
+		if _, ok := j.unsuspended[c]; blocked || !ok {
+			j.unsuspended[c] = now
+		}
+		o.UnsuspendedSince = j.unsuspended[c]
+		seen[c] = o
+	}
+	return seen
 }

@@ -49,7 +49,7 @@ func TestJobRollsBackApplyThatKeepsFailing(t *testing.T) {
 		}
 	}
 	now = now.Add(time.Hour)
-	if _, err := j.Step(t.Context()); err == nil || !strings.Contains(err.Error(), "barrage-edge failed at") {
+	if err := j.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "barrage-edge failed at") {
 		t.Error(err)
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// UnderWay returns the waves and the change of members or disks that have not ended. Each may be nil.
-func (r *Repo) UnderWay(ctx context.Context) (waves, reshape *Record, err error) {
-	records, err := r.Rollouts(ctx)
+// UnderWay returns the waves and the change of members or disks that still have files to change. Each may be nil.
+func (r *Repo) UnderWay() (waves, reshape *Record, err error) {
+	records, err := r.Rollouts()
 	for i, rec := range records {
 		switch {
-		case !rec.UnderWay():
+		case !rec.UnderWay(), rec.Restored:
 		case rec.Reshapes && reshape == nil:
 			reshape = rec
 		case i == 0:
@@ -22,17 +22,20 @@ func (r *Repo) UnderWay(ctx context.Context) (waves, reshape *Record, err error)
 
 // CommitStep commits a step of the change of members or disks that is under way, or begins one.
 func (r *Repo) CommitStep(ctx context.Context, c Change, last bool, now time.Time) (commit string, err error) {
-	_, rec, err := r.UnderWay(ctx)
+	if err := r.confirm(ctx); err != nil {
+		return "", err
+	}
+	_, rec, err := r.UnderWay()
 	if err != nil {
 		return "", err
 	}
-	c.Rollout = now.UTC().Format("20060102T150405Z") + "-" + short(r.readAt)
+	c.Rollout = now.UTC().Format("20060102T150405Z") + "-" + short(r.Head())
 	if rec != nil {
 		c.Rollout, c.Wave = rec.ID, len(rec.Moved)
 	} else if last {
-		return r.readAt, nil // another process has ended it
+		return r.Head(), nil // another process has ended it
 	}
-	c.Reshapes, c.Empty, c.Waves = true, true, c.Wave+1
+	c.Reshapes, c.Waves = true, c.Wave+1
 	if last {
 		c.End = endDone
 	}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,236 +10,255 @@ import (
 	"time"
 )
 
-// Errors of Run.
+// Errors of Job.Step.
 var (
 	// ErrUnderWay means that another rollout has not ended.
 	ErrUnderWay = errors.New("another rollout is under way")
 	// ErrReverted means that the rollout was rolled back.
 	ErrReverted = errors.New("the rollout was rolled back")
+	// ErrStale means that the job has rolled back another rollout, so it must be planned again.
+	ErrStale = errors.New("the files of the earlier rollout are restored")
 )
 
 // A Job is one rollout. It starts at the beginning, or continues where an earlier
 // process has stopped.
 type Job struct {
-	Repo    *Repo
+	Fleet
+	Manifests
 	Waves   []Wave
-	Timeout time.Duration
-	Files   map[string][]byte // of all clusters, in their new state
-	// LevelPins replace some of Files until the rollout has ended. They keep the core
-	// nodes' data readable for the previous version.
-	LevelPins map[string][]byte
-	Folders   func(cluster string) string
-	Version   string // hash of Files
-	Title     string // for people, such as an image's tag
-	// Text is the description that Files are made from. If the repository does not
-	// have it yet, the first wave adds it.
-	Text  []byte
-	Dir   string // folder of Text; if it is in an outdated clone, the rollout is refused
-	Again bool   // try a version that was rolled back
-	// Ready checks whether the first wave may be moved, for example whether the image
-	// exists; nil: no check.
-	Ready func(ctx context.Context) error
-	// Observe returns the state of the clusters. moved are the waves that have been
-	// moved.
-	Observe func(ctx context.Context, moved []Moved) map[string]Observation
-	// Levels returns the levels of the core nodes; nil: they are not checked.
-	Levels func(ctx context.Context) Levels
+	Version string // hash of Files
+	Title   string // for people, such as an image's tag
 
-	Logf  func(format string, args ...any)
-	Every time.Duration // time between two checks
-	Now   func() time.Time
+	Text []byte // the description that Files are made from
+	Same SameFunc
+	// Dir is the folder of Text, which the first wave then commits. Empty: Text comes from the repository.
+	Dir string
 
+	Again    bool // try a version that has failed
+	Watching bool // take over a rollout that another release of this program has abandoned
+	// Permit checks whether a wave may be moved, for example whether the image exists; nil: no check.
+	Permit func(ctx context.Context, first bool) error
+
+	rollback     *Rollback
 	healthySince time.Time
 	unsuspended  map[string]time.Time  // Observation.UnsuspendedSince, by cluster
 	failing      map[attempt]time.Time // Part.FailingSince
-	logged       string                // what the last step waited for
-}
-
-// Run runs until every wave has the version and is healthy, or until the rollout has
-// been rolled back (ErrReverted). It can be stopped at any time and started again.
-func (j *Job) Run(ctx context.Context) error { return Repeat(ctx, j.Every, j.Step) }
-
-// Repeat calls step until it fails or waits for nothing.
-func Repeat(ctx context.Context, every time.Duration, step func(context.Context) (waits string, err error)) error {
-	for {
-		next, err := step(ctx)
-		switch {
-		case ctx.Err() != nil && (err != nil || next != ""):
-			return fmt.Errorf("stopped; run the same command again to continue from here: %w", ctx.Err())
-		case err != nil:
-			return err
-		case next == "":
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(every):
-		}
-	}
 }
 
 // Step reads the clusters and acts once. It logs and returns what it waits for;
 // empty: there is nothing left to do.
-func (j *Job) Step(ctx context.Context) (waits string, err error) {
-	for {
-		waits, err = j.step(ctx)
-		if !errors.Is(err, ErrConflict) || ctx.Err() != nil {
-			break
-		}
-		j.Logf("another commit was pushed in the meantime; trying again")
+func (j *Job) Step(ctx context.Context) (waits string, err error) { return j.run(ctx, j.step) }
+
+// Begun reports whether the repository has an unfinished rollout of this job's description.
+func (j *Job) Begun() bool {
+	rec := j.Repo.Unfinished()
+	return rec != nil && j.owns(rec)
+}
+
+// owns reports whether a rollout has this job's description. Another release may have rendered it differently.
+func (j *Job) owns(rec *Record) bool {
+	if rec.Reshapes || rec.Version == j.Version {
+		return !rec.Reshapes
 	}
-	if errors.Is(err, ErrUnreachable) {
-		waits, err = err.Error(), nil
-	}
-	if waits != j.logged && waits != "" {
-		j.Logf("%s", waits)
-	}
-	j.logged = waits
-	return waits, err
+	same, err := j.Same(j.Repo.Describing(rec), j.Text)
+	return err == nil && same
 }
 
 func (j *Job) step(ctx context.Context) (waits string, err error) {
-	if err := j.Repo.Fetch(ctx); err != nil {
-		return "", err
-	}
 	if why := j.Repo.Paused(); why != "" {
+		j.healthySince = time.Time{} // nothing is measured meanwhile
 		return "paused: " + why + " (barrage fleet resume)", nil
 	}
-	rec, err := j.record(ctx)
+	rec := j.Repo.Unfinished()
+	switch {
+	case rec == nil, rec.Restored && (j.Again || !j.owns(rec)):
+		return j.begin(ctx, rec)
+	case rec.Reverting != "":
+		return j.rollBack(ctx, rec, "", false)
+	}
+	wanted, rejected := j.Repo.wants(j.Repo.Describing(rec), j.Same)
+	switch ours := j.owns(rec); {
+	case rejected == nil && !wanted:
+		return j.rollBack(ctx, rec, fmt.Sprintf("Git no longer asks for it: %s has another description at %s", j.Repo.Source, short(j.Repo.heads[j.Repo.Source])), true)
+	case !ours:
+		return "", fmt.Errorf("%w: %s has moved %d of %d waves to another description; let it end, push yours to replace it, or roll it back (barrage fleet rollback)", ErrUnderWay, rec.ID, len(rec.WaveTimes()), rec.Waves)
+	case rec.Version != j.Version && !j.Watching:
+		return "", fmt.Errorf("%w: %s has rendered this description differently; continue with the release of barrage that began it, or roll it back (barrage fleet rollback)", ErrUnderWay, rec.ID)
+	}
+	j.Again = false // it applies only once
+	return j.advance(ctx, rec, rejected)
+}
+
+// begin moves the first wave, if there is anything to roll out. restored is a rollback that only
+// waits for the clusters, or nil.
+func (j *Job) begin(ctx context.Context, restored *Record) (waits string, err error) {
+	inWaves, atEnd, err := j.differences(j.Repo, j.folders(j.clusters()))
 	if err != nil {
 		return "", err
 	}
-	if rec == nil {
-		if err := j.Repo.CheckUpToDate(ctx, j.Text, j.Dir); err != nil {
+	refused := j.checkSource(ctx)
+	if inWaves || atEnd {
+		refused = cmp.Or(j.failedBefore(), refused)
+	}
+	switch {
+	case restored != nil && (refused != nil || !inWaves):
+		return j.rollBack(ctx, restored, "", false)
+	case refused != nil:
+		return "", refused
+	}
+	if j.Permit != nil && (inWaves || atEnd) {
+		if err := j.Permit(ctx, true); err != nil {
 			return "", err
 		}
-		same, err := j.Repo.Matches(j.all(), j.Files)
-		if err != nil {
-			return "", err
-		}
-		if same {
-			return "", j.describe(ctx)
-		}
-		if j.Ready != nil {
-			if err := j.Ready(ctx); err != nil {
-				return "", err
-			}
-		}
 	}
-	var moved []Moved
-	if rec != nil {
-		moved, j.Again = rec.Moved, false // Again applies only once
+	if !inWaves {
+		return "", j.commitWithoutWaves(ctx, atEnd)
 	}
-	for i := range moved {
-		if moved[i].Wave >= len(j.Waves) {
-			return "", fmt.Errorf("rollout %s has moved wave %d, but the description has only %d: add the waves again, or roll back (barrage fleet rollback)", rec.ID, moved[i].Wave+1, len(j.Waves))
+	return j.advance(ctx, &Record{}, nil)
+}
+
+// checkSource returns an error if the repository has a newer description.
+func (j *Job) checkSource(ctx context.Context) error {
+	if j.Dir != "" {
+		return j.Repo.CheckUpToDate(ctx, j.Text, j.Dir)
+	}
+	wanted, err := j.Repo.wants(j.Text, j.Same)
+	if err == nil && !wanted {
+		err = ErrOutdated
+	}
+	return err
+}
+
+// failedBefore returns an error if the last rollout of this description has failed.
+func (j *Job) failedBefore() error {
+	i := slices.IndexFunc(j.Repo.records, func(r *Record) bool { return (r.Version == j.Version || r.Title == j.Title) && j.owns(r) })
+	if i < 0 || !j.Repo.records[i].Failed || j.Again {
+		return nil
+	}
+	const remedy = "change the description, raise version.attempt, or try again with --again"
+	rec := j.Repo.records[i]
+	if rec.Reverting == "" {
+		return fmt.Errorf("%s has failed, and %w; %s:\n%s", rec.Title, ErrLevel, remedy, rec.Evidence)
+	}
+	return fmt.Errorf("%w by %s; %s:\n%s", ErrReverted, short(rec.Reverting), remedy, rec.Evidence)
+}
+
+// advance evaluates the moved waves, and moves the next. If Git's description is rejected, it only rolls back.
+func (j *Job) advance(ctx context.Context, rec *Record, rejected error) (waits string, err error) {
+	plan, moved := Plan{Waves: j.Waves, Timeout: j.Timeout}, slices.Clone(rec.Moved)
+	for i, m := range moved {
+		if m.Wave >= len(j.Waves) {
+			return "", fmt.Errorf("rollout %s has moved wave %d, but the description has only %d: add the waves again, or roll back (barrage fleet rollback)", rec.ID, m.Wave+1, len(j.Waves))
 		}
-		if moved[i].Revisions, err = j.Repo.Revisions(ctx, moved[i].Commit, j.folders(moved[i].Wave)); err != nil {
+		if moved[i].Revisions, err = j.Repo.Revisions(m.Commit, j.folders(plan.clusters(m))); err != nil {
 			return "", err
 		}
 	}
 	now := j.Now()
 	seen := j.setUnsuspended(j.Observe(ctx, moved), now)
 	j.setFailing(seen, now)
-	act := Decide(Plan{Waves: j.Waves, Timeout: j.Timeout}, moved, seen, j.healthySince, now)
+	act := Decide(plan, moved, seen, j.healthySince, now)
 	j.healthySince = act.HealthySince
-	switch act.Kind {
-	case Wait:
+	switch {
+	case act.Kind == Wait:
 		return act.Reason, nil
-	case Done:
+	case act.Kind == Revert:
+		return j.rollBack(ctx, rec, strings.Join(act.Evidence, "\n"), false)
+	case rejected != nil:
+		return "", rejected
+	case len(moved) > 0 && rec.Version != j.Version:
+		// The moved waves prove nothing about this job's files.
+		if now.Sub(rec.Updated) < j.Timeout+j.Waves[moved[len(moved)-1].Wave].Soak {
+			return "another release of barrage began this rollout, and may continue it", nil
+		}
+		return j.rollBack(ctx, rec, "another release of barrage began it, and this one renders other files, so it starts again", true)
+	case act.Kind == Done:
 		return "", j.done(ctx, rec, act, seen)
-	case Revert:
-		return "", j.revert(ctx, rec, act)
-	case Move:
 	}
-	return j.move(ctx, rec, act, now)
+	return j.move(ctx, rec, act, seen)
 }
 
-// setUnsuspended sets since when each cluster has been known and not suspended.
-func (j *Job) setUnsuspended(seen map[string]Observation, now time.Time) map[string]Observation {
-	if j.unsuspended == nil {
-		j.unsuspended = map[string]time.Time{}
-	}
-	for c, o := range seen {
-		blocked := !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Suspended })
-		if _, ok := j.unsuspended[c]; blocked || !ok {
-			j.unsuspended[c] = now
-		}
-		o.UnsuspendedSince = j.unsuspended[c]
-		seen[c] = o
-	}
-	return seen
-}
-
-func (j *Job) move(ctx context.Context, rec *Record, act Action, now time.Time) (string, error) {
-	c := Change{
-		Folders: j.folders(act.Wave), Files: j.within(act.Wave), Empty: true,
-		Subject: fmt.Sprintf("fleet: %s for wave %d of %d (%s)", j.Title, act.Wave+1, len(j.Waves), strings.Join(j.Waves[act.Wave].Clusters, ", ")),
-		Title:   j.Title, Version: j.Version, Wave: act.Wave, Waves: len(j.Waves),
-	}
-	if rec != nil {
-		c.Rollout = rec.ID
-	} else {
-		c.Level = j.levels(ctx).Understood
-		c.Rollout = fmt.Sprintf("%s-%s", now.UTC().Format("20060102T150405Z"), short(j.Version))
-		if j.Text != nil {
-			c.Folders, c.Files[Description] = append(c.Folders, Description), j.Text
+// move commits as much of a wave as the quorums allow.
+func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string]Observation) (string, error) {
+	first := len(rec.Moved) == 0
+	if j.Permit != nil && !first {
+		if err := j.Permit(ctx, false); err != nil {
+			return "", err
 		}
 	}
-	commit, err := j.Repo.Commit(ctx, c)
+	admitted, why, err := j.admit(ctx, act.Clusters, j.Files, seen)
+	if len(admitted) == 0 {
+		return why, err
+	}
+	c, err := j.wave(j.Repo, j.folders(admitted))
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s: moved to %s by %s", act.Reason, j.Title, short(commit)), nil
+	names := strings.Join(admitted, ", ")
+	c.Subject = fmt.Sprintf("fleet: %s for wave %d of %d (%s)", j.Title, act.Wave+1, len(j.Waves), names)
+	c.Trailers = Trailers{Rollout: rec.ID, Title: j.Title, Version: j.Version, Wave: act.Wave, Waves: len(j.Waves)}
+	if len(admitted) < len(j.Waves[act.Wave].Clusters) {
+		c.Clusters = admitted
+	}
+	if first {
+		c.Level = j.levels(ctx).Understood
+		c.Rollout = j.Now().UTC().Format("20060102T150405Z") + "-" + short(j.Version)
+		j.addDescription(&c)
+	}
+	commit, err := j.promote(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	j.healthySince = time.Time{}
+	return fmt.Sprintf("wave %d: %s: moved to %s by %s", act.Wave+1, names, j.Title, short(commit)), nil
 }
 
-// describe commits a description that does not change anything that runs.
-func (j *Job) describe(ctx context.Context) error {
-	j.Logf("every cluster's folder is as described already")
-	if j.Text == nil {
-		return nil
-	}
-	_, err := j.Repo.Commit(ctx, Change{
-		Folders: []string{Description}, Files: map[string][]byte{Description: j.Text},
-		Subject: "fleet: a description that changes nothing that runs",
-	})
-	if errors.Is(err, ErrNothing) {
-		return nil
-	}
-	return err
-}
-
-// record returns the repository's record of this rollout; nil before its first wave.
-func (j *Job) record(ctx context.Context) (*Record, error) {
-	records, err := j.Repo.Rollouts(ctx)
-	records = slices.DeleteFunc(slices.Clone(records), func(r *Record) bool { return r.Reshapes })
-	if err != nil || len(records) == 0 {
-		return nil, err
-	}
-	if newest := records[0]; newest.UnderWay() {
-		if newest.Version == j.Version {
-			return newest, nil
+// promote commits, unless the source has changed while the clusters were read.
+func (j *Job) promote(ctx context.Context, c Change) (commit string, err error) {
+	if j.Repo.TwoBranches() {
+		if err := j.Repo.confirm(ctx); err != nil {
+			return "", err
 		}
-		return nil, fmt.Errorf("%w: %s has moved %d of %d waves to another description; let it end, or roll it back (barrage fleet rollback)", ErrUnderWay, newest.ID, len(newest.Moved), newest.Waves)
+		c.Body += "\n\nRendered from " + j.Repo.heads[j.Repo.Source]
 	}
-	i := slices.IndexFunc(records, func(r *Record) bool { return r.Version == j.Version })
-	if i >= 0 && records[i].Reverted != "" && !j.Again {
-		return nil, fmt.Errorf("%w by %s; change the description, or try again with --again:\n%s", ErrReverted, short(records[i].Reverted), records[i].Evidence)
+	return j.Repo.Commit(ctx, c)
+}
+
+func (j *Job) addDescription(c *Change) {
+	if j.Dir != "" || j.Repo.TwoBranches() {
+		c.Folders, c.Files[Description] = append(c.Folders, Description), j.Text
 	}
-	return nil, nil //nolint:nilnil // nothing has been moved
+}
+
+// commitWithoutWaves commits a description that changes at most the controller.
+func (j *Job) commitWithoutWaves(ctx context.Context, controller bool) error {
+	c := Change{Subject: "fleet: a description that changes nothing that runs", Files: map[string][]byte{}}
+	if controller {
+		c = j.final(j.folders(j.clusters()), true)
+		c.Subject = "fleet: update the controller"
+		j.Logf("only the controller changes")
+	} else {
+		j.Logf("every cluster's folder is as described already")
+	}
+	j.addDescription(&c)
+	if _, err := j.promote(ctx, c); !errors.Is(err, ErrNothing) {
+		return err
+	}
+	return nil
 }
 
 // done records in the repository that every wave is healthy, with the figures.
 func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string]Observation) error {
+	c := j.final(j.folders(j.clusters()), true)
+	c.Subject, c.Trailers = fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title), rec.ending(endDone, "")
 	var figures []string
-	for _, w := range j.Waves {
-		for _, c := range w.Clusters {
-			if f := seen[c].Gate.Figures; f != "" {
-				figures = append(figures, c+": "+f)
-			}
+	for _, cluster := range j.clusters() {
+		if f := seen[cluster].Gate.Figures; f != "" {
+			figures = append(figures, cluster+": "+f)
 		}
 	}
-	commit, err := j.end(ctx, rec, fmt.Sprintf("fleet: %s runs everywhere and is healthy", j.Title), strings.Join(figures, "\n"))
+	c.Body = strings.Join(figures, "\n")
+	commit, err := j.promote(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -246,88 +266,54 @@ func (j *Job) done(ctx context.Context, rec *Record, act Action, seen map[string
 	return nil
 }
 
-func (j *Job) revert(ctx context.Context, rec *Record, act Action) error {
-	var regions []string
-	for _, m := range rec.Moved {
-		regions = append(regions, j.Waves[m.Wave].Clusters...)
-	}
-	evidence := strings.Join(act.Evidence, "\n")
+// rollBack begins or continues the rollback of rec.
+func (j *Job) rollBack(ctx context.Context, rec *Record, evidence string, withdrawn bool) (waits string, err error) {
 	// If it is not known which level the previous version understands, roll back
 	// anyway: the level does not rise before the last wave has soaked.
-	if err := rec.Returnable(j.levels(ctx)); err != nil && rec.Level > 0 {
-		return j.keep(ctx, rec, fmt.Errorf("%s is not healthy: %w\n%s", j.Title, err, evidence))
-	}
-	commit, err := j.Repo.Revert(ctx, rec, fmt.Sprintf("fleet: %s was rolled back from %s", j.Title, strings.Join(regions, ", ")), evidence)
-	if err != nil {
-		return fmt.Errorf("roll back %s: %w\n%s", j.Title, err, evidence)
-	}
-	return fmt.Errorf("%w by %s:\n%s", ErrReverted, short(commit), evidence)
-}
-
-// keep ends the rollout of an unhealthy version that cannot be rolled back, so that
-// the next rollout can start.
-func (j *Job) keep(ctx context.Context, rec *Record, why error) error {
-	if _, err := j.end(ctx, rec, fmt.Sprintf("fleet: %s stays, although it is not healthy", j.Title), why.Error()); err != nil {
-		return err
-	}
-	return why
-}
-
-// end records that the rollout has ended, and allows the core nodes to use the level
-// of the new version.
-func (j *Job) end(ctx context.Context, rec *Record, subject, body string) (commit string, err error) {
-	c := Change{Subject: subject, Body: body, Empty: true, Rollout: rec.ID, Title: rec.Title, Version: rec.Version, End: endDone, Files: map[string][]byte{}}
-	for _, m := range rec.Moved {
-		for name := range j.LevelPins {
-			if inside(j.folders(m.Wave), name) {
-				c.Folders, c.Files[name] = append(c.Folders, name), j.Files[name]
-			}
+	if rec.Reverting == "" && rec.Level > 0 {
+		if err := rec.Returnable(j.levels(ctx)); err != nil {
+			return "", j.keep(ctx, rec, fmt.Errorf("%s stays: %w\n%s", rec.Title, err, evidence), withdrawn)
 		}
 	}
-	return j.Repo.Commit(ctx, c)
-}
-
-func (j *Job) levels(ctx context.Context) Levels {
-	if j.Levels == nil {
-		return Levels{}
+	if rec.Reverting == "" || j.rollback == nil || j.rollback.ID != rec.ID {
+		j.rollback = &Rollback{Fleet: &j.Fleet, ID: rec.ID, Evidence: evidence, Withdrawn: withdrawn}
 	}
-	return j.Levels(ctx)
+	waits, err = j.rollback.step(ctx)
+	switch now := j.Repo.records[0]; {
+	case err != nil:
+		return "", err
+	case !j.owns(rec) && (waits == "" || now.Restored != rec.Restored):
+		return "", ErrStale
+	case waits == "":
+		return "", fmt.Errorf("%w by %s:\n%s", ErrReverted, short(now.Reverting), now.Evidence)
+	}
+	return waits, nil
 }
 
-// all returns the folders of all waves.
-func (j *Job) all() (list []string) {
-	for w := range j.Waves {
-		list = append(list, j.folders(w)...)
+// keep ends a rollout that cannot be rolled back, so that the next one can start.
+func (j *Job) keep(ctx context.Context, rec *Record, why error, withdrawn bool) error {
+	folders, err := (&Rollback{Fleet: &j.Fleet}).folders(rec)
+	if err != nil {
+		return err
+	}
+	c := j.final(folders, false)
+	c.Subject, c.Body = fmt.Sprintf("fleet: %s stays, because it cannot be rolled back", rec.Title), why.Error()
+	c.Trailers = rec.ending(endDone, cause(withdrawn))
+	_, err = j.Repo.Commit(ctx, c)
+	return cmp.Or(err, why)
+}
+
+// clusters returns those of all waves.
+func (j *Job) clusters() (list []string) {
+	for _, w := range j.Waves {
+		list = append(list, w.Clusters...)
 	}
 	return list
 }
 
-// folders returns the folders of a wave.
-func (j *Job) folders(wave int) (list []string) {
-	for _, c := range j.Waves[wave].Clusters {
+func (j *Job) folders(clusters []string) (list []string) {
+	for _, c := range clusters {
 		list = append(list, j.Folders(c))
 	}
 	return list
-}
-
-// within returns the files of a wave.
-func (j *Job) within(wave int) map[string][]byte {
-	folders := j.folders(wave)
-	files := map[string][]byte{}
-	for name, b := range j.Files {
-		if inside(folders, name) {
-			files[name] = b
-		}
-	}
-	for name, b := range j.LevelPins {
-		if _, ok := files[name]; ok {
-			files[name] = b
-		}
-	}
-	return files
-}
-
-func short(s string) string {
-	s = strings.TrimPrefix(s, "sha256:")
-	return s[:min(len(s), 12)]
 }

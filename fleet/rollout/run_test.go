@@ -1,11 +1,10 @@
 package rollout
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -30,14 +29,11 @@ func (w *world) look(ctx context.Context, _ []Moved) map[string]Observation {
 	if err := w.repo.Fetch(ctx); err != nil {
 		w.t.Error(err)
 	}
-	head, err := w.repo.Head(ctx)
-	if err != nil {
-		w.t.Error(err)
-	}
+	head := w.repo.Head()
 	seen := map[string]Observation{}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
 		p := Part{Name: "barrage-edge", Applied: "main@sha1:" + head, Attempted: "main@sha1:" + head, Ready: true}
-		b, _ := os.ReadFile(filepath.Join(w.repo.dir, folder(c), "a.yaml"))
+		b, _ := w.repo.Show(head, folder(c)+"/a.yaml")
 		if w.broken[c] && strings.Contains(string(b), "v2") {
 			p.Ready, p.Failed, p.Applied, p.Message = false, true, "main@sha1:before", "0 of 3 pods are ready"
 			p.MayPass = w.mayPass
@@ -56,16 +52,27 @@ func job(t *testing.T, url, version string, w *world) *Job {
 	t.Helper()
 	w.t, w.repo = t, clone(t, url, "")
 	j := &Job{
-		Repo: clone(t, url, ""), Timeout: time.Minute, Folders: folder, Version: "files-" + version, Title: version, Observe: w.look,
-		Waves: []Wave{{Clusters: []string{"eu-1"}, Soak: 20 * time.Millisecond}, {Clusters: []string{"us-1"}}, {Clusters: []string{"ap-1"}}},
-		Files: map[string][]byte{}, Every: time.Millisecond, Now: time.Now,
-		Logf: t.Logf,
+		Fleet:   Fleet{Repo: clone(t, url, ""), Timeout: time.Minute, Folders: folder, Observe: w.look, Now: time.Now, Logf: t.Logf},
+		Version: "files-" + version, Title: version, Text: []byte(version), Same: sameText, Dir: t.TempDir(),
+		Waves:     []Wave{{Clusters: []string{"eu-1"}, Soak: 20 * time.Millisecond}, {Clusters: []string{"us-1"}}, {Clusters: []string{"ap-1"}}},
+		Manifests: Manifests{Files: map[string][]byte{}},
 	}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
 		j.Files[folder(c)+"/a.yaml"] = []byte(version + "\n")
 	}
 	return j
 }
+
+const typo = "a typo"
+
+func sameText(a, b []byte) (bool, error) {
+	if string(b) == typo {
+		return false, errors.New(typo)
+	}
+	return bytes.Equal(a, b), nil
+}
+
+func (j *Job) Run(ctx context.Context) error { return Repeat(ctx, time.Millisecond, j.Step) }
 
 // until returns a context that ends when the job has logged a text.
 func until(t *testing.T, j *Job, what string) context.Context {
@@ -83,11 +90,15 @@ func until(t *testing.T, j *Job, what string) context.Context {
 
 func content(t *testing.T, url, cluster string) string {
 	t.Helper()
-	out, err := git(t.Context(), url, "show", "main:"+folder(cluster)+"/a.yaml")
-	if err != nil {
-		return ""
+	return show(t, url, folder(cluster)+"/a.yaml")
+}
+
+func show(t *testing.T, url, name string) string {
+	t.Helper()
+	if gittest.Git(t, url, "ls-tree", "main", name) == "" {
+		return "no file"
 	}
-	return out
+	return gittest.Git(t, url, "show", "main:"+name)
 }
 
 func TestVersionGoesThroughWaves(t *testing.T) {
@@ -123,7 +134,7 @@ func TestBadVersionIsRolledBack(t *testing.T) {
 	if !errors.Is(err, ErrReverted) || !strings.Contains(err.Error(), "eu-1: barrage-edge failed at main@sha1:") {
 		t.Fatal(err)
 	}
-	if got := gittest.Subjects(t, url); len(got) != 3 || !strings.Contains(got[2], "v2 was rolled back from eu-1") {
+	if got := gittest.Subjects(t, url); len(got) != 4 || !strings.Contains(got[3], "v2 was rolled back from eu-1") {
 		t.Errorf("%q", got)
 	}
 	if text := gittest.Git(t, url, "log", "-1", "--format=%B", "main"); !strings.Contains(text, "0 of 3 pods are ready") {
@@ -192,8 +203,8 @@ func TestSuspendedTimeDoesNotCount(t *testing.T) {
 		}
 	}
 	now = now.Add(time.Second)
-	if _, err := j.Step(t.Context()); !errors.Is(err, ErrReverted) {
-		t.Errorf("its timeout has passed: %v", err)
+	if waits, err := j.Step(t.Context()); !strings.HasPrefix(waits, "rolling back") {
+		t.Errorf("its timeout has passed: %q %v", waits, err)
 	}
 }
 
@@ -224,12 +235,13 @@ func TestPaused(t *testing.T) {
 // A folder with the name of the pause file contains no reason, but rollouts are
 // paused.
 func TestPausedWithoutAReasonThatCanBeRead(t *testing.T) {
-	r := clone(t, remote(t), "")
+	url := remote(t)
+	r := clone(t, url, "")
 	if why := r.Paused(); why != "" {
 		t.Fatal(why)
 	}
-	gittest.Write(t, r.dir, pausedFile+"/by-hand", "")
-	if why := r.Paused(); !strings.Contains(why, "cannot be read") {
+	byHand(t, url, pausedFile+"/by-hand", "", "")
+	if why := clone(t, url, "").Paused(); !strings.Contains(why, "cannot be read") {
 		t.Errorf("%q", why)
 	}
 }
@@ -269,32 +281,25 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 		}
 		return j
 	}
-	levelPin := func(cluster string) string {
-		t.Helper()
-		out, err := git(t.Context(), url, "show", "main:"+folder(cluster)+"/hold")
-		if err != nil {
-			return "no file"
-		}
-		return out
-	}
-	j := began("v2", &world{beforeTag: map[string]bool{"us-1": true}})
+	levelPin := func(cluster string) string { return show(t, url, folder(cluster)+"/hold") }
+	j := began("v3", &world{beforeTag: map[string]bool{"us-1": true}})
 	if err := j.Run(until(t, j, "us-1 is unknown")); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
-	if eu, us := levelPin("eu-1"), levelPin("us-1"); eu != "v2 is under way" || us != "no file" {
+	if eu, us := levelPin("eu-1"), levelPin("us-1"); eu != "v3 is under way" || us != "no file" {
 		t.Errorf("in wave 1 eu-1 has %q, us-1 %q", eu, us)
 	}
-	j = began("v2", &world{})
+	j = began("v3", &world{})
 	j.Waves[2].Soak = time.Hour
 	if err := j.Run(until(t, j, "wave 3 is healthy; soaking")); !errors.Is(err, context.Canceled) {
 		t.Fatal(err)
 	}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
-		if got := levelPin(c); got != "v2 is under way" {
+		if got := levelPin(c); got != "v3 is under way" {
 			t.Errorf("while the last wave soaks %s has %q", c, got)
 		}
 	}
-	if err := began("v2", &world{}).Run(t.Context()); err != nil {
+	if err := began("v3", &world{}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []string{"eu-1", "us-1", "ap-1"} {
@@ -303,7 +308,7 @@ func TestRollbackIsPossibleUntilTheEnd(t *testing.T) {
 		}
 	}
 	before := gittest.Subjects(t, url)
-	if err := began("v2", &world{}).Run(t.Context()); err != nil || len(gittest.Subjects(t, url)) != len(before) {
+	if err := began("v3", &world{}).Run(t.Context()); err != nil || len(gittest.Subjects(t, url)) != len(before) {
 		t.Errorf("the same again: %v, %q", err, gittest.Subjects(t, url))
 	}
 	if err := began("v2 with a fault", &world{broken: map[string]bool{"eu-1": true}}).Run(t.Context()); !errors.Is(err, ErrReverted) {

@@ -1,0 +1,43 @@
+package cmd
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
+)
+
+// onlyVersion reports whether two descriptions differ only in the image's tag and
+// digest, which image automation changes without a signature.
+func onlyVersion(before, after []byte) bool {
+	same, err := equalExcept(before, after, func(f *spec.Fleet) { f.Version.Tag, f.Version.Digest = "", "" })
+	return err == nil && same
+}
+
+// sameRollout is a rollout.SameFunc. A running rollout takes over new soaks and gates.
+func sameRollout(a, b []byte) (bool, error) {
+	return equalExcept(a, b, func(f *spec.Fleet) {
+		for i, w := range f.Waves {
+			f.Waves[i] = spec.Wave{Regions: w.Regions}
+		}
+	})
+}
+
+// equalExcept compares the values of two descriptions after ignore has changed both. It fails if the second is invalid.
+func equalExcept(a, b []byte, ignore func(*spec.Fleet)) (bool, error) {
+	first, invalid := spec.Parse(rollout.Description, a)
+	second, err := spec.Parse(rollout.Description, b)
+	if err != nil || invalid != nil {
+		return false, err
+	}
+	values := func(f *spec.Fleet) ([]byte, error) {
+		f.Warnings = nil // they have line numbers
+		ignore(f)
+		return json.Marshal(f)
+	}
+	was, errWas := values(first)
+	is, errIs := values(second)
+	return bytes.Equal(was, is), cmp.Or(errWas, errIs)
+}

@@ -1,0 +1,130 @@
+package cmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+	"github.com/barrage-im/barrage/protocol/ops/config"
+)
+
+type migrateFlags struct {
+	Remote remote `yaml:",inline"`
+	Branch string `yaml:"branch" value:"NAME" help:"new branch for the clusters to follow"`
+}
+
+func migrate(ctx context.Context, c *cli.Call, o *migrateFlags) error {
+	f, err := read(c)
+	if err != nil {
+		return err
+	}
+	return o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+		_, reshape, err := repo.UnderWay()
+		if err != nil {
+			return err
+		}
+		if rec := cmp.Or(repo.Unfinished(), reshape); rec != nil {
+			return fmt.Errorf("the rollout %s has not ended; finish it or roll it back first", rec.ID)
+		}
+		change, err := migration(repo, o.Branch)
+		if err != nil {
+			return err
+		}
+		commit, err := repo.Fork(ctx, change, o.Branch)
+		if err != nil {
+			return err
+		}
+		return c.Printf(map[string]any{"commit": commit, "branch": o.Branch, "source_branch": repo.Branch},
+			"the clusters will follow %s from %s on. Run git pull, and protect %s", o.Branch, commit[:12], repo.Branch)
+	})
+}
+
+// fluxBranch is the branch in a rendered GitRepository. That of image automation is indented further.
+var fluxBranch = regexp.MustCompile(`(?m)^  ref:\n    branch: .*$`)
+
+// migration points Flux to another branch. It edits the files, because rendering them with a newer
+// release would restart every region at once.
+func migration(repo *rollout.Repo, branch string) (c rollout.Change, err error) {
+	text, err := repo.Wanted()
+	if err != nil {
+		return c, err
+	}
+	if text, err = withTwoBranches(text, branch); err != nil {
+		return c, err
+	}
+	c = rollout.Change{
+		Subject: "fleet: let the clusters follow the branch " + branch,
+		Folders: []string{rollout.Description}, Files: map[string][]byte{rollout.Description: text},
+	}
+	files, err := repo.Files(repo.Head())
+	for name, content := range files {
+		if is, _ := path.Match("clusters/*/*/flux-system/gotk-sync.yaml", name); !is {
+			continue
+		}
+		if !fluxBranch.Match(content) {
+			return c, fmt.Errorf("%s names no branch; roll out the description first", name)
+		}
+		c.Folders = append(c.Folders, name)
+		c.Files[name] = fluxBranch.ReplaceAllLiteral(content, []byte("  ref:\n    branch: "+scalar(branch)))
+	}
+	return c, err
+}
+
+func scalar(s string) string {
+	text, _ := yaml.Marshal(s) // a string cannot fail
+	return string(bytes.TrimSpace(text))
+}
+
+var (
+	branchKey = regexp.MustCompile(`\bbranch(["']?\s*:)`)
+	urlKey    = regexp.MustCompile(`^(.*?)["']?\burl["']?\s*:`)
+)
+
+// withTwoBranches makes a description's branch its source, and keeps all other text as it is.
+func withTwoBranches(text []byte, branch string) ([]byte, error) {
+	f, err := spec.Parse(rollout.Description, text)
+	if err != nil {
+		return nil, err
+	}
+	if f.Git.SourceBranch != "" {
+		return nil, fmt.Errorf("the fleet already has the branches %s and %s; run git pull", f.Git.SourceBranch, f.Git.Branch)
+	}
+	at, err := config.ParseYAML(rollout.Description, text, new(spec.Fleet))
+	if err != nil {
+		return nil, err
+	}
+	lines, keys := strings.SplitAfter(string(text), "\n"), []string{"branch: " + scalar(branch)}
+	if n := at["git.branch"]; n > 0 {
+		lines[n-1] = branchKey.ReplaceAllString(lines[n-1], "source_branch$1")
+	} else {
+		keys = append(keys, "source_branch: "+scalar(f.Git.Branch))
+	}
+	line := &lines[max(at["git.url"]-1, 0)]
+	if match := urlKey.FindStringSubmatch(*line); match != nil {
+		before, separator := match[1], ", "
+		if strings.TrimSpace(before) == "" {
+			separator = "\n" + before
+		}
+		*line = before + strings.Join(append(keys, (*line)[len(before):]), separator)
+	}
+	edited := []byte(strings.Join(lines, ""))
+	got, err := spec.Parse(rollout.Description, edited)
+	if err == nil && (got.Git.Branch != branch || got.Git.SourceBranch != f.Git.Branch) {
+		err = errors.New("the keys were not found")
+	}
+	if err != nil {
+		return nil, ops.Usagef("set the branch %q in the description: %w; correct --branch, or write the section git with one key on each line", branch, err)
+	}
+	return edited, nil
+}

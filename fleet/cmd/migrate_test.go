@@ -1,0 +1,103 @@
+package cmd
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+func TestMigrationKeepsTheDescriptionsText(t *testing.T) {
+	rest := regexp.MustCompile(`(?m)^git:.*\n(  .*\n)*`).ReplaceAllString(contentOf(t, example), "")
+	for before, want := range map[string]string{
+		"git:\n    url: https://a.example/f # ours\n":            "git:\n    branch: out\n    source_branch: main\n    url: https://a.example/f # ours\n",
+		"git:\n  branch: live # x\n  url: https://a.example/f\n": "git:\n  source_branch: live # x\n  branch: out\n  url: https://a.example/f\n",
+		`git: {"url": "https://a.example/f", "branch": live}`:    `git: {branch: out, "url": "https://a.example/f", "source_branch": live}`,
+	} {
+		if got, err := withTwoBranches([]byte(rest+before), "out"); err != nil || string(got) != rest+want {
+			t.Errorf("%q: got %q, %v", before, strings.TrimPrefix(string(got), rest), err)
+		}
+	}
+	if _, err := withTwoBranches([]byte(contentOf(t, example)), "main"); err == nil {
+		t.Error("the source is also the new branch")
+	}
+}
+
+// After the migration, the watcher follows a branch that it cannot write to.
+func TestWatcherFollowsProtectedBranch(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	if _, err := w.run("migrate"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := w.run("migrate"); err == nil || !strings.Contains(err.Error(), "already") {
+		t.Errorf("a second migration: %v", err)
+	}
+	gittest.Git(t, w.work, "pull", "--quiet", "origin", "main")
+	w.branch = "rendered"
+	if err := os.Chmod(gittest.Write(t, w.remote, "hooks/update", "#!/bin/sh\n[ $1 != refs/heads/main ]\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	merge := func(text string) {
+		w.save(text)
+		gittest.Git(t, w.work, "commit", "--quiet", "-am", "merged")
+		gittest.Git(t, w.remote, "fetch", "--quiet", w.work, "HEAD:main")
+	}
+	repo, err := rollout.Open(t.Context(), gittest.Clone(t, w.remote, ""), rollout.RepoOptions{Branch: w.branch, Source: "main"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	watch := &watcher{o: defaultRollout(), repo: repo, logf: t.Logf}
+	watch.o.Unchecked, watch.o.Plan.Kubeconfig = true, w.kubeconfig
+	defer watch.closeRunner()
+	steps := func(n int) (s fleetState) {
+		for range n {
+			waits, err := watch.step(t.Context())
+			s = watch.report(t.Context(), waits, err)
+		}
+		return s
+	}
+	if s := steps(1); s.newest != nil || s.rejected || s.stuck {
+		t.Fatalf("the migration differs from the rendered description: %+v", s)
+	}
+
+	old := w.text()
+	w.edit(next, "1.5.0")
+	if _, err := w.run("rollout"); err == nil || !strings.Contains(err.Error(), "merge your change") {
+		t.Errorf("a description that is not merged: %v", err)
+	}
+	merge(strings.Replace(w.text(), "soak: 50ms", "soak: 0s", 1))
+	if s := steps(1); w.runs("eu-1") != next || s.rejected || s.stuck {
+		t.Fatalf("after the merge: %+v", s)
+	}
+	merge(w.text() + "nmae: x\n")
+	if s := steps(4); !s.rejected || s.stuck || w.runs("eu-1") != next || w.runs("us-1") != good {
+		t.Fatalf("after a typo: %+v", s)
+	}
+	watch.idle, repo.Unfinished().Updated = time.Time{}, time.Now().Add(-24*time.Hour)
+	if !steps(1).stuck {
+		t.Error("not stuck after a day")
+	}
+	merge(old)
+	if s := steps(1); outcome(s.newest) != rollingBack {
+		t.Errorf("after the revert: %+v", s.newest)
+	}
+	if s := steps(2); outcome(s.newest) != rolledBack || s.newest.Failed || s.rejected || s.stuck || w.runs("eu-1") != good {
+		t.Errorf("after the rollback: %+v", s)
+	}
+
+	w.edit(bad, "1.6.0")
+	merge(w.text())
+	if s := steps(5); !s.newest.Failed || !s.rejected || s.rows[0].asDescribed() || w.runs("eu-1") != good {
+		t.Errorf("after a bad version: %+v", s)
+	}
+	merge(strings.Replace(w.text(), "  tag:", "  attempt: 2\n  tag:", 1))
+	if steps(1).rejected || w.runs("eu-1") != bad {
+		t.Error("the second attempt has not begun")
+	}
+}

@@ -1,0 +1,82 @@
+package rollout
+
+import (
+	"bytes"
+	"maps"
+	"path"
+)
+
+// controllerFolder has the process that rolls out. It changes only when a rollout completes, so
+// that a bad version cannot stop its own rollback.
+const controllerFolder = "controller"
+
+// Manifests are the files that a rollout brings to the clusters.
+type Manifests struct {
+	Files map[string][]byte // of all clusters, in their new state
+	// LevelPins replace some of Files until the rollout has ended. They keep the core
+	// nodes' data readable for the previous version.
+	LevelPins map[string][]byte
+}
+
+func within(files map[string][]byte, folders ...string) map[string][]byte {
+	found := map[string][]byte{}
+	for name, content := range files {
+		if inside(folders, name) {
+			found[name] = content
+		}
+	}
+	return found
+}
+
+// controllers returns the controller's folders among those of some clusters.
+func (m Manifests) controllers(folders []string) (list []string) {
+	for _, folder := range folders {
+		if dir := path.Join(folder, controllerFolder); len(within(m.Files, dir)) > 0 {
+			list = append(list, dir)
+		}
+	}
+	return list
+}
+
+// differences reports whether the repository has other files for the service, and for the controller.
+func (m Manifests) differences(r *Repo, folders []string) (service, controller bool, err error) {
+	have, err := r.git.Files(r.Head(), folders...)
+	if err != nil {
+		return false, false, err
+	}
+	controllers := m.controllers(folders)
+	controller = !maps.EqualFunc(within(have, controllers...), within(m.Files, controllers...), bytes.Equal)
+	maps.DeleteFunc(have, func(name string, _ []byte) bool { return inside(controllers, name) })
+	maps.Copy(have, within(m.Files, controllers...))
+	return !maps.EqualFunc(have, m.Files, bytes.Equal), controller, nil
+}
+
+// wave returns the change that moves some clusters.
+func (m Manifests) wave(r *Repo, folders []string) (Change, error) {
+	c := Change{Folders: folders, Files: within(m.Files, folders...), Copies: map[string]string{}}
+	for name, pin := range m.LevelPins {
+		if _, ok := c.Files[name]; ok {
+			c.Files[name] = pin
+		}
+	}
+	for _, dir := range m.controllers(folders) {
+		if runs, err := r.git.Has(r.Head(), dir); err != nil {
+			return c, err
+		} else if runs {
+			c.Copies[dir] = r.Head()
+		}
+	}
+	return c, nil
+}
+
+// final returns the change that ends a rollout. It lets core nodes use the level of the new version.
+func (m Manifests) final(folders []string, healthy bool) (c Change) {
+	for name := range within(m.LevelPins, folders...) {
+		c.Folders = append(c.Folders, name)
+	}
+	if healthy {
+		c.Folders = append(c.Folders, m.controllers(folders)...)
+	}
+	c.Files = within(m.Files, c.Folders...)
+	return c
+}

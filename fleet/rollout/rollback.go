@@ -1,0 +1,198 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ErrIncomplete means that a rollback has made no progress for too long. It can be continued.
+var ErrIncomplete = errors.New("the rollback is not complete")
+
+// A Rollback brings the clusters back to the files from before the newest rollout. Everything but
+// the core nodes goes back at once. They follow as their quorums allow.
+type Rollback struct {
+	*Fleet
+	ID        string // of the rollout
+	Evidence  string // why, unless the rollback has begun
+	Withdrawn bool   // nothing is wrong with the version
+
+	began time.Time // in this process
+}
+
+// Step acts once, and returns what it waits for; empty: the clusters run the old version.
+func (b *Rollback) Step(ctx context.Context) (waits string, err error) { return b.run(ctx, b.step) }
+
+func (b *Rollback) step(ctx context.Context) (waits string, err error) {
+	if len(b.Repo.records) == 0 || b.Repo.records[0].ID != b.ID {
+		return "", fmt.Errorf("%w; see barrage fleet history", ErrUnderWay)
+	}
+	rec := b.Repo.records[0]
+	if rec.Reverted != "" {
+		return "", nil
+	}
+	b.began = cmp.Or(b.began, b.Now())
+	folders, err := b.folders(rec)
+	if err != nil {
+		return "", err
+	}
+	seen := b.Observe(ctx, nil)
+	if !rec.Restored {
+		waits, err = b.restore(ctx, rec, folders, seen)
+	} else if waits, err = b.pending(rec, folders, seen); err == nil && waits == "" {
+		return "", b.commit(ctx, rec, endReverted, Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders))})
+	}
+	if err != nil {
+		return "", err
+	}
+	rec = b.Repo.records[0]
+	if b.Repo.hidden(rec.Newest) {
+		err = b.commit(ctx, rec, progress(rec.Restored), Change{Subject: "fleet: sign the rollback of " + rec.Title + " again"})
+	} else if now := b.Now(); min(now.Sub(b.began), now.Sub(rec.Updated)) > b.Timeout {
+		err = fmt.Errorf("%w: %s; barrage fleet rollback continues it. It began because of:\n%s", ErrIncomplete, waits, rec.Evidence)
+	}
+	if err != nil {
+		return "", err
+	}
+	return "rolling back " + rec.Title + ": " + waits, nil
+}
+
+func progress(restored bool) string {
+	if restored {
+		return endRestored
+	}
+	return endReverting
+}
+
+// folders returns those of the clusters that a rollout has changed, in its order.
+func (b *Rollback) folders(rec *Record) (folders []string, err error) {
+	for _, commit := range slices.Backward(b.Repo.log) {
+		if commit.Hash != rec.Done && !slices.ContainsFunc(rec.Moved, func(m Moved) bool { return m.Commit == commit.Hash }) {
+			continue
+		}
+		names, err := b.Repo.git.Changed(commit.Parent(), commit.Hash)
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			if parts := strings.Split(name, "/"); parts[0] == clusters && len(parts) > 3 && !inside(folders, name) {
+				folders = append(folders, path.Join(parts[:3]...))
+			}
+		}
+	}
+	return folders, nil
+}
+
+func clusterNames(folders []string) string {
+	var names []string
+	for _, folder := range folders {
+		names = append(names, path.Base(folder))
+	}
+	return cmp.Or(strings.Join(names, ", "), "no cluster")
+}
+
+// restore commits as many of the old files as the quorums allow.
+func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, seen map[string]Observation) (waits string, err error) {
+	unsigned, err := b.Repo.unsigned(b.Repo.Branch)
+	if err != nil {
+		return "", err
+	}
+	var left []string // clusters whose core has not gone back; the last one that moved is the likeliest to be broken
+	for _, folder := range slices.Backward(folders) {
+		if same, err := b.Repo.git.Same(unsigned.since, rec.Base, path.Join(folder, coreFolder)); err != nil {
+			return "", err
+		} else if !same {
+			left = append(left, path.Base(folder))
+		}
+	}
+	old, err := b.Repo.git.Files(rec.Base, folders...)
+	if err != nil {
+		return "", err
+	}
+	admitted, why, err := b.admit(ctx, left, old, seen)
+	if err != nil || rec.Reverting != "" && len(left) > 0 && len(admitted) == 0 {
+		return why, err
+	}
+	c := Change{Copies: map[string]string{}, Subject: fmt.Sprintf("fleet: roll back the core nodes of %s from %s", clusterNames(admitted), rec.Title)}
+	for _, folder := range folders {
+		c.Copies[folder] = rec.Base
+		if cluster := path.Base(folder); slices.Contains(left, cluster) && !slices.Contains(admitted, cluster) {
+			c.Copies[path.Join(folder, coreFolder)] = unsigned.since
+		}
+	}
+	waits = "restored the core nodes' files of " + clusterNames(admitted)
+	if rec.Reverting == "" {
+		c.Subject, waits = fmt.Sprintf("fleet: begin to roll back %s from %s", rec.Title, clusterNames(folders)), b.Evidence
+		if err := b.restoreDescription(rec, c.Copies); err != nil {
+			return "", err
+		}
+	}
+	return waits, b.commit(ctx, rec, progress(len(admitted) == len(left)), c)
+}
+
+// restoreDescription adds the description of the old files to copies. With one branch, the
+// description belongs to people, so it goes back only if it has failed and nobody has changed it.
+func (b *Rollback) restoreDescription(rec *Record, copies map[string]string) error {
+	r := b.Repo
+	if r.TwoBranches() {
+		copies[Description] = rec.Base
+		return nil
+	}
+	if same, err := r.git.Same(rec.Moved[0].Commit, r.Head(), Description); err != nil || !same || b.Withdrawn {
+		return err
+	}
+	before, err := r.describedBefore()
+	if err != nil {
+		return err
+	}
+	has, err := r.git.Has(before, Description)
+	if has && r.trusted(before) {
+		copies[Description] = before
+	}
+	return err
+}
+
+// pending says why a cluster does not run the restored files yet; empty if all do.
+func (b *Rollback) pending(rec *Record, folders []string, seen map[string]Observation) (string, error) {
+	for _, folder := range folders {
+		cluster := path.Base(folder)
+		o, exists := seen[cluster]
+		if had, err := b.Repo.git.Has(rec.Base, folder); err != nil {
+			return "", err
+		} else if !had || !exists {
+			continue
+		}
+		current, err := b.Repo.Current(folder)
+		if err != nil {
+			return "", err
+		}
+		o.Gate.Known = true // the old version passes no gate
+		if why, _ := unready(cluster, current, o); why != "" {
+			return why, nil
+		}
+	}
+	return "", nil
+}
+
+func (b *Rollback) commit(ctx context.Context, rec *Record, end string, c Change) error {
+	if rec.Reverting != "" {
+		b.Evidence, b.Withdrawn = rec.Evidence, !rec.Failed
+	}
+	c.Body, c.Trailers = b.Evidence, rec.ending(end, cause(b.Withdrawn))
+	if _, err := b.Repo.Commit(ctx, c); err != nil {
+		return fmt.Errorf("roll back %s: %w\n%s", rec.Title, err, b.Evidence)
+	}
+	return nil
+}
+
+func cause(withdrawn bool) string {
+	if withdrawn {
+		return causeWithdrawn
+	}
+	return causeFailed
+}

@@ -1,0 +1,97 @@
+package rollout
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// The keys of Trailers.
+const (
+	trailerRollout  = "Fleet-Rollout"
+	trailerTitle    = "Fleet-Title"
+	trailerVersion  = "Fleet-Version"
+	trailerWave     = "Fleet-Wave"
+	trailerClusters = "Fleet-Clusters"
+	trailerEnd      = "Fleet-End"
+	trailerCause    = "Fleet-Cause"
+	trailerLevel    = "Fleet-Level-Before"
+	trailerReshape  = "Fleet-Reshape"
+)
+
+// Values of Trailers.End. Releases up to 0.3.0 read all but the first as the last.
+const (
+	endDone      = "done"
+	endReverting = "reverting" // some core nodes still have to go back
+	endRestored  = "restored"  // all files are as before
+	endReverted  = "reverted"  // the clusters run them
+)
+
+// Values of Trailers.Cause.
+const (
+	causeFailed    = "failed"
+	causeWithdrawn = "withdrawn"
+)
+
+// Trailers end the message of a rollout's commit. They are the only record of a rollout.
+type Trailers struct {
+	Rollout        string // empty: there are no trailers
+	Title, Version string
+	Wave, Waves    int      // Wave counts from 0
+	Clusters       []string // if the commit moves only a part of the wave
+	End            string   // set instead of a wave
+	Cause          string   // with End, unless the version is healthy
+	Level          int      // Record.Level; set for the first wave
+	Reshapes       bool     // Record.Reshapes
+}
+
+func (t Trailers) rollsBack() bool { return t.End != "" && t.End != endDone }
+
+func (t Trailers) text() string {
+	var lines []string
+	add := func(when bool, key, value string) {
+		if when && t.Rollout != "" {
+			lines = append(lines, key+": "+strings.Join(strings.Fields(value), " "))
+		}
+	}
+	add(true, trailerRollout, t.Rollout)
+	add(true, trailerTitle, t.Title)
+	add(true, trailerVersion, t.Version)
+	add(t.End == "", trailerWave, fmt.Sprintf("%d/%d", t.Wave+1, t.Waves))
+	add(len(t.Clusters) > 0, trailerClusters, strings.Join(t.Clusters, " "))
+	add(t.End != "", trailerEnd, t.End)
+	add(t.Cause != "", trailerCause, t.Cause)
+	add(t.Reshapes, trailerReshape, "true")
+	add(t.Level > 0, trailerLevel, strconv.Itoa(t.Level))
+	return strings.Join(lines, "\n")
+}
+
+// parseMessage returns the trailers of a commit, and the text between them and the subject.
+func parseMessage(message string) (t Trailers, body string, err error) {
+	paragraphs := strings.Split(strings.TrimSpace(message), "\n\n")
+	last := len(paragraphs) - 1
+	values := map[string]string{}
+	for line := range strings.Lines(paragraphs[last]) {
+		key, value, _ := strings.Cut(line, ":")
+		values[key] = strings.TrimSpace(value)
+	}
+	if last == 0 || values[trailerRollout] == "" {
+		return t, "", nil
+	}
+	t = Trailers{
+		Rollout: values[trailerRollout], Title: values[trailerTitle], Version: values[trailerVersion], Clusters: strings.Fields(values[trailerClusters]),
+		End: values[trailerEnd], Cause: values[trailerCause], Reshapes: values[trailerReshape] != "",
+	}
+	if wave := values[trailerWave]; t.End == "" {
+		if _, err := fmt.Sscanf(wave, "%d/%d", &t.Wave, &t.Waves); err != nil || t.Wave < 1 || t.Wave > t.Waves {
+			return t, "", fmt.Errorf("wave %q: want a value such as 1/3", wave)
+		}
+		t.Wave--
+	}
+	if level := values[trailerLevel]; level != "" {
+		if t.Level, err = strconv.Atoi(level); err != nil {
+			return t, "", fmt.Errorf("level %q: want a number", level)
+		}
+	}
+	return t, strings.Join(paragraphs[1:last], "\n\n"), nil
+}
