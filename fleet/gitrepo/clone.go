@@ -15,6 +15,7 @@ import (
 	"github.com/go-git/go-git/v5/config"
 	"github.com/go-git/go-git/v5/plumbing"
 	"github.com/go-git/go-git/v5/plumbing/cache"
+	"github.com/go-git/go-git/v5/plumbing/object"
 	"github.com/go-git/go-git/v5/storage"
 	"github.com/go-git/go-git/v5/storage/filesystem"
 )
@@ -55,11 +56,12 @@ type Clone struct {
 	store   storage.Storer
 	backend Backend
 	name    string // for errors
+	entries map[place]object.TreeEntry
 }
 
 // New returns a clone whose backend writes to store.
 func New(name string, store storage.Storer, backend Backend) *Clone {
-	return &Clone{store: store, backend: backend, name: name}
+	return &Clone{store: store, backend: backend, name: name, entries: map[place]object.TreeEntry{}}
 }
 
 // Options say where a repository is. Their files are read at each use, so they can be replaced.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 
@@ -14,22 +15,45 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/object"
 )
 
+// A place is a path in a commit.
+type place struct{ commit, name string }
+
+// maxEntries limits Clone.entries. A rollout compares the same folders at every step.
+const maxEntries = 16 * MaxHistory
+
 // entry returns a file or folder of a commit. Its hash is zero if there is none.
 func (c *Clone) entry(commit, name string) (e object.TreeEntry, err error) {
-	o, err := c.object(commit)
-	if err != nil {
-		return e, fmt.Errorf("commit %s: %w", commit, err)
+	e, cached := c.entries[place{commit, name}]
+	if cached {
+		return e, nil
 	}
-	e = object.TreeEntry{Mode: filemode.Dir, Hash: o.TreeHash}
-	for part := range strings.FieldsFuncSeq(name, func(r rune) bool { return r == '/' }) {
-		entries, err := c.children(e)
-		i := slices.IndexFunc(entries, func(e object.TreeEntry) bool { return e.Name == part })
-		if i < 0 {
-			return object.TreeEntry{}, err
+	if len(c.entries) >= maxEntries {
+		clear(c.entries)
+	}
+	if e, err = c.find(commit, name); err == nil {
+		c.entries[place{commit, name}] = e
+	}
+	return e, err
+}
+
+func (c *Clone) find(commit, name string) (e object.TreeEntry, err error) {
+	if name == "" {
+		o, err := c.object(commit)
+		if err != nil {
+			return e, fmt.Errorf("commit %s: %w", commit, err)
 		}
+		return object.TreeEntry{Mode: filemode.Dir, Hash: o.TreeHash}, nil
+	}
+	dir, base := path.Split(name)
+	folder, err := c.entry(commit, strings.TrimSuffix(dir, "/"))
+	if err != nil {
+		return e, err
+	}
+	entries, err := c.children(folder)
+	if i := slices.IndexFunc(entries, func(e object.TreeEntry) bool { return e.Name == base }); i >= 0 {
 		e = entries[i]
 	}
-	return e, nil
+	return e, err
 }
 
 // children returns nothing unless e is a folder.

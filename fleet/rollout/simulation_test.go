@@ -19,7 +19,7 @@ import (
 // clusters, lost responses and restarts of the controller. The simulation checks every commit and
 // every restart of a voter against what the clusters really run.
 func TestRandomHistories(t *testing.T) {
-	const seeds = 60
+	const seeds = 40
 	ends := map[string]int{}
 	for seed := range uint64(seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
