@@ -57,13 +57,9 @@ func (o canaryFlags) claims(accepted spec.Tokens) (issuer string, audience []str
 	if o.Key == "" {
 		return "", nil, soak.TokenFlags{Issuer: o.Issuer, Audience: o.Audience}.Check()
 	}
-	text, err := os.ReadFile(o.Key)
+	private, err := readTokenKey(o.Key)
 	if err != nil {
-		return "", nil, fmt.Errorf("--token-key: %w", err)
-	}
-	private, _, err := token.ParsePrivate(text)
-	if err != nil {
-		return "", nil, fmt.Errorf("--token-key %s: %w", o.Key, err)
+		return "", nil, err
 	}
 	signers := append([]spec.Signer{accepted.Signer}, accepted.Issuers...)
 	signer := signers[max(0, slices.IndexFunc(signers, func(s spec.Signer) bool {
@@ -83,4 +79,16 @@ func isPublicKeyOf(k spec.Key, private any) bool {
 	public, isPublic := parsed.(interface{ Equal(crypto.PublicKey) bool })
 	signer, isPrivate := private.(crypto.Signer)
 	return err == nil && isPublic && isPrivate && public.Equal(signer.Public())
+}
+
+func readTokenKey(file string) (any, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("--token-key: %w", err)
+	}
+	private, _, err := token.ParsePrivate(text)
+	if err != nil {
+		return nil, fmt.Errorf("--token-key %s: %w", file, err)
+	}
+	return private, nil
 }

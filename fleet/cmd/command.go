@@ -111,6 +111,12 @@ func Command() *cli.Command {
 				Action:   cli.Do(defaultRestore, restoreFleet),
 			},
 			{
+				Name: "controller", Summary: "Run the rollout controller in a cluster",
+				About:    "The key controller of a description renders its Deployment. The pod that holds the Lease rolls out\nevery new description, like rollout --watch.",
+				Examples: "barrage fleet controller --cluster eu-1 --repo https://git.example.com/live/fleet.git --source-branch main --branch rendered --kubeconfig clusters.yaml",
+				Action:   cli.Do(defaultController, runController),
+			},
+			{
 				Name: "authorize", Args: "FILE", Summary: "Give the rollout controller its credentials for the clusters",
 				About:    "Creates a token for the ServiceAccount controller in the other clusters, and writes the Secret\ncontroller-kubeconfig. Run it after a rollout that adds or moves the controller, or adds a cluster.",
 				Examples: "barrage fleet authorize fleet/fleet.yaml",

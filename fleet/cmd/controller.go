@@ -1,0 +1,166 @@
+package cmd
+
+import (
+	"context"
+	"crypto"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/barrage-im/barrage/fleet/reach"
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/predictor/kubeconf"
+	"github.com/barrage-im/barrage/predictor/lease"
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/ops/cli"
+)
+
+// controllerFlags are rendered by the previous version, so a new flag must not be required.
+type controllerFlags struct {
+	Cluster      string            `yaml:"cluster" value:"NAME" help:"cluster that this process runs in; required"`
+	Branch       string            `yaml:"branch" value:"NAME" help:"branch that Flux reads; required"`
+	SourceBranch string            `yaml:"source_branch" value:"NAME" help:"branch with the description; required"`
+	Remote       remote            `yaml:",inline"`
+	Kubeconfig   string            `yaml:"kubeconfig" value:"FILE" help:"kubeconfig file with the contexts of the clusters; required"`
+	Operator     reach.Certificate `yaml:",inline"`
+	TokenKey     string            `yaml:"token_key" value:"FILE" help:"private key of one of controller.canary_keys"`
+	Every        time.Duration     `yaml:"every" help:"time between two checks of Git and the clusters"`
+	Unchecked    bool              `yaml:"unchecked" help:"do not check first whether the registry has the image"`
+	Ops          ops.Config        `yaml:"ops"`
+
+	LeaseKubeconfig string `yaml:"lease_kubeconfig" value:"FILE" help:"kubeconfig for the election; empty: the pod's service account"`
+	LeaseNamespace  string `yaml:"lease_namespace" value:"NAME" help:"namespace of the Lease; empty: that of the pod"`
+}
+
+func defaultController() controllerFlags {
+	r := defaultRollout()
+	return controllerFlags{Operator: r.Plan.Operator, Every: r.Every, Ops: r.Ops}
+}
+
+func (o *controllerFlags) rollout() rolloutFlags {
+	r := defaultRollout()
+	r.Plan.Remote, r.Plan.Kubeconfig, r.Plan.Operator = o.Remote, o.Kubeconfig, o.Operator
+	r.Every, r.Unchecked = o.Every, o.Unchecked
+	if o.TokenKey != "" {
+		r.Messages = canaryFlags{Key: o.TokenKey, Issuer: spec.CanaryIssuer}
+	}
+	return r
+}
+
+func (o *controllerFlags) Validate() error {
+	if o.Cluster == "" || o.Remote.Repo == "" || o.Branch == "" || o.SourceBranch == "" || o.Kubeconfig == "" {
+		return errors.New("--cluster, --repo, --branch, --source-branch and --kubeconfig are required; the key controller of a description renders them")
+	}
+	return new(o.rollout()).Validate()
+}
+
+// checkFiles reads the files that a rollout would need only later.
+func (o *controllerFlags) checkFiles() error {
+	if _, err := clientcmd.LoadFromFile(o.Kubeconfig); err != nil {
+		return fmt.Errorf("--kubeconfig: %w; barrage fleet authorize writes it", err)
+	}
+	if o.TokenKey == "" {
+		return nil
+	}
+	key, err := readTokenKey(o.TokenKey)
+	if _, private := key.(crypto.Signer); err == nil && !private { // any other text counts as a shared secret
+		err = fmt.Errorf("--token-key %s is not a private key; barrage token new-key makes one", o.TokenKey)
+	}
+	return err
+}
+
+// runController is ready once it has read its keys and cloned the repository, also while another
+// pod leads. Otherwise it exits, so that Kubernetes keeps the pods of the previous version.
+func runController(ctx context.Context, call *cli.Call, o *controllerFlags) error {
+	ops.StayUp()
+	if err := o.checkFiles(); err != nil {
+		return err
+	}
+	format := ops.DefaultLog()
+	if call.JSON {
+		format.Format = "json"
+	}
+	log := ops.NewLogger(call.Out, format)
+	elector, err := lease.Open(lease.Config{
+		Name: "controller", Namespace: o.LeaseNamespace, Kubeconfig: o.LeaseKubeconfig, Duration: kubeconf.DefaultLease().Duration,
+	}, log)
+	if err != nil {
+		return err
+	}
+	status, err := ops.Start(o.Ops, log)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = status.Close() }() // a scrape may be running
+	exported := &leaderMetrics{}
+	status.Registry().MustRegister(exported)
+
+	return o.Remote.open(ctx, spec.Git{URL: o.Remote.Repo, Branch: o.Branch, SourceBranch: o.SourceBranch}, func(repo *rollout.Repo) error {
+		status.SetReady("controller", nil)
+		return whileLeading(ctx, elector, func(ctx context.Context) {
+			w := &watcher{o: o.rollout(), repo: repo, logf: logf(call), metrics: &metrics{}, cluster: o.Cluster}
+			exported.current.Store(w.metrics)
+			defer exported.current.Store(nil)
+			w.run(ctx)
+		})
+	})
+}
+
+// An election is what the controller needs of a lease.Elector.
+type election interface {
+	Run(ctx context.Context) error
+	Leads() bool
+}
+
+// leaderPoll is far less than the five seconds between one leader's end and the next one's start.
+const leaderPoll = 100 * time.Millisecond
+
+// whileLeading calls work whenever this process becomes the leader, and cancels it when that ends.
+// After ctx has ended, it releases the Lease only when work has returned.
+func whileLeading(ctx context.Context, e election, work func(context.Context)) error {
+	electing, resign := context.WithCancel(context.WithoutCancel(ctx))
+	ended := make(chan error, 1)
+	go func() { ended <- e.Run(electing) }()
+	await := func(leads bool) bool {
+		for ctx.Err() == nil && e.Leads() != leads {
+			select {
+			case <-ctx.Done():
+			case <-time.After(leaderPoll):
+			}
+		}
+		return ctx.Err() == nil
+	}
+	for await(true) {
+		term, cancel := context.WithCancel(ctx)
+		var worker sync.WaitGroup
+		worker.Go(func() { work(term) })
+		await(false)
+		cancel()
+		worker.Wait()
+	}
+	resign()
+	return <-ended
+}
+
+var gaugeLeader = fleetGauge("controller_leader", "1 while this controller is the leader.")
+
+// leaderMetrics exports the fleet's status only from the leader. That of a former one would be stale.
+type leaderMetrics struct{ current atomic.Pointer[metrics] }
+
+// Describe sends nothing, like that of metrics.
+func (*leaderMetrics) Describe(chan<- *prometheus.Desc) {}
+
+// Collect is called by scrapes.
+func (l *leaderMetrics) Collect(out chan<- prometheus.Metric) {
+	m := l.current.Load()
+	out <- prometheus.MustNewConstMetric(gaugeLeader, prometheus.GaugeValue, one(m != nil))
+	if m != nil {
+		m.Collect(out)
+	}
+}
