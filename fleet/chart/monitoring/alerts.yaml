@@ -203,6 +203,7 @@ groups:
           kube_horizontalpodautoscaler_status_desired_replicas{horizontalpodautoscaler=~"(keda-hpa-)?edge"}
             >= on (namespace, horizontalpodautoscaler) kube_horizontalpodautoscaler_spec_max_replicas
             and on (namespace) barrage_edge_connections
+            unless on (namespace, horizontalpodautoscaler) kube_horizontalpodautoscaler_spec_min_replicas == kube_horizontalpodautoscaler_spec_max_replicas
         for: 5m
         labels: {severity: warning}
         annotations:

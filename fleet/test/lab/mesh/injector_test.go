@@ -23,6 +23,7 @@ import (
 // result against the Pod Security level restricted.
 func TestInjectedPods(t *testing.T) {
 	m := startIstio(emptyWorld(t))
+	m.kubectl("", "create", "namespace", "flux-system")
 	for _, mode := range []string{"sidecar", "ambient"} {
 		m.installFleet(mode)
 		m.checkPods("fleet-"+mode, mode, "backup certificates controller core edge federation predictor")
