@@ -102,9 +102,9 @@ func backupConsequence(key string, was, is spec.Backup) string {
 	case key == "backup.cluster" && is.Cluster == "":
 		return "no more backups are taken, and the alert on their age ends; " + left
 	case key == "backup.cluster" && was.Cluster == "":
-		return "backups begin, and " + is.Cluster + " needs the Secret backup-tls"
+		return "backups begin, and " + is.Cluster + " needs the Secret backup-tls if you issue certificates by hand"
 	case key == "backup.cluster":
-		return fmt.Sprintf("backups and their alert move to %s, which needs the Secret backup-tls and the target; %s", is.Cluster, left)
+		return fmt.Sprintf("backups and their alert move to %s, which needs the target, and the Secret backup-tls if you issue certificates by hand; %s", is.Cluster, left)
 	case key == "backup.bucket", key == "backup.endpoint", key == "backup.claim", key == "backup.url_secret", key == "backup.storage" && was.Storage == 0:
 		return "new backups go to another target; " + left
 	case key == "backup.keep" && is.Keep < was.Keep:

@@ -59,7 +59,7 @@ predictor:
   # prometheus: http://prometheus.monitoring:9090
 
 # backup:                                     # without it, nothing has a copy outside the core nodes
-#   cluster: eu-1                             # takes them; it needs the Secret backup-tls, of the role backup
+#   cluster: eu-1                             # takes them
 #   every: 24h                                # everything
 #   settings_every: 1h                        # bans, policies, word lists and the audit log
 #   storage: 50GiB                            # a volume for the newest 7; or bucket: s3://BUCKET/PREFIX/

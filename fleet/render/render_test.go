@@ -66,7 +66,7 @@ func optional(t *testing.T) *spec.Fleet {
 	t.Helper()
 	return fleet(t,
 		"core:\n", "options: {service_monitor: true, istio: true}\ntracing: {share: 0.001, collector: 'http://collector.monitoring:4317', protocol: grpc}\nfederation: {webhooks: private}\npredictor: {mode: publish, autoscaler: keda, prometheus: 'http://prometheus.monitoring:9090'}\n"+
-			"secrets: {certificates: cert-manager, issuer: barrage, public_issuer: letsencrypt, decryption: sops-age}\n"+
+			"secrets: {certificates: cert-manager, issuer: barrage, issuer_kind: Issuer, public_issuer: letsencrypt, decryption: sops-age}\n"+
 			"flux: {images: true, policy: 1.x, pull: registry, webhook: hook, alerts: 'https://alerts.example.com/flux', alert_key: alerts}\ncore:\n",
 		"  per_pod: 20000\n", "  per_pod: 20000\n  jwks: https://login.example.com/keys\n",
 		`["wss://eu.example.com/v1/ws"]`, `["wss://eu.example.com/v1/ws", "https://eu.example.com/v1/wt"]`,

@@ -25,7 +25,7 @@ const defaultTTL = 365 * 24 * time.Hour
 func Command() *cli.Command {
 	return &cli.Command{
 		Name: "cert", Summary: "Create a cluster's certificate authority, and issue certificates",
-		About: "Anyone who has the CA's ca.key can create any identity. Do not put it on the servers.",
+		About: "Anyone who has the CA's ca.key can create any identity.\nKeep it only where certificates are issued.",
 		Commands: []*cli.Command{
 			{
 				Name: "init", Summary: "Create the certificate authority (CA) of a cluster",

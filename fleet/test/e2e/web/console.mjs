@@ -226,6 +226,7 @@ await run(async () => {
       "Capacity",
       "Drills",
       "Machines",
+      "Versions",
       "Placements",
       "Rooms",
     ]);

@@ -393,7 +393,7 @@ spec:
   duration: 720h
   issuerRef:
     group: cert-manager.io
-    kind: ClusterIssuer
+    kind: Issuer
     name: barrage
   privateKey:
     algorithm: ECDSA
