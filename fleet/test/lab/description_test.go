@@ -52,9 +52,11 @@ func version(tag, digest string) string {
 var pasted = regexp.MustCompile(`(?m)^ +<keys/.+>$`)
 
 // printed returns the YAML in a section of the fleet guide, with the reader's keys pasted in.
-func (f *fleet) printed(section string) string {
+func (f *fleet) printed(section string) string { return f.printedIn(fleetGuide, section) }
+
+func (f *fleet) printedIn(page, section string) string {
 	f.t.Helper()
-	_, text, _ := strings.Cut(f.text(fleetGuide), "# "+section+"\n")
+	_, text, _ := strings.Cut(f.text(page), "# "+section+"\n")
 	text, _, _ = strings.Cut(text, "\n##")
 	_, text, _ = strings.Cut(text, "```yaml\n")
 	text, _, found := strings.Cut(text, "```")

@@ -47,18 +47,23 @@ func testFleet(t *testing.T, state string, given supply) {
 		runSection(f.t, state, given, "client addresses", (*fleet).seesAddresses)
 		rollout.fails("health check failed")
 	})
-	section("bad versions", (*fleet).rollsBack)
+	section("bad version", (*fleet).rollsBack)
 	section("new description", func(f *fleet) { f.underLoad("a description through all waves, found by polling", f.describes) })
 	section("crowd", (*fleet).crowds)
 	section("announced event", (*fleet).announces)
 	section("forecast", (*fleet).foresees)
 	section("more nodes", (*fleet).grows)
 	section("region removed", (*fleet).dropsRegion)
-	section("new image", func(f *fleet) { f.underLoad("an image through all waves, by webhook", f.pushes) })
 	section("region added", (*fleet).addsRegion)
 	section("placement added", (*fleet).addsPlacement)
 	section("faults", (*fleet).suffers)
 	section("all volumes lost", (*fleet).recovers)
+	if section("controller installed", func(f *fleet) { f.underLoad("two branches and a controller", f.installsController) }) {
+		section("controller revert", func(f *fleet) { f.underLoad("a revert stops a rollout", f.revertsMerge) })
+		section("controller bad image", func(f *fleet) { f.underLoad("a bad image is rolled back", f.pushesBadImage) })
+		section("controller killed", func(f *fleet) { f.underLoad("an image through all waves, with a killed controller", f.pushesImage) })
+		section("controller merge", func(f *fleet) { f.underLoad("a merge with an object, disks and a placement", f.mergesChange) })
+	}
 	section("removal", (*fleet).removes)
 	section("last release", (*fleet).upgrades)
 }
@@ -114,18 +119,15 @@ func (f *fleet) install(changes ...string) {
 	f.sh(f.command("barrage fleet check"))
 }
 
-// rollsBack tries two more bad versions. Each rollout begins while the canary region is still
-// rolling back the previous one.
+// rollsBack tries a version that becomes ready. The command must not end before it is gone again.
 func (f *fleet) rollsBack() {
-	for _, bad := range []struct{ plant, evidence string }{
-		{"refuse-publishes", "publishes are refused"},
-		{"drop-connections", "connections end a minute"},
-	} {
-		f.underLoad("a version that is ready, and does "+bad.plant, func() {
-			tag := "2.0.0-" + bad.plant
-			f.rolls(version(tag, f.pack(f.planted, tag, "BARRAGE_PLANT="+bad.plant))).fails(bad.evidence)
-		})
-	}
+	f.underLoad("a version that is ready, and drops connections", func() {
+		digest := f.pack(f.planted, "2.0.0", "BARRAGE_PLANT=drop-connections")
+		f.rolls(version("2.0.0", digest)).fails("connections end a minute")
+		if strings.Contains(f.runningImages("eu"), digest) {
+			f.t.Error("the command has ended, but eu still runs the image")
+		}
+	})
 	f.step("the canary region is as it was", f.settled)
 }
 
@@ -162,6 +164,7 @@ func (f *fleet) explain() {
 	for _, r := range f.regions() {
 		_, _ = f.try("kubectl --context " + r + "-1 --request-timeout=10s get pods,kustomizations,hpa --all-namespaces") // try logs the output
 	}
+	_, _ = f.try("kubectl --context eu-1 --request-timeout=10s -n barrage logs -l app.kubernetes.io/name=controller --tail=40")
 }
 
 // strangers checks that a pod of another namespace has no access until its namespace has
@@ -255,7 +258,7 @@ func newFleet(t *testing.T, lab string) *fleet {
 		"2030-07-21T19:00Z", time.Now().Add(90 * time.Second).UTC().Format(time.RFC3339), "2030-07-21T22:00Z", time.Now().Add(time.Hour).UTC().Format(time.RFC3339),
 	}
 	var commands []typed
-	for _, page := range []string{fleetGuide, rolloutGuide, changeGuide, backupRunbook, restoreRunbook} {
+	for _, page := range []string{fleetGuide, rolloutGuide, changeGuide, backupRunbook, restoreRunbook, controllerGuide} {
 		commands = append(commands, readTutorial(t, page)...)
 	}
 	f := &fleet{harness: h, t: t, root: root, clients: 6, ended: map[string]bool{}, tutorial: tutorial{

@@ -274,24 +274,6 @@ func (f *fleet) hook() string {
 	return filepath.Join(f.harness.state, "git", "repositories", "fleet.git", "hooks", "post-receive")
 }
 
-// pushes pushes a new version to the registry, and waits until it has been rolled out
-// automatically. The fleet must be without us.
-func (f *fleet) pushes() {
-	f.t.Helper()
-	watch := f.background(f.command("barrage fleet rollout fleet/fleet.yaml --watch"))
-	defer watch.stop()
-	began, seen := time.Now(), f.applications()
-	f.pack(f.planted, "1.9.0")
-	f.sh(f.hook()) // as a registry with a webhook does
-	f.sh(`for second in $(seq 600); do
-  git fetch --quiet origin main && git log -1 --format=%s FETCH_HEAD | grep '1.9.0 runs everywhere and is healthy' && exit
-  sleep 1
-done
-exit 1`)
-	f.t.Logf("an image is everywhere %.0f s after it was pushed", time.Since(began).Seconds())
-	f.took(began, seen, "eu", "ap")
-}
-
 // applications records when all parts of a cluster had applied a commit.
 type applications struct {
 	mu sync.Mutex // guards at
