@@ -18,7 +18,7 @@ func TestPathsOnPagesExist(t *testing.T) {
 	for _, span := range spans(t) {
 		for word := range strings.FieldsSeq(span.text) {
 			path := repositoryPath.FindStringSubmatch(strings.TrimSuffix(word, "/..."))
-			if path == nil || path[1] == "fleet/fleet.yaml" { // that one is in the reader's repository
+			if path == nil || path[1] == "fleet/fleet.yaml" || path[1] == "fleet/paused" { // these are in the reader's repository
 				continue
 			}
 			paths++

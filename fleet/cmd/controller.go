@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/barrage-im/barrage/fleet/gitrepo"
 	"github.com/barrage-im/barrage/fleet/reach"
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/spec"
@@ -64,6 +65,11 @@ func (o *controllerFlags) Validate() error {
 func (o *controllerFlags) checkFiles() error {
 	if _, err := clientcmd.LoadFromFile(o.Kubeconfig); err != nil {
 		return fmt.Errorf("--kubeconfig: %w; barrage fleet authorize writes it", err)
+	}
+	if o.Remote.Sign != "" {
+		if err := gitrepo.CheckSigningKey(o.Remote.Sign); err != nil {
+			return fmt.Errorf("--sign: %w; use a private SSH key without a passphrase", err)
+		}
 	}
 	if o.TokenKey == "" {
 		return nil

@@ -64,7 +64,8 @@ func TestControllerExitsIfItCannotWork(t *testing.T) {
 		"are required":            nil,
 		"barrage fleet authorize": {"--kubeconfig", config + ".missing"},
 		"--token-key":             {"--kubeconfig", config, "--token-key", config},
-		"missing.git":             {"--kubeconfig", config},
+		"missing.git":             {"--kubeconfig", config, "--sign", gittest.Key(t)},
+		"without a passphrase":    {"--kubeconfig", config, "--sign", config},
 	} {
 		_, err := run(t, append([]string{
 			"controller", "--cluster=eu-1", "--branch=rendered", "--source-branch=main", "--repo=" + dir + "/missing.git", "--lease-namespace=barrage", "--lease-kubeconfig=" + config,

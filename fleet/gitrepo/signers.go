@@ -119,6 +119,9 @@ func payload(commit *object.Commit) (io.Reader, error) {
 	return encoded.Reader()
 }
 
+// CheckSigningKey returns an error unless a key file can sign commits without the program git.
+func CheckSigningKey(file string) error { return sign(&object.Commit{}, file) }
+
 func sign(commit *object.Commit, keyFile string) error {
 	text, err := os.ReadFile(keyFile)
 	if err != nil {
