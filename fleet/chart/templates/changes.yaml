@@ -37,10 +37,8 @@ a cluster, as in helm template and Argo CD, lookup finds nothing, so nothing is 
     {{- if $exists }}{{ $claims = append $claims $claim }}{{ end }}
   {{- else if and $exists (ne (dig "status" "phase" "" $claim) "Pending") }}
     {{- $members = prepend $members $node }}
-  {{- else }}
-    {{- range lookup "v1" "Pod" $namespace $node | dig "status" "conditions" list }}
-      {{- if and (eq .type "Ready") (eq .status "True") }}{{ $members = prepend $members $node }}{{ end }}
-    {{- end }}
+  {{- else if include "barrage.ready" (lookup "v1" "Pod" $namespace $node) }}
+    {{- $members = prepend $members $node }}
   {{- end }}
 {{- end }}
 {{- if $members }}
