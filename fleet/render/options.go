@@ -37,7 +37,7 @@ func (c *cluster) monitoring(running []part) (part, error) {
 // Clients' ports do, because edges must see the clients' addresses and connections
 // must outlive a proxy. Ports for callers outside any mesh do too.
 func (c *cluster) annotated(part string, direct []int, conf ...any) object {
-	a := object{"barrage.im/config": sum(conf...)}
+	a := object{ConfigAnnotation: sum(conf...)}
 	if c.f.Options.ServiceMonitor { // otherwise Prometheus would scrape every pod twice
 		for _, k := range []string{"scrape", "port", "path"} {
 			a["prometheus.io/"+k] = nil
