@@ -2,7 +2,7 @@
 // It is pure.
 //
 // A change has two halves. First, waves bring new versions and settings to the core nodes
-// and clusters that exist. They never change a quorum, so one commit can undo them. Then the
+// and clusters that exist. They never change a quorum, so the old files can undo them. Then the
 // fleet is reshaped: disks grow, nodes and clusters join, placements change, and other nodes leave.
 // Each of these steps follows from the repository and from what runs, so any process can
 // continue, also towards another description.

@@ -171,7 +171,7 @@ func TestReshapingRestartsNothing(t *testing.T) {
 	}
 }
 
-// The automatic rollback undoes waves with one commit, which is safe only for this reason.
+// The automatic rollback undoes waves by restoring files, which is safe only for this reason.
 func TestWavesKeepTheNodesAndDisks(t *testing.T) {
 	c := must(New(input("sha256:1", "sha256:2", "voters: 3", "voters: 1", "home: eu", "home: eu, storage: 30GiB", region, "", wave, "")))
 	if _, files := c.Waves(); !must(Read(files)).SameShape(c.have) {

@@ -151,7 +151,7 @@ func (r *runner) act(ctx context.Context, a *change.Action) (err error) {
 }
 
 // reshapeBack undoes a rollout that has changed nodes or disks, by a rollout of the description
-// before it. It returns false for other rollouts, which one commit can undo.
+// before it. It returns false for other rollouts, which the old files undo.
 func (o *rollbackFlags) reshapeBack(ctx context.Context, c *cli.Call, repo *rollout.Repo, rec *rollout.Record, why string) (bool, error) {
 	layout := func(commit string) (change.Layout, error) {
 		files, err := repo.Files(commit)

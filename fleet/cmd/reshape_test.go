@@ -123,7 +123,7 @@ func (k *running) rollBack() (err error) {
 	go func() {
 		defer close(ended)
 		for first := true; first || duringElection(err) && k.t.Context().Err() == nil; first = false {
-			_, err = k.run("rollback", "a mistake", "--tls", k.operator, "--every", "100ms")
+			_, err = k.run("rollback", "a mistake", "--tls", k.operator)
 		}
 	}()
 	k.t.Cleanup(func() { <-ended })

@@ -41,6 +41,11 @@ func (f *Fleet) admit(ctx context.Context, candidates []string, target map[strin
 			admitted = append(admitted, c)
 		}
 	}
+	for _, c := range slices.Sorted(maps.Keys(seen)) {
+		if why != "" && !seen[c].Known {
+			why += fmt.Sprintf("; %s is unknown: %s", c, seen[c].Why)
+		}
+	}
 	return admitted, why, nil
 }
 
