@@ -56,6 +56,9 @@ tests:
       - {series: 'barrage_edge_region_left{region="eu", pod="edge-1"}', values: '0x20 1x30 0x9'} # drained for half an hour
       - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="barrage", horizontalpodautoscaler="edge"}', values: '19x60'}
       - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="barrage", horizontalpodautoscaler="edge"}', values: '20x60'}
+      - {series: 'kube_horizontalpodautoscaler_spec_min_replicas{namespace="barrage", horizontalpodautoscaler="keda-hpa-edge"}', values: '6x60'} # a fixed number
+      - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="barrage", horizontalpodautoscaler="keda-hpa-edge"}', values: '6x60'}
+      - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="barrage", horizontalpodautoscaler="keda-hpa-edge"}', values: '6x60'}
       - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="other", horizontalpodautoscaler="edge"}', values: '3x60'}
       - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="other", horizontalpodautoscaler="edge"}', values: '3x60'}
       - {series: 'barrage_core_edges{region="eu"}', values: '2x20 stale 2x38'} # the region's only node restarts; no federation runs
@@ -183,6 +186,7 @@ tests:
       - {series: 'barrage_edge_connections{region="eu", namespace="barrage", pod="edge-2"}', values: '1000x30'}
       - {series: 'kube_horizontalpodautoscaler_status_desired_replicas{namespace="barrage", horizontalpodautoscaler="keda-hpa-edge"}', values: '20x30'}
       - {series: 'kube_horizontalpodautoscaler_spec_max_replicas{namespace="barrage", horizontalpodautoscaler="keda-hpa-edge"}', values: '20x30'}
+      - {series: 'kube_horizontalpodautoscaler_spec_min_replicas{namespace="barrage", horizontalpodautoscaler="keda-hpa-edge"}', values: '2x30'}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 10m
