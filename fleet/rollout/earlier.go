@@ -64,7 +64,7 @@ func (r *Repo) Revisions(commit string, folders []string) (list []string, err er
 // after returns the commits of the branch that are not in the history of a commit, the oldest first.
 func (r *Repo) after(commit string) (later []string) {
 	earlier := map[string]bool{commit: true}
-	for _, c := range r.log {
+	for _, c := range r.log() {
 		if !earlier[c.Hash] {
 			later = append(later, c.Hash)
 			continue

@@ -36,7 +36,7 @@ func (f *Fleet) admit(ctx context.Context, candidates []string, target map[strin
 		others := slices.DeleteFunc(slices.Concat(busy, admitted), func(other string) bool { return other == c })
 		slices.Sort(others)
 		if err := state.Check(c, slices.Compact(others)...); err != nil {
-			why = cmp.Or(why, fmt.Sprintf("the core nodes of %s wait: %v (for repairs: --ignore-quorum)", c, err))
+			why = cmp.Or(why, fmt.Sprintf("the core nodes of %s wait: %v (if that lasts, see docs/guide/rollouts.md#troubleshooting-a-rollout)", c, err))
 		} else {
 			admitted = append(admitted, c)
 		}

@@ -36,11 +36,11 @@ type RepoOptions struct {
 type Repo struct {
 	RepoOptions
 	git     *gitrepo.Clone
-	heads   map[string]string // by branch
-	signers *gitrepo.Signers  // nil without Signers
+	heads   map[string]string           // by branch
+	logs    map[string][]gitrepo.Commit // by branch, the newest first
+	signers *gitrepo.Signers            // nil without Signers
 
 	// Of Branch, the newest first.
-	log     []gitrepo.Commit
 	records []*Record
 	invalid error // why records cannot be read
 }
@@ -48,7 +48,7 @@ type Repo struct {
 // Open fetches a repository.
 func Open(ctx context.Context, clone *gitrepo.Clone, o RepoOptions) (*Repo, error) {
 	o.Source = cmp.Or(o.Source, o.Branch)
-	r := &Repo{RepoOptions: o, git: clone, heads: map[string]string{}}
+	r := &Repo{RepoOptions: o, git: clone, heads: map[string]string{}, logs: map[string][]gitrepo.Commit{}}
 	err := r.Fetch(ctx)
 	if errors.Is(err, gitrepo.ErrNoBranch) {
 		err = fmt.Errorf("%w; correct git.branch or git.source_branch, or push the rendered files there. "+
@@ -64,6 +64,8 @@ func (r *Repo) TwoBranches() bool { return r.Source != r.Branch }
 // Head is the newest commit of the clusters' branch.
 func (r *Repo) Head() string { return r.heads[r.Branch] }
 
+func (r *Repo) log() []gitrepo.Commit { return r.logs[r.Branch] }
+
 // Heads changes whenever one of the branches does.
 func (r *Repo) Heads() [2]string { return [2]string{r.Head(), r.heads[r.Source]} }
 
@@ -76,7 +78,7 @@ func (r *Repo) Fetch(ctx context.Context) error {
 		}
 		if !signers.Equal(r.signers) {
 			r.signers = signers
-			r.records, r.invalid = readRecords(r.log, r.trusted)
+			r.records, r.invalid = readRecords(r.log(), r.trusted)
 		}
 	}
 	for _, branch := range slices.Compact([]string{r.Branch, r.Source}) {
@@ -101,15 +103,17 @@ func (r *Repo) confirm(ctx context.Context) error {
 }
 
 func (r *Repo) setHead(branch, head string) error {
-	if branch == r.Branch && head != r.Head() {
-		log, err := r.git.Log(head)
-		if err != nil {
-			return err
-		}
-		r.log = log
+	if head == r.heads[branch] {
+		return nil
+	}
+	log, err := r.git.Log(head)
+	if err != nil {
+		return err
+	}
+	r.heads[branch], r.logs[branch] = head, log
+	if branch == r.Branch {
 		r.records, r.invalid = readRecords(log, r.trusted)
 	}
-	r.heads[branch] = head
 	return nil
 }
 

@@ -71,7 +71,7 @@ func progress(restored bool) string {
 
 // folders returns those of the clusters that a rollout has changed, in its order.
 func (b *Rollback) folders(rec *Record) (folders []string, err error) {
-	for _, commit := range slices.Backward(b.Repo.log) {
+	for _, commit := range slices.Backward(b.Repo.log()) {
 		if commit.Hash != rec.Done && !slices.ContainsFunc(rec.Moved, func(m Moved) bool { return m.Commit == commit.Hash }) {
 			continue
 		}

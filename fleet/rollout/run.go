@@ -131,12 +131,15 @@ func (j *Job) checkSource(ctx context.Context) error {
 
 // failedBefore returns an error if the last rollout of this description has failed.
 func (j *Job) failedBefore() error {
-	i := slices.IndexFunc(j.Repo.records, func(r *Record) bool { return (r.Version == j.Version || r.Title == j.Title) && j.owns(r) })
-	if i < 0 || !j.Repo.records[i].Failed || j.Again {
+	// A failure also counts if its signer's key has been removed since.
+	unverified, _ := readRecords(j.Repo.log(), func(string) bool { return true }) // only trusted commits must be valid
+	records := slices.Concat(j.Repo.records, unverified)
+	i := slices.IndexFunc(records, func(r *Record) bool { return (r.Version == j.Version || r.Title == j.Title) && j.owns(r) })
+	if i < 0 || !records[i].Failed || j.Again {
 		return nil
 	}
 	const remedy = "change the description, raise version.attempt, or try again with --again"
-	rec := j.Repo.records[i]
+	rec := records[i]
 	if rec.Reverting == "" {
 		return fmt.Errorf("%s has failed, and %w; %s:\n%s", rec.Title, ErrLevel, remedy, rec.Evidence)
 	}

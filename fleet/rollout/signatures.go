@@ -26,28 +26,53 @@ type unsignedChanges struct {
 
 func (r *Repo) unsigned(branch string) (u unsignedChanges, err error) {
 	u.since, u.head = r.heads[branch], r.heads[branch]
-	for n := 1; !r.trusted(u.since); n++ {
-		commit, err := r.git.Read(u.since)
+	if r.trusted(u.head) {
+		return u, nil
+	}
+	bases, err := r.newestSigned(branch)
+	for i, base := range bases {
+		if i == 0 || len(r.records) > 0 && slices.Contains(r.after(u.since), r.records[0].Newest) {
+			u.since = base // a rollback builds on the side that has the rollout
+		}
+		names, err := r.git.Changed(base, u.head)
 		if err != nil {
 			return u, err
 		}
-		if u.since = commit.Parent(); u.since == "" || n == gitrepo.MaxHistory {
-			return u, fmt.Errorf("%w: none of the newest %d commits of %s is signed by a key of the signers; review them (git log), then sign one on top (git commit --allow-empty -S)", ErrUnsigned, n, branch)
-		}
+		u.names = append(u.names, slices.DeleteFunc(names, func(name string) bool {
+			return name == Description && branch == r.Source && r.minorChange(base, u.head)
+		})...)
 	}
-	if u.since == u.head {
-		return u, nil
-	}
-	u.names, err = r.git.Changed(u.since, u.head)
-	u.names = slices.DeleteFunc(u.names, func(name string) bool {
-		if name != Description || branch != r.Source {
-			return false
-		}
-		before, errBefore := r.Show(u.since, name)
-		after, errAfter := r.Show(u.head, name)
-		return errBefore == nil && errAfter == nil && r.Minor(before, after)
-	})
 	return u, err
+}
+
+// newestSigned returns the signed commits of a branch that no other signed commit follows. Behind
+// an unsigned merge there can be several, and its author must not choose the one that counts.
+func (r *Repo) newestSigned(branch string) (commits []string, err error) {
+	approved, open := map[string]bool{}, map[string]bool{} // open: parents of unsigned commits
+	log := r.logs[branch]
+	for _, c := range log {
+		delete(open, c.Hash)
+		if !approved[c.Hash] && r.trusted(c.Hash) {
+			commits, approved[c.Hash] = append(commits, c.Hash), true
+		}
+		for _, parent := range c.Parents {
+			if approved[c.Hash] {
+				approved[parent] = true
+			} else {
+				open[parent] = true
+			}
+		}
+	}
+	if len(commits) == 0 || len(open) > 0 {
+		return nil, fmt.Errorf("%w: none of the newest %d commits of %s is signed by a key of the signers; review them (git log), then sign one on top (git commit --allow-empty -S)", ErrUnsigned, len(log), branch)
+	}
+	return commits, nil
+}
+
+func (r *Repo) minorChange(from, to string) bool {
+	before, errBefore := r.Show(from, Description)
+	after, errAfter := r.Show(to, Description)
+	return errBefore == nil && errAfter == nil && r.Minor(before, after)
 }
 
 // refuse returns ErrUnsigned if a file or folder is among the changes.
@@ -70,5 +95,5 @@ func (u unsignedChanges) refuse(clone *gitrepo.Clone, path string) error {
 // hidden reports whether Flux may reject the branch, because an unsigned commit has followed this signed one.
 func (r *Repo) hidden(commit string) bool {
 	ours, err := r.git.Read(commit)
-	return err == nil && ours.Signed && (!r.log[0].Signed || !r.trusted(r.Head()))
+	return err == nil && ours.Signed && (!r.log()[0].Signed || !r.trusted(r.Head()))
 }

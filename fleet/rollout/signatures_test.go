@@ -114,4 +114,22 @@ func TestUnsignedCommitsDoNotStopRollback(t *testing.T) {
 	if err := j.Run(t.Context()); !errors.Is(err, ErrReverted) {
 		t.Error(err)
 	}
+
+	newKey := gittest.Key(t)
+	byHand(t, url, "README.md", "the key was replaced", newKey)
+	j.Repo = signing(t, url, "main", newKey)
+	if _, err := j.Step(t.Context()); !errors.Is(err, ErrReverted) {
+		t.Errorf("the failed version after a change of keys: %v", err)
+	}
+}
+
+func TestUnsignedMergeCannotReviveOldDescription(t *testing.T) {
+	need.Tier(t, need.Slow)
+	key, url := gittest.Key(t), remote(t)
+	old, newest := byHand(t, url, Description, "name: old", key), byHand(t, url, Description, "name: new", key)
+	for tree, refusal := range map[string]string{old: Description, newest: ""} {
+		gittest.Git(t, url, "update-ref", "refs/heads/main", gittest.Git(t, url, "commit-tree", "-m", "merge", "-p", old, "-p", newest, tree+"^{tree}"))
+		_, err := signing(t, url, "main", key).Wanted()
+		wantUnsigned(t, err, refusal)
+	}
 }

@@ -89,7 +89,7 @@ func (r *Repo) CheckUpToDate(ctx context.Context, text []byte, dir string) error
 		return nil //nolint:nilerr // there is no change to undo
 	}
 	newest, err := r.git.LastChange(r.Head(), Description)
-	if err == nil && gitrepo.CheckedOut(ctx, dir, r.log[len(r.log)-1].Hash) && !gitrepo.CheckedOut(ctx, dir, newest.Hash) {
+	if err == nil && gitrepo.CheckedOut(ctx, dir, r.log()[len(r.log())-1].Hash) && !gitrepo.CheckedOut(ctx, dir, newest.Hash) {
 		err = fmt.Errorf("%w (%s)", ErrOutdated, short(newest.Hash))
 	}
 	return err
