@@ -38,6 +38,9 @@ func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
 		if newest.Reverted != "" {
 			return fmt.Errorf("%s was already rolled back by %s; to run an older version, change the description and roll it out", newest.Title, newest.Reverted[:12])
 		}
+		if err := checkNotMoved(repo, newest); err != nil {
+			return err
+		}
 		if reshaped, err := o.reshapeBack(ctx, c, repo, newest, why); reshaped || err != nil {
 			return err
 		}
@@ -56,6 +59,16 @@ func rollback(ctx context.Context, c *cli.Call, o *rollbackFlags) error {
 		return c.Printf(map[string]any{"commit": commit, "version": newest.Title, "waves": waves, "complete": !records[0].UnderWay()},
 			"%s was rolled back from %d waves by %s", newest.Title, waves, commit[:12])
 	})
+}
+
+// checkNotMoved refuses old files that would send Flux to its former branch, which sends it back here.
+func checkNotMoved(repo *rollout.Repo, rec *rollout.Record) error {
+	text, _ := repo.Show(repo.Head(), rollout.Description) // without a valid one, there is nothing to compare
+	now, invalid := spec.Parse(rollout.Description, text)
+	if was, err := spec.Parse(rollout.Description, repo.Describing(rec)); err == nil && (was.Git.Branch != repo.Branch || invalid == nil && (was.Git.URL != now.Git.URL || was.Git.Branch != now.Git.Branch)) {
+		return fmt.Errorf("%s was rolled out before the fleet moved to this branch, so its files cannot be restored; describe the earlier version, and roll that out", rec.Title)
+	}
+	return nil
 }
 
 // restore runs a rollback in the clusters that the repository has, which the description may add to or lack.

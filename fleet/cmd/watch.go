@@ -131,6 +131,8 @@ func (w *watcher) report(ctx context.Context, waits string, err error) (s fleetS
 	var updated time.Time
 	if records, _ := w.repo.Rollouts(); len(records) > 0 { // the step reports the error
 		s.newest, updated = records[0], records[0].Updated
+		// With one branch, the rollback has also reverted the description, so nobody would hear of it.
+		s.rejected = s.rejected || !w.repo.TwoBranches() && s.newest.Failed && time.Since(updated) < time.Hour
 	}
 	if s.paused || !s.newest.UnderWay() && (waits == "" || w.idle.IsZero()) {
 		w.idle = time.Now()

@@ -84,7 +84,7 @@ func TestWatch(t *testing.T) {
 	}
 	for _, want := range []string{
 		`barrage_fleet_cluster_known{cluster="eu-1",region="eu"} 1`, `barrage_fleet_replicas_ready{cluster="us-1",region="us",workload="edge"} 2`,
-		`barrage_fleet_rollout_state{state="brought back"} 1`, `barrage_fleet_rollouts_paused 0`,
+		`barrage_fleet_rollout_state{state="brought back"} 1`, `barrage_fleet_rollouts_paused 0`, `barrage_fleet_rollout_rejected 1`,
 	} {
 		if !strings.Contains(string(page), want) {
 			t.Errorf("without %s", want)
@@ -119,6 +119,16 @@ func TestPauseResumeAndRollBackByCommand(t *testing.T) {
 	if _, err := w.run("rollback"); err == nil || !strings.Contains(err.Error(), "REASON") {
 		t.Errorf("without a reason: %v", err)
 	}
+	unmigrated, text := w.head(), w.text()
+	if _, err := w.run("migrate"); err != nil {
+		t.Fatal(err)
+	}
+	w.save(w.show(rollout.Description))
+	if _, err := w.run("rollback", "it is ugly"); err == nil || !strings.Contains(err.Error(), "before the fleet moved") {
+		t.Errorf("across a migration: %v", err)
+	}
+	gittest.Git(t, w.remote, "update-ref", "refs/heads/main", unmigrated)
+	w.save(text)
 	if out, err := w.run("rollback", "it is ugly"); err != nil || !strings.Contains(out, "1.5.0 was rolled back from 3 waves") {
 		t.Errorf("%s %v", out, err)
 	}
