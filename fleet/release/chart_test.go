@@ -2,6 +2,7 @@ package main
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +26,16 @@ func TestPackedChartObjectsAndVersion(t *testing.T) {
 		return out
 	}
 	run("lint", "--strict", packed)
-	if run("template", packed, "--set=image.tag=") != run("template", "../chart", "--set=image.tag=1.2.3-rc.1") {
+	// An annotation has a hash of the chart's version, so the source needs the same one.
+	byHelm := t.TempDir()
+	if _, err := command(t.Context(), "", helm, "package", "../chart", "--version=1.2.3-rc.1", "--app-version=1.2.3-rc.1", "--destination="+byHelm); err != nil {
+		t.Fatal(err)
+	}
+	objects := run("template", packed, "--set=image.tag=")
+	if !strings.Contains(objects, ":1.2.3-rc.1") {
+		t.Error("the image does not have the chart's version")
+	}
+	if objects != run("template", filepath.Join(byHelm, filepath.Base(packed)), "--set=image.tag=") {
 		t.Error("the packed chart gives other objects than its source")
 	}
 }
