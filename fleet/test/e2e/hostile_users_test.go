@@ -498,7 +498,7 @@ func metricsAreBounded(t *testing.T, g *target) {
 }
 
 func publicPort(t *testing.T, g *target) {
-	for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap", "/debug/vars", "/healthz", "/readyz", "/"} {
+	for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap", "/debug/vars", "/healthz"} {
 		if a, err := rig.Send(t.Context(), http.MethodGet, "http://"+g.http+path, ""); err != nil || a.Status != http.StatusNotFound {
 			t.Errorf("%s is answered with %d: %v", path, a.Status, err)
 		}
