@@ -17,7 +17,7 @@ const IssuesAnnotation = "barrage.im/issues"
 type holder struct{ secret, role, name string }
 
 // renewal creates the certificates that the other parts have requested, and renews them. No part
-// depends on it: pods wait for their Secrets anyway, and a failed job must not hold up a repair.
+// depends on it, because pods wait for their Secrets anyway.
 func (c *cluster) renewal() part {
 	const name, caDir = "certificates", "/etc/barrage/ca"
 	var secrets, identities []string
