@@ -36,6 +36,10 @@ func (c *cluster) federation() part {
 	p.objects = append(p.objects, c.service("federation", "federation", own, corev1.ServiceSpec{Ports: admin.servicePorts()}))
 	// The waves are not in the configuration, so that a new region restarts no pod.
 	p.objects = append(p.objects, object{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": "waves"}, "data": object{"waves": c.f.WaveOrder}})
+	var direct []int
+	if !c.consoleInMesh() {
+		direct = []int{process.port("listen")}
+	}
 	pod := c.balancedPod(corev1.Container{Name: "federation", Ports: admin.containerPorts()}, 0)
 	if c.f.Federation.Webhooks != "" {
 		mount(&pod, "webhooks", "federation-webhooks", "/etc/barrage/webhooks")
@@ -47,7 +51,7 @@ func (c *cluster) federation() part {
 		admit("federation", networkingv1.NetworkPolicyIngressRule{From: callers(own, "barrage.im/ingress"), Ports: admin.policyPorts()}),
 		patch{"Deployment", "federation", made("apps/v1", "Deployment", "federation", object{
 			"replicas": c.f.Federation.Replicas,
-			"template": object{"metadata": c.annotated("federation", []int{spec.OpsPort}, process.confWithout("core"), process.files), "spec": process.pod(pod)},
+			"template": object{"metadata": c.annotated("federation", append(direct, spec.OpsPort), process.confWithout("core"), process.files), "spec": process.pod(pod)},
 		})},
 	)
 	return p

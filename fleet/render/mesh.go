@@ -68,11 +68,17 @@ func (c *cluster) directServices() []string {
 	if !c.apiInMesh() {
 		services = append(services, "edge-api")
 	}
+	if c.f.Federation.Replicas > 0 && !c.consoleInMesh() {
+		services = append(services, "federation")
+	}
 	if c.f.Predictor.Mode != spec.Off && c.f.Federation.Replicas > 0 {
 		services = append(services, eventsService, forecastService)
 	}
 	return services
 }
+
+// consoleInMesh reports whether the console's callers can use the mesh's TLS. A load balancer cannot.
+func (c *cluster) consoleInMesh() bool { return c.f.Service(c.c, "federation").Type == spec.ClusterIP }
 
 // authenticate requires the mesh's TLS on all but the direct ports of a part.
 func (c *cluster) authenticate(part string) object {
@@ -95,7 +101,7 @@ func (c *cluster) authorize(part string) object {
 	}
 	rules := list{to(c.direct[part]...)}
 	switch api := c.edgeProcess().port("listen.api"); {
-	case part == "federation":
+	case part == "federation" && c.consoleInMesh():
 		rules = append(rules, to(c.federationProcess().port("listen")))
 	case part == "edge" && api > 0 && c.apiInMesh():
 		rules = append(rules, to(api))

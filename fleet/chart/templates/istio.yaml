@@ -6,6 +6,7 @@
 {{- if eq .part "edge" }}
   {{- ternary "8080,8081," "8443,8444," (empty $v.edge.tlsSecret) }}
   {{- if and $v.edge.api.enabled (ne $v.edge.api.service.type "ClusterIP") }}8070,{{ end }}
+{{- else if and (eq .part "federation") (ne $v.federation.service.type "ClusterIP") }}8070,
 {{- end }}8090
 {{- if and (eq .part "predictor") (eq $v.predictor.autoscaler "adapter") }},10250{{ end }}
 {{- end }}
@@ -31,6 +32,7 @@ annotations:
 {{- $v := .Values }}
 {{- $name := include "barrage.name" . }}
 {{- $apiInMesh := eq $v.edge.api.service.type "ClusterIP" }}
+{{- $consoleInMesh := eq $v.federation.service.type "ClusterIP" }}
 {{- range $part, $runs := dict "core" true "edge" true "federation" $v.federation.replicas "predictor" $v.predictor.enabled }}
 {{- if $runs }}
 {{- $this := dict "root" $ "part" $part }}
@@ -55,7 +57,7 @@ spec:
   action: ALLOW
   rules:
     - to: [{operation: {ports: {{ toJson $open }}}}]
-    {{- if or (eq $part "federation") (and (eq $part "edge") $v.edge.api.enabled $apiInMesh) }}
+    {{- if or (and (eq $part "federation") $consoleInMesh) (and (eq $part "edge") $v.edge.api.enabled $apiInMesh) }}
     - to: [{operation: {ports: ["8070"]}}]
     {{- else if and (eq $part "predictor") (eq $v.predictor.autoscaler "keda") }}
     - to: [{operation: {ports: ["8071"]}}]
@@ -90,7 +92,7 @@ spec:
 {{- end }}
 
 {{- $forecasts := and $v.predictor.enabled $v.federation.replicas }}
-{{- range $service, $direct := dict "core" true "edge" true "edge-ops" true "edge-api" (and $v.edge.api.enabled (not $apiInMesh)) "federation-ops" $forecasts "predictor-ops" $forecasts }}
+{{- range $service, $direct := dict "core" true "edge" true "edge-ops" true "edge-api" (and $v.edge.api.enabled (not $apiInMesh)) "federation" (and $v.federation.replicas (not $consoleInMesh)) "federation-ops" $forecasts "predictor-ops" $forecasts }}
 {{- if $direct }}
 ---
 apiVersion: networking.istio.io/v1
