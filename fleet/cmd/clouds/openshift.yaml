@@ -3,5 +3,5 @@ flux: {existing: true}
 patches:
   - target: {kind: Deployment|StatefulSet|Job}
     patch: {spec: {template: {spec: {securityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}}}}}
-  - target: {kind: CronJob}
+  - target: {kind: CronJob} # remove this patch if the cluster neither renews certificates nor takes backups
     patch: {spec: {jobTemplate: {spec: {template: {spec: {securityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}}}}}}}
