@@ -53,6 +53,7 @@ edge:
   minReplicas: 2
   maxReplicas: 10
   autoscaling: true # false: always minReplicas
+  externalAutoscaler: false # true, with autoscaling false: your own autoscaler sets the number
   perPod: 20000 # connections that one edge is meant to carry; it accepts twice as many
   resources:
     requests: {cpu: 500m, memory: 512Mi}

@@ -14,6 +14,8 @@
   {{- fail (printf "names would begin with %q; set fullnameOverride to at most 35 lower-case letters, digits and hyphens, with a letter first" $name) }}
 {{- else if and $e.autoscaling (gt (int $e.minReplicas) (int $e.maxReplicas)) }}
   {{- fail "edge.minReplicas is above edge.maxReplicas; raise edge.maxReplicas" }}
+{{- else if and $e.autoscaling $e.externalAutoscaler }}
+  {{- fail "two autoscalers would scale the edges; set edge.autoscaling to false, or remove edge.externalAutoscaler" }}
 {{- else if and $e.quic.enabled (not $e.tlsSecret) }}
   {{- fail "QUIC needs a certificate; set edge.tlsSecret" }}
 {{- else if and (not $e.quic.enabled) (regexMatch `"(quic|https):` (toJson $e.endpoints)) }}

@@ -121,7 +121,7 @@ it, until server-side apply has given the field to the autoscaler.
   {{- range list $name (print "keda-hpa-" $name) }}
     {{- if lookup "autoscaling/v2" "HorizontalPodAutoscaler" $.Release.Namespace . }}{{ $scaled = true }}{{ end }}
   {{- end }}
-  {{- $written := or (not $scaled) (dig "metadata" "annotations" "barrage.im/replicas" "" .) }}
+  {{- $written := or (not $scaled) $.Values.edge.externalAutoscaler (dig "metadata" "annotations" "barrage.im/replicas" "" .) }}
   {{- range .metadata.managedFields }}
     {{- if and (hasPrefix "helm" .manager) (eq .operation "Apply") }}{{ $written = hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}{{ end }}
   {{- end }}

@@ -22,6 +22,8 @@ const (
 	claims     = "/api/v1/namespaces/chat/persistentvolumeclaims/"
 	coreClaim  = claims + "data-barrage-core-"
 	corePod    = "/api/v1/namespaces/chat/pods/barrage-core-"
+	edges      = "/apis/apps/v1/namespaces/chat/deployments/barrage-edge"
+	scalers    = "/apis/autoscaling/v2/namespaces/chat/horizontalpodautoscalers"
 	metricsAPI = "/apis/apiregistration.k8s.io/v1/apiservices/v1beta1.external.metrics.k8s.io"
 )
 
@@ -45,7 +47,8 @@ func installed(t *testing.T, rendered string) cluster {
 	c := cluster{
 		"/version": {"major": "1", "minor": "33", "gitVersion": "v1.33.0"}, "/api": {"versions": []string{"v1"}},
 		coreSet: all["StatefulSet/barrage-core"], claims + "barrage-backups": all["PersistentVolumeClaim/barrage-backups"],
-		metricsAPI: all["APIService/v1beta1.external.metrics.k8s.io"],
+		metricsAPI: all["APIService/v1beta1.external.metrics.k8s.io"], edges: all["Deployment/barrage-edge"],
+		scalers: {"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscalerList", "items": []any{all["HorizontalPodAutoscaler/barrage-edge"]}},
 	}
 	resources := map[string][]any{}
 	all["Pod"] = object{"apiVersion": "v1", "kind": "Pod"}
@@ -90,6 +93,11 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 	unbound := set("status phase", "Pending", coreClaim+"1", coreClaim+"2")
 	enlarged := set("spec resources requests storage", "1Ti", coreClaim+"0", coreClaim+"1", coreClaim+"2")
 	down := func(i string) func(cluster) { return set("status conditions", []any{}, corePod+i) }
+	updated := func(n int) func(cluster) { return set("status", object{"replicas": 3, "updatedReplicas": n}, edges) }
+	scaler := func(target string) func(cluster) {
+		return set("items", []any{object{"metadata": object{"name": "mine"}, "spec": object{"scaleTargetRef": object{"name": target}}}}, scalers)
+	}
+	const fixed = "predictor.autoscaler=none,edge.autoscaling=false"
 	noSet := func(c cluster) { delete(c, coreSet) }
 	for name, c := range map[string]struct {
 		before       steps
@@ -98,9 +106,17 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 		"first installation": {steps{noSet, func(c cluster) {
 			c[coreClaim+"0"], c[coreClaim+"1"], c[coreClaim+"2"], c[metricsAPI] = nil, nil, nil, nil
 		}}, "core.shards=4", ""},
-		"more":                       {nil, "core.replicas=5", ""},
+		"more":                       {steps{updated(3)}, "core.replicas=5", ""},
 		"more, and another change":   {nil, "core.replicas=5,edge.config.typo=1", "change only that value"},
 		"many more":                  {nil, "core.replicas=7", "first raise core.replicas to 5"},
+		"more, one down":             {steps{down("2")}, "core.replicas=5", "barrage-core-2 is not ready"},
+		"more, edges stuck":          {steps{updated(1)}, "core.replicas=5", "barrage-edge still has old pods"},
+		"fixed edges":                {nil, fixed, ""},
+		"fixed, but scaled":          {steps{scaler("barrage-edge")}, fixed, "set edge.externalAutoscaler"},
+		"fixed, a neighbour scaled":  {steps{scaler("shop")}, fixed, ""},
+		"scaled externally":          {steps{scaler("barrage-edge")}, fixed + ",edge.externalAutoscaler=true", ""},
+		"scaled twice":               {nil, "edge.externalAutoscaler=true", "set edge.autoscaling to false"},
+		"restart of orphans":         {steps{noSet, down("0")}, "image.tag=1.0.1", "barrage-core-0 is not ready"},
 		"restart, one down":          {steps{down("0")}, "image.tag=1.0.1", "barrage-core-0 is not ready"},
 		"restart, overridden":        {steps{down("0")}, "image.tag=1.0.1,core.ignoreQuorum=true", ""},
 		"restart, the first is down": {steps{down("2")}, "image.tag=1.0.1", ""},

@@ -32,3 +32,11 @@ func TestServiceFieldsArePassedOn(t *testing.T) {
 		}
 	}
 }
+
+func TestExternalAutoscalerIsTheOnlyOne(t *testing.T) {
+	need.Tier(t, need.Slow)
+	all := objects(t, template(t, "edge: {autoscaling: false, externalAutoscaler: true}"))
+	if hpa, n := all["HorizontalPodAutoscaler/barrage-edge"], at(all["Deployment/barrage-edge"], "spec", "replicas"); hpa != nil || n != nil {
+		t.Errorf("the replicas %v, and the autoscaler %v", n, hpa)
+	}
+}
