@@ -41,7 +41,7 @@ spec:
   advanced:
     horizontalPodAutoscalerConfig:
       {{- include "barrage.behavior" . | nindent 6 }}
-{{- else if not $e.externalAutoscaler }}
+{{- else if not (include "barrage.edge.scaledExternally" .) }}
 {{- /* It also sets a fixed number: Kubernetes would reset the replicas to 1 when they leave the Deployment. */}}
 {{- /* Without the annotation, KEDA would refuse the ScaledObject that replaces this object. */}}
 apiVersion: autoscaling/v2

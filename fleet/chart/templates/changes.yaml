@@ -77,14 +77,6 @@ a cluster, as in helm template and Argo CD, lookup finds nothing, so nothing is 
 
 {{- if not $core.ignoreQuorum }}{{ include "barrage.checkQuorum" (dict "root" $ "set" $set) }}{{ end }}
 
-{{- if not (or .Values.edge.autoscaling .Values.edge.externalAutoscaler) }}
-  {{- range (lookup "autoscaling/v2" "HorizontalPodAutoscaler" $namespace "").items }}
-    {{- if and (eq .spec.scaleTargetRef.name (print $name "-edge")) (ne (dig "metadata" "labels" "barrage.im/release" "" .) $name) }}
-      {{- fail (printf "the autoscaler %s scales the edges, but the chart would hold them at edge.minReplicas; set edge.externalAutoscaler to true, or delete that autoscaler" .metadata.name) }}
-    {{- end }}
-  {{- end }}
-{{- end }}
-
 {{- $backup := .Values.backup | default dict }}
 {{- with and $backup.storage (lookup "v1" "PersistentVolumeClaim" $namespace (print $name "-backups")) }}
   {{- $class := .spec.storageClassName | default "" }}

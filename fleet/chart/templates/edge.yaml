@@ -110,6 +110,17 @@ volumes: # of a signing key, only the public half is mounted
   {{- end }}
 {{- end }}
 
+{{/* Not empty if the user's own autoscaler scales the edges. KEDA copies the chart's labels to its HPA. */}}
+{{- define "barrage.edge.scaledExternally" }}
+{{- $name := include "barrage.name" . }}
+{{- if .Values.edge.externalAutoscaler }}true
+{{- else if not .Values.edge.autoscaling }}
+  {{- range (lookup "autoscaling/v2" "HorizontalPodAutoscaler" .Release.Namespace "").items }}
+    {{- if and (eq .spec.scaleTargetRef.name (print $name "-edge")) (ne (dig "metadata" "labels" "barrage.im/release" "" .) $name) }}true{{ end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{/*
 The running number of edges, if leaving it out would reset it to 1. That is so if an earlier chart wrote
 it, until server-side apply has given the field to the autoscaler.
@@ -121,7 +132,7 @@ it, until server-side apply has given the field to the autoscaler.
   {{- range list $name (print "keda-hpa-" $name) }}
     {{- if lookup "autoscaling/v2" "HorizontalPodAutoscaler" $.Release.Namespace . }}{{ $scaled = true }}{{ end }}
   {{- end }}
-  {{- $written := or (not $scaled) $.Values.edge.externalAutoscaler (dig "metadata" "annotations" "barrage.im/replicas" "" .) }}
+  {{- $written := or (not $scaled) (include "barrage.edge.scaledExternally" $) (dig "metadata" "annotations" "barrage.im/replicas" "" .) }}
   {{- range .metadata.managedFields }}
     {{- if and (hasPrefix "helm" .manager) (eq .operation "Apply") }}{{ $written = hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}{{ end }}
   {{- end }}

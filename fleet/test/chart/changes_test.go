@@ -112,7 +112,7 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 		"more, one down":             {steps{down("2")}, "core.replicas=5", "barrage-core-2 is not ready"},
 		"more, edges stuck":          {steps{updated(1)}, "core.replicas=5", "barrage-edge still has old pods"},
 		"fixed edges":                {nil, fixed, ""},
-		"fixed, but scaled":          {steps{scaler("barrage-edge")}, fixed, "set edge.externalAutoscaler"},
+		"scaled externally, found":   {steps{scaler("barrage-edge")}, fixed, ""},
 		"fixed, a neighbour scaled":  {steps{scaler("shop")}, fixed, ""},
 		"scaled externally":          {steps{scaler("barrage-edge")}, fixed + ",edge.externalAutoscaler=true", ""},
 		"scaled twice":               {nil, "edge.externalAutoscaler=true", "set edge.autoscaling to false"},
@@ -153,9 +153,12 @@ func TestChangesAreComparedWithWhatRuns(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Setenv("KUBECACHEDIR", t.TempDir())
-			_, err := helm(t, values, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig="+kubeconfig, "--set="+c.set)
+			out, err := helm(t, values, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kubeconfig="+kubeconfig, "--set="+c.set)
 			if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 				t.Errorf("%v; want %q", err, c.refusal)
+			}
+			if own := objects(t, out)["HorizontalPodAutoscaler/barrage-edge"] != nil; err == nil && own == strings.HasPrefix(name, "scaled externally") {
+				t.Errorf("the chart has its own autoscaler: %t", own)
 			}
 		})
 	}
