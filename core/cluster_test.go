@@ -55,7 +55,7 @@ const roomShards = 2
 // startCluster starts n nodes. They elect quickly, so on a busy machine a leader may change at any time.
 func startCluster(t testing.TB, n int) *cluster {
 	t.Helper()
-	return startWithHeartbeat(t, n, 300*time.Millisecond)
+	return startWithHeartbeat(t, n, quickHeartbeat)
 }
 
 // startSteadyCluster starts n nodes whose leaders stay even on a busy machine. Each election takes seconds.

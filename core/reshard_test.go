@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -79,7 +79,7 @@ func steps(state *rpc.ControlState) (all []string) {
 // settle waits until all placements are as they were set, and all running nodes know it.
 func (c *cluster) settle() (state *rpc.ControlState) {
 	c.t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+	await.Success(c.t, "the placements settle", func() error {
 		state = c.newest()
 		behind := slices.ContainsFunc(c.nodes, func(n *node) bool {
 			if n.Core == nil || shards.NodeOf(state, n.Node()) == nil {
@@ -88,12 +88,12 @@ func (c *cluster) settle() (state *rpc.ControlState) {
 			own, _ := n.State()
 			return own.GetVersion() < state.GetVersion()
 		})
-		if left := steps(state); len(left) == 0 && !behind {
-			return state
-		} else if time.Now().After(end) {
-			c.t.Fatalf("the placements have not settled: %s", strings.Join(left, "; "))
+		if left := steps(state); len(left) > 0 || behind {
+			return fmt.Errorf("steps left: %q; a node has an older state: %t", left, behind)
 		}
-	}
+		return nil
+	})
+	return state
 }
 
 // say publishes texts through a node, and waits until they are acknowledged. No reshard may be under way.
