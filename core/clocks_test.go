@@ -109,6 +109,37 @@ func TestClocksCatchUpAfterLongDowntime(t *testing.T) {
 	}
 }
 
+// An edge learns of a leap only from its next response. Until then, its deadlines are in the old time.
+func TestDeadlinesMoveWithALeapOfTime(t *testing.T) {
+	const minute = 60_000
+	c := startCluster(t, 1)
+	e := c.attach(c.nodes[0], 7, 1)
+	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
+	before := e.shardTime(room, "k1").UnixMilli()
+	after := before + 60*minute
+	c.nodes[0].Shard(1).LearnTime(after)
+	eventually(t, "the new time advances", func() bool { ms, _ := c.nodes[0].ShardTime(1); return ms > after })
+	for name, test := range map[string]struct {
+		deadline int64
+		want     protocol.Code
+	}{
+		"old":        {before + minute, protocol.OK},
+		"old-passed": {before - minute, protocol.Expired},
+		"new":        {after + minute, protocol.OK},
+		"new-passed": {after, protocol.Expired},
+		"none":       {0, protocol.OK},
+	} {
+		e.send(publishCommand(t, room, "ann", name, "hello", test.deadline),
+			moderateCommand(t, &rpc.Moderate{Room: room, Actor: "mod", Rank: 2, Action: "mute", User: name, DeadlineMs: test.deadline}))
+		results := e.published()
+		for i, r := range results[len(results)-2:] {
+			if got := protocol.Code(r.GetCode()); got != test.want {
+				t.Errorf("%s, command %d: got %s, want %s", name, i, got, test.want)
+			}
+		}
+	}
+}
+
 // An edge knows the shard's time before it sends anything, and receives it with every response. Core's time of day does
 // not matter.
 func TestEdgesReceiveTheShardsTime(t *testing.T) {

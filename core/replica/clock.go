@@ -36,6 +36,9 @@ const (
 	// leap is how far a leader's time may move at once without a special entry in the log. It is much shorter than
 	// any lease.
 	leap = time.Second
+	// leapSpreads is how long edges may still use the time from before a leap. They learn the new one when they
+	// renew their leases, at the latest.
+	leapSpreads = time.Minute
 	// maxShardTime bounds a shard's time, in milliseconds. The state machines have the same limit.
 	maxShardTime = 1 << 50
 )
@@ -50,9 +53,23 @@ type shardClock struct {
 	known    bool       // false until the shard has its first entry
 	sure     bool       // whether the clock includes the time during which this node was down: see learn
 	leads    bool       // whether this node sets the shard's time
-	leapt    bool       // whether the time has moved by more than leap since the last entry
+	leapt    timeLeap   // the last time that it moved by more than leap while this node led
 	zero     int64      // the shard's time when the counter was at 0, in microseconds
 	observed int64      // counter value at the last comparison with another node's time, in microseconds
+}
+
+// A timeLeap is a step of a shard's time, in milliseconds. The zero value is none.
+type timeLeap struct{ from, to int64 }
+
+// recent reports whether commands may still have deadlines in the time from before the leap.
+func (l timeLeap) recent(now int64) bool { return now < l.to+leapSpreads.Milliseconds() }
+
+// convert returns a deadline in the time after the leap, so that its command has as much time left as before.
+func (l timeLeap) convert(deadline int64) int64 {
+	if l.from <= deadline && deadline < l.to {
+		return deadline + l.to - l.from
+	}
+	return deadline
 }
 
 func (c *shardClock) count() int64 { return c.clock.Count().Microseconds() }
@@ -71,12 +88,11 @@ func (c *shardClock) nowLocked() int64 {
 	return (c.zero + c.count()) / 1000
 }
 
-// stamp returns the time for the next entry, and whether it has leapt.
-func (c *shardClock) stamp() (ms int64, leapt bool) {
+// stamp returns the time for the next entry, and the last leap.
+func (c *shardClock) stamp() (ms int64, leapt timeLeap) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	leapt, c.leapt = c.leapt, false
-	return c.nowLocked(), leapt
+	return c.nowLocked(), c.leapt
 }
 
 // observe moves the clock forward if the shard's time is at least ms.
@@ -99,7 +115,9 @@ func (c *shardClock) observeLocked(ms int64) {
 		c.observed = count
 	}
 	if !c.known || zero > c.zero {
-		c.leapt = c.leapt || c.known && c.leads && zero-c.zero > leap.Microseconds()
+		if c.known && c.leads && zero-c.zero > leap.Microseconds() {
+			c.leapt = timeLeap{from: c.nowLocked(), to: ms}
+		}
 		c.known, c.zero = true, zero
 	}
 }

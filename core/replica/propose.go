@@ -351,6 +351,7 @@ func (p *proposer) propose() {
 	defer close(p.flight)
 	s := p.shard
 	var sections []byte
+	var renewed timeLeap // the last one after which leases were renewed
 	for {
 		take, ok := p.next()
 		if !ok {
@@ -368,7 +369,11 @@ func (p *proposer) propose() {
 			sections = append(sections, sec.bytes...)
 		}
 		now, leapt := s.clock.stamp()
-		if leapt && s.codec.Leap != nil {
+		if leapt.recent(now) && s.codec.Deadlines != nil {
+			s.codec.Deadlines(sections, leapt.convert)
+		}
+		if leapt != renewed && s.codec.Leap != nil {
+			renewed = leapt
 			s.View(func(m machine.Machine, _ machine.Reader) { sections = append(sections, s.codec.Leap(m)...) })
 		}
 		p.lastTime = max(p.lastTime, now)

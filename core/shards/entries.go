@@ -1,6 +1,8 @@
 package shards
 
 import (
+	"iter"
+
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -34,7 +36,7 @@ func NewCodec(shard uint32) replica.Codec {
 		return LeaderSection(&rpc.Command{Op: &rpc.Command_Term{Term: &rpc.Term{Node: node}}})
 	}
 	return replica.Codec{
-		Frame: room.AppendEntry, Day: appendDay, Time: entryTime, Term: term,
+		Frame: room.AppendEntry, Day: appendDay, Time: entryTime, Term: term, Deadlines: changeDeadlines,
 		Tick: func() []byte { return LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}}) },
 		Leap: func(machine.Machine) []byte { return term("") }, // renews every lease
 	}
@@ -46,6 +48,35 @@ func renewEdges(m machine.Machine) (sections []byte) {
 		sections = append(sections, ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_PutEdge{PutEdge: &rpc.PutEdge{Edge: e}}})...)
 	}
 	return sections
+}
+
+// changeDeadlines changes the deadlines in the encoded sections of an rpc.Entry.
+func changeDeadlines(sections []byte, change func(ms int64) int64) {
+	const sectionsField, commandsField = 2, 4
+	for section := range valuesOf(sections, sectionsField) {
+		for command := range valuesOf(section, commandsField) {
+			rpc.ChangeDeadline(command, change)
+		}
+	}
+}
+
+// valuesOf yields the values of a length-delimited field. They share the memory of the encoded message.
+func valuesOf(message []byte, field protowire.Number) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for rest := message; len(rest) > 0; {
+			num, kind, n := protowire.ConsumeField(rest)
+			if n < 0 {
+				return
+			}
+			if num == field && kind == protowire.BytesType {
+				value, _ := protowire.ConsumeBytes(rest[protowire.SizeTag(num):n])
+				if !yield(value) {
+					return
+				}
+			}
+			rest = rest[n:]
+		}
+	}
 }
 
 // LeaderSection makes a section with one command of the shard's own leader.

@@ -56,6 +56,11 @@ var deadlineField = map[protowire.Number]protowire.Number{
 // than the old deadline, the deadline becomes 0, which means none; the times of this
 // century all need the same number of bytes.
 func SetDeadline(command []byte, ms int64) {
+	ChangeDeadline(command, func(int64) int64 { return ms })
+}
+
+// ChangeDeadline is SetDeadline with a deadline that depends on the old one.
+func ChangeDeadline(command []byte, change func(ms int64) int64) {
 	op, kind, n := protowire.ConsumeTag(command)
 	field, has := deadlineField[op]
 	if n < 0 || !has || kind != protowire.BytesType {
@@ -75,7 +80,8 @@ func SetDeadline(command []byte, ms int64) {
 			return
 		}
 		if num == field && kind == protowire.VarintType {
-			overwrite(body[n:n+m], uint64(ms))
+			old, _ := protowire.ConsumeVarint(body[n:])
+			overwrite(body[n:n+m], uint64(change(int64(old))))
 		}
 		body = body[n+m:]
 	}
