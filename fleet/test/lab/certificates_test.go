@@ -45,7 +45,7 @@ func (f *fleet) awaitCertificate(what string, fits func(days float64) bool) {
 	f.t.Helper()
 	// A change of the pod makes the kubelet refresh its volumes now.
 	f.kubectl("eu", "", "-n", "barrage", "annotate", "--overwrite", "pod", "core-eu-1-0", "lab.barrage.im/awaits="+what)
-	ops := localAddress.FindString(f.serve("kubectl --context eu-1 -n barrage port-forward core-eu-1-0 :8090")())
+	ops := f.forward("kubectl --context eu-1 -n barrage port-forward core-eu-1-0 :8090")
 	f.within(3*time.Minute, what, func() bool {
 		found := certificateExpiry.FindStringSubmatch(f.sh("curl -fsS http://" + ops + "/metrics | grep ^barrage_certificate"))
 		if found == nil {

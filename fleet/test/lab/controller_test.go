@@ -80,7 +80,7 @@ func (f *fleet) pushesBadImage() {
 	if now := f.read("eu", fleetPods+ofController, "{.items[*].metadata.name}"); now != controllers {
 		f.t.Errorf("the failed version has replaced the controllers %s by %s", controllers, now)
 	}
-	address := localAddress.FindString(f.serve("kubectl --context eu-1 -n barrage port-forward " + f.leadingController() + " :8090")())
+	address := f.forward("kubectl --context eu-1 -n barrage port-forward " + f.leadingController() + " :8090")
 	f.sh("timeout 60 sh -c 'until curl -fsS http://" + address + `/metrics | grep "^barrage_fleet_rollout_rejected 1"; do sleep 1; done'`)
 }
 

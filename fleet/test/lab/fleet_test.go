@@ -65,7 +65,9 @@ func testFleet(t *testing.T, state string, given supply) {
 		section("controller merge", func(f *fleet) { f.underLoad("a merge with an object, disks and a placement", f.mergesChange) })
 	}
 	section("removal", (*fleet).removes)
-	section("last release", (*fleet).upgrades)
+	if section("last release", (*fleet).upgrades) {
+		section("broken voter", (*fleet).breaksLastVoter)
+	}
 }
 
 func runSection(t *testing.T, state string, given supply, name string, do func(*fleet)) bool {

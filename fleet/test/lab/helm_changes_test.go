@@ -38,7 +38,7 @@ func (c chartUser) refusesHarm() {
 // changesCore goes from three core nodes to one with a larger disk, by the commands in the chart's refusals.
 func (c chartUser) changesCore() {
 	c.sh(c.command("mkdir -p -m 700 operator") + "\n" + c.command("for f in ca.crt"))
-	core := localAddress.FindString(c.serve("barrage fleet connect --release barrage --namespace barrage --listen 127.0.0.1:0")())
+	core := c.forward("barrage fleet connect --release barrage --namespace barrage --listen 127.0.0.1:0")
 	c.sh("export BARRAGE_CORE_SERVER=" + core + "; echo 'core: {replicas: 1, storage: 30Gi}' >> values.yaml")
 	c.talking(func() {
 		c.sh(indented(c.refusal("", "could lose their majority")))
@@ -54,7 +54,7 @@ func (c chartUser) changesCore() {
 
 // addsShard requests a second shard, and three replicas of each, in a release of five core nodes.
 func (c chartUser) addsShard() {
-	core := localAddress.FindString(c.serve("barrage fleet connect --release barrage --namespace barrage --listen 127.0.0.1:0")())
+	core := c.forward("barrage fleet connect --release barrage --namespace barrage --listen 127.0.0.1:0")
 	c.sh("sed -i 's/^core: {/core: {placements: {default: {voters: 3, shards: 2}}, /' values.yaml")
 	c.talking(func() {
 		c.sh(c.command("helm template"))

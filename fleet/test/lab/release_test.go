@@ -38,13 +38,14 @@ func (f *fleet) describeRelease(url, digest string) {
 	f.sh("mkdir fleet && " + f.released + " fleet init --name live | sed '/^regions:/,$d' > fleet/fleet.yaml")
 	f.changes = []string{small, version(lastVersion, digest), fmt.Sprintf(`
 git: {url: %q, signers: fleet-signers}
+flux: {timeout: 2m}
 core: {survive: zone, storage_class: disk}
 edge: {keys: [{algorithm: EdDSA, pem: %q}]}
 predictor: {autoscaler: adapter}
 regions:
   - name: eu
     endpoints: ["wss://eu.example.com/v1/ws"]
-    clusters: [{name: eu-1, context: eu-1, domain: cluster.local, voters: 1, min: 2, max: 20}]
+    clusters: [{name: eu-1, context: eu-1, domain: cluster.local, voters: 3, min: 2, max: 20}]
 waves: [{regions: [eu], %s}]
 `, url, f.text(filepath.Join(f.dir, "keys/tokens.pub.pem")), gate)}
 	f.edit(filepath.Join(f.where(), "fleet/fleet.yaml"))
@@ -64,14 +65,15 @@ func (f *fleet) upgrades() {
 			f.sh(old.Replace(c.text))
 		}
 	}
-	for role, name := range map[string]string{"core": "core-eu-1-0", "edge": "edge", "federation": "federation"} {
+	for _, name := range []string{"core-eu-1-0", "core-eu-1-1", "core-eu-1-2", "edge", "federation"} {
+		role, _, _ := strings.Cut(name, "-")
 		f.issueByHand(role, name, "1000h")
 	}
 	f.point("eu.example.com", "eu", "barrage", "edge")
 	f.sh(old.Replace(f.command("barrage fleet status")))
 	f.sh(f.released + " bench soak --duration 2s --room kept- --patience 90s --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --json soak.json --server wss://eu.example.com/v1/ws")
 	history := func() string {
-		core := localAddress.FindString(f.serve("barrage fleet connect fleet/fleet.yaml --listen 127.0.0.1:0")())
+		core := f.forward("barrage fleet connect fleet/fleet.yaml --listen 127.0.0.1:0")
 		return f.sh("barrage room history kept-0 -o json --tls ../keys/operator --server " + core)
 	}
 	volume, messages := f.volume("eu"), history()
@@ -99,4 +101,22 @@ func (f *fleet) upgrades() {
 	f.wait("a part that the description drops is gone", func() bool {
 		return !f.servesMetrics("eu") && f.kubectl("eu", "", "-n", "barrage", "get", "deployments,pods,services", "-l", "app.kubernetes.io/name=predictor", "-o", "name") == ""
 	})
+}
+
+// breaksLastVoter rolls out a setting that only the voter with the index 0 rejects. A StatefulSet replaces
+// that pod last, also in a rollback, but the others must not restart while it is down. It needs the section before it.
+func (f *fleet) breaksLastVoter() {
+	clients := f.background(f.clientsOf("eu", "20m"))
+	f.rolls(`
+patches:
+  - target: {kind: StatefulSet, name: core-eu-1}
+    patch:
+      - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: INDEX, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}}
+      - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: BARRAGE_HEARTBEAT, value: $(INDEX)s}}
+`).fails("replacing core-eu-1-0")
+	clients.stop()
+	if env := f.read("eu", fleetPods+ofCore, "{.items[*].spec.containers[0].env}"); strings.Contains(env, "INDEX") {
+		f.t.Errorf("a voter still has the setting: %s", env)
+	}
+	f.settled()
 }

@@ -52,6 +52,17 @@ func (u *tutorial) serve(command string) (output func() string) {
 	return k.output
 }
 
+// forward is serve for a command that forwards a local port. It returns the address, which may follow warnings.
+func (u *tutorial) forward(command string) (address string) {
+	u.t.Helper()
+	output := u.serve(command)
+	(&harness{t: u.t, crashed: u.crashes}).wait("the address of "+command, func() bool {
+		address = localAddress.FindString(output())
+		return address != ""
+	})
+	return address
+}
+
 func (u *tutorial) spawn(command string, required bool) *task {
 	u.t.Helper()
 	log, err := os.Create(filepath.Join(u.t.TempDir(), "log"))
