@@ -12,9 +12,11 @@ const room = `browser-${Date.now()}`;
 
 const browser = await launch("--disable-quic");
 
+// Without a GPU, an animated page takes all the CPU time that it can get, so only one is open at a time.
+const animated = { reducedMotion: "no-preference" };
 const complaints = [];
 const open = async (name, options = {}, at = room) => {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 720 }, ...options });
+  const context = await browser.newContext({ viewport: { width: 1280, height: 720 }, reducedMotion: "reduce", ...options });
   await confine(context, url, complaints);
   const page = await context.newPage();
   page.on("console", (m) => ["error", "warning"].includes(m.type()) && complaints.push(`${name}: ${m.text()}`));
@@ -42,6 +44,7 @@ const flying = (page) => page.waitForFunction(() => Number(document.getElementBy
 const painted = (page) =>
   page.waitForFunction(() => {
     const canvas = document.getElementById("flying");
+    if (!Number(canvas.dataset.flying)) return false;
     return canvas
       .getContext("2d")
       .getImageData(0, 0, canvas.width, canvas.height)
@@ -57,12 +60,8 @@ try {
   });
   await step("a message flies at the sender and at everybody else", async () => {
     bob = await open("Bob");
-    await say(ada, "what a night");
-    for (const page of [ada, bob]) {
-      await line(page, "what a night").waitFor();
-      await flying(page);
-      await painted(page);
-    }
+    const seen = [ada, bob].flatMap((page) => [line(page, "what a night").waitFor(), painted(page)]);
+    await Promise.all([...seen, say(ada, "what a night")]);
     await ada.locator("#lines li.own.sent", { hasText: "what a night" }).waitFor();
     assert.equal(await bob.locator("#lines li.own").count(), 0);
     assert.equal(await line(bob, "what a night").locator("b").textContent(), "Ada");
@@ -108,7 +107,7 @@ try {
     await late.context().close();
   });
   await step("what is taken back flies no further", async () => {
-    const alone = await open("Alone", {}, `${room}-alone`);
+    const alone = await open("Alone", { ...animated, viewport: { width: 640, height: 480 } }, `${room}-alone`);
     await becomeModerator(alone);
     await say(alone, "wrong window");
     await flying(alone);
@@ -224,7 +223,6 @@ try {
     for (const width of [390, 320]) {
       const phone = await open(`Wolfeschlegelsteinhausenbergerdorff ${width}`, {
         viewport: { width, height: 640 },
-        reducedMotion: "reduce",
         colorScheme: "light",
       });
       await say(phone, `Donaudampfschifffahrtselektrizitätenhauptbetriebswerkbauunterbeamtengesellschaft${width}`);
@@ -271,10 +269,10 @@ try {
   });
   if (screenshot) {
     await step("a picture for the README", async () => {
-      const show = await open("Mira", { viewport: { width: 1440, height: 810 } }, "lobby");
+      const show = await open("Mira", { ...animated, viewport: { width: 1440, height: 810 } }, "lobby");
       const crowd = await Promise.all(
         ["Neon Fox", "Paper Heron", "Koi", "Jun", "Silver Otter", "Comet Lynx"].map((n) =>
-          open(n, { viewport: { width: 320, height: 480 }, reducedMotion: "reduce" }, "lobby"),
+          open(n, { viewport: { width: 320, height: 480 } }, "lobby"),
         ),
       );
       const words = [

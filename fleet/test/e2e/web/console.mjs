@@ -11,6 +11,7 @@ import {
   balancer,
   button,
   dialog,
+  eventually,
   go,
   hasFocus,
   listen,
@@ -243,7 +244,11 @@ await run(async () => {
     await button(page, "Start a drill").click();
     await page.getByLabel("Target").selectOption("ap");
     await page.getByLabel("Length").fill("120");
-    await confirm(page, "Start the drill");
+    await eventually(async () => {
+      await confirm(page, "Start the drill");
+      await dialog(page).locator("form[aria-busy]").waitFor({ state: "detached" });
+      assert.deepEqual(await dialog(page).getByRole("alert").allTextContents(), []);
+    });
     await says(region(page, "ap", ".bad"), /^down$/);
     await says(region(page, "ap", ".bad"), "This is a drill");
     assert.equal(await region(page, "eu").getByText("drill").count(), 0);

@@ -2,9 +2,8 @@
 //
 //   node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU
 import assert from "node:assert/strict";
-import { setTimeout } from "node:timers/promises";
 import { step } from "../harness.mjs";
-import { button, go, looksRight, MARKUP, open, panel, run, says } from "./kit.mjs";
+import { button, eventually, go, looksRight, MARKUP, open, panel, run, says } from "./kit.mjs";
 
 const [url, token, eu] = process.argv.slice(2);
 assert.ok(eu, "usage: node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU");
@@ -16,18 +15,6 @@ const api = (method, path, body) =>
     body: JSON.stringify(body),
   });
 const takeDown = async (region) => (await fetch(`http://${eu}/dev/demo/outage?region=${region}`, { method: "POST" })).status;
-
-/** Repeats a check until it passes. On a starved machine, a core node can seem unreachable, and drills are then refused. */
-async function eventually(check) {
-  for (const deadline = Date.now() + 100_000; Date.now() < deadline; await setTimeout(500)) {
-    try {
-      return await check();
-    } catch (error) {
-      if (!(error instanceof assert.AssertionError)) throw error;
-    }
-  }
-  return check();
-}
 
 await run(async () => {
   const chat = await open(`http://${eu}/`);

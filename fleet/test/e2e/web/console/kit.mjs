@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request } from "node:http";
+import { setTimeout } from "node:timers/promises";
 import WebSocket from "ws";
 import { launch, passed } from "../harness.mjs";
 
@@ -48,6 +49,18 @@ export const dialog = (page) => page.getByRole("dialog");
 export const go = (page, name) => page.getByRole("navigation").getByRole("link", { name }).click();
 export const hasFocus = (target) => target.evaluate((element) => element === document.activeElement);
 export const noMarkup = async (page) => assert.equal(await page.locator("body :is(u, img:not(.brand img))").count(), 0);
+
+/** Repeats a check until it passes. On a starved machine, drills are refused while a node or an edge is too slow. */
+export async function eventually(check) {
+  for (const deadline = Date.now() + 100_000; Date.now() < deadline; await setTimeout(500)) {
+    try {
+      return await check();
+    } catch (error) {
+      if (!(error instanceof assert.AssertionError)) throw error;
+    }
+  }
+  return check();
+}
 
 export async function tabTo(page, target) {
   for (let presses = 0; !(await hasFocus(target)); presses++) {
