@@ -4,3 +4,4 @@
 package e2e
 
 //tiers:norace the code under test runs in other processes
+//tiers:alone servers and browsers have real timeouts, and other packages would take most of their CPU time

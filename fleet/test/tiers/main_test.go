@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const samples = "./testdata/plain ./testdata/locks ./testdata/norace"
@@ -66,6 +68,18 @@ func TestRaceSelectsConcurrentPackages(t *testing.T) {
 	const want = "quick github.com/barrage-im/barrage/fleet/test/tiers/testdata/locks TestSameName\n"
 	if err != nil || out.String() != want {
 		t.Errorf("got %q, %v; want %q", out.String(), err, want)
+	}
+}
+
+func TestPackageRunsAloneAfterTheOthers(t *testing.T) {
+	packages, err := load(t.Context(), []string{"./testdata/norace", "./testdata/plain", "./testdata/locks"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := newPlan(packages, []need.TierName{need.Quick, need.Long}, false).batches
+	want := [][]string{{packages[1].path, packages[2].path}, {packages[0].path}}
+	if !slices.EqualFunc(got, want, slices.Equal) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

@@ -15,11 +15,11 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A plan is one run of go test.
+// A plan says which tests to run.
 type plan struct {
 	tiers    []need.TierName
 	race     bool
-	packages []string
+	batches  [][]string      // the packages of each run of go test
 	selected []test          // in the order of their packages
 	skipped  map[testID]bool // tests of other tiers, which skip themselves
 }
@@ -27,6 +27,7 @@ type plan struct {
 func newPlan(packages []*pkg, tiers []need.TierName, race bool) *plan {
 	p := &plan{tiers: tiers, race: race, skipped: map[testID]bool{}}
 	compileAll := !race && slices.Contains(tiers, need.Quick) // so that make test finds every build error
+	var together []string
 	for _, pkg := range packages {
 		if race && (!pkg.concurrent || pkg.noRace) {
 			continue
@@ -39,15 +40,20 @@ func newPlan(packages []*pkg, tiers []need.TierName, race bool) *plan {
 				p.skipped[t.testID] = true
 			}
 		}
-		if compileAll || len(p.selected) > before {
-			p.packages = append(p.packages, pkg.path)
+		if hasTests := len(p.selected) > before; hasTests && pkg.alone {
+			p.batches = append(p.batches, []string{pkg.path})
+		} else if hasTests || compileAll {
+			together = append(together, pkg.path)
 		}
+	}
+	if len(together) > 0 {
+		p.batches = slices.Insert(p.batches, 0, together)
 	}
 	return p
 }
 
 // command returns the go test command. The flags come last, so they override those of the plan.
-func (p *plan) command(ctx context.Context, flags []string) *exec.Cmd {
+func (p *plan) command(ctx context.Context, packages, flags []string) *exec.Cmd {
 	var names, tiers []string
 	for _, t := range p.selected {
 		names = append(names, t.Test)
@@ -64,12 +70,19 @@ func (p *plan) command(ctx context.Context, flags []string) *exec.Cmd {
 	if !slices.Contains(p.tiers, need.Quick) { // quick tests never skip themselves
 		cmd.Args = append(cmd.Args, "-run", "^("+strings.Join(names, "|")+")$")
 	}
-	cmd.Args = slices.Concat(cmd.Args, p.packages, flags)
+	cmd.Args = slices.Concat(cmd.Args, packages, flags)
 	return cmd
 }
 
-func (p *plan) run(ctx context.Context, flags []string, stdout io.Writer) error {
-	cmd := p.command(ctx, flags)
+// run runs all batches, even if one fails.
+func (p *plan) run(ctx context.Context, flags []string, stdout io.Writer) (err error) {
+	for _, packages := range p.batches {
+		err = errors.Join(err, p.runCommand(p.command(ctx, packages, flags), stdout))
+	}
+	return err
+}
+
+func (p *plan) runCommand(cmd *exec.Cmd, stdout io.Writer) error {
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
 	if err != nil {

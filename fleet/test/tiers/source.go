@@ -33,10 +33,14 @@ type pkg struct {
 	tests      []test
 	concurrent bool // the package or its tests use goroutines, locks or atomics
 	noRace     bool // a file has noRaceDirective
+	alone      bool // a file has aloneDirective
 }
 
-// noRaceDirective begins a comment that keeps a package from the race detector. The reason follows it.
-const noRaceDirective = "//tiers:norace "
+// A directive begins a comment. The reason follows it.
+const (
+	noRaceDirective = "//tiers:norace " // keeps the package from the race detector
+	aloneDirective  = "//tiers:alone "  // runs the package by itself, after the others
+)
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
 
@@ -80,6 +84,7 @@ func (p *pkg) readFile(name string) error {
 		return err
 	}
 	p.noRace = p.noRace || bytes.Contains(text, []byte("\n"+noRaceDirective))
+	p.alone = p.alone || bytes.Contains(text, []byte("\n"+aloneDirective))
 
 	declarations := map[ast.Node]bool{}
 	for _, decl := range file.Decls {

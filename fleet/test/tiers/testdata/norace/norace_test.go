@@ -1,6 +1,7 @@
 package norace
 
 //tiers:norace a sample of the directive
+//tiers:alone a sample of the directive
 
 import (
 	"testing"
