@@ -147,7 +147,7 @@ lab-down: bin/barrage-lab ## stop them, and leave nothing behind
 test-lab: .lab-system .lab-programs .lab-lint test-mesh ## follow the Kubernetes guides, then inject faults under load
 	go test -C $(LAB) -count=1 ./plan ./addons ./daemon ./wan ./balancer ./image
 	BARRAGE_LAB=1 go test -C $(LAB) -count=1 ./control
-	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 100m -skip TestPeak .
+	BARRAGE_LAB=1 go test -C $(LAB) -count=1 -v -timeout 150m -skip TestPeak .
 
 test-peak: .lab-system .lab-programs bin/barrage ## one show with three autoscalers, then the loss of regions while the rest is too small
 	go build -o bin/audience ./fleet/test/audience

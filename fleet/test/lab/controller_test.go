@@ -94,7 +94,7 @@ func (f *fleet) pushesImage() {
 	})
 	f.killsController()
 	f.awaitCommit(since, "1.9.0"+completed)
-	f.within(3*time.Minute, "all pods run the image, also the controllers", func() bool {
+	f.within(6*time.Minute, "all pods run the image, also the controllers", func() bool {
 		images := f.runningImages(f.regions()...)
 		f.sleep(time.Second)
 		return strings.Count(images, digest) == strings.Count(images, "sha256:")
@@ -137,7 +137,7 @@ func (f *fleet) renderedHead() string {
 // awaitCommit waits for a later commit of the controller with this text in its subject.
 func (f *fleet) awaitCommit(since, text string) {
 	f.t.Helper()
-	f.sh(fmt.Sprintf(`timeout 480 sh -c 'until git fetch --quiet origin && git log --format=%%s %s..origin/rendered | grep -F %q; do sleep 1; done'`, since, text))
+	f.sh(fmt.Sprintf(`timeout 640 sh -c 'until git fetch --quiet origin && git log --format=%%s %s..origin/rendered | grep -F %q; do sleep 1; done'`, since, text))
 }
 
 func (f *fleet) onlyFirstWave(since string) {

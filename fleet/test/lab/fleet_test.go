@@ -324,7 +324,7 @@ func (f *fleet) underLoad(what string, do func()) {
 	f.t.Helper()
 	f.step(what, func() {
 		f.t.Helper()
-		talkers := f.background(strings.NewReplacer("--duration 10s", "--duration 20m", "soak.json", "load.json",
+		talkers := f.background(strings.NewReplacer("--duration 10s", "--duration 30m", "soak.json", "load.json",
 			"wss://eu.example.com/v1/ws", "quic://quic-eu.example.com:443", "wss://ap.example.com/v1/ws", "tcps://ap.example.com:8444").Replace(f.command("barrage bench soak")) + fmt.Sprintf(" --rate 30 --clients %d", f.clients))
 		f.sleep(3 * time.Second)
 		do()

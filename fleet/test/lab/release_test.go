@@ -106,7 +106,7 @@ func (f *fleet) upgrades() {
 // breaksLastVoter rolls out a setting that only the voter with the index 0 rejects. A StatefulSet replaces
 // that pod last, also in a rollback, but the others must not restart while it is down. It needs the section before it.
 func (f *fleet) breaksLastVoter() {
-	clients := f.background(f.clientsOf("eu", "20m"))
+	clients := f.background("barrage bench soak --duration 20m --ca ../keys/public/ca.crt --token-key ../keys/tokens.pem --server wss://eu.example.com/v1/ws")
 	f.rolls(`
 patches:
   - target: {kind: StatefulSet, name: core-eu-1}
