@@ -114,6 +114,9 @@ func (c *cluster) flux(parts []part, components []byte) {
 		if p.name == "controller" { // it gets its kubeconfig only after the rollout that installs it
 			more["wait"] = false
 		}
+		if p.name == "certificates" { // a stuck Job must not fail a repair; pods that lack a certificate fail their own part
+			more["wait"] = false
+		}
 		if p.name == "edge" { // by itself, Flux takes a load balancer without an address for ready
 			more["healthCheckExprs"] = list{object{"apiVersion": "v1", "kind": "Service", "current": "spec.type != 'LoadBalancer' || has(status.loadBalancer.ingress)"}}
 		}
