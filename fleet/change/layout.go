@@ -73,8 +73,8 @@ func (f *folder) read(files render.Files) error {
 			continue
 		}
 		for doc := range bytes.SplitSeq(files[name], []byte("\n---\n")) {
-			var o object
-			if err := yaml.Unmarshal(slices.Concat(doc, []byte("\n")), &o); err != nil {
+			o, err := render.ParseObject(slices.Concat(doc, []byte("\n")))
+			if err != nil {
 				return err
 			}
 			id := text(o, "kind") + "/" + text(o, "metadata", "name")

@@ -31,7 +31,7 @@ func (d *Draft) Write(name string, content []byte) {
 	blob := &plumbing.MemoryObject{}
 	blob.SetType(plumbing.BlobObject)
 	_, _ = blob.Write(content) // to memory
-	hash, err := d.clone.store.SetEncodedObject(blob)
+	hash, err := put(d.clone.store, blob)
 	d.set(name, object.TreeEntry{Mode: filemode.Regular, Hash: hash}, err)
 }
 
@@ -102,5 +102,13 @@ func save(store storage.Storer, o object.Object) (plumbing.Hash, error) {
 	if err := o.Encode(encoded); err != nil {
 		return plumbing.ZeroHash, err
 	}
-	return store.SetEncodedObject(encoded)
+	return put(store, encoded)
+}
+
+// put stores an object, unless it exists. Most files of a wave are unchanged, and compressing them is slow.
+func put(store storage.Storer, o plumbing.EncodedObject) (plumbing.Hash, error) {
+	if store.HasEncodedObject(o.Hash()) == nil {
+		return o.Hash(), nil
+	}
+	return store.SetEncodedObject(o)
 }

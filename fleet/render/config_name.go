@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
-
-	"sigs.k8s.io/yaml"
 )
 
 // Annotations of pods.
@@ -21,6 +19,8 @@ const keptConfigs = 2
 
 // PreviousConfig begins the names of the files with those ConfigMaps. They sort newest first.
 const PreviousConfig = "previous-"
+
+func previousFile(n int) string { return fmt.Sprint(PreviousConfig, n, ".yaml") }
 
 const separator = "\n---\n"
 
@@ -40,8 +40,8 @@ func parsePart(name string, stream []byte) (configuredPart, error) {
 		if !configOrWorkload.Match(document) {
 			continue
 		}
-		var o object
-		if err := yaml.Unmarshal(append(bytes.Clone(document), '\n'), &o); err != nil {
+		o, err := ParseObject(append(bytes.Clone(document), '\n'))
+		if err != nil {
 			return p, err
 		}
 		if o["kind"] != "ConfigMap" {
@@ -51,6 +51,10 @@ func parsePart(name string, stream []byte) (configuredPart, error) {
 		}
 	}
 	return p, nil
+}
+
+func (p configuredPart) stream() []byte {
+	return append(bytes.Join(p.documents, []byte(separator)), '\n')
 }
 
 func podAnnotations(workload object) object {
@@ -84,7 +88,7 @@ func nameConfig(part string, unpatched, stream []byte) (named []byte, name strin
 		}
 		p.documents[i] = bytes.TrimSuffix(text(o), []byte("\n"))
 	}
-	return append(bytes.Join(p.documents, []byte(separator)), '\n'), name, nil
+	return p.stream(), name, nil
 }
 
 // renameConfig changes the references of volumes and variables to a ConfigMap.
@@ -109,7 +113,7 @@ func (c *cluster) previousConfigs(part, current string) map[string]object {
 	kept := map[string]object{}
 	for _, o := range c.c.Configs[part] {
 		if current != "" && lookUp(o, "metadata.name") != current && len(kept) < keptConfigs {
-			kept[fmt.Sprint(PreviousConfig, len(kept)+1, ".yaml")] = o
+			kept[previousFile(len(kept)+1)] = o
 		}
 	}
 	return kept

@@ -19,7 +19,6 @@ import (
 
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 	"sigs.k8s.io/kustomize/kyaml/resid"
-	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/manifests"
 	"github.com/barrage-im/barrage/fleet/spec"
@@ -270,15 +269,6 @@ func appendObjects(stream []byte, objects []object) []byte {
 		stream = append(stream, text(o)...)
 	}
 	return stream
-}
-
-// text returns an object as YAML, with sorted keys.
-func text(o any) []byte {
-	b, err := yaml.Marshal(o)
-	if err != nil {
-		panic(fmt.Sprintf("render: %v", err)) // cannot happen: the maps have only plain values
-	}
-	return b
 }
 
 // addresses returns the addresses of the core nodes: first those in this cluster,
