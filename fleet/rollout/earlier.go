@@ -18,6 +18,7 @@ func (r *Repo) Files(commit string) (map[string][]byte, error) { return r.git.Fi
 
 // Descriptions returns the descriptions up to a commit, each once. First come those that
 // were there when folders changed, from the newest on. The others may never have run.
+// With signers, it leaves out those that no signed commit has.
 func (r *Repo) Descriptions(commit string) (texts [][]byte, err error) {
 	for _, changed := range []string{clusters, Description} {
 		for at, n := commit, 0; at != "" && n < gitrepo.MaxHistory; n++ {
@@ -29,13 +30,21 @@ func (r *Repo) Descriptions(commit string) (texts [][]byte, err error) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
-			if err == nil && !slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) }) {
+			if err == nil && !slices.ContainsFunc(texts, func(t []byte) bool { return bytes.Equal(t, text) }) && r.approved(last.Hash) {
 				texts = append(texts, text)
 			}
 			at = last.Parent()
 		}
 	}
 	return texts, nil
+}
+
+// approved reports whether a commit is trusted, or a later one with the same description.
+func (r *Repo) approved(commit string) bool {
+	return r.trusted(commit) || slices.ContainsFunc(r.after(commit), func(later string) bool {
+		same, err := r.git.Same(commit, later, Description)
+		return err == nil && same && r.trusted(later)
+	})
 }
 
 // Current returns the revisions since the last change of a folder.

@@ -133,3 +133,17 @@ func TestUnsignedMergeCannotReviveOldDescription(t *testing.T) {
 		wantUnsigned(t, err, refusal)
 	}
 }
+
+// An earlier description says how to reach a leaving cluster, and is rendered into a signed commit.
+func TestEarlierDescriptionsAreVerified(t *testing.T) {
+	need.Tier(t, need.Slow)
+	key, url := gittest.Key(t), remote(t)
+	byHand(t, url, Description, "approved", "")
+	byHand(t, url, "README.md", "reviewed", key)
+	byHand(t, url, Description, "unsigned", "")
+	head := byHand(t, url, Description, "signed", key)
+	texts, err := signing(t, url, "main", key).Descriptions(head)
+	if got := string(bytes.Join(texts, []byte(" "))); err != nil || got != "signed approved" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
