@@ -25,6 +25,9 @@ func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (not
 			recovered.Voters[i].Health = quorum.Up
 		}
 	}
+	if !slices.ContainsFunc(now.Voters, func(v quorum.Voter) bool { return v.Health != quorum.Unknown }) {
+		now = recovered // nothing could be read, as in a pull request, and the plan says so
+	}
 	split := false
 	for _, name := range clusters {
 		waits, never := now.Check(name), recovered.Check(name)

@@ -137,7 +137,11 @@ func (e *observer) evaluateMetrics(ctx context.Context, cluster string, gate spe
 	case now.at.Sub(w.between.at) > windowSpan:
 		w.from, w.between = w.between, now
 	}
-	return rollout.Evaluate(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
+	g := rollout.Evaluate(bounds, w.from.edges, now.edges, now.at.Sub(w.from.at))
+	if err != nil && g.Known {
+		g.Figures = "the edges' connection to core was not checked: " + err.Error()
+	}
+	return g
 }
 
 // canaryWait is how long a bound that the metrics have broken waits for the canary's

@@ -2,6 +2,7 @@ package cmd
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -55,5 +56,13 @@ func TestCanaryCountsWhileMetricsCannotBeRead(t *testing.T) {
 	}
 	if c.since[0].Before(began) || !c.since[1].Equal(c.since[0]) {
 		t.Errorf("the canary was asked since %v; want the first attempt both times", c.since)
+	}
+}
+
+func TestGateWithoutBoundsReportsUnreadEdges(t *testing.T) {
+	f := &spec.Fleet{Regions: []spec.Region{{Name: "eu", Clusters: []spec.Cluster{{Name: "eu-1", Context: "eu-1"}}}}}
+	e := &observer{f: f, kubeconfig: filepath.Join(t.TempDir(), "missing")}
+	if g := e.evaluate(t.Context(), "eu", "eu-1", spec.Gate{}, &window{}); !g.Known || !strings.Contains(g.Figures, "not checked") {
+		t.Errorf("the gate is %+v", g)
 	}
 }

@@ -50,7 +50,7 @@ func showPlan(ctx context.Context, call *cli.Call, o *showPlanFlags) error {
 	if !slices.Contains([]string{"table", "json", "markdown"}, o.Output) {
 		return ops.Usagef("--output %.80q: use table, json or markdown", o.Output)
 	}
-	plan, err := o.Plan.makePlan(ctx, call)
+	plan, err := o.makePlan(ctx, call)
 	switch {
 	case o.Output == "markdown":
 		_, failed := io.WriteString(call.Out, planMarkdown(plan, err))
@@ -67,20 +67,25 @@ func showPlan(ctx context.Context, call *cli.Call, o *showPlanFlags) error {
 	return err
 }
 
-func (o planFlags) makePlan(ctx context.Context, call *cli.Call) (plan *change.Plan, err error) {
+func (o *showPlanFlags) makePlan(ctx context.Context, call *cli.Call) (plan *change.Plan, err error) {
 	f, err := read(call)
 	if err != nil {
 		return nil, err
 	}
-	err = o.Remote.with(ctx, f, func(repo *rollout.Repo) error {
-		s, err := o.survey(repo, f)
+	err = o.Plan.Remote.with(ctx, f, func(repo *rollout.Repo) error {
+		s, err := o.Plan.survey(repo, f)
 		if err != nil {
 			return err
 		}
 		if plan, err = s.plan(ctx); err != nil {
 			return err
 		}
-		if err := conflicts(ctx, f, o.Kubeconfig, func(string, error) {}); err != nil { // the plan names silent clusters
+		if o.Output == "markdown" { // a pull request does not show stderr
+			for _, warning := range f.Warnings {
+				plan.Notes = append(plan.Notes, warning.Error())
+			}
+		}
+		if err := conflicts(ctx, f, o.Plan.Kubeconfig, func(string, error) {}); err != nil { // the plan names silent clusters
 			plan.Refused = append(plan.Refused, change.Refusal{Key: "regions.clusters", Cause: errors.Unwrap(err).Error(), Remedy: "see barrage fleet check"})
 		}
 		return nil
