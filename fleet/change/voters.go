@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/barrage-im/barrage/fleet/quorum"
@@ -40,10 +41,11 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 		}
 		set, seen := "core-"+n.Cluster, l.Clusters[n.Cluster].CorePods
 		was, is := now[n.Cluster].template(set), target[n.Cluster].template(set)
+		changes := !reflect.DeepEqual(was, is) || now[n.Cluster].held() && !target[n.Cluster].held()
 		s.Voters = append(s.Voters, quorum.Voter{
-			Name: n.Name, Group: n.Cluster,
+			Name: n.Name, Group: n.Cluster, Listed: len(seen.Pods) > 0, VotesIn: l.votesIn(n.Name),
 			Health:   l.health(n.Name, seen.health(n.Name, set, now[n.Cluster].voters), seen.Pods[n.Name].Stopping),
-			Restarts: !target.has(n.Name) || !reflect.DeepEqual(was, is) && !seen.Pods[n.Name].runs(is),
+			Restarts: !target.has(n.Name) || changes && !seen.Pods[n.Name].runs(is),
 		})
 	}
 	if !l.hasControl() { // the node that answered may have old members
@@ -88,9 +90,19 @@ func (l Live) health(node string, pod quorum.Health, stopping bool) quorum.Healt
 	case status.GetProblem() == "":
 		return quorum.Up
 	case slices.ContainsFunc(status.GetShards(), serves):
-		return quorum.Unknown
+		return quorum.Degraded
 	}
 	return quorum.Down
+}
+
+// votesIn returns the shards whose majority may depend on a node. A replica that is slow or behind still votes.
+func (l Live) votesIn(node string) (shards []uint32) {
+	for _, s := range l.status(node).GetShards() {
+		if s.GetLeader() != "" && s.GetState() != "stopped" && s.GetState() != "learner" && !s.GetAbstains() {
+			shards = append(shards, s.GetShard())
+		}
+	}
+	return shards
 }
 
 func (c CorePods) health(node, set string, replicas int) quorum.Health {
@@ -106,6 +118,11 @@ func (c CorePods) health(node, set string, replicas int) quorum.Health {
 		return quorum.Down
 	}
 	return quorum.Unknown
+}
+
+// held reports whether pods may differ from their template for good, as after render.HoldCore.
+func (f *folder) held() bool {
+	return f != nil && len(f.sets) > 0 && f.sets[0].Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
 }
 
 func (f *folder) template(set string) corev1.PodTemplateSpec {

@@ -52,3 +52,47 @@ func TestVotersCombineCoreAndPods(t *testing.T) {
 	small.Core.Nodes[0].Shards[0].Voters = []string{"core-eu-1-0"}
 	contains(t, must(c.Plan(small)).Steps, smallShard)
 }
+
+func TestPartlyBrokenVoters(t *testing.T) {
+	c := must(New(input("sha256:1", "sha256:2")))
+	// Each word is a node, and each letter its replica of a shard: leader, follower, behind or stopped.
+	for nodes, want := range map[string]string{
+		"fsf fsf lsl": "",
+		"fbf fbf lll": "",
+		"fbf ffb lll": "",
+		"sff sff sll": "",
+		"fsf ffs lll": "shard 2", // it depends on the first node
+		"ssf sfs sll": "could cost a shard",
+		"fff fbf lll": "core-eu-1-1", // a ready voter waits for one that is not
+		"fbf sss lll": "core-eu-1-1 is down",
+	} {
+		live := healthy(c, "learner-us-1-0")
+		voters := live.Core.Nodes[0].Shards[0].Voters
+		for i, replicas := range strings.Fields(nodes) {
+			node := live.status(voters[i])
+			node.Shards = nil
+			for id, letter := range replicas {
+				s := &rpc.ShardStatus{Shard: uint32(id), Voters: voters, State: "follower", Leader: voters[2]}
+				switch letter {
+				case 'l':
+					s.State = "leader"
+				case 'b':
+					s.Problem = "behind"
+				case 's':
+					s.State, s.Leader, s.Problem = "stopped", "", "stopped"
+				}
+				node.Shards, node.Problem = append(node.Shards, s), node.Problem+s.Problem
+			}
+		}
+		state := Voters(c.have, c.want, live)
+		for i := range state.Voters {
+			state.Voters[i].Group, state.Voters[i].Restarts = state.Voters[i].Name, i < 2 // the third has the old version
+		}
+		if err := state.Check(voters[0]); (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v; want %q", nodes, err, want)
+		}
+		if state.Check(voters[0], voters[1]) == nil {
+			t.Errorf("%s: two voters restart together", nodes)
+		}
+	}
+}

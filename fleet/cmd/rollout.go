@@ -30,7 +30,7 @@ type quorumFlags struct {
 func (o quorumFlags) fleet(p planFlags, repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
 	f := e.f
 	fleet := rollout.Fleet{
-		Repo: repo, Timeout: settles(f), Observe: e.look, Logf: logf, Now: time.Now,
+		Repo: repo, Timeout: settles(f), Observe: e.look, Logf: logf, Now: time.Now, Pods: fleetPods{f, p.Kubeconfig},
 		Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, p.Kubeconfig) },
 		Folders: func(cluster string) string {
 			r, c := f.Cluster(cluster)

@@ -50,6 +50,7 @@ type world struct {
 	sourceSuspended map[string]bool   // clusters whose source is suspended
 	level           int               // level that core nodes report; 0: none
 	existing        bool              // a team's Flux applies the fleet, from the namespace gitops
+	deleted         []string          // names of pods
 	readings        int
 }
 
@@ -63,15 +64,15 @@ func contentOf(t *testing.T, path string) string {
 	return string(b)
 }
 
-// newWorld sets up three clusters that run the described version.
-func newWorld(t *testing.T) *world {
+// newWorld sets up three clusters that run the described version. edits are pairs of old and new text.
+func newWorld(t *testing.T, edits ...string) *world {
 	t.Helper()
 	remote, work := gittest.New(t)
 	w := &world{
 		t: t, remote: remote, work: work, desc: filepath.Join(work, rollout.Description),
 		broken: map[string]string{bad: "timeout waiting for Deployment/barrage/edge"}, code: map[string]int{}, partSuspended: map[string]bool{}, sourceSuspended: map[string]bool{},
 	}
-	w.save(strings.NewReplacer("soak: 10m", "soak: 50ms", "soak: 30m", "soak: 0s", ", canary: true", "").Replace(contentOf(t, example)))
+	w.save(strings.NewReplacer(append(edits, "soak: 10m", "soak: 50ms", "soak: 30m", "soak: 0s", ", canary: true", "")...).Replace(contentOf(t, example)))
 	must(t, "render", w.desc, "--out", w.work)
 	w.push("the fleet")
 
@@ -203,6 +204,8 @@ func (w *world) serve(out http.ResponseWriter, r *http.Request) {
 	}
 	var response any
 	switch {
+	case r.Method == http.MethodDelete:
+		w.deleted = append(w.deleted, filepath.Base(path))
 	case strings.HasSuffix(path, namespace+"/gitrepositories/"+source):
 		response = object{"apiVersion": "source.toolkit.fluxcd.io/v1", "kind": "GitRepository", "metadata": object{"name": "flux-system"}, "spec": object{"suspend": w.sourceSuspended[cluster]}, "status": object{"artifact": object{"revision": revision}, "conditions": []object{{"type": "Ready", "status": "True"}}}}
 	case strings.HasSuffix(path, namespace+"/kustomizations"), strings.HasSuffix(path, "v1/kustomizations"):

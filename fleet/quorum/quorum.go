@@ -19,6 +19,7 @@ const (
 	Unknown Health = iota
 	Up
 	Down
+	Degraded // it is not ready, but still votes in some shards
 )
 
 // A Voter is a core node that votes.
@@ -26,7 +27,18 @@ type Voter struct {
 	Name     string
 	Group    string // its cluster, which restarts its voters one at a time
 	Health   Health
-	Restarts bool // the change would replace its pod
+	Restarts bool     // the change would replace its pod
+	Listed   bool     // the pods of its group could be listed, so Restarts shows whether it has been replaced
+	VotesIn  []uint32 // the shards of a Degraded voter that still have its vote
+}
+
+// Unready reports whether the voter is known not to be ready.
+func (v Voter) Unready() bool { return v.Health == Down || v.Health == Degraded }
+
+// covers reports whether v counts towards some shards' majorities while another voter restarts,
+// although it is degraded. Otherwise, two voters that a version has degraded would wait for each other.
+func (v Voter) covers(restarting Voter, shards []uint32) bool {
+	return restarting.Health == Degraded && !slices.ContainsFunc(shards, func(id uint32) bool { return !slices.Contains(v.VotesIn, id) })
 }
 
 // A Shard has the names of its voters. Those that State.Voters lacks have an unknown health.
@@ -45,26 +57,44 @@ type State struct {
 // voter at any time. A voter that is down may always be replaced. Shards of fewer than MinVoters
 // never refuse, because waiting would not help them.
 func (s State) Check(group string, busy ...string) error {
-	for _, v := range s.Voters {
-		if v.Group != group || !v.Restarts || v.Health == Down {
-			continue
-		}
-		if len(s.Shards) == 0 && len(s.Voters) >= MinVoters {
-			if away := absences(s.Voters, v, busy); len(away) > 0 {
-				return fmt.Errorf("restarting %s could cost a shard its majority: %s", v.Name, strings.Join(away, ", "))
-			}
-		}
-		for _, shard := range s.Shards {
-			n := len(shard.Voters)
-			if n < MinVoters || !slices.Contains(shard.Voters, v.Name) {
-				continue
-			}
-			if away := absences(s.votersOf(shard), v, busy); n-1-len(away) <= n/2 {
-				return fmt.Errorf("restarting %s could leave shard %d without a majority: %s", v.Name, shard.ID, strings.Join(away, ", "))
-			}
+	for _, v := range s.Group(group) {
+		if err := s.CheckVoter(v, busy...); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// CheckVoter is Check for one voter. Shards that have already lost its vote do not refuse.
+func (s State) CheckVoter(v Voter, busy ...string) error {
+	if !v.Restarts || v.Health == Down {
+		return nil
+	}
+	if len(s.Shards) == 0 && len(s.Voters) >= MinVoters {
+		if away := absences(s.Voters, v, v.VotesIn, busy); len(away) > 0 {
+			return fmt.Errorf("restarting %s could cost a shard its majority: %s", v.Name, strings.Join(away, ", "))
+		}
+	}
+	for _, shard := range s.Shards {
+		n := len(shard.Voters)
+		if n < MinVoters || !slices.Contains(shard.Voters, v.Name) || v.Health == Degraded && !slices.Contains(v.VotesIn, shard.ID) {
+			continue
+		}
+		if away := absences(s.votersOf(shard), v, []uint32{shard.ID}, busy); n-1-len(away) <= n/2 {
+			return fmt.Errorf("restarting %s could leave shard %d without a majority: %s", v.Name, shard.ID, strings.Join(away, ", "))
+		}
+	}
+	return nil
+}
+
+// Group returns the voters of a group.
+func (s State) Group(group string) []Voter {
+	return slices.DeleteFunc(slices.Clone(s.Voters), func(v Voter) bool { return v.Group != group })
+}
+
+// Broken returns the voters of a group that are not ready, and whose pods still have to be replaced.
+func (s State) Broken(group string) []Voter {
+	return slices.DeleteFunc(s.Group(group), func(v Voter) bool { return !v.Unready() || !v.Restarts || !v.Listed })
 }
 
 // Interrupts reports whether changing group restarts a voter of a shard with fewer than MinVoters.
@@ -91,7 +121,7 @@ func (s State) votersOf(shard Shard) []Voter {
 }
 
 // absences returns one reason for each other vote that may be missing during a restart.
-func absences(voters []Voter, restarting Voter, busy []string) (reasons []string) {
+func absences(voters []Voter, restarting Voter, shards []uint32, busy []string) (reasons []string) {
 	counted := map[string]bool{restarting.Group: true}
 	for _, v := range voters {
 		switch {
@@ -100,6 +130,8 @@ func absences(voters []Voter, restarting Voter, busy []string) (reasons []string
 			reasons = append(reasons, v.Name+" is down")
 		case v.Health == Unknown:
 			reasons = append(reasons, v.Name+" is not known to be ready")
+		case v.Health == Degraded && !v.covers(restarting, shards):
+			reasons = append(reasons, v.Name+" is not ready")
 		case !counted[v.Group] && slices.Contains(busy, v.Group):
 			counted[v.Group] = true
 			reasons = append(reasons, v.Group+" is being updated")

@@ -30,6 +30,15 @@ func (c *cluster) controllerAccess() []object {
 		rule("get", "", "namespaces", c.c.Flux.Namespace),
 		rule("list", "apiregistration.k8s.io", "apiservices", "v1beta1.external.metrics.k8s.io"),
 	}
+	if c.c.Voters > 1 { // a rollback replaces those that are down before the others
+		var voters []string
+		for _, n := range c.nodes() {
+			if n.Votes {
+				voters = append(voters, n.Name)
+			}
+		}
+		own = append(own, rule("delete", "", "pods", voters...))
+	}
 	if c.f.Controller.ManageNodes {
 		own = append(own, rule("list patch", "", "persistentvolumeclaims"), rule("delete", "apps", "statefulsets", "core-"+c.c.Name, "learner-"+c.c.Name))
 		clusterWide = append(clusterWide, rule("get", "storage.k8s.io", "storageclasses"))

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"path"
 	"slices"
+
+	"github.com/barrage-im/barrage/fleet/quorum"
 )
 
 // The folder of a cluster's core nodes, and its Kustomization.
@@ -15,38 +17,67 @@ const (
 	corePart   = "barrage-core"
 )
 
-// admit returns those of the clusters whose core nodes can get the target's files at the same time
-// without the loss of a quorum, and why one of the others cannot.
-func (f *Fleet) admit(ctx context.Context, candidates []string, target map[string][]byte, seen map[string]Observation) (admitted []string, why string, err error) {
+// A guard decides which core nodes may restart. The zero guard allows all.
+type guard struct {
+	state quorum.State
+	busy  []string
+	seen  map[string]Observation
+}
+
+// guard reads the voters before some clusters get the target's files.
+func (f *Fleet) guard(ctx context.Context, candidates []string, target map[string][]byte, seen map[string]Observation) (guard, error) {
 	if f.Voters == nil || len(candidates) == 0 {
-		return candidates, "", nil
+		return guard{}, nil
 	}
 	now, err := f.Repo.Files(f.Repo.Head())
 	if err != nil {
-		return nil, "", err
+		return guard{}, err
 	}
 	busy, err := f.busy(seen)
 	if err != nil {
-		return nil, "", err
+		return guard{}, err
 	}
 	after := maps.Clone(now)
 	maps.Copy(after, target)
-	state := f.Voters(ctx, now, after)
+	return guard{f.Voters(ctx, now, after), busy, seen}, nil
+}
+
+// admit returns those of the clusters whose core nodes can get the target's files at the same time
+// without the loss of a quorum, and why one of the others cannot.
+func (g guard) admit(candidates []string) (admitted []string, why string) {
 	for _, c := range candidates {
-		others := slices.DeleteFunc(slices.Concat(busy, admitted), func(other string) bool { return other == c })
+		others := slices.DeleteFunc(slices.Concat(g.busy, admitted), func(other string) bool { return other == c })
 		slices.Sort(others)
-		if err := state.Check(c, slices.Compact(others)...); err != nil {
+		if err := g.state.Check(c, slices.Compact(others)...); err != nil {
 			why = cmp.Or(why, fmt.Sprintf("the core nodes of %s wait: %v (if that lasts, see docs/guide/rollouts.md#troubleshooting-a-rollout)", c, err))
 		} else {
 			admitted = append(admitted, c)
 		}
 	}
-	for _, c := range slices.Sorted(maps.Keys(seen)) {
-		if why != "" && !seen[c].Known {
-			why += fmt.Sprintf("; %s is unknown: %s", c, seen[c].Why)
+	for _, c := range slices.Sorted(maps.Keys(g.seen)) {
+		if why != "" && !g.seen[c].Known {
+			why += fmt.Sprintf("; %s is unknown: %s", c, g.seen[c].Why)
 		}
 	}
-	return admitted, why, nil
+	return admitted, why
+}
+
+// mayStall reports whether a rolling update may never reach a cluster's broken voter. A StatefulSet
+// replaces its pods from the highest number down, and waits for each. An update that is still
+// running may break a voter at any time.
+func (g guard) mayStall(cluster string) bool {
+	voters := g.state.Group(cluster)
+	running := slices.Contains(g.busy, cluster) && slices.ContainsFunc(g.seen[cluster].Parts, func(p Part) bool { return p.Name == corePart && !p.Failed })
+	if running && len(voters) > 1 {
+		return true
+	}
+	affected := slices.DeleteFunc(voters, func(v quorum.Voter) bool { return v.Health == quorum.Up && !v.Restarts })
+	return len(affected) > 1 && len(g.state.Broken(cluster)) > 0
+}
+
+// hasUnready reports whether a voter keeps Flux from applying the parts that depend on core.
+func (g guard) hasUnready(cluster string) bool {
+	return g.seen[cluster].Known && slices.ContainsFunc(g.state.Group(cluster), quorum.Voter.Unready)
 }
 
 // busy returns the clusters in which an earlier commit may still restart a core node.

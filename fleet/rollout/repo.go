@@ -122,6 +122,7 @@ type Change struct {
 	Folders []string          // or files; files in them that are not in Files are removed
 	Files   map[string][]byte // by path
 	Copies  map[string]string // paths that then become as they are in these commits; inner ones last
+	Edits   map[string][]byte // files that are written after that
 	Subject string
 	Body    string
 	Trailers
@@ -181,6 +182,9 @@ func (c Change) apply(draft *gitrepo.Draft) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Copies)) {
 		draft.Copy(name, c.Copies[name])
+	}
+	for name, content := range c.Edits {
+		draft.Write(name, content)
 	}
 	return nil
 }

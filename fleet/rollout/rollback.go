@@ -45,7 +45,7 @@ func (b *Rollback) step(ctx context.Context) (waits string, err error) {
 	if !rec.Restored {
 		waits, err = b.restore(ctx, rec, folders, seen)
 	} else if waits, err = b.pending(rec, folders, seen); err == nil && waits == "" {
-		return "", b.commit(ctx, rec, endReverted, Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders))})
+		return "", b.complete(ctx, rec, folders)
 	}
 	if err != nil {
 		return "", err
@@ -96,45 +96,6 @@ func clusterNames(folders []string) string {
 	return cmp.Or(strings.Join(names, ", "), "no cluster")
 }
 
-// restore commits as many of the old files as the quorums allow.
-func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, seen map[string]Observation) (waits string, err error) {
-	unsigned, err := b.Repo.unsigned(b.Repo.Branch)
-	if err != nil {
-		return "", err
-	}
-	var left []string // clusters whose core has not gone back; the last one that moved is the likeliest to be broken
-	for _, folder := range slices.Backward(folders) {
-		if same, err := b.Repo.git.Same(unsigned.since, rec.Base, path.Join(folder, coreFolder)); err != nil {
-			return "", err
-		} else if !same {
-			left = append(left, path.Base(folder))
-		}
-	}
-	old, err := b.Repo.git.Files(rec.Base, folders...)
-	if err != nil {
-		return "", err
-	}
-	admitted, why, err := b.admit(ctx, left, old, seen)
-	if err != nil || rec.Reverting != "" && len(left) > 0 && len(admitted) == 0 {
-		return why, err
-	}
-	c := Change{Copies: map[string]string{}, Subject: fmt.Sprintf("fleet: roll back the core nodes of %s from %s", clusterNames(admitted), rec.Title)}
-	for _, folder := range folders {
-		c.Copies[folder] = rec.Base
-		if cluster := path.Base(folder); slices.Contains(left, cluster) && !slices.Contains(admitted, cluster) {
-			c.Copies[path.Join(folder, coreFolder)] = unsigned.since
-		}
-	}
-	waits = "restored the core nodes' files of " + clusterNames(admitted)
-	if rec.Reverting == "" {
-		c.Subject, waits = fmt.Sprintf("fleet: begin to roll back %s from %s", rec.Title, clusterNames(folders)), b.Evidence
-		if err := b.restoreDescription(rec, c.Copies); err != nil {
-			return "", err
-		}
-	}
-	return waits, b.commit(ctx, rec, progress(len(admitted) == len(left)), c)
-}
-
 // restoreDescription adds the description of the old files to copies. With one branch, the
 // description belongs to people, so it goes back only if it has failed and nobody has changed it.
 func (b *Rollback) restoreDescription(rec *Record, copies map[string]string) error {
@@ -173,6 +134,9 @@ func (b *Rollback) pending(rec *Record, folders []string, seen map[string]Observ
 		}
 		o.Gate.Known = true // the old version passes no gate
 		if why, _ := unready(cluster, current, o); why != "" {
+			if !o.Known {
+				why += "; if it is gone for good, remove it from the description, and run barrage fleet rollout with --lost " + cluster
+			}
 			return why, nil
 		}
 	}

@@ -189,9 +189,13 @@ func (j *Job) move(ctx context.Context, rec *Record, act Action, seen map[string
 			return "", err
 		}
 	}
-	admitted, why, err := j.admit(ctx, act.Clusters, j.Files, seen)
+	g, err := j.guard(ctx, act.Clusters, j.Files, seen)
+	if err != nil {
+		return "", err
+	}
+	admitted, why := g.admit(act.Clusters)
 	if len(admitted) == 0 {
-		return why, err
+		return why, nil
 	}
 	c, err := j.wave(j.Repo, j.folders(admitted))
 	if err != nil {

@@ -43,6 +43,7 @@ func TestRandomHistories(t *testing.T) {
 
 // In a simulation, a description is "IMAGE SETTINGS". Settings change only the edges. An image
 // such as 7:core@us-1 has a fault: core or edge does not start there, or the gate is broken.
+// With 7:core@us-1-0, only one voter does not start.
 type simulation struct {
 	*testing.T
 	random   *rand.Rand
@@ -64,13 +65,14 @@ type simulation struct {
 	job   *Job
 }
 
-// A simulatedCluster has one voter.
+// A simulatedCluster has one voter or three.
 type simulatedCluster struct {
-	name              string
-	wave              int
-	fetched           string
-	core, edge        simulatedPart
-	dead, unreachable bool
+	name        string
+	wave        int
+	fetched     string
+	core, edge  simulatedPart
+	voters      []*simulatedVoter
+	unreachable bool
 }
 
 type simulatedPart struct {
@@ -80,23 +82,24 @@ type simulatedPart struct {
 	failing  int // ticks
 }
 
-func (c *simulatedCluster) votes() bool {
-	return !c.dead && c.core.starting == 0 && !strings.Contains(c.core.runs, "core@"+c.name)
-}
-
 func newSimulation(t *testing.T, seed uint64) *simulation {
 	t.Helper()
 	s := &simulation{T: t, random: rand.New(rand.NewPCG(seed, 0)), now: start, image: "0:good", merged: []string{"0:good a"}, failed: map[string]bool{}}
 	s.remote, s.branch, s.shown = gittest.NewMemory(func() time.Time { return s.now }), oneOf(s, "main", "rendered", "rendered"), s.chance(2)
 	s.waves = []Wave{{Clusters: []string{"eu-1"}, Soak: time.Minute}, {Clusters: []string{"us-1"}}, {Clusters: []string{"ap-1"}, Soak: time.Minute}}
-	s.shards = []quorum.Shard{{Voters: []string{"eu-1", "us-1", "ap-1"}}}
+	s.shards = []quorum.Shard{{Voters: []string{"eu-1-0", "us-1-0", "ap-1-0"}}}
 	if s.chance(2) {
 		s.waves[1].Clusters, s.waves[2].Clusters = []string{"us-1", "us-2"}, []string{"ap-1", "ap-2"}
-		s.shards = []quorum.Shard{{Voters: []string{"eu-1", "us-1", "us-2", "ap-1", "ap-2"}}, {ID: 1, Voters: []string{"eu-1", "us-1", "us-2"}}}
+		s.shards = []quorum.Shard{{Voters: []string{"eu-1-0", "us-1-0", "us-2-0", "ap-1-0", "ap-2-0"}}, {ID: 1, Voters: []string{"eu-1-0", "us-1-0", "us-2-0"}}}
 	}
+	large := oneOf(s, "", "", "eu-1", "us-1")
 	for i, w := range s.waves {
 		for _, name := range w.Clusters {
-			s.clusters = append(s.clusters, &simulatedCluster{name: name, wave: i})
+			c := &simulatedCluster{name: name, wave: i, voters: []*simulatedVoter{{name: name + "-0", runs: s.image}}}
+			if name == large {
+				s.addVoters(c)
+			}
+			s.clusters = append(s.clusters, c)
 		}
 	}
 	files := s.render(s.merged[0])
@@ -177,7 +180,8 @@ func (s *simulation) maybeMerge() {
 		return
 	}
 	image, settings, _ := strings.Cut(s.merged[len(s.merged)-1], " ")
-	bad := s.newImage(oneOf(s, "core", "core", "edge", "gate")+"@"+oneOf(s, s.clusters...).name) + " " + settings
+	cluster, voter := oneOf(s, s.clusters...).name, oneOf(s, s.allVoters()...).name
+	bad := s.newImage(oneOf(s, "core@"+cluster, "core@"+voter, "core@"+voter, "edge@"+cluster, "gate@"+cluster)) + " " + settings
 	good, reverted := s.newImage("good")+" "+settings, s.merged[max(len(s.merged)-2, 0)]
 	s.images += s.random.IntN(2)
 	s.merge(oneOf(s, good, good, bad, bad, reverted, image+" "+settings+"a", typo))
@@ -190,13 +194,15 @@ func (s *simulation) disturb() {
 	}
 	// A rollout cannot know of a failure after its commit.
 	applied := !slices.ContainsFunc(s.clusters, func(c *simulatedCluster) bool {
-		return s.file(s.remote.Head(s.branch), c, "core") != c.core.runs || s.file(c.fetched, c, "core") != c.core.runs
+		return s.file(s.remote.Head(s.branch), c, "core") != c.core.runs || s.file(c.fetched, c, "core") != c.core.runs || c.updating()
 	})
 	flips := func(faulty bool) bool { return faulty && s.chance(15) || s.chance(250) }
 	for _, c := range s.clusters {
-		if flips(c.dead) && applied {
-			c.dead = !c.dead
-			s.Log(c.name, "is dead:", c.dead)
+		for _, v := range c.voters {
+			if flips(v.dead) && applied {
+				v.dead = !v.dead
+				s.Log(v.name, "is dead:", v.dead)
+			}
 		}
 		if flips(c.unreachable) {
 			c.unreachable = !c.unreachable
@@ -231,7 +237,7 @@ func (s *simulation) tick() bool {
 	if s.job == nil || string(s.job.Text) != string(text) {
 		files := s.render(string(text))
 		s.job = &Job{
-			Fleet:     Fleet{Repo: s.repo, Timeout: 20 * time.Minute, Folders: folder, Observe: s.observe, Voters: s.voters, Logf: func(string, ...any) {}, Now: func() time.Time { return s.now }},
+			Fleet:     Fleet{Repo: s.repo, Timeout: 20 * time.Minute, Folders: folder, Observe: s.observe, Voters: s.voters, Pods: s, Logf: func(string, ...any) {}, Now: func() time.Time { return s.now }},
 			Manifests: Manifests{Files: files}, Waves: s.waves, Version: string(files[partFile("eu-1", "edge")]), Title: string(text), Text: text, Same: sameText, Watching: true,
 		}
 	}
@@ -244,34 +250,30 @@ func (s *simulation) tick() bool {
 
 // reconcile plays Flux, which applies the edges only when core is ready, and polls now and then.
 func (s *simulation) reconcile(c *simulatedCluster) {
-	voted := c.votes()
-	if s.apply(c, &c.core, "core", c.dead) {
-		s.apply(c, &c.edge, "edge", false)
-	}
-	for _, shard := range s.shards {
-		up := slices.DeleteFunc(slices.Clone(s.clusters), func(o *simulatedCluster) bool { return !o.votes() || !slices.Contains(shard.Voters, o.name) })
-		if voted && !c.votes() && slices.Contains(shard.Voters, c.name) && len(shard.Voters) >= 2*len(up) {
-			s.Fatalf("the restart of %s leaves shard %d with %d of %d votes", c.name, shard.ID, len(up), len(shard.Voters))
+	c.core.runs = s.file(c.fetched, c, "core")
+	s.report(c, &c.core, s.updateVoters(c))
+	if c.core.Ready {
+		if want := s.file(c.fetched, c, "edge"); want != c.edge.runs {
+			c.edge.runs, c.edge.starting = want, 2+s.random.IntN(2)
 		}
+		c.edge.starting = max(c.edge.starting-1, 0)
+		s.report(c, &c.edge, c.edge.starting == 0 && !strings.Contains(c.edge.runs, "edge@"+c.name))
 	}
 	if s.chance(2) {
 		c.fetched = s.remote.Head(s.branch)
 	}
 }
 
-func (s *simulation) apply(c *simulatedCluster, p *simulatedPart, name string, dead bool) (ready bool) {
+// report sets the status of a part that Flux has applied.
+func (s *simulation) report(c *simulatedCluster, p *simulatedPart, ready bool) {
 	if revision := s.branch + "@sha1:" + c.fetched; p.Attempted != revision {
 		p.Attempted, p.failing = revision, 0
-		if want := s.file(c.fetched, c, name); want != p.runs {
-			p.runs, p.starting = want, 2+s.random.IntN(2)
-		}
 	}
-	p.starting, p.failing = max(p.starting-1, 0), p.failing+1
-	if p.Ready = !dead && p.starting == 0 && !strings.Contains(p.runs, name+"@"+c.name); p.Ready {
+	p.Ready, p.failing = ready, p.failing+1
+	if ready {
 		p.Applied, p.failing = p.Attempted, 0
 	}
-	p.Failed = p.failing > 5
-	return p.Ready
+	p.Failed = p.failing > 3+2*len(c.voters)
 }
 
 func (s *simulation) observe(context.Context, []Moved) map[string]Observation {
@@ -290,26 +292,8 @@ func (s *simulation) observe(context.Context, []Moved) map[string]Observation {
 	return seen
 }
 
-func (s *simulation) voters(_ context.Context, now, target map[string][]byte) (state quorum.State) {
-	if s.shown {
-		state.Shards = s.shards
-	}
-	for _, c := range s.clusters {
-		file := partFile(c.name, "core")
-		v := quorum.Voter{Name: c.name, Group: c.name, Health: quorum.Down, Restarts: string(target[file]) != c.core.runs}
-		if c.votes() {
-			v.Health = quorum.Up
-		}
-		if c.unreachable {
-			v.Health, v.Restarts = quorum.Unknown, string(target[file]) != string(now[file])
-		}
-		state.Voters = append(state.Voters, v)
-	}
-	return state
-}
-
 func (s *simulation) runs(c *simulatedCluster, commit string) bool {
-	return c.core.runs == s.file(commit, c, "core") && c.edge.runs == s.file(commit, c, "edge") && !strings.Contains(c.edge.runs, "@"+c.name)
+	return !c.updating() && c.core.runs == s.file(commit, c, "core") && c.edge.runs == s.file(commit, c, "edge") && !strings.Contains(c.edge.runs, "@"+c.name)
 }
 
 func (s *simulation) checkCommit(branch, before, after string) error {
@@ -351,7 +335,9 @@ func (s *simulation) settle() {
 	for _, c := range s.clusters {
 		c.unreachable, c.fetched = false, s.remote.Head(s.branch)
 		s.reconcile(c)
-		c.dead = false
+		for _, v := range c.voters {
+			v.dead = false
+		}
 	}
 	if s.wanted() == typo {
 		s.merge(s.merged[len(s.merged)-1])

@@ -1,0 +1,58 @@
+package cmd
+
+import (
+	"context"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/barrage-im/barrage/fleet/observe"
+	"github.com/barrage-im/barrage/fleet/quorum"
+	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/spec"
+)
+
+// fleetPods is rollout.Pods on Kubernetes.
+type fleetPods struct {
+	f          *spec.Fleet
+	kubeconfig string
+}
+
+func (fleetPods) Keep(old, newer map[string][]byte) (map[string][]byte, error) {
+	return render.KeepConfigs(old, newer)
+}
+
+func (fleetPods) Hold(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
+	return render.HoldCore(dir, restored, now)
+}
+
+func (p fleetPods) Delete(ctx context.Context, v quorum.Voter) error {
+	err := p.deleteUnready(ctx, v)
+	if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) { // the next step sees what has changed
+		return nil
+	}
+	_, c := p.f.Cluster(v.Group)
+	return fmt.Errorf("replace %s: %w; run kubectl --context %s -n %s delete pod %s", v.Name, err, c.Context, p.f.Namespace, v.Name)
+}
+
+func (p fleetPods) deleteUnready(ctx context.Context, v quorum.Voter) error {
+	api, err := open(p.f, p.kubeconfig, v.Group)
+	if err != nil {
+		return err
+	}
+	client, err := dynamic.NewForConfig(api.Config())
+	if err != nil {
+		return err
+	}
+	pods, _, err := api.Core(ctx)
+	for _, pod := range pods {
+		if pod.Name == v.Name && pod.DeletionTimestamp == nil && !observe.IsReady(&pod) {
+			unchanged := metav1.NewRVDeletionPrecondition(pod.ResourceVersion)
+			return client.Resource(corev1.SchemeGroupVersion.WithResource("pods")).Namespace(p.f.Namespace).Delete(ctx, pod.Name, *unchanged)
+		}
+	}
+	return err
+}

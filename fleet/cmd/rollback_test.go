@@ -1,0 +1,168 @@
+package cmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/fleet/rollout"
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+// stepper returns a watcher of the branch main, and a function that runs its steps up to a result.
+func (w *world) stepper() (*watcher, func(want string)) {
+	repo, err := rollout.Open(w.t.Context(), gittest.Clone(w.t, w.remote, ""), rollout.RepoOptions{Branch: "main"})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	watch := &watcher{o: defaultRollout(), repo: repo, logf: func(string, ...any) {}}
+	watch.o.Unchecked, watch.o.Plan.Kubeconfig = true, w.kubeconfig
+	w.t.Cleanup(watch.closeRunner)
+	return watch, func(want string) {
+		w.t.Helper()
+		var got string
+		for range 5 { // on a loaded machine, a reading can time out
+			if got = fmt.Sprint(watch.step(w.t.Context())); strings.Contains(got, want) {
+				return
+			}
+		}
+		w.t.Fatalf("got %s; want %q", got, want)
+	}
+}
+
+// voterSet returns the StatefulSet of eu-1 in the repository.
+func (w *world) voterSet() (set appsv1.StatefulSet) {
+	for doc := range strings.SplitSeq(w.show("clusters/eu/eu-1/core/objects.yaml"), "\n---\n") {
+		if strings.Contains(doc, "\nkind: StatefulSet") {
+			if err := yaml.Unmarshal([]byte(doc), &set); err != nil {
+				w.t.Fatal(err)
+			}
+		}
+	}
+	return set
+}
+
+// setVoters sets the pods of eu-1. All but the one with the number down are ready.
+func (w *world) setVoters(down int, from ...appsv1.StatefulSet) {
+	var items []string
+	for i, set := range from {
+		pod := corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}
+		pod.Name = fmt.Sprint(set.Name, "-", i)
+		if i != down {
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+		}
+		item, err := json.Marshal(pod)
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		items = append(items, string(item))
+	}
+	w.lists.Store("eu-1/pods", strings.Join(items, ","))
+}
+
+func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t, "voters: 1, min", "voters: 3, min", "home: eu", "home: eu\n  survive: zone")
+	old, base := w.voterSet(), w.head()
+	w.setVoters(-1, old, old, old)
+	w.edit(bad, "1.5.0")
+	w.push("1.5.0")
+	_, step := w.stepper()
+	step("moved to")
+	failed := w.voterSet()
+	w.setVoters(1, old, failed, failed)
+	step("rolling back")
+	held := w.voterSet()
+	if held.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType || held.Spec.Template.String() != old.Spec.Template.String() {
+		t.Fatalf("want the old template, and no rolling update: %v", held.Spec.UpdateStrategy)
+	}
+	if pin := w.show("clusters/eu/eu-1/core/rollout.yaml"); !strings.Contains(pin, "under way") {
+		t.Errorf("the level may rise: %s", pin)
+	}
+	w.lists.Store("eu-1/core-eu-1-1", forbidden)
+	step("kubectl --context eu-1 -n barrage delete pod core-eu-1-1")
+	w.lists.Delete("eu-1/core-eu-1-1")
+	step("replacing core-eu-1-1")
+	w.setVoters(1, old, held, failed)
+	step("core-eu-1-1 is down")
+	w.setVoters(-1, old, held, failed)
+	step("restored the core nodes' files of eu-1")
+	step("was rolled back")
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if diff := gittest.Git(t, w.remote, "diff", base, "main"); diff != "" || !slices.Equal(w.deleted, []string{"core-eu-1-1"}) {
+		t.Errorf("deleted %q, and left %s", w.deleted, diff)
+	}
+}
+
+func TestRollbackWithLostRegion(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.edit(bad, "1.5.0")
+	w.push("1.5.0")
+	_, step := w.stepper()
+	step("moved to")
+	w.mu.Lock()
+	w.code["ap-1"] = http.StatusBadGateway
+	w.mu.Unlock()
+	step("rolling back")
+	if core := w.voterSet().Spec.Template.Spec.Containers[0].Image; w.runs("eu-1") != good || !strings.HasSuffix(core, bad) {
+		t.Errorf("want only the edges restored: they have %s, and core %s", w.runs("eu-1"), core)
+	}
+	step("barrage core remove")
+	if _, err := w.run("rollback", "ap is lost", "--ignore-quorum"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRollbackKeepsSettingsOfNewerPods(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	base := w.head()
+	w.edit(bad, "1.5.0")
+	w.save(strings.Replace(w.text(), "per_pod: 20000", "per_pod: 100", 1))
+	w.push("1.5.0")
+	_, step := w.stepper()
+	step("moved to")
+	const edge = "clusters/eu/eu-1/edge/"
+	newer := regexp.MustCompile(`name: edge-[0-9a-f]{16}`).FindString(w.show(edge + "objects.yaml"))
+	step("rolling back")
+	if !strings.Contains(w.show(edge+"kustomization.yaml"), "previous-1.yaml") || !strings.Contains(w.show(edge+"previous-1.yaml"), newer) {
+		t.Fatalf("Flux prunes the ConfigMap with %s", newer)
+	}
+	gittest.Git(t, w.work, "pull", "--quiet", "origin", "main")
+	if out := must(t, "render", w.desc, "--out", w.work, "--prune"); !strings.Contains(out, "0 new, 0 changed, 0 removed") {
+		t.Errorf("the old description would begin a rollout: %s", out)
+	}
+	step("was rolled back")
+	if diff := gittest.Git(t, w.remote, "diff", base, "main"); diff != "" {
+		t.Errorf("the rollback has left %s", diff)
+	}
+}
+
+// The rollback also reverts the description, so no later step returns an error.
+func TestFailureWithOneBranchAlertsForAnHour(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.edit(bad, "1.5.0")
+	w.push("1.5.0")
+	watch, step := w.stepper()
+	for _, want := range []string{"moved to", "rolling back", "was rolled back", "<nil>"} {
+		step(want)
+	}
+	s := watch.report(t.Context(), "", nil)
+	s.newest.Updated = s.newest.Updated.Add(-time.Hour)
+	if later := watch.report(t.Context(), "", nil); !s.rejected || later.rejected {
+		t.Errorf("rejected at first: %t, after an hour: %t", s.rejected, later.rejected)
+	}
+}

@@ -1,0 +1,114 @@
+package render
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+
+	"sigs.k8s.io/yaml"
+)
+
+// KeepConfigs returns the edits of the old files that keep the ConfigMaps of the newer ones, whose pods
+// run until a rollback has replaced them. Rendering the old description does not change the result.
+func KeepConfigs(old, newer map[string][]byte) (map[string][]byte, error) {
+	edits := Files{}
+	for name, stream := range newer {
+		dir := path.Dir(name)
+		if path.Base(name) != "objects.yaml" || path.Base(dir) == "extra" || old[name] == nil || bytes.Equal(old[name], stream) {
+			continue
+		}
+		config, err := mountedConfig(stream)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+		if config == nil {
+			continue
+		}
+		kept := [][]byte{text(config)}
+		for i := 1; i <= keptConfigs; i++ {
+			if previous := old[path.Join(dir, previousFile(i))]; previous != nil {
+				kept = append(kept, previous)
+			}
+		}
+		exists, err := findConfig(bytes.Join(slices.Concat(kept[1:], [][]byte{old[name]}), []byte(separator)), lookUp(config, "metadata.name"))
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", dir, err)
+		}
+		if exists != nil {
+			continue
+		}
+		for i, content := range kept[:min(len(kept), keptConfigs)] {
+			if err := addResource(edits, old, path.Join(dir, previousFile(i+1)), content); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return edits, nil
+}
+
+// mountedConfig returns the ConfigMap with the settings of a part's pods; nil if there is none.
+func mountedConfig(stream []byte) (object, error) {
+	p, err := parsePart("", stream)
+	if err != nil {
+		return nil, err
+	}
+	for _, i := range slices.Sorted(maps.Keys(p.parsed)) {
+		volumes, _ := lookUp(p.parsed[i], "spec.template.spec.volumes").(list)
+		if at := slices.IndexFunc(volumes, func(v any) bool { return lookUp(v, "name") == "config" }); at >= 0 {
+			return findConfig(stream, lookUp(volumes[at], "configMap.name"))
+		}
+	}
+	return nil, nil
+}
+
+func findConfig(stream []byte, name any) (object, error) {
+	p, err := parsePart(fmt.Sprint(name), stream)
+	return p.config, err
+}
+
+// HoldCore returns the edits of a restored core folder with which Kubernetes restarts none of its pods.
+// A pod that is deleted gets the restored template. Flux does not wait for such a StatefulSet, so it
+// applies the parts that depend on core. The level stays pinned as it is now.
+func HoldCore(dir string, restored, now map[string][]byte) (map[string][]byte, error) {
+	name, pin := path.Join(dir, "objects.yaml"), path.Join(dir, levelPinFile)
+	p, err := parsePart("", restored[name])
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	for i, o := range p.parsed {
+		if spec, ok := o["spec"].(object); ok && o["kind"] == "StatefulSet" {
+			spec["updateStrategy"] = object{"type": "OnDelete"}
+			p.documents[i] = bytes.TrimSuffix(text(o), []byte("\n"))
+		}
+	}
+	edits := Files{name: p.stream()}
+	if now[pin] != nil {
+		err = addResource(edits, restored, pin, now[pin])
+	}
+	return edits, err
+}
+
+// addResource adds a file to edits, and lists it in the kustomization.yaml beside it.
+func addResource(edits, files Files, name string, content []byte) error {
+	index := path.Join(path.Dir(name), "kustomization.yaml")
+	before, edited := edits[index]
+	if !edited {
+		before = files[index]
+	}
+	var k object
+	if err := yaml.Unmarshal(before, &k); err != nil || k == nil {
+		return fmt.Errorf("read %s: %w", index, cmp.Or(err, fs.ErrNotExist))
+	}
+	resources, _ := k["resources"].(list)
+	if !slices.Contains(resources, any(path.Base(name))) {
+		resources = append(resources, path.Base(name))
+		slices.SortFunc(resources, func(a, b any) int { return cmp.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
+	}
+	k["resources"] = resources
+	edits[name], edits[index] = content, text(k)
+	return nil
+}
