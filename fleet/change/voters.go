@@ -42,10 +42,11 @@ func Voters(now, target Layout, l Live) (s quorum.State) {
 		set, seen := "core-"+n.Cluster, l.Clusters[n.Cluster].CorePods
 		was, is := now[n.Cluster].template(set), target[n.Cluster].template(set)
 		changes := !reflect.DeepEqual(was, is) || now[n.Cluster].held() && !target[n.Cluster].held()
+		pod, listed := seen.Pods[n.Name]
 		s.Voters = append(s.Voters, quorum.Voter{
-			Name: n.Name, Group: n.Cluster, Listed: len(seen.Pods) > 0, VotesIn: l.votesIn(n.Name),
-			Health:   l.health(n.Name, seen.health(n.Name, set, now[n.Cluster].voters), seen.Pods[n.Name].Stopping),
-			Restarts: !target.has(n.Name) || changes && !seen.Pods[n.Name].runs(is),
+			Name: n.Name, Group: n.Cluster, Listed: listed, Stopping: pod.Stopping, VotesIn: l.votesIn(n.Name),
+			Health:   l.health(n.Name, seen.health(n.Name, set, now[n.Cluster].voters), pod.Stopping),
+			Restarts: !target.has(n.Name) || changes && !pod.runs(is),
 		})
 	}
 	if !l.hasControl() { // the node that answered may have old members

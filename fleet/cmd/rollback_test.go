@@ -12,6 +12,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/barrage-im/barrage/fleet/rollout"
@@ -52,13 +53,16 @@ func (w *world) voterSet() (set appsv1.StatefulSet) {
 	return set
 }
 
-// setVoters sets the pods of eu-1. All but the one with the number down are ready.
-func (w *world) setVoters(down int, from ...appsv1.StatefulSet) {
+// setVoters sets the pods of eu-1. Each has a letter in states: r is ready, d down, and s stopping.
+func (w *world) setVoters(states string, from ...appsv1.StatefulSet) {
 	var items []string
 	for i, set := range from {
 		pod := corev1.Pod{ObjectMeta: set.Spec.Template.ObjectMeta, Spec: set.Spec.Template.Spec}
 		pod.Name = fmt.Sprint(set.Name, "-", i)
-		if i != down {
+		switch states[i] {
+		case 's':
+			pod.DeletionTimestamp = new(metav1.Now())
+		case 'r':
 			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 		}
 		item, err := json.Marshal(pod)
@@ -74,13 +78,13 @@ func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
 	need.Tier(t, need.Slow)
 	w := newWorld(t, "voters: 1, min", "voters: 3, min", "home: eu", "home: eu\n  survive: zone")
 	old, base := w.voterSet(), w.head()
-	w.setVoters(-1, old, old, old)
+	w.setVoters("rrr", old, old, old)
 	w.edit(bad, "1.5.0")
 	w.push("1.5.0")
 	_, step := w.stepper()
 	step("moved to")
 	failed := w.voterSet()
-	w.setVoters(1, old, failed, failed)
+	w.setVoters("rdr", old, failed, failed)
 	step("rolling back")
 	held := w.voterSet()
 	if held.Spec.UpdateStrategy.Type != appsv1.OnDeleteStatefulSetStrategyType || held.Spec.Template.String() != old.Spec.Template.String() {
@@ -93,15 +97,44 @@ func TestRollbackReplacesLowerVoterFirst(t *testing.T) {
 	step("kubectl --context eu-1 -n barrage delete pod core-eu-1-1")
 	w.lists.Delete("eu-1/core-eu-1-1")
 	step("replacing core-eu-1-1")
-	w.setVoters(1, old, held, failed)
+	w.setVoters("rdr", old, held, failed)
 	step("core-eu-1-1 is down")
-	w.setVoters(-1, old, held, failed)
+	w.setVoters("rrr", old, held, failed)
 	step("restored the core nodes' files of eu-1")
 	step("was rolled back")
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if diff := gittest.Git(t, w.remote, "diff", base, "main"); diff != "" || !slices.Equal(w.deleted, []string{"core-eu-1-1"}) {
 		t.Errorf("deleted %q, and left %s", w.deleted, diff)
+	}
+}
+
+func TestRollbackDeletesOneVoterAtATime(t *testing.T) {
+	need.Tier(t, need.Slow)
+	for _, ignore := range []bool{false, true} {
+		w := newWorld(t, "voters: 1, min", "voters: 3, min", "home: eu", "home: eu\n  survive: zone")
+		old := w.voterSet()
+		w.setVoters("rrr", old, old, old)
+		w.edit(bad, "1.5.0")
+		w.push("1.5.0")
+		watch, step := w.stepper()
+		watch.o.Quorum.Ignore = ignore
+		step("moved to")
+		failed := w.voterSet()
+		w.setVoters("ddd", failed, failed, failed)
+		step("rolling back")
+		step("replacing core-eu-1-0")
+		if !ignore {
+			w.setVoters("sdd", failed, failed, failed)
+			step("core-eu-1-0 is stopping")
+			w.setVoters("srr", failed, failed, failed)
+			step("core-eu-1-0 is down")
+		}
+		w.mu.Lock()
+		if !slices.Equal(w.deleted, []string{"core-eu-1-0"}) {
+			t.Errorf("ignore quorum %t: deleted %q", ignore, w.deleted)
+		}
+		w.mu.Unlock()
 	}
 }
 

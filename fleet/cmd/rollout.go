@@ -29,20 +29,18 @@ type quorumFlags struct {
 // fleet returns the observer's clusters for a rollout or a rollback.
 func (o quorumFlags) fleet(p planFlags, repo *rollout.Repo, e *observer, logf func(string, ...any)) rollout.Fleet {
 	f := e.f
-	fleet := rollout.Fleet{
+	return rollout.Fleet{
 		Repo: repo, Timeout: settles(f), Observe: e.look, Logf: logf, Now: time.Now, Pods: fleetPods{f, p.Kubeconfig},
 		Levels: func(ctx context.Context) rollout.Levels { return levels(ctx, f, p.Kubeconfig) },
 		Folders: func(cluster string) string {
 			r, c := f.Cluster(cluster)
 			return render.Dir(r.Name, c.Name)
 		},
-	}
-	if !o.Ignore {
-		fleet.Voters = func(ctx context.Context, now, target map[string][]byte) quorum.State {
+		Voters: func(ctx context.Context, now, target map[string][]byte) quorum.State {
 			return p.voters(ctx, f, now, target)
-		}
+		},
+		IgnoreQuorum: o.Ignore,
 	}
-	return fleet
 }
 
 // rolloutFlags are the flags of rollout.

@@ -28,7 +28,8 @@ type Voter struct {
 	Group    string // its cluster, which restarts its voters one at a time
 	Health   Health
 	Restarts bool     // the change would replace its pod
-	Listed   bool     // the pods of its group could be listed, so Restarts shows whether it has been replaced
+	Listed   bool     // its pod was seen, so Restarts shows whether it has been replaced
+	Stopping bool     // its pod has been deleted, but still exists
 	VotesIn  []uint32 // the shards of a Degraded voter that still have its vote
 }
 
@@ -92,9 +93,9 @@ func (s State) Group(group string) []Voter {
 	return slices.DeleteFunc(slices.Clone(s.Voters), func(v Voter) bool { return v.Group != group })
 }
 
-// Broken returns the voters of a group that are not ready, and whose pods still have to be replaced.
+// Broken returns the voters of a group that are not ready, and whose pods still have to be deleted.
 func (s State) Broken(group string) []Voter {
-	return slices.DeleteFunc(s.Group(group), func(v Voter) bool { return !v.Unready() || !v.Restarts || !v.Listed })
+	return slices.DeleteFunc(s.Group(group), func(v Voter) bool { return !v.Unready() || !v.Restarts || !v.Listed || v.Stopping })
 }
 
 // Interrupts reports whether changing group restarts a voter of a shard with fewer than MinVoters.

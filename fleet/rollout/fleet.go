@@ -20,6 +20,8 @@ type Fleet struct {
 	Observe func(ctx context.Context, moved []Moved) map[string]Observation
 	// Voters says which voters work, and which of them other files would restart; nil: quorums are not checked.
 	Voters func(ctx context.Context, now, target map[string][]byte) quorum.State
+	// IgnoreQuorum lets voters restart even if that costs a quorum. A rollback still replaces broken ones first.
+	IgnoreQuorum bool
 	// Pods is used by rollbacks; nil: they only restore files.
 	Pods Pods
 	// Levels returns the levels of the core nodes; nil: they are not checked.

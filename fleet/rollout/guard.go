@@ -19,9 +19,10 @@ const (
 
 // A guard decides which core nodes may restart. The zero guard allows all.
 type guard struct {
-	state quorum.State
-	busy  []string
-	seen  map[string]Observation
+	state        quorum.State
+	busy         []string
+	seen         map[string]Observation
+	ignoreQuorum bool
 }
 
 // guard reads the voters before some clusters get the target's files.
@@ -39,7 +40,7 @@ func (f *Fleet) guard(ctx context.Context, candidates []string, target map[strin
 	}
 	after := maps.Clone(now)
 	maps.Copy(after, target)
-	return guard{f.Voters(ctx, now, after), busy, seen}, nil
+	return guard{f.Voters(ctx, now, after), busy, seen, f.IgnoreQuorum}, nil
 }
 
 // admit returns those of the clusters whose core nodes can get the target's files at the same time
@@ -48,7 +49,7 @@ func (g guard) admit(candidates []string) (admitted []string, why string) {
 	for _, c := range candidates {
 		others := slices.DeleteFunc(slices.Concat(g.busy, admitted), func(other string) bool { return other == c })
 		slices.Sort(others)
-		if err := g.state.Check(c, slices.Compact(others)...); err != nil {
+		if err := g.state.Check(c, slices.Compact(others)...); err != nil && !g.ignoreQuorum {
 			why = cmp.Or(why, fmt.Sprintf("the core nodes of %s wait: %v (if that lasts, see docs/guide/rollouts.md#troubleshooting-a-rollout)", c, err))
 		} else {
 			admitted = append(admitted, c)
@@ -60,6 +61,20 @@ func (g guard) admit(candidates []string) (admitted []string, why string) {
 		}
 	}
 	return admitted, why
+}
+
+// checkDeletion says why the pod of a broken voter must not be deleted now. Without core's status, pods
+// that are not ready may still vote in some shards, so those of a cluster stop one at a time.
+func (g guard) checkDeletion(v quorum.Voter) error {
+	if g.ignoreQuorum {
+		return nil
+	}
+	for _, other := range g.state.Group(v.Group) {
+		if other.Stopping && len(g.state.Shards) == 0 {
+			return fmt.Errorf("%s waits while %s is stopping", v.Name, other.Name)
+		}
+	}
+	return g.state.CheckVoter(v, g.busy...)
 }
 
 // mayStall reports whether a rolling update may never reach a cluster's broken voter. A StatefulSet

@@ -122,7 +122,7 @@ func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, s
 	return waits, b.commit(ctx, rec, progress(len(admitted) == len(r.left)), c)
 }
 
-// replaceBroken deletes the pods of broken voters in the clusters that are held. It returns what
+// replaceBroken deletes the pod of one broken voter in the clusters that are held. It returns what
 // those clusters wait for; empty if they wait only for a quorum.
 func (b *Rollback) replaceBroken(ctx context.Context, g guard, held []string) (waits string) {
 	for _, cluster := range held {
@@ -131,17 +131,14 @@ func (b *Rollback) replaceBroken(ctx context.Context, g guard, held []string) (w
 			continue
 		}
 		for _, v := range g.state.Broken(cluster) {
-			if err := g.state.CheckVoter(v, g.busy...); err != nil {
+			if err := g.checkDeletion(v); err != nil {
 				waits = cmp.Or(waits, err.Error()+quorumRemedy)
 				continue
 			}
 			if err := b.Pods.Delete(ctx, v); err != nil {
 				return err.Error()
 			}
-			waits = "replacing " + v.Name + ", which is not ready"
-			if v.Health != quorum.Down { // it had votes, so the state is out of date
-				return waits
-			}
+			return "replacing " + v.Name + ", which is not ready"
 		}
 	}
 	return waits
