@@ -15,7 +15,8 @@ var (
 )
 
 // Every alert has a runbook of the same name, which says what users see and gives three
-// commands to start with. Every runbook belongs to an alert, or is linked from one that does.
+// commands to start with. Every runbook belongs to an alert, or is linked from one that does, and
+// is in the index.
 func TestAlertsHaveRunbooks(t *testing.T) {
 	rules, err := os.ReadFile("../fleet/manifests/monitoring/alerts.yaml")
 	if err != nil {
@@ -33,6 +34,8 @@ func TestAlertsHaveRunbooks(t *testing.T) {
 		}
 		pages[strings.TrimSuffix(filepath.Base(file), ".md")] = string(b)
 	}
+	index := pages["README"]
+	delete(pages, "README")
 	all := alertRule.FindAllStringSubmatch(string(rules), -1)
 	if n := strings.Count(string(rules), "- alert:"); len(all) != n || n == 0 {
 		t.Fatalf("%d alerts, %d with a runbook", n, len(all))
@@ -55,6 +58,9 @@ func TestAlertsHaveRunbooks(t *testing.T) {
 		}
 		if !linked {
 			t.Errorf("runbooks/%s.md belongs to no alert, and no alert's runbook links to it", name)
+		}
+		if !strings.Contains(index, "("+name+".md)") {
+			t.Errorf("runbooks/README.md does not list %s.md", name)
 		}
 		for _, part := range []string{"# " + name + "\n", "**It means:**", "**Users see:**", "hat to do"} {
 			if !strings.Contains(text, part) {
