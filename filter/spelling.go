@@ -118,7 +118,8 @@ func doubled(found []byte, word string) bool {
 		var r rune
 		r, found = nextRune(found)
 		w, size := utf8.DecodeRuneInString(word)
-		switch r = unicode.ToLower(r); {
+		r = unicode.ToLower(r)
+		switch {
 		case r == unicode.ToLower(w):
 			word = word[size:]
 		case r == last && r != beforeLast && fold.KindOf(r) == fold.Letter:

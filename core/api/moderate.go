@@ -83,7 +83,8 @@ func (s *Server) callLeader(ctx context.Context, m *rpc.Moderate) *rpc.ModerateR
 		res, code, err := callLeaderOnce(s, id,
 			func() (*rpc.Result, error) { return s.moderateHere(ctx, m) },
 			func(peer rpc.PeerClient) (*rpc.Result, error) { return peer.ModerateRoom(ctx, m) })
-		switch code = cmp.Or(code, protocol.Code(res.GetCode())); {
+		code = cmp.Or(code, protocol.Code(res.GetCode()))
+		switch {
 		case err == nil && code != protocol.NotLeader && code != protocol.NoLeader && code != protocol.Fenced:
 			return moderated(res, explainRefusal(res, m))
 		case err != nil && status.Code(err) != codes.Unavailable && status.Code(err) != codes.Aborted:

@@ -24,7 +24,8 @@ func (tc *tailCache) offerLocked(t *tail, b *msglog.Block) {
 	}
 	now := time.Now()
 	wait := max(p.due.Sub(now), 0) - (paceBurst-1)*paceEvery
-	switch p.bytes += len(b.Records); {
+	p.bytes += len(b.Records)
+	switch {
 	case wait <= 0 || p.bytes >= maxBlock || tc.bytes > maxTailsBytes: // the tail must not drop what it holds back
 		t.showLocked(now)
 	case p.from == 0:

@@ -64,9 +64,10 @@ func (s *Shard) endAbstention() {
 	if s.abstention.isSet() {
 		s.abstention.upTo.Store(s.raft.LastIndex())
 	}
-	if was, err := s.abstention.clear(); err != nil {
+	cleared, err := s.abstention.clear()
+	if err != nil {
 		s.node.fatal(err)
-	} else if was {
+	} else if cleared {
 		s.log.Info("the log is complete; voting again", "shard", s.id)
 	}
 }

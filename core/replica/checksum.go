@@ -60,7 +60,8 @@ func (s *Shard) calculateChecksum(at store.Position) error {
 		wanted := func() bool { return ctx.Err() == nil && s.wanted.Load() == at.Index }
 		hash := sha256.New()
 		_, err := store.WriteStream(writerWhile{wanted, hash}, store.StreamHeader{Shard: s.id}, snap.Reader(s.space(at.Generation)))
-		switch err = errors.Join(err, snap.Close()); {
+		err = errors.Join(err, snap.Close())
+		switch {
 		case !wanted():
 		case err != nil:
 			s.log.Error("could not calculate the checksum of the state", "shard", s.id, "error", err)

@@ -35,7 +35,10 @@ func TestDisconnectIsConfirmedByRepetition(t *testing.T) {
 		for _, s := range test.disconnects {
 			if s == 0 {
 				w.lives()
-			} else if o = w.disconnect(s * time.Second); o.Lost {
+				continue
+			}
+			o = w.disconnect(s * time.Second)
+			if o.Lost {
 				t.Errorf("%s counts towards an alarm", name)
 			}
 		}

@@ -53,7 +53,10 @@ func (w *walk) until(idleTimeout time.Duration) (o heartbeat.Observation) {
 	for end := w.now.Add(48 * time.Hour); w.now.Before(end); {
 		if w.tracker.Interval() >= idleTimeout {
 			w.dies()
-		} else if o = w.lives(); o.Survived > 0 {
+			continue
+		}
+		o = w.lives()
+		if o.Survived > 0 {
 			return o
 		}
 	}

@@ -87,7 +87,8 @@ func (s *Sender) forward(out *upstream.Publish, d *draft, v *verdict, needsAdmis
 	if !needsAdmission {
 		j.next = stepHook
 	}
-	switch j.ready = j.proceed(); {
+	j.ready = j.proceed()
+	switch {
 	case j.ready && j.err != nil:
 		j.remove()
 		return j.err

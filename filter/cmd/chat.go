@@ -162,7 +162,8 @@ func (c *chatReader) lines(each func([]byte) error) error {
 func (c *chatReader) readTable(skip int, separator rune, column, width int) error {
 	skipped, first := 0, 0
 	row := func(line int, cells []string) error {
-		switch c.pending = 0; {
+		c.pending = 0
+		switch {
 		case line <= skip, len(cells) == 1 && width > 1 && strings.TrimSpace(cells[0]) == "":
 		case len(cells) <= column:
 			skipped, first = skipped+1, cmp.Or(first, line)

@@ -61,7 +61,10 @@ func TestInsertionsStayWithinWhatIsPromised(t *testing.T) {
 			for _, c := range evaded {
 				if wordRune(c) {
 					gap = 0
-				} else if gap++; gap > 3 && !strings.ContainsRune(word, c) {
+					continue
+				}
+				gap++
+				if gap > 3 && !strings.ContainsRune(word, c) {
 					t.Errorf("%s: %q becomes %q with a gap of more than three", e.Name, word, evaded)
 					return
 				}

@@ -54,7 +54,8 @@ func plain(text []byte, at int) (byte, int) {
 	}
 	r, size := rune(text[at]), 1
 	if r >= utf8.RuneSelf {
-		switch r, size = utf8.DecodeRune(text[at:]); {
+		r, size = utf8.DecodeRune(text[at:])
+		switch {
 		case isDot(r):
 			return '.', size
 		case r >= '！' && r <= '～' && r != '，':

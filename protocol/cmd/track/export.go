@@ -47,7 +47,8 @@ func exportTrack(ctx context.Context, call *cli.Call, o *exportOptions) error {
 		}
 		for written := int64(0); ; {
 			n, err := io.CopyN(call.Out, res.Body, progressStep)
-			switch written += n; {
+			written += n
+			switch {
 			case errors.Is(err, io.EOF):
 				return nil
 			case err != nil:

@@ -75,7 +75,8 @@ func (e *entry) repair(text []byte) []byte {
 func (e *entry) comment() Comment {
 	c := Comment{Text: e.text, Mode: e.readMode(), Size: e.readSize(), Color: e.readColor(), WrittenMS: e.readDate(), User: e.readUser(), ID: e.id}
 	at, ok := number(e.position)
-	switch at = math.Round(at * e.unitMS); {
+	at = math.Round(at * e.unitMS)
+	switch {
 	case e.skip != nil:
 	case !ok || at < 0 || at > float64(protocol.MaxPosition.Milliseconds()):
 		e.skip = badPosition

@@ -78,7 +78,8 @@ func elementLength(data []byte) int {
 		if next < 0 {
 			return 0
 		}
-		switch at += next; {
+		at += next
+		switch {
 		case begins(data[at:], endComment):
 			return at + len(endComment)
 		case begins(data[at:], beginCDATA):

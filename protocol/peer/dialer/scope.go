@@ -20,7 +20,8 @@ var carrierNAT = netip.MustParsePrefix("100.64.0.0/10")
 // ScopeOf returns the scope of an address. It ignores a zone, and treats an IPv4-mapped
 // address as IPv4.
 func ScopeOf(ip netip.Addr) Scope {
-	switch ip = ip.WithZone("").Unmap(); {
+	ip = ip.WithZone("").Unmap()
+	switch {
 	case ip.IsLoopback():
 		return Loopback
 	case ip.IsLinkLocalUnicast(), ip.IsMulticast(), ip.IsUnspecified():
