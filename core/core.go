@@ -203,16 +203,16 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Core, err error) {
 		return nil, classifyOpen(err)
 	}
 	server.Start(c.node)
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c.cancel = cancel
 	c.wg.Go(func() {
 		if err := server.Serve(ln); err != nil {
 			c.fail(err)
 		}
 	})
-	c.wg.Go(func() { c.becomeMember(life) })
+	c.wg.Go(func() { c.becomeMember(lifetime) })
 	c.wg.Go(func() {
-		power.Follow(life, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
+		power.Follow(lifetime, cfg.Region, rpc.PartCore, self.GetId(), c.State, c.controlTime, opts.Log)
 	})
 	c.log.Info("core node serves", "node", self.GetId(), "region", self.GetRegion(), "address", c.address, "shards", len(c.node.Shards())-1)
 	return c, nil

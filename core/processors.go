@@ -67,7 +67,7 @@ func governProcessors(ctx context.Context, work <-chan struct{}) {
 	tick := time.NewTicker(loadEvery)
 	defer tick.Stop()
 	for g := (governor{}); ; {
-		was := g.single
+		old := g.single
 		select {
 		case <-ctx.Done():
 			return
@@ -76,9 +76,9 @@ func governProcessors(ctx context.Context, work <-chan struct{}) {
 		case <-tick.C:
 			g.check(meter.read())
 		}
-		if g.single && !was {
+		if g.single && !old {
 			runtime.GOMAXPROCS(1)
-		} else if was && !g.single {
+		} else if old && !g.single {
 			runtime.SetDefaultGOMAXPROCS()
 		}
 	}

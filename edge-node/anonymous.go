@@ -37,7 +37,7 @@ func (a anonymous) Verify(ctx context.Context, raw string) (*auth.Claims, error)
 
 // Welcome implements session.Host. A client whose name is not a valid user becomes a
 // guest. It keeps the user was if that is a guest's, and gets a new one otherwise.
-func (a anonymous) Welcome(ctx context.Context, raw, was string) (*auth.Claims, error) {
+func (a anonymous) Welcome(ctx context.Context, raw, previousUser string) (*auth.Claims, error) {
 	name, named := strings.CutPrefix(raw, anonymousPrefix)
 	if raw != "" && !named {
 		return a.verified.Verify(ctx, raw)
@@ -46,8 +46,8 @@ func (a anonymous) Welcome(ctx context.Context, raw, was string) (*auth.Claims, 
 	user := protocol.Canonical(strings.ToLower(strings.ReplaceAll(name, " ", "-")))
 	switch {
 	case protocol.CheckUser(user) == nil:
-	case isGuest(was):
-		user = was
+	case isGuest(previousUser):
+		user = previousUser
 	default:
 		var random [guestBytes]byte
 		_, _ = rand.Read(random[:]) // never fails

@@ -100,7 +100,7 @@ func (a apiResult) want(t *testing.T, status int, name, message string) {
 }
 
 // startAPI starts an edge with the API, and returns a back end that may do everything.
-func startAPI(t testing.TB, core *coretest.Core, change ...func(*Config)) (*backend, func(user string, life time.Duration, grants ...token.Grant) string) {
+func startAPI(t testing.TB, core *coretest.Core, change ...func(*Config)) (*backend, func(user string, lifetime time.Duration, grants ...token.Grant) string) {
 	t.Helper()
 	sign, trust := signer(t)
 	e := startEdge(t, core, append([]func(*Config){trust, func(c *Config) { c.Listen.API = "127.0.0.1:0" }}, change...)...)

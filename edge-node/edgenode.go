@@ -272,19 +272,19 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	if err := e.listeners.open(e, opts); err != nil {
 		return nil, err
 	}
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	e.cancel = cancel
-	e.following.Go(func() { memory.Run(life) })
+	e.following.Go(func() { memory.Run(lifetime) })
 	e.following.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
-		e.outage.Follow(life, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
+		e.outage.Follow(lifetime, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
-	e.following.Go(func() { e.sweep(life) })
-	e.following.Go(func() { e.overload.Watch(life, e.hub.Delay, opts.Log) })
+	e.following.Go(func() { e.sweep(lifetime) })
+	e.following.Go(func() { e.overload.Watch(lifetime, e.hub.Delay, opts.Log) })
 	figures := e.rooms.Activity()
 	figures.Clients, figures.Delivered = e.sessions.Count, e.hub.Deliveries()
-	e.following.Go(func() { activity.Run(life, figures, e.core.ReportActivity) })
+	e.following.Go(func() { activity.Run(lifetime, figures, e.core.ReportActivity) })
 	opts.Log.Info("edge serves", "name", cfg.Name, "region", cfg.Region, "endpoints", e.Endpoints())
 	return e, nil
 }

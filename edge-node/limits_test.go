@@ -25,16 +25,16 @@ import (
 
 // signer returns a function that signs tokens, and a change of the configuration that
 // accepts them.
-func signer(t testing.TB) (sign func(user string, life time.Duration, grants ...token.Grant) string, trust func(*Config)) {
+func signer(t testing.TB) (sign func(user string, lifetime time.Duration, grants ...token.Grant) string, trust func(*Config)) {
 	t.Helper()
 	signAt, trust := issuer(t)
-	return func(user string, life time.Duration, grants ...token.Grant) string {
-		return signAt(user, nil, life, grants...)
+	return func(user string, lifetime time.Duration, grants ...token.Grant) string {
+		return signAt(user, nil, lifetime, grants...)
 	}, trust
 }
 
 // issuer is like signer, for tokens that say when they were made.
-func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, life time.Duration, grants ...token.Grant) string, trust func(*Config)) {
+func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, lifetime time.Duration, grants ...token.Grant) string, trust func(*Config)) {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -45,9 +45,9 @@ func issuer(t testing.TB) (sign func(user string, made *jwt.NumericDate, life ti
 		t.Fatal(err)
 	}
 	path := tempFile(t, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
-	sign = func(user string, made *jwt.NumericDate, life time.Duration, grants ...token.Grant) string {
+	sign = func(user string, made *jwt.NumericDate, lifetime time.Duration, grants ...token.Grant) string {
 		raw, err := token.Sign(token.Claims{
-			RegisteredClaims: jwt.RegisteredClaims{Subject: user, IssuedAt: made, ExpiresAt: jwt.NewNumericDate(time.Now().Add(life))},
+			RegisteredClaims: jwt.RegisteredClaims{Subject: user, IssuedAt: made, ExpiresAt: jwt.NewNumericDate(time.Now().Add(lifetime))},
 			Rooms:            grants,
 		}, token.EdDSA, private, "")
 		if err != nil {

@@ -15,8 +15,8 @@ import (
 const (
 	maxForecasts = 100      // together they fit into one response
 	maxForecast  = 32 << 10 // bytes; twice the size with the longest horizon
-	// forecastLife is how long the last forecast of a predictor that has gone is still shown.
-	forecastLife = time.Hour
+	// forecastTTL is how long the last forecast of a predictor that has gone is still shown.
+	forecastTTL = time.Hour
 )
 
 // Forecasts are the newest reports of the predictors. The zero value is ready to use.
@@ -63,5 +63,5 @@ func (f *Forecasts) All(now time.Time) (all []*rpc.Forecast) {
 }
 
 func (f *Forecasts) expire(now time.Time) {
-	maps.DeleteFunc(f.kept, func(_ [2]string, k keptForecast) bool { return now.Sub(k.at) > forecastLife })
+	maps.DeleteFunc(f.kept, func(_ [2]string, k keptForecast) bool { return now.Sub(k.at) > forecastTTL })
 }

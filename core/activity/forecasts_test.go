@@ -19,10 +19,10 @@ func TestForecastsAreBoundedAndExpire(t *testing.T) {
 			t.Errorf("cluster %d: %v", i, err)
 		}
 	}
-	if err := f.Record(&rpc.Forecast{Region: "eu", Cluster: "7"}, now.Add(forecastLife)); err != nil {
+	if err := f.Record(&rpc.Forecast{Region: "eu", Cluster: "7"}, now.Add(forecastTTL)); err != nil {
 		t.Errorf("replacing a forecast at the limit: %v", err)
 	}
-	if all := f.All(now.Add(forecastLife + time.Second)); len(all) != 1 || all[0].Cluster != "7" || all[0].AgeMs != 1000 {
+	if all := f.All(now.Add(forecastTTL + time.Second)); len(all) != 1 || all[0].Cluster != "7" || all[0].AgeMs != 1000 {
 		t.Errorf("got %v", all)
 	}
 }

@@ -71,7 +71,7 @@ type Server struct {
 	metrics *metrics
 	started time.Time
 	node    *replica.Node
-	ctx     context.Context //nolint:containedctx // the server's life; Close ends it
+	ctx     context.Context //nolint:containedctx // the server's lifetime; Close ends it
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	closing sync.Mutex // held while ctx is ended, and while a replica adds to wg

@@ -117,8 +117,8 @@ func (c *Control) addRefs(set *rpc.FilterSet, by int) {
 }
 
 // dropUnused deletes the bundles of removed stages if nothing else uses them.
-func (c *Control) dropUnused(was *rpc.FilterSet) {
-	for _, s := range was.GetStages() {
+func (c *Control) dropUnused(old *rpc.FilterSet) {
+	for _, s := range old.GetStages() {
 		if i, ok := c.findBundle(s.Digest); ok && c.bundles[i].refs == 0 {
 			c.dropBundle(i)
 		}

@@ -46,17 +46,17 @@ func (c *Control) putFilter(actor string, in *rpc.PutFilter) *protocol.Error {
 		return err
 	}
 	i, ok := c.findFilter(in.Name)
-	was := &rpc.FilterSet{Name: in.Name, Rooms: "*"}
+	old := &rpc.FilterSet{Name: in.Name, Rooms: "*"}
 	if ok {
-		was = c.filters[i]
+		old = c.filters[i]
 	}
-	if err := checkVersion(was, in.Stage); err != nil {
+	if err := checkVersion(old, in.Stage); err != nil {
 		return err
 	}
-	next := &rpc.FilterSet{Name: in.Name, Rooms: cmp.Or(in.Rooms, was.Rooms), Stages: append(without(was.Stages, in.Stage), in.Stage)}
+	next := &rpc.FilterSet{Name: in.Name, Rooms: cmp.Or(in.Rooms, old.Rooms), Stages: append(without(old.Stages, in.Stage), in.Stage)}
 	size := proto.Size(next)
 	for _, f := range c.filters {
-		if f != was {
+		if f != old {
 			size += proto.Size(f)
 		}
 	}
@@ -68,7 +68,7 @@ func (c *Control) putFilter(actor string, in *rpc.PutFilter) *protocol.Error {
 			"%s already has %d stages, which is the limit: push for all regions, which replaces them", in.Name, MaxStages)
 	case size > maxFilterBytes:
 		return protocol.Errorf(protocol.Overloaded, "all sets with their stages would exceed the limit of %d bytes: remove one, or name fewer regions", maxFilterBytes)
-	case ok && proto.Equal(was, next):
+	case ok && proto.Equal(old, next):
 		return nil
 	case ok:
 		c.filters[i] = next
@@ -77,8 +77,8 @@ func (c *Control) putFilter(actor string, in *rpc.PutFilter) *protocol.Error {
 	}
 	c.addRefs(next, 1)
 	if ok {
-		c.addRefs(was, -1)
-		c.dropUnused(was)
+		c.addRefs(old, -1)
+		c.dropUnused(old)
 	}
 	c.putMessage(filterKey(next.Name), next)
 	c.record(actor, "put_filter", describe(next, in.Stage))
@@ -184,12 +184,12 @@ func (c *Control) removeFilter(actor, name string) *protocol.Error {
 	if !ok {
 		return protocol.Errorf(protocol.NotFound, "unknown set %.80q", name)
 	}
-	was := c.filters[i]
+	old := c.filters[i]
 	c.filters = slices.Delete(c.filters, i, i+1)
 	c.batch.Delete(filterKey(name))
-	c.addRefs(was, -1)
-	c.dropUnused(was)
-	c.record(actor, "remove_filter", fmt.Sprintf("%s, for rooms %s", name, was.Rooms))
+	c.addRefs(old, -1)
+	c.dropUnused(old)
+	c.record(actor, "remove_filter", fmt.Sprintf("%s, for rooms %s", name, old.Rooms))
 	return nil
 }
 

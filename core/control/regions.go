@@ -26,29 +26,29 @@ func (c *Control) putRegion(actor string, in *rpc.PutRegion) *protocol.Error {
 		return err
 	}
 	next := &rpc.Region{Name: in.Region.Name, State: in.Region.State, Endpoints: in.Region.Endpoints, Reason: in.Region.Reason, SinceMs: c.day.Of(c.time)}
-	was, err := c.region(next.Name)
+	old, err := c.region(next.Name)
 	if err != nil {
 		return err
 	}
 	// A pause must not keep the record of a region that is gone.
-	next.RebalancingPaused = was.RebalancingPaused && slices.Contains(c.populatedRegions(), next.Name)
-	if next.State == was.State {
-		next.SinceMs = was.SinceMs
+	next.RebalancingPaused = old.RebalancingPaused && slices.Contains(c.populatedRegions(), next.Name)
+	if next.State == old.State {
+		next.SinceMs = old.SinceMs
 	}
 	switch {
-	case in.Expect != "" && in.Expect != was.State && !(in.Expect == rpc.RegionDraining && was.State == rpc.RegionDrained): // drained follows draining without an operator's decision
-		return protocol.Errorf(protocol.EpochChanged, "region %s is %s, not %.80s: another operator has changed it; check its state before you try again", next.Name, was.State, in.Expect)
-	case was.State == rpc.RegionActive && next.State != rpc.RegionActive && !c.otherActiveRegion(next.Name, c.populatedRegions()):
+	case in.Expect != "" && in.Expect != old.State && !(in.Expect == rpc.RegionDraining && old.State == rpc.RegionDrained): // drained follows draining without an operator's decision
+		return protocol.Errorf(protocol.EpochChanged, "region %s is %s, not %.80s: another operator has changed it; check its state before you try again", next.Name, old.State, in.Expect)
+	case old.State == rpc.RegionActive && next.State != rpc.RegionActive && !c.otherActiveRegion(next.Name, c.populatedRegions()):
 		return protocol.Errorf(protocol.Forbidden,
 			"%s is the last active region, so its clients could not reconnect anywhere: return another region to service first", next.Name)
-	case proto.Equal(was, next):
+	case proto.Equal(old, next):
 		return nil
 	}
 	if err := c.storeRegion(next); err != nil {
 		return err
 	}
-	if next.State != was.State {
-		c.noteRegionChange(next, was.State)
+	if next.State != old.State {
+		c.noteRegionChange(next, old.State)
 	}
 	c.record(actor, "put_region", describeRegion(next))
 	return nil
@@ -107,11 +107,11 @@ func (c *Control) pauseRebalancing(actor string, in *rpc.PauseRebalancing) *prot
 	if tooLong(in.GetReason()) {
 		return protocol.Errorf(protocol.BadArgument, "the reason must have at most %d bytes", maxText)
 	}
-	was, err := c.region(in.GetRegion())
-	if err != nil || was.RebalancingPaused == in.Paused {
+	old, err := c.region(in.GetRegion())
+	if err != nil || old.RebalancingPaused == in.Paused {
 		return err
 	}
-	next := proto.CloneOf(was)
+	next := proto.CloneOf(old)
 	next.RebalancingPaused = in.Paused
 	if err := c.storeRegion(next); err != nil {
 		return err

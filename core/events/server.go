@@ -33,7 +33,7 @@ const (
 
 // A Server serves the readers of the shards that this node leads.
 type Server struct {
-	ctx     context.Context //nolint:containedctx // the life of the node
+	ctx     context.Context //nolint:containedctx // the lifetime of the node
 	shards  *shards.Set
 	readers *eventReaders
 	reads   call.Slots

@@ -46,7 +46,7 @@ type Config struct {
 // A Server serves the feeds of all edges of this node.
 type Server struct {
 	// Set by NewServer, never changed.
-	ctx     context.Context //nolint:containedctx // the life of the node
+	ctx     context.Context //nolint:containedctx // the lifetime of the node
 	cfg     Config
 	shards  *shards.Set
 	reads   call.Slots

@@ -41,7 +41,7 @@ func (s *Server) Reroute() {
 	for _, id := range rpc.RoomShards(now.state) {
 		now.local[id], now.serving[id] = s.cfg.Directory.Local(id), s.shards.Serving(id)
 	}
-	if was := s.routes.Load(); rpc.NewestReshard(now.state) == rpc.NewestReshard(was.state) && maps.Equal(now.local, was.local) && maps.Equal(now.serving, was.serving) {
+	if old := s.routes.Load(); rpc.NewestReshard(now.state) == rpc.NewestReshard(old.state) && maps.Equal(now.local, old.local) && maps.Equal(now.serving, old.serving) {
 		return
 	}
 	s.routes.Store(now)

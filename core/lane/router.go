@@ -43,7 +43,7 @@ type Config struct {
 // A Router holds the edges that are attached to this node, and the relays to other nodes.
 type Router struct {
 	// Set by NewRouter, never changed.
-	ctx     context.Context //nolint:containedctx // the life of the node
+	ctx     context.Context //nolint:containedctx // the lifetime of the node
 	cfg     Config
 	log     *slog.Logger
 	metrics *metrics

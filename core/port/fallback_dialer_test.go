@@ -23,8 +23,8 @@ func testFallback(t *testing.T) {
 	// find dials the node. responses has the connection for each address; nil: the address does not respond.
 	find := func(responses map[string]net.Conn, learned bool) (net.Conn, error) {
 		f := &fallbackDialer{state: state, seen: map[string]string{}, dial: func(ctx context.Context, address string) (net.Conn, error) {
-			conn, is := responses[address]
-			if !is {
+			conn, ok := responses[address]
+			if !ok {
 				return nil, errors.New("refused by " + address)
 			}
 			if conn == nil {

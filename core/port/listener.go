@@ -27,7 +27,7 @@ const (
 // A listener accepts the connections of one port, checks their certificates within the limits, and passes them to
 // gRPC or to Raft.
 type listener struct {
-	ctx     context.Context //nolint:containedctx // the server's life: handshakes end with it
+	ctx     context.Context //nolint:containedctx // the server's lifetime: handshakes end with it
 	ln      net.Listener
 	config  *tls.Config
 	raft    func(*tls.Conn)                  // owns the connection; nil if config offers only gRPC

@@ -55,7 +55,7 @@ type Config struct {
 // A Port is the gRPC server of a node, and both ends of its Raft connections.
 type Port struct {
 	// Set by New, never changed.
-	ctx     context.Context //nolint:containedctx // the life of the node
+	ctx     context.Context //nolint:containedctx // the lifetime of the node
 	cfg     Config
 	shards  *shards.Set
 	dialer  *fallbackDialer

@@ -25,7 +25,7 @@ var errAbstains = errors.New("this node does not stand for election, because its
 
 type abstention struct {
 	flagFile
-	upTo atomic.Uint64 // an earlier life of this replica may have had the entries up to this index
+	upTo atomic.Uint64 // an earlier incarnation of this replica may have had the entries up to this index
 
 	heard sync.Mutex // guards the field below
 	ends  map[string]raftlog.EntryID
@@ -55,7 +55,7 @@ func (s *Shard) abstainIfEmpty() error {
 	return s.abstention.set("it has no data yet")
 }
 
-// covers reports whether an earlier life of this replica may have applied an entry. If that is a split, it may also
+// covers reports whether an earlier incarnation of this replica may have applied an entry. If that is a split, it may also
 // have acknowledged entries of the child, which are lost.
 func (a *abstention) covers(index uint64) bool { return a.isSet() || index <= a.upTo.Load() }
 

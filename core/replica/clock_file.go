@@ -30,18 +30,18 @@ func (n *Node) readClocks() map[uint32]int64 {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	var was counted
+	var old counted
 	if err == nil {
-		err = json.Unmarshal(b, &was)
+		err = json.Unmarshal(b, &old)
 	}
 	if err != nil {
 		n.log.Warn("cannot read how long this node was down; asking other nodes", "error", err)
 		return nil
 	}
-	if was.Boot != n.cfg.Clock.Boot {
+	if old.Boot != n.cfg.Clock.Boot {
 		return nil
 	}
-	return was.Zeros
+	return old.Zeros
 }
 
 // persistClocks is the goroutine that writes the file again when it is no longer accurate.
@@ -58,26 +58,26 @@ func (n *Node) persistClocks(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		is := map[uint32]int64{}
+		current := map[uint32]int64{}
 		differ := false
 		for _, s := range n.Shards() {
 			zero, sure := s.clock.counted()
 			if !sure {
 				continue
 			}
-			is[s.id] = zero
-			was, ok := written[s.id]
-			differ = differ || !ok || max(zero-was, was-zero) > clockOff.Microseconds()
+			current[s.id] = zero
+			old, ok := written[s.id]
+			differ = differ || !ok || max(zero-old, old-zero) > clockOff.Microseconds()
 		}
 		if !differ {
 			continue
 		}
-		b, err := json.Marshal(counted{n.cfg.Clock.Boot, is})
+		b, err := json.Marshal(counted{n.cfg.Clock.Boot, current})
 		if err == nil {
 			err = durable.Write(filepath.Join(n.cfg.Dir, clockFile), 0o600, b)
 		}
 		if err == nil {
-			written = is
+			written = current
 		} else if !failing {
 			n.log.Warn("cannot write the file of clocks; after a restart, this node will ask others how long it was down", "error", err)
 		}

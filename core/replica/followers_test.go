@@ -253,7 +253,7 @@ func stuckDisks(t *testing.T) (*cluster, func(ids ...string)) {
 	c := three(t, func(cfg *Config) {
 		cfg.Heartbeat = time.Second
 		cfg.hooks.store = func() error {
-			if _, is := stuck.Load(cfg.Node); is {
+			if _, ok := stuck.Load(cfg.Node); ok {
 				<-ctx.Done()
 			}
 			return nil

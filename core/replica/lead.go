@@ -60,8 +60,8 @@ func (s *Shard) leaderChanged() {
 func (s *Shard) lead(ctx context.Context) {
 	observations := make(chan raft.Observation, 16)
 	observer := raft.NewObserver(observations, false, func(o *raft.Observation) bool {
-		_, is := o.Data.(raft.LeaderObservation)
-		return is
+		_, ok := o.Data.(raft.LeaderObservation)
+		return ok
 	})
 	s.raft.RegisterObserver(observer)
 	defer s.raft.DeregisterObserver(observer)

@@ -101,10 +101,10 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 	f := s.raft.LeadershipTransferToServer(to.server().ID, to.server().Address)
 	// transfers is unlocked when Raft has finished, even if the caller has stopped waiting.
 	done := make(chan error, 1)
-	started := s.run(func(life context.Context) {
-		err := s.await(life, f)
+	started := s.run(func(lifetime context.Context) {
+		err := s.await(lifetime, f)
 		if s.elected.Load() { // the transfer failed, so check whether Raft accepts entries again
-			s.transferSeen(s.proposeEmpty(life))
+			s.transferSeen(s.proposeEmpty(lifetime))
 		}
 		s.transfers.Unlock() // before the response, so that the caller can begin the next transfer
 		done <- err

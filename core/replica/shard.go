@@ -42,7 +42,7 @@ type Shard struct {
 	halt    func() raft.Future // stops Raft; its future is done when Raft has stopped
 	beating sync.RWMutex       // read-locked while Raft handles a heartbeat
 
-	life
+	lifetime
 	proposer   *proposer
 	notifier   commitNotifier
 	followers  raftnet.Followers

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// life is the lifetime of a replica. It ends when the node closes, or the replica is deleted.
-type life struct {
+// The lifetime of a replica ends when the node closes, or the replica is deleted.
+type lifetime struct {
 	ctx     context.Context //nolint:containedctx // for callbacks of Raft that have no context
 	cancel  context.CancelFunc
 	running sync.WaitGroup // added to only while Node.mu is held

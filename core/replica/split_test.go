@@ -194,8 +194,8 @@ func TestSplitIsSameWithAndWithoutEarlyCopy(t *testing.T) {
 	before, sure := c.leaderOf(1).Time()
 	c.split()
 	c.wantSplit(sent)
-	if after, is := c.leaderOf(2).Time(); after < before || is != sure {
-		t.Errorf("the child's time is %d (sure: %t), after %d (%t)", after, is, before, sure)
+	if after, sureAfter := c.leaderOf(2).Time(); after < before || sureAfter != sure {
+		t.Errorf("the child's time is %d (sure: %t), after %d (%t)", after, sureAfter, before, sure)
 	}
 	if empty, err := c.nodes["b"].store.Empty(store.ShardRange(3)); !empty || err != nil {
 		t.Errorf("the copy for another cut is left: %v", err)

@@ -167,8 +167,8 @@ func (p *Plan) better(a, b *Part) bool {
 	if b == nil || a.Differs != b.Differs {
 		return b == nil || b.Differs
 	}
-	life := func(x *Part) int { return slices.Index(p.clusters, x.source.Cluster) }
-	return cmp.Or(cmp.Compare(life(a), life(b)), cmp.Compare(a.LastReshard, b.LastReshard), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
+	clusterOrder := func(x *Part) int { return slices.Index(p.clusters, x.source.Cluster) }
+	return cmp.Or(cmp.Compare(clusterOrder(a), clusterOrder(b)), cmp.Compare(a.LastReshard, b.LastReshard), cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
 }
 
 // describe says what will be missing.

@@ -68,14 +68,14 @@ func (h *deleter) deleteRoom(m *rpc.Moderate, res *rpc.Result) protocol.Code {
 
 // clearSettings reports whether there were any.
 func (h *deleter) clearSettings(m *rpc.Moderate) bool {
-	was, none := h.settings.Get(m.Room), &wire.Settings{}
-	changed := settings.Diff(was.Whole(h.sanctions.State(m.Room).SlowModeMs()), none)
-	changedAt := int64(was.Version()) // versions follow the shard's time
+	old, none := h.settings.Get(m.Room), &wire.Settings{}
+	changed := settings.Diff(old.Whole(h.sanctions.State(m.Room).SlowModeMs()), none)
+	changedAt := int64(old.Version()) // versions follow the shard's time
 	if len(changed) == 0 || m.Repeats != nil && !m.Repeats.Covers(changedAt, h.tx.Clock.Of(changedAt)) {
 		return false
 	}
 	h.sanctions.SetSlowMode(m.Room, 0)
-	h.settings.Set(m.Room, was, &rpc.RoomSettings{Settings: none}, m.Actor, changed)
+	h.settings.Set(m.Room, old, &rpc.RoomSettings{Settings: none}, m.Actor, changed)
 	return true
 }
 

@@ -235,8 +235,8 @@ func (m *eventModel) compare() error {
 		}
 	}
 	for _, who := range slices.Sorted(maps.Keys(m.inside)) {
-		if is := m.inside[who] == m.r.Time(); is != m.reported[who] && !m.vague[who[:1]] {
-			return fmt.Errorf("member %q: %t, reported %t", who, is, m.reported[who])
+		if inside := m.inside[who] == m.r.Time(); inside != m.reported[who] && !m.vague[who[:1]] {
+			return fmt.Errorf("member %q: %t, reported %t", who, inside, m.reported[who])
 		}
 	}
 	return nil

@@ -94,8 +94,8 @@ func (h *restrictor) slow(m *rpc.Moderate, _ *rpc.Result) protocol.Code {
 		return protocol.Overloaded
 	}
 	if h.tx.Level >= rpc.LevelSettings { // it is one of the settings
-		was := h.settings.Get(m.Room)
-		h.settings.Set(m.Room, was, proto.CloneOf(was), m.Actor, []string{"slow_mode_ms"})
+		old := h.settings.Get(m.Room)
+		h.settings.Set(m.Room, old, proto.CloneOf(old), m.Actor, []string{"slow_mode_ms"})
 	}
 	h.audit.AddModeration(m)
 	return protocol.OK

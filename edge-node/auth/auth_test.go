@@ -40,9 +40,9 @@ func newKeyPair(t testing.TB, algorithm string) keyPair {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key, is, err := token.ParsePrivate(private)
-	if err != nil || is != algorithm {
-		t.Fatalf("%s: read back as %s: %v", algorithm, is, err)
+	key, got, err := token.ParsePrivate(private)
+	if err != nil || got != algorithm {
+		t.Fatalf("%s: read back as %s: %v", algorithm, got, err)
 	}
 	if public == nil {
 		public = private

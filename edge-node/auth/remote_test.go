@@ -356,8 +356,8 @@ func FuzzKeySet(f *testing.F) {
 			t.Errorf("%d keys", len(found))
 		}
 		for _, k := range found {
-			if is, err := token.AlgorithmOf(k.Material); err != nil || is != k.Algorithm {
-				t.Errorf("a key for %s has the algorithm %s: %v", is, k.Algorithm, err)
+			if got, err := token.AlgorithmOf(k.Material); err != nil || got != k.Algorithm {
+				t.Errorf("a key for %s has the algorithm %s: %v", got, k.Algorithm, err)
 			}
 		}
 	})

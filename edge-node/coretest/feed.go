@@ -144,20 +144,20 @@ func (s *shard) snapshot(info room.Info) *rpc.RoomUpdate {
 }
 
 // changes returns the update between two snapshots.
-func changes(was, now *rpc.RoomUpdate) *rpc.RoomUpdate {
+func changes(old, now *rpc.RoomUpdate) *rpc.RoomUpdate {
 	u := &rpc.RoomUpdate{
 		Room: now.Room, Epoch: now.Epoch, Members: now.Members, CountsOnly: now.CountsOnly,
-		Policy: ifChanged(was.Policy, now.Policy), Moderation: ifChanged(was.Moderation, now.Moderation),
-		Settings: ifChanged(was.Settings, now.Settings), Review: ifChanged(was.Review, now.Review),
+		Policy: ifChanged(old.Policy, now.Policy), Moderation: ifChanged(old.Moderation, now.Moderation),
+		Settings: ifChanged(old.Settings, now.Settings), Review: ifChanged(old.Review, now.Review),
 	}
-	if !slices.Equal(was.Reactions, now.Reactions) {
+	if !slices.Equal(old.Reactions, now.Reactions) {
 		u.Reactions = now.Reactions
 	}
 	return u
 }
 
-func ifChanged[T proto.Message](was, now T) (changed T) {
-	if !proto.Equal(was, now) {
+func ifChanged[T proto.Message](old, now T) (changed T) {
+	if !proto.Equal(old, now) {
 		changed = now
 	}
 	return changed

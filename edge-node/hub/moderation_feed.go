@@ -21,25 +21,25 @@ type moderationFeed struct {
 // calls moderated after releasing it.
 func (r *Room) takeModeration(whole *rpc.Moderation, page *rpc.ModerationChanges) bool {
 	f := &r.moderationFeed
-	var is *rpc.ModerationState
+	var current *rpc.ModerationState
 	if page == nil {
-		is = rpc.NewModerationState(whole)
+		current = rpc.NewModerationState(whole)
 	} else {
 		f.pages = append(f.pages, page)
 		if page.GetMore() {
 			return true
 		}
 		var ok bool
-		if is, ok = r.moderation.Load().Apply(f.pages); !ok {
+		if current, ok = r.moderation.Load().Apply(f.pages); !ok {
 			f.pages = nil
 			return false
 		}
 	}
 	*f = (moderationFeed{known: true})
-	if is.Len() == 0 && is.SlowModeMs() == 0 {
-		is = nil
+	if current.Len() == 0 && current.SlowModeMs() == 0 {
+		current = nil
 	}
-	r.moderation.Store(is)
+	r.moderation.Store(current)
 	return true
 }
 
@@ -54,35 +54,35 @@ type changes map[string][]change
 
 // add notes that the sanction in force was replaced, if its user would see a difference.
 // Either may be nil.
-func (c changes) add(was, is *rpc.Sanction) {
+func (c changes) add(old, current *rpc.Sanction) {
 	switch {
-	case is != nil && (was == nil || was.GetUntilMs() != is.GetUntilMs() || was.GetReason() != is.GetReason() || was.GetRank() != is.GetRank()):
-		c[is.GetUser()] = append(c[is.GetUser()], change{is, is.GetAction()})
-	case is == nil && was != nil:
-		c[was.GetUser()] = append(c[was.GetUser()], change{was, "un" + was.GetAction()})
+	case current != nil && (old == nil || old.GetUntilMs() != current.GetUntilMs() || old.GetReason() != current.GetReason() || old.GetRank() != current.GetRank()):
+		c[current.GetUser()] = append(c[current.GetUser()], change{current, current.GetAction()})
+	case current == nil && old != nil:
+		c[old.GetUser()] = append(c[old.GetUser()], change{old, "un" + old.GetAction()})
 	}
 }
 
 // changesSince returns the changes of the room's own sanctions since an earlier state.
-func (r *Room) changesSince(was *rpc.ModerationState) changes {
-	is, patterns, byUser := r.moderation.Load(), r.hub.sanctions.Load(), changes{}
-	for before, now := range is.Since(was, nil) {
+func (r *Room) changesSince(old *rpc.ModerationState) changes {
+	current, patterns, byUser := r.moderation.Load(), r.hub.sanctions.Load(), changes{}
+	for before, now := range current.Since(old, nil) {
 		s := cmp.Or(now, before)
-		byUser.add(patterns.InForce(r.name, s.GetUser(), s.GetAction(), was), patterns.InForce(r.name, s.GetUser(), s.GetAction(), is))
+		byUser.add(patterns.InForce(r.name, s.GetUser(), s.GetAction(), old), patterns.InForce(r.name, s.GetUser(), s.GetAction(), current))
 	}
 	return byUser
 }
 
-// moderated follows takeModeration. was is the state from before, and members reports whether
+// moderated follows takeModeration. old is the state from before, and members reports whether
 // the room could have any then. fits is the result of takeModeration.
-func (r *Room) moderated(was *rpc.ModerationState, members, fits bool) {
+func (r *Room) moderated(old *rpc.ModerationState, members, fits bool) {
 	switch {
 	case !fits:
 		r.hub.met.dropped.WithLabelValues("sanctions").Inc()
 		r.hub.log.Warn("the changes of a room's sanctions do not fit those on this edge; subscribing again")
 		r.hub.core.Resubscribe(r.name)
 	case members:
-		r.notify(r.changesSince(was))
+		r.notify(r.changesSince(old))
 	}
 }
 

@@ -9,18 +9,18 @@ import (
 
 // SetSanctions applies the operators' sanctions for all rooms of a pattern to every room,
 // and notifies the members that they affect.
-func (h *Hub) SetSanctions(is *rpc.PatternSanctions) {
-	was := h.sanctions.Swap(is)
-	if was.GetVersion() == is.GetVersion() {
+func (h *Hub) SetSanctions(current *rpc.PatternSanctions) {
+	old := h.sanctions.Swap(current)
+	if old.GetVersion() == current.GetVersion() {
 		return
 	}
-	given, ended := rpc.DiffPatternSanctions(was, is)
+	given, ended := rpc.DiffPatternSanctions(old, current)
 	changed := slices.Concat(given, ended)
 	for _, r := range h.allRooms() {
 		own, byUser := r.moderation.Load(), changes{}
 		for _, s := range changed {
 			if protocol.MatchPattern(s.GetRooms(), r.name) {
-				byUser.add(was.InForce(r.name, s.GetUser(), s.GetAction(), own), is.InForce(r.name, s.GetUser(), s.GetAction(), own))
+				byUser.add(old.InForce(r.name, s.GetUser(), s.GetAction(), own), current.InForce(r.name, s.GetUser(), s.GetAction(), own))
 			}
 		}
 		r.notify(byUser)

@@ -60,8 +60,8 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 	}
 	// The members are notified after all rooms have their new policy, because the right
 	// to read a moderation feed depends on the policy of another room.
-	for r, was := range before {
-		r.announcePolicy(was)
+	for r, old := range before {
+		r.announcePolicy(old)
 		r.reportCrowded()
 		if protocol.IsFeed(r.name) {
 			r.refreshEverybody()
@@ -76,30 +76,30 @@ func (h *Hub) SetPolicies(p *rpc.Policies) {
 // releasing it.
 func (r *Room) choosePolicy(fromFeed *rpc.Policy) (before *rpc.Policy) {
 	before = r.policy.Load()
-	is := fromFeed
+	current := fromFeed
 	if t := r.hub.policies.Load(); t != nil {
-		is = t.Of(r.name)
-		if slow := r.moderation.Load().SlowModeMs(); slow != 0 && slow != is.GetSlowModeMs() {
-			is = proto.CloneOf(is)
-			is.SlowModeMs = slow
+		current = t.Of(r.name)
+		if slow := r.moderation.Load().SlowModeMs(); slow != 0 && slow != current.GetSlowModeMs() {
+			current = proto.CloneOf(current)
+			current.SlowModeMs = slow
 		}
 	}
-	if is != nil {
-		r.policy.Store(is)
+	if current != nil {
+		r.policy.Store(current)
 	}
-	is, was := r.policy.Load(), r.state.Load()
+	current, old := r.policy.Load(), r.state.Load()
 	settings := r.publicSettings()
-	if was == nil || was.GetSurvive() != r.survive || was.GetSlowModeMs() != is.GetSlowModeMs() || was.GetMessageBytes() != is.GetMessageBytes() ||
-		!proto.Equal(was.GetSettings(), settings) {
-		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: is.GetSlowModeMs(), MessageBytes: is.GetMessageBytes(), Settings: settings})
+	if old == nil || old.GetSurvive() != r.survive || old.GetSlowModeMs() != current.GetSlowModeMs() || old.GetMessageBytes() != current.GetMessageBytes() ||
+		!proto.Equal(old.GetSettings(), settings) {
+		r.state.Store(&wire.RoomState{Room: r.name, Survive: r.survive, SlowModeMs: current.GetSlowModeMs(), MessageBytes: current.GetMessageBytes(), Settings: settings})
 	}
 	return before
 }
 
 // announcePolicy notifies the members of the differences to the previous policy.
 func (r *Room) announcePolicy(before *rpc.Policy) {
-	if is := r.policy.Load(); is != before {
-		r.refreshAfterPolicy(before, is)
+	if current := r.policy.Load(); current != before {
+		r.refreshAfterPolicy(before, current)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -113,7 +113,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	}
 	r.first, r.members, r.unnamed, r.survive = s.GetFirst(), s.GetMembers(), s.GetCountsOnly(), s.GetSurvive()
 	r.reactions.totals = s.GetReactions()
-	was, known := r.moderation.Load(), r.moderationFeed.known
+	old, known := r.moderation.Load(), r.moderationFeed.known
 	r.moderationFeed.pages = nil
 	fits := r.takeModeration(s.GetModeration(), s.GetModerationChanges())
 	settings := r.settings.Swap(NewSettings(s.GetSettings())) // whatever their version: core may have been restored
@@ -128,7 +128,7 @@ func (r *Room) Subscribed(s *rpc.Subscribed) {
 	r.announcePolicy(before)
 	r.setReview(s.GetReview())
 	r.reportCrowded()
-	r.moderated(was, known, fits)
+	r.moderated(old, known, fits)
 	r.hub.respondToJoins(waiters)
 	r.pushPresence(r.hub.now())
 }
@@ -265,7 +265,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	if s := u.GetSurvive(); s != "" {
 		r.survive = s
 	}
-	was, known, fits := r.moderation.Load(), r.moderationFeed.known, true
+	old, known, fits := r.moderation.Load(), r.moderationFeed.known, true
 	if u.GetModeration() != nil || u.GetModerationChanges() != nil {
 		fits = r.takeModeration(u.GetModeration(), u.GetModerationChanges())
 	}
@@ -280,7 +280,7 @@ func (r *Room) Update(u *rpc.RoomUpdate) {
 	}
 	r.announcePolicy(before)
 	r.reportCrowded()
-	r.moderated(was, known, fits)
+	r.moderated(old, known, fits)
 	r.hub.respondToJoins(waiters)
 	r.pushPresence(r.hub.now())
 }

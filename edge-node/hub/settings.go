@@ -79,27 +79,27 @@ func (r *Room) LearnSettings(stored *rpc.RoomSettings) bool {
 		r.mu.Unlock()
 		return false
 	}
-	was := r.takeSettings(stored)
+	old := r.takeSettings(stored)
 	before := r.choosePolicy(nil)
 	r.mu.Unlock()
-	r.announceSettings(was)
+	r.announceSettings(old)
 	r.announcePolicy(before)
 	return true
 }
 
 // takeSettings stores settings unless the room has newer ones, and returns those from before. stored may be nil. Caller
 // holds mu, and calls choosePolicy and later announceSettings.
-func (r *Room) takeSettings(stored *rpc.RoomSettings) (was *Settings) {
-	was = r.settings.Load()
-	if stored == nil || stored.Version() != 0 && stored.Version() <= was.fromCore().Version() {
-		return was
+func (r *Room) takeSettings(stored *rpc.RoomSettings) (old *Settings) {
+	old = r.settings.Load()
+	if stored == nil || stored.Version() != 0 && stored.Version() <= old.fromCore().Version() {
+		return old
 	}
-	is := NewSettings(stored)
-	if is.Digest() == was.Digest() && was != nil {
-		is.compiled.Store(was.compiled.Load())
+	current := NewSettings(stored)
+	if current.Digest() == old.Digest() && old != nil {
+		current.compiled.Store(old.compiled.Load())
 	}
-	r.settings.Store(is)
-	return was
+	r.settings.Store(current)
+	return old
 }
 
 // publicSettings returns what members see of the settings and the room's own slow mode, or nil.
@@ -112,14 +112,14 @@ func (r *Room) publicSettings() *wire.Settings {
 }
 
 // announceSettings refreshes the rights that may differ from those under earlier settings.
-func (r *Room) announceSettings(was *Settings) {
-	is := r.settings.Load()
-	if is.Digest() == was.Digest() {
+func (r *Room) announceSettings(old *Settings) {
+	current := r.settings.Load()
+	if current.Digest() == old.Digest() {
 		return
 	}
-	a, b := was.Values(), is.Values()
+	a, b := old.Values(), current.Values()
 	appointed := slices.DeleteFunc(slices.Concat(a.GetModerators(), b.GetModerators()), func(user string) bool {
-		return was.Appoints(user) == is.Appoints(user)
+		return old.Appoints(user) == current.Appoints(user)
 	})
 	if a.GetWriters() != b.GetWriters() || !slices.Equal(a.GetTags(), b.GetTags()) || !slices.Equal(a.GetWords(), b.GetWords()) {
 		r.refreshEverybody() // words also mask names
@@ -131,12 +131,12 @@ func (r *Room) announceSettings(was *Settings) {
 	}
 }
 
-// setReview stores the state of the review queue, and tells the moderators if it has changed. is may be nil.
-func (r *Room) setReview(is *wire.ReviewState) {
-	if is.GetVersion() == 0 {
-		is = nil
+// setReview stores the state of the review queue, and tells the moderators if it has changed. current may be nil.
+func (r *Room) setReview(current *wire.ReviewState) {
+	if current.GetVersion() == 0 {
+		current = nil
 	}
-	if r.review.Swap(is).GetVersion() == is.GetVersion() {
+	if r.review.Swap(current).GetVersion() == current.GetVersion() {
 		return
 	}
 	r.requestRefresh(func(f *refresh) { f.review = true })

@@ -30,9 +30,9 @@ func (d *detector) sample(behind bool) (changed bool) {
 	} else {
 		d.score = max(d.score-1, 0)
 	}
-	was := d.busy
-	d.busy = d.score == busyScore || was && d.score > 0
-	return d.busy != was
+	old := d.busy
+	d.busy = d.score == busyScore || old && d.score > 0
+	return d.busy != old
 }
 
 // Busy reports whether the edge has been overloaded for some seconds, so that new clients are better off elsewhere.

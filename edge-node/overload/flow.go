@@ -12,9 +12,9 @@ const (
 	maxTurn = time.Millisecond
 	// minTurn pays for waking the flow, a read and a write.
 	minTurn = 32 * time.Microsecond
-	// turnLife is how long a flow may use the rest of a turn. Otherwise thousands of idle
+	// turnTTL is how long a flow may use the rest of a turn. Otherwise thousands of idle
 	// connections could spend theirs at the same moment.
-	turnLife = 10 * time.Millisecond
+	turnTTL = 10 * time.Millisecond
 	// A flow is light while it uses less than 1/lightShare of a CPU, in bursts of up to lightBurst.
 	lightShare = 1000
 	lightBurst = 500 * time.Microsecond
@@ -49,7 +49,7 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 	f.turnAt = steady.Nano(time.Now())
 	waited = time.Duration(f.turnAt - now)
 	if timeout > 0 && waited >= timeout {
-		f.turnAt -= int64(2 * turnLife) // it has no turn to use or to continue
+		f.turnAt -= int64(2 * turnTTL) // it has no turn to use or to continue
 	}
 	return waited
 }
@@ -57,9 +57,9 @@ func (m *Manager) AdmitFlow(f *Flow, from Source, cost, timeout time.Duration, n
 // charge returns the turn that the flow needs for work of this cost; a zero one if the last turn covers it.
 func (f *Flow) charge(from Source, cost time.Duration, now int64) (t turn) {
 	used, left := time.Duration(f.used), time.Duration(f.left)
-	if since := time.Duration(now - f.turnAt); left < cost || since > turnLife {
+	if since := time.Duration(now - f.turnAt); left < cost || since > turnTTL {
 		used = max(used-since/lightShare, 0)
-		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && since < turnLife}
+		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && since < turnTTL}
 		if used <= lightBurst { // it waits only once for the few frames that it has
 			t.queue, t.continues = lightQueue(from.Class), since < maxTurn
 		}

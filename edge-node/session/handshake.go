@@ -89,14 +89,16 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	s.endIfRevoked(claims)
 }
 
-// authenticate verifies a token. An error has a close code. was is the user that the
-// client claims to have been before; it only matters for guests.
-func (s *Session) authenticate(token, was string) (*auth.Claims, *protocol.Error) {
+// authenticate verifies a token. An error has a close code. previousUser is the user that the
+// client claims to have been; it only matters for guests.
+func (s *Session) authenticate(token, previousUser string) (*auth.Claims, *protocol.Error) {
 	ctx, cancel := context.WithTimeout(s.srv.ctx, s.srv.cfg.AuthTimeout)
 	defer cancel()
 	verify := s.srv.Verifier.Verify
 	if host, guests := s.srv.Verifier.(Host); guests {
-		verify = func(ctx context.Context, token string) (*auth.Claims, error) { return host.Welcome(ctx, token, was) }
+		verify = func(ctx context.Context, token string) (*auth.Claims, error) {
+			return host.Welcome(ctx, token, previousUser)
+		}
 	}
 	claims, err := verify(ctx, token)
 	if err == nil {

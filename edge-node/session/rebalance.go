@@ -42,7 +42,7 @@ func (s *Server) plan(f func(*rebalance.Planner)) {
 func (s *Server) watchShare() {
 	tick := time.NewTicker(rebalance.StepEvery)
 	defer tick.Stop()
-	for was := rpc.EdgeLoad_OFF; ; {
+	for old := rpc.EdgeLoad_OFF; ; {
 		select {
 		case <-s.ctx.Done():
 			return
@@ -68,26 +68,26 @@ func (s *Server) watchShare() {
 		load.Busy = s.Overload.Busy() && s.Core.State().GetLevel() >= rpc.LevelOverload
 		s.Core.ReportLoad(load)
 		s.met.share.Set(float64(share.GetFair()))
-		if load.State != was {
+		if load.State != old {
 			s.met.setRebalancing(load.State)
-			s.logRebalancing(was, load.State, share)
-			was = load.State
+			s.logRebalancing(old, load.State, share)
+			old = load.State
 		}
 		s.endLingering()
 	}
 }
 
-func (s *Server) logRebalancing(was, is rpc.EdgeLoad_State, share *rpc.Share) {
+func (s *Server) logRebalancing(old, current rpc.EdgeLoad_State, share *rpc.Share) {
 	log := s.Log.With("sessions", s.Count(), "share", share.GetFair())
 	switch {
-	case is == rpc.EdgeLoad_MOVING:
+	case current == rpc.EdgeLoad_MOVING:
 		log.Info("this edge has more than its share of clients; asking some to move")
-	case is == rpc.EdgeLoad_STUCK:
+	case current == rpc.EdgeLoad_STUCK:
 		log.Warn("moved clients do not reach the emptier edges; trying again later. Check that the load balancer uses all edges and is not sticky, and that clients can reach the URLs in advertise")
-	case is == rpc.EdgeLoad_WAITING:
+	case current == rpc.EdgeLoad_WAITING:
 		log.Info("this edge has more than its share of clients, but they have moved recently, ignore the request or cannot move")
-	case was == rpc.EdgeLoad_MOVING:
-		log.Info("rebalancing has ended", "state", strings.ToLower(is.String()))
+	case old == rpc.EdgeLoad_MOVING:
+		log.Info("rebalancing has ended", "state", strings.ToLower(current.String()))
 	}
 }
 

@@ -69,7 +69,7 @@ func (s *Session) updateRights(seat joinedRoom) {
 		return // Joined checks them
 	}
 	m := seat.member
-	is, err := s.srv.Rooms.RightsIn(s.Claims(), m.Room(), seat.moderatedRoom)
+	current, err := s.srv.Rooms.RightsIn(s.Claims(), m.Room(), seat.moderatedRoom)
 	switch {
 	case err != nil && err.Sanction != nil:
 		s.expel(m, err.Sanction)
@@ -77,13 +77,13 @@ func (s *Session) updateRights(seat joinedRoom) {
 	case err != nil:
 		s.expel(m, &wire.Sanction{Room: seat.room, Action: protocol.Ban, Reason: noEntry, Code: uint32(err.Code)})
 		return
-	case is.SameMute(m.Rights()):
-	case is.Mute != nil:
-		s.pushSanction(hub.WireSanction(seat.room, is.Mute))
+	case current.SameMute(m.Rights()):
+	case current.Mute != nil:
+		s.pushSanction(hub.WireSanction(seat.room, current.Mute))
 	default:
 		s.pushSanction(&wire.Sanction{Room: seat.room, Action: protocol.Unmute})
 	}
-	m.SetRights(is)
+	m.SetRights(current)
 	s.showIn(seat.room)
 }
 

@@ -44,9 +44,9 @@ type Verifier interface {
 // keeps its user, because core recognises a retried message by its user and key.
 type Host interface {
 	Verifier
-	// Welcome is Verify for a client that names its previous user in was; "" if it names none. The
+	// Welcome is Verify for a client that names its previous user; "" if it names none. The
 	// claim is accepted only for guests.
-	Welcome(ctx context.Context, token, was string) (*auth.Claims, error)
+	Welcome(ctx context.Context, token, previousUser string) (*auth.Claims, error)
 }
 
 // Options are the parts of the edge that sessions use.

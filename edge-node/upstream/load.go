@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// shareLife is how long a share is used. Core sends one every second.
-	shareLife = 5 * time.Second
+	// shareTTL is how long a share is used. Core sends one every second.
+	shareTTL = 5 * time.Second
 	// loadAge is how old core's numbers of this edge may be if they have changed much. With the
 	// default lease, its renewals bring them sooner.
 	loadAge = 5500 * time.Millisecond
@@ -31,7 +31,7 @@ type load struct {
 func (c *Client) Share() *rpc.Share {
 	c.load.mu.Lock()
 	defer c.load.mu.Unlock()
-	if time.Since(c.load.shareAt) > shareLife {
+	if time.Since(c.load.shareAt) > shareTTL {
 		return nil
 	}
 	return c.load.share
@@ -48,7 +48,7 @@ func (l *load) setShare(s *rpc.Share) {
 func (c *Client) DrainQuota() *rpc.DrainQuota {
 	c.load.mu.Lock()
 	defer c.load.mu.Unlock()
-	if c.load.quota != nil && time.Since(c.load.quotaAt) > shareLife {
+	if c.load.quota != nil && time.Since(c.load.quotaAt) > shareTTL {
 		return &rpc.DrainQuota{Limited: c.load.quota.GetLimited()}
 	}
 	return c.load.quota

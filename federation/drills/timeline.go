@@ -56,8 +56,8 @@ func (t *timeline) observe(s cluster.Status, live *region.Activity, now time.Tim
 		return nil
 	}
 	for _, r := range live.Regions {
-		is := "region " + r.Name + " is "
-		t.note(now, is, is+region.Healthy, is+r.Health)
+		prefix := "region " + r.Name + " is "
+		t.note(now, prefix, prefix+region.Healthy, prefix+r.Health)
 	}
 	t.note(now, "leaders", leaders(t.before), leaders(s.View))
 	// These numbers change all the time, so a drill gets about five samples.
@@ -85,16 +85,16 @@ func (t *timeline) missing(view *region.View, live *region.Activity, now time.Ti
 			return match(e) && int64(e.AgeMS) <= now.Sub(t.end()).Milliseconds() // not a report from before the outage
 		})
 	}
-	for _, was := range t.before.Regions {
-		is := cmp.Or(view.Region(was.Name), &region.Region{})
-		for _, n := range was.Nodes {
-			if n.Reachable && !slices.ContainsFunc(is.Nodes, func(m region.Node) bool { return m.ID == n.ID && m.Reachable && (m.Problem == "" || n.Problem != "") }) {
+	for _, old := range t.before.Regions {
+		current := cmp.Or(view.Region(old.Name), &region.Region{})
+		for _, n := range old.Nodes {
+			if n.Reachable && !slices.ContainsFunc(current.Nodes, func(m region.Node) bool { return m.ID == n.ID && m.Reachable && (m.Problem == "" || n.Problem != "") }) {
 				list = append(list, "core node "+n.ID+" did not return to service")
 			}
 		}
 		// An autoscaler may remove some edges meanwhile.
-		if len(was.Edges) > 0 && !reports(func(e region.EdgeActivity) bool { return e.Region == was.Name }) {
-			list = append(list, "no edge of region "+was.Name+" returned")
+		if len(old.Edges) > 0 && !reports(func(e region.EdgeActivity) bool { return e.Region == old.Name }) {
+			list = append(list, "no edge of region "+old.Name+" returned")
 		}
 	}
 	if t.drill.GetPart() == rpc.PartEdge && !reports(func(e region.EdgeActivity) bool { return e.Name == t.drill.GetName() }) {

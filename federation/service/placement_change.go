@@ -66,7 +66,7 @@ func HasChange(state *rpc.ControlState, c *rpc.ChangePlacement) bool {
 		has(c.MinShards, p.GetMinShards()) && (c.Regions == nil || slices.Equal(regions, p.GetRegions())) && (c.Rooms == nil || slices.Equal(rooms, p.GetRooms()))
 }
 
-func has[T comparable](wanted *T, is T) bool { return wanted == nil || *wanted == is }
+func has[T comparable](wanted *T, current T) bool { return wanted == nil || *wanted == current }
 
 // Splits counts how often a shard has been split in two, or is about to be.
 func Splits(state *rpc.ControlState, shard uint32) (done int, pending bool) {

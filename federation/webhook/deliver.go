@@ -51,7 +51,7 @@ type suspect struct {
 // events.lost in place of some. It gives up when the stream ends, but finishes an attempt that
 // has begun: another process may have been admitted because the receiver is slow, and this
 // attempt may be the one that succeeds.
-func (s *sender) deliver(life, stream context.Context, b readEvents) error {
+func (s *sender) deliver(lifetime, stream context.Context, b readEvents) error {
 	var events []Event
 	for _, e := range b.GetEvents() {
 		if !s.delivered.has(e.GetId()) {
@@ -69,7 +69,7 @@ func (s *sender) deliver(life, stream context.Context, b readEvents) error {
 			s.target.endTurn()
 			return errStale
 		}
-		done, err := s.try(life, events)
+		done, err := s.try(lifetime, events)
 		s.target.endTurn()
 		if err != nil {
 			return err

@@ -113,8 +113,8 @@ type readEvents struct {
 }
 
 // follow delivers the events of one stream, and returns why the stream has ended.
-func (s *sender) follow(life context.Context) (admitted bool, err error) {
-	ctx, cancel := context.WithCancelCause(life)
+func (s *sender) follow(lifetime context.Context) (admitted bool, err error) {
+	ctx, cancel := context.WithCancelCause(lifetime)
 	stream, done, err := s.target.service.streams.Follow(ctx, s.shard)
 	if err != nil {
 		cancel(nil)
@@ -162,7 +162,7 @@ func (s *sender) follow(life context.Context) (admitted bool, err error) {
 		case <-ctx.Done():
 			return true, context.Cause(ctx)
 		case b := <-batches:
-			if err := s.deliver(life, ctx, b); err != nil {
+			if err := s.deliver(lifetime, ctx, b); err != nil {
 				return true, err
 			}
 			if err := stream.Send(&rpc.FollowRequest{Frame: &rpc.FollowRequest_Ack{Ack: &rpc.FollowAck{Cursor: b.GetCursor()}}}); err != nil {

@@ -15,12 +15,12 @@ const maxPosts = 16
 // A target is a webhook that is switched on, with what its senders share.
 type target struct {
 	// Set by newTarget, never changed.
-	service *Service
-	name    string
-	url     string
-	life    context.Context //nolint:containedctx // of its senders; follow may start more of them at any time
-	stop    context.CancelFunc
-	slots   chan struct{} // has one element for each request that is on its way
+	service  *Service
+	name     string
+	url      string
+	lifetime context.Context //nolint:containedctx // of its senders; follow may start more of them at any time
+	stop     context.CancelFunc
+	slots    chan struct{} // has one element for each request that is on its way
 
 	hook    atomic.Pointer[rpc.Webhook] // its newest settings; the URL stays the same
 	closing atomic.Bool                 // a sender is switching the webhook off
@@ -42,7 +42,7 @@ func newTarget(ctx context.Context, s *Service, w *rpc.Webhook) *target {
 		accepted: map[string]time.Time{},
 	}
 	t.hook.Store(w)
-	t.life, t.stop = context.WithCancel(ctx)
+	t.lifetime, t.stop = context.WithCancel(ctx)
 	return t
 }
 
@@ -53,7 +53,7 @@ func (t *target) follow(shard uint32) {
 		if t.senders[at] == nil {
 			s := &sender{target: t, shard: shard, queue: queue}
 			t.senders[at] = s
-			t.running.Go(func() { s.run(t.life) })
+			t.running.Go(func() { s.run(t.lifetime) })
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (s *Service) compare(ctx context.Context, state cluster.Status) {
 		}
 	}
 	for _, t := range s.running() {
-		if w := on[t.name]; w == nil || w.GetUrl() != t.url || t.life.Err() != nil || t.followsReplaced(state.State) {
+		if w := on[t.name]; w == nil || w.GetUrl() != t.url || t.lifetime.Err() != nil || t.followsReplaced(state.State) {
 			s.remove(t)
 		}
 	}

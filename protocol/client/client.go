@@ -136,9 +136,9 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	c := &Client{
-		cfg: cfg, log: cfg.Logger, ctx: life, cancel: cancel,
+		cfg: cfg, log: cfg.Logger, ctx: lifetime, cancel: cancel,
 		queue: newEventQueue(), kick: make(chan struct{}, 1), closed: make(chan struct{}),
 		ready: make(chan struct{}), routes: newRoutes(cfg.Endpoints),
 		rooms: map[string]*Room{}, roomQueues: map[string]*roomQueue{}, calls: map[*call]struct{}{},

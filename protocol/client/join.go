@@ -104,14 +104,14 @@ func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
 		r.startUnknown = len(m.GetMessages()) == 0
 		r.known, r.restart = true, false
 	}
-	was := r.pos
+	old := r.pos
 	switch {
 	case !r.known:
 		begin()
 		return Gap{}, false
-	case m.GetEpoch() != was.Epoch:
+	case m.GetEpoch() != old.Epoch:
 		begin()
-		gap = Gap{First: 1, Last: start, Reason: "epoch", Epoch: m.GetEpoch(), Was: was.Epoch}
+		gap = Gap{First: 1, Last: start, Reason: "epoch", Epoch: m.GetEpoch(), Was: old.Epoch}
 		if g := m.GetGap(); g.GetLast() > 0 && g.GetEpoch() == m.GetEpoch() && len(m.GetMessages()) == 0 {
 			gap.First, gap.Last, r.pos.Seq, r.startUnknown = g.GetFirst(), g.GetLast(), g.GetLast(), false
 		}
@@ -121,8 +121,8 @@ func (r *Room) beginLocked(m *wire.Joined, since bool) (gap Gap, lost bool) {
 		r.startUnknown = false
 		// Earlier messages were delivered already. If head is lower than the old
 		// position, the server has lost messages and will use their numbers again.
-		r.pos.Seq = max(r.pos.Seq, min(was.Seq, m.GetHead()))
-		gap = Gap{First: was.Seq + 1, Last: r.pos.Seq, Reason: "trimmed", Epoch: was.Epoch}
+		r.pos.Seq = max(r.pos.Seq, min(old.Seq, m.GetHead()))
+		gap = Gap{First: old.Seq + 1, Last: r.pos.Seq, Reason: "trimmed", Epoch: old.Epoch}
 		return gap, gap.Count() > 0
 	case m.GetGap() != nil:
 		return r.skipGapLocked(m.GetGap())

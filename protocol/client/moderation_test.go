@@ -124,7 +124,7 @@ func TestBanEndsRoom(t *testing.T) {
 	both(t, func(t *testing.T, s *clienttest.Server) {
 		mia, eve := dial(t, s, as("mia")), dial(t, s, as("eve"))
 		room, _ := join(t, mia, "lobby", client.JoinOptions{})
-		was, got := join(t, eve, "lobby", client.JoinOptions{})
+		old, got := join(t, eve, "lobby", client.JoinOptions{})
 		if end, err := room.Ban(t.Context(), "eve", 0, "enough"); err != nil || !end.IsZero() {
 			t.Fatalf("banned until %v, %v", end, err)
 		}
@@ -136,7 +136,7 @@ func TestBanEndsRoom(t *testing.T) {
 		if len(got.sanctions) != 1 || got.sanctions[0].Action != protocol.Ban {
 			t.Errorf("notified of %+v", got.sanctions)
 		}
-		if err := was.Leave(t.Context()); err != nil {
+		if err := old.Leave(t.Context()); err != nil {
 			t.Errorf("leaving a room after a ban: %v", err)
 		}
 		if _, err := eve.Join(t.Context(), "lobby", client.JoinOptions{}, client.Events{}); !errors.Is(err, &protocol.Error{Code: protocol.Banned}) {

@@ -95,9 +95,9 @@ func (q *eventQueue) run() {
 func (q *eventQueue) release(cost int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	was := q.cost
+	old := q.cost
 	q.cost -= cost
-	if was > queueBytes && q.cost <= queueBytes {
+	if old > queueBytes && q.cost <= queueBytes {
 		q.cond.Broadcast()
 	}
 }

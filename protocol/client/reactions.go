@@ -84,19 +84,19 @@ func (c *Client) reactionsLocked(l *connection, m *wire.Reactions, size int) {
 	if r == nil || r.events.OnReactions == nil {
 		return
 	}
-	was := r.reactions
+	old := r.reactions
 	r.reactions = reactionTotals{m.GetEpoch(), make(map[string]uint64)}
 	var list []Reaction
 	for _, t := range m.GetTotals() {
 		next := Reaction{Kind: t.GetKind(), Total: t.GetTotal()}
-		if before, known := was.byKind[next.Kind]; known && was.epoch == m.GetEpoch() {
+		if before, known := old.byKind[next.Kind]; known && old.epoch == m.GetEpoch() {
 			next.Total = max(next.Total, before) // this edge may be behind the previous one
 			next.Added = next.Total - before
 		}
 		r.reactions.byKind[next.Kind] = next.Total
 		list = append(list, next)
 	}
-	if was.epoch != m.GetEpoch() || !maps.Equal(was.byKind, r.reactions.byKind) {
+	if old.epoch != m.GetEpoch() || !maps.Equal(old.byKind, r.reactions.byKind) {
 		r.eventLocked(func() { r.events.OnReactions(list) }, size)
 	}
 }

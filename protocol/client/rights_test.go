@@ -49,12 +49,12 @@ func TestExpiredMuteLeavesState(t *testing.T) {
 			t.Fatal(err)
 		}
 		eve, _ := join(t, dial(t, s, as("eve")), "lobby", client.JoinOptions{})
-		if is := eve.State(); is.Role != protocol.RoleMuted || is.Can.Publish || is.Sanction != (client.Sanction{Action: protocol.Mute, Until: end, Reason: "spam"}) {
-			t.Errorf("while muted: %+v", is)
+		if got := eve.State(); got.Role != protocol.RoleMuted || got.Can.Publish || got.Sanction != (client.Sanction{Action: protocol.Mute, Until: end, Reason: "spam"}) {
+			t.Errorf("while muted: %+v", got)
 		}
 		settle(time.Minute)
-		if is := eve.State(); is.Role != protocol.RoleMember || !is.Can.Publish || is.Sanction.Action != "" {
-			t.Errorf("afterwards: %+v", is)
+		if got := eve.State(); got.Role != protocol.RoleMember || !got.Can.Publish || got.Sanction.Action != "" {
+			t.Errorf("afterwards: %+v", got)
 		}
 	})
 }
@@ -112,8 +112,8 @@ func TestCallIsNotRepeatedAsAnotherUser(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		settle(time.Second)
-		if is := room.State(); bans.Load() != 0 || is.User != "ann" {
-			t.Errorf("%d bans were sent; the state is %+v", bans.Load(), is)
+		if got := room.State(); bans.Load() != 0 || got.User != "ann" {
+			t.Errorf("%d bans were sent; the state is %+v", bans.Load(), got)
 		}
 	})
 }
@@ -133,8 +133,8 @@ func TestReconnectReplacesAConnectionThatIsBeingOpened(t *testing.T) {
 		user.Store("bob")
 		c.Reconnect()
 		settle(10 * time.Second)
-		if is := c.Session().User; is != "bob" {
-			t.Errorf("connected as %q", is)
+		if got := c.Session().User; got != "bob" {
+			t.Errorf("connected as %q", got)
 		}
 	})
 }

@@ -89,16 +89,16 @@ func (g *Log) CheckProgress(snapshotIndex uint64) error {
 	if g.copied { // the files of a copy are from different moments
 		return nil
 	}
-	was := g.progress.get()
+	old := g.progress.get()
 	term, err := g.GetUint64([]byte(keyCurrentTerm))
 	if err != nil {
 		return fmt.Errorf("read the term: %w: %w", err, integrity.ErrCorrupt)
 	}
-	if term < was.Term {
-		return fmt.Errorf("the stored term is %d, but this node was in term %d: %w", term, was.Term, integrity.ErrCorrupt)
+	if term < old.Term {
+		return fmt.Errorf("the stored term is %d, but this node was in term %d: %w", term, old.Term, integrity.ErrCorrupt)
 	}
 	last, err := g.LastIndex()
-	if err != nil || max(last, snapshotIndex) >= was.Synced.Index {
+	if err != nil || max(last, snapshotIndex) >= old.Synced.Index {
 		return err
 	}
 	// An older release may have replaced the end of the log meanwhile, for a leader of a later term.
@@ -108,10 +108,10 @@ func (g *Log) CheckProgress(snapshotIndex uint64) error {
 			return err
 		}
 	}
-	if l.Term > was.Synced.Term {
+	if l.Term > old.Synced.Term {
 		return nil
 	}
-	return fmt.Errorf("the log ends at %d, but entry %d was on the disk: %w", last, was.Synced.Index, integrity.ErrCorrupt)
+	return fmt.Errorf("the log ends at %d, but entry %d was on the disk: %w", last, old.Synced.Index, integrity.ErrCorrupt)
 }
 
 // Close closes the log and the file of its progress.

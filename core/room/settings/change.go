@@ -25,9 +25,9 @@ func (c Change) String() string { return describe(c.Next.Whole(c.SlowModeMS), c.
 
 // Plan checks a configure command against the current settings and slow mode. If the command pins a message, created is
 // the creation time of that message's room.
-func (s *Store) Plan(m *rpc.Moderate, was *rpc.RoomSettings, slowModeMS uint32, created int64) (Change, protocol.Code) {
+func (s *Store) Plan(m *rpc.Moderate, old *rpc.RoomSettings, slowModeMS uint32, created int64) (Change, protocol.Code) {
 	c := m.Configure
-	before, next := was.Whole(slowModeMS), &rpc.RoomSettings{PinnedIn: was.PinnedIn}
+	before, next := old.Whole(slowModeMS), &rpc.RoomSettings{PinnedIn: old.PinnedIn}
 	next.Settings = patched(before, c)
 	if pin := c.GetSet().GetPinned(); pin != nil {
 		if len(m.Message.Text)+len(m.Message.Data) > protocol.MaxPinned {
@@ -48,7 +48,7 @@ func (s *Store) Plan(m *rpc.Moderate, was *rpc.RoomSettings, slowModeMS uint32, 
 		return Change{}, protocol.BadArgument
 	}
 	next.Settings.SlowModeMs = 0
-	if was.Empty() && !next.Empty() && s.names >= s.Limit {
+	if old.Empty() && !next.Empty() && s.names >= s.Limit {
 		return Change{}, protocol.Overloaded
 	}
 	return Change{Fields: changed, Next: next, SlowModeMS: slow}, protocol.OK

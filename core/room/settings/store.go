@@ -84,11 +84,11 @@ func digest(x *wire.Settings) uint64 {
 }
 
 // Set replaces the settings of a name. It fills in the version and the digest of next.
-func (s *Store) Set(name string, was, next *rpc.RoomSettings, actor string, changed []string) {
+func (s *Store) Set(name string, old, next *rpc.RoomSettings, actor string, changed []string) {
 	s.version = max(s.version+1, uint64(s.tx.Time))
 	s.tx.Write(digestKey(""), keyspace.Uvarints(s.version))
 	next.Settings.Version, next.Digest = s.version, digest(next.Settings)
-	if pin := was.Settings.Pinned; pin != nil {
+	if pin := old.Settings.Pinned; pin != nil {
 		s.tx.Remove(pinKey(pin.Sender, name))
 	}
 	if pin := next.Settings.Pinned; pin != nil {
@@ -96,7 +96,7 @@ func (s *Store) Set(name string, was, next *rpc.RoomSettings, actor string, chan
 	} else {
 		next.PinnedIn = 0
 	}
-	if !was.Empty() {
+	if !old.Empty() {
 		s.names--
 	}
 	if next.Empty() {
@@ -112,11 +112,11 @@ func (s *Store) Set(name string, was, next *rpc.RoomSettings, actor string, chan
 
 // Unpin removes the pinned message of a name, if there is one and it matches.
 func (s *Store) Unpin(name string, match func(pin *wire.Message, createdIn int64) bool) {
-	was := s.Get(name)
-	if pin := was.Settings.Pinned; pin != nil && match(pin, was.PinnedIn) {
-		next := proto.CloneOf(was)
+	old := s.Get(name)
+	if pin := old.Settings.Pinned; pin != nil && match(pin, old.PinnedIn) {
+		next := proto.CloneOf(old)
 		next.Settings.Pinned = nil
-		s.Set(name, was, next, "", []string{"pinned"})
+		s.Set(name, old, next, "", []string{"pinned"})
 	}
 }
 

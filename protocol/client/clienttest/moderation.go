@@ -149,8 +149,8 @@ func (e *session) retractLocked(room string, seq uint64, reason string) uint64 {
 			e.s.queueChangedLocked(room)
 		}
 	}
-	if was := r.message(seq); was != nil {
-		r.log[seq-r.first] = &wire.Message{Seq: seq, TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Name: was.GetName(), Gone: protocol.GoneRetracted}
+	if old := r.message(seq); old != nil {
+		r.log[seq-r.first] = &wire.Message{Seq: seq, TimeMs: old.GetTimeMs(), Sender: old.GetSender(), Name: old.GetName(), Gone: protocol.GoneRetracted}
 	}
 	e.s.unpinLocked(room)
 	return e.s.appendLocked(room, &wire.Message{Sender: e.user, Name: e.name, Text: reason, Retracts: seq})
@@ -167,9 +167,9 @@ func (e *session) purgeLocked(m *wire.Moderate) uint64 {
 	if target := r.message(retracts); target == nil || target.GetRetracts() != 0 || r.retractedBy(retracts) != 0 {
 		retracts = r.head() + 1 // the purge itself
 	}
-	for i, was := range r.log {
-		if was.GetSender() == m.GetUser() {
-			r.log[i] = &wire.Message{Seq: was.GetSeq(), TimeMs: was.GetTimeMs(), Sender: was.GetSender(), Gone: protocol.GoneRetracted}
+	for i, old := range r.log {
+		if old.GetSender() == m.GetUser() {
+			r.log[i] = &wire.Message{Seq: old.GetSeq(), TimeMs: old.GetTimeMs(), Sender: old.GetSender(), Gone: protocol.GoneRetracted}
 		}
 	}
 	e.s.unpinLocked(m.GetRoom())

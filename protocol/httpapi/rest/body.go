@@ -171,8 +171,8 @@ func fitMembers(members map[string]any, t reflect.Type, path string) (err error)
 // mistake says what is wrong with one value, for people who do not know the types of this program.
 func mistake(err error) string {
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		is := strings.NewReplacer("a array", "a list", "a object", "an object", "a number ", "").Replace(fmt.Sprintf("a %.40s", wrong.Value))
-		return fmt.Sprintf("must be %s, not %s", typeName(wrong.Type), is)
+		got := strings.NewReplacer("a array", "a list", "a object", "an object", "a number ", "").Replace(fmt.Sprintf("a %.40s", wrong.Value))
+		return fmt.Sprintf("must be %s, not %s", typeName(wrong.Type), got)
 	}
 	if _, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return "must be bytes in base64"

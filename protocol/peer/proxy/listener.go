@@ -21,9 +21,9 @@ func (p *Proxies) Listen(ctx context.Context, address string) (net.Listener, err
 	if !p.protocol {
 		return direct, nil
 	}
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &headerListener{listener: direct, ready: make(chan accepted), closed: life.Done(), cancel: cancel}
-	l.running.Go(func() { l.run(life) })
+	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	l := &headerListener{listener: direct, ready: make(chan accepted), closed: lifetime.Done(), cancel: cancel}
+	l.running.Go(func() { l.run(lifetime) })
 	return l, nil
 }
 
