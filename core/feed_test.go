@@ -16,7 +16,7 @@ func presence(t testing.TB, room string, sessions uint32) []byte {
 	}}}}})
 }
 
-func TestSubscriptionIsAnsweredWhenItsRoomIsCreated(t *testing.T) {
+func TestSubscriptionWaitsForItsRoom(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	e := c.attach(c.nodes[0], 7, 1)

@@ -32,12 +32,12 @@ func isGuest(user string) bool {
 type anonymous struct{ verified session.Verifier }
 
 func (a anonymous) Verify(ctx context.Context, raw string) (*auth.Claims, error) {
-	return a.Welcome(ctx, raw, "")
+	return a.VerifyOrAdmitGuest(ctx, raw, "")
 }
 
-// Welcome implements session.Host. A client whose name is not a valid user becomes a
+// VerifyOrAdmitGuest implements session.GuestVerifier. A client whose name is not a valid user becomes a
 // guest. It keeps the user was if that is a guest's, and gets a new one otherwise.
-func (a anonymous) Welcome(ctx context.Context, raw, previousUser string) (*auth.Claims, error) {
+func (a anonymous) VerifyOrAdmitGuest(ctx context.Context, raw, previousUser string) (*auth.Claims, error) {
 	name, named := strings.CutPrefix(raw, anonymousPrefix)
 	if raw != "" && !named {
 		return a.verified.Verify(ctx, raw)

@@ -37,7 +37,7 @@ func (o operatorService) SetPolicies(ctx context.Context, req *rpc.PutPolicies) 
 	if state.GetLevel() >= rpc.LevelPolicyVersions {
 		put.Basis, put.AcceptLoss = control.Basis(state), plan.GetImpact().GetNeedsConfirmation()
 	}
-	res, err := o.s.changeWish(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: put}})
+	res, err := o.s.changeAndCatchUp(ctx, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutPolicies{PutPolicies: put}})
 	return withPlan(res, plan), err
 }
 

@@ -77,11 +77,11 @@ func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 	if err := control.PlacementsAllowed(s.shards.Control().Level()); err != nil {
 		return call.Refusal(err.Code, err.Message), nil
 	}
-	return s.changeWish(ctx, cmd)
+	return s.changeAndCatchUp(ctx, cmd)
 }
 
-// changeWish is change for a command whose progress the caller will read from this node next.
-func (s *Server) changeWish(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
+// changeAndCatchUp is change for a command whose progress the caller will read from this node next.
+func (s *Server) changeAndCatchUp(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	res, err := s.change(ctx, cmd)
 	if err == nil && res.GetCode() == 0 && (cmd.GetPutPolicies() == nil || s.shards.State().GetLayout() != nil) {
 		_ = s.catchUpWithControl(ctx) // the change is made in any case

@@ -42,8 +42,8 @@ func (c *Control) storeRoutes(routes *rpc.Routes) {
 	c.putMessage([]byte{keyRoutes}, routes)
 }
 
-// changeWish is changeLayout for a change that may give control's leader new work.
-func (c *Control) changeWish(change func(*rpc.Layout)) {
+// changeDesiredLayout is changeLayout for a change that may give control's leader new work.
+func (c *Control) changeDesiredLayout(change func(*rpc.Layout)) {
 	c.changeLayout(func(l *rpc.Layout) {
 		l.Wish++
 		change(l)
@@ -62,7 +62,7 @@ func (c *Control) nodeChanged(n *rpc.Node) {
 	if c.layout == nil {
 		return
 	}
-	c.changeWish(func(l *rpc.Layout) {
+	c.changeDesiredLayout(func(l *rpc.Layout) {
 		for _, r := range l.Replicas {
 			if !n.Removed {
 				return
@@ -93,7 +93,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	case in.GetCancel() && !requested:
 		return protocol.Errorf(protocol.NotFound, "no split of shard %d is waiting; one that is done cannot be taken back", shard)
 	case in.GetCancel():
-		c.changeWish(func(l *rpc.Layout) {
+		c.changeDesiredLayout(func(l *rpc.Layout) {
 			l.Splits = except(l.Splits, shard)
 			cancelReshard(l, l.GetPlanned().GetCut().GetFrom() == shard)
 		})
@@ -104,7 +104,7 @@ func (c *Control) requestSplit(actor string, in *rpc.SplitShard) *protocol.Error
 	case len(rpc.RoomShards(c.state))+len(c.layout.GetSplits()) >= maxShards:
 		return errTooManyShards
 	}
-	c.changeWish(func(l *rpc.Layout) { l.Splits = append(l.Splits, shard) })
+	c.changeDesiredLayout(func(l *rpc.Layout) { l.Splits = append(l.Splits, shard) })
 	c.record(actor, "request_split", fmt.Sprint("shard ", shard))
 	return nil
 }
@@ -115,7 +115,7 @@ func (c *Control) pauseLayout(actor string, paused bool) *protocol.Error {
 	if err := PlacementsAllowed(c.Level()); err != nil || paused == c.layout.GetPaused() {
 		return err
 	}
-	c.changeWish(func(l *rpc.Layout) {
+	c.changeDesiredLayout(func(l *rpc.Layout) {
 		l.Paused = paused
 		cancelReshard(l, paused)
 	})

@@ -153,7 +153,7 @@ func (c *Control) changePlacement(actor string, in *rpc.ChangePlacement) *protoc
 		rehomed.Home = p.GetHome()
 	}
 	if c.layout != nil || !proto.Equal(rehomed, p) { // on all nodes, the leaders move to a new home by themselves
-		c.changeWish(func(l *rpc.Layout) { cancelReshard(l, l.GetPlanned().GetPlacement() == in.Name) })
+		c.changeDesiredLayout(func(l *rpc.Layout) { cancelReshard(l, l.GetPlanned().GetPlacement() == in.Name) })
 	}
 	c.editPlacements(func(init *rpc.Init) {
 		i := slices.IndexFunc(init.Placements, func(q *rpc.Placement) bool { return q.Name == in.Name })
@@ -203,7 +203,7 @@ func (c *Control) patternsChanged(before *rpc.ControlState) {
 	if c.layout == nil || changed == nil {
 		return
 	}
-	c.changeWish(func(l *rpc.Layout) {
+	c.changeDesiredLayout(func(l *rpc.Layout) {
 		cancelReshard(l, l.GetPlanned().GetCut().GetShare() == 0 && slices.Contains(changed, l.GetPlanned().GetPlacement()))
 	})
 	c.editPlacements(func(init *rpc.Init) {

@@ -34,7 +34,7 @@ func NextShard(state *rpc.ControlState) uint32 {
 // recoveries applies the steps by which a new shard replaces one that has lost its quorum.
 type recoveries struct{ *Control }
 
-var errOvertaken = protocol.Errorf(protocol.EpochChanged, "a split or another recovery began meanwhile, so nothing was changed: run barrage placement pause, and try again")
+var errConcurrentReshard = protocol.Errorf(protocol.EpochChanged, "a split or another recovery began meanwhile, so nothing was changed: run barrage placement pause, and try again")
 
 func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 	if c.Level() < rpc.LevelRecovery {
@@ -44,7 +44,7 @@ func (c recoveries) step(actor string, in *rpc.RecoveryStep) *protocol.Error {
 	switch step := in.GetStep().(type) {
 	case *rpc.RecoveryStep_Reserve:
 		if step.Reserve != NextShard(c.state) {
-			return errOvertaken
+			return errConcurrentReshard
 		}
 		if step.Reserve > maxShardNumber {
 			return errTooManyShards
@@ -74,9 +74,9 @@ func (c recoveries) commit(actor string, in *rpc.RecoveryStep) *protocol.Error {
 		return err
 	}
 	if i, ok := c.findNode(in.Node); !ok || c.nodes[i].Removed || c.layout.GetRecovering() != reshard.To || reshard.Id != c.layout.LastCut+1 {
-		return errOvertaken
+		return errConcurrentReshard
 	}
-	c.changeWish(func(l *rpc.Layout) {
+	c.changeDesiredLayout(func(l *rpc.Layout) {
 		l.Recovering, l.Planned, l.LastCut, l.Splits = 0, nil, reshard.Id, except(l.Splits, reshard.From)
 		l.Replicas = slices.DeleteFunc(l.Replicas, func(r *rpc.Replicas) bool { return r.Shard == reshard.From })
 		l.Replicas = append(l.Replicas, &rpc.Replicas{Shard: reshard.To, Revision: l.Revision, Voters: []string{in.Node}, Settled: true})

@@ -112,7 +112,7 @@ func (c *Control) renewLayout(r Renewal) error {
 			return err
 		}
 	}
-	c.changeWish(func(l *rpc.Layout) {
+	c.changeDesiredLayout(func(l *rpc.Layout) {
 		l.Planned, l.Recovering = nil, 0
 		for i, old := range l.Replicas {
 			l.Replicas[i] = &rpc.Replicas{Shard: old.Shard, Revision: l.Revision, Voters: []string{r.Node}, Settled: true}

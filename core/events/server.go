@@ -65,8 +65,8 @@ func (s *Server) Applied(shard uint32, e *room.Effects) {
 	if e.Events != 0 {
 		s.readers.notify(shard, e.Events)
 	}
-	if e.Erased || e.Cut != nil {
-		s.readers.evict(shard, e.Cut != nil)
+	if e.Erased || e.Reshard != nil {
+		s.readers.evict(shard, e.Reshard != nil)
 	}
 	if e.EventsExpired > 0 {
 		s.metrics.eventsLost.WithLabelValues("age").Add(float64(e.EventsExpired))

@@ -37,17 +37,17 @@ func carryOut(t *testing.T, state *rpc.ControlState, mustSplit func() bool) (mad
 			return made
 		}
 		ch, to := changes[0], rpc.FindPlacement(state, changes[0].Placement)
-		if ch.Cut == nil {
+		if ch.Reshard == nil {
 			from := rpc.PlacementOf(state, ch.Shard)
 			from.Shards, to.Shards = slices.DeleteFunc(from.Shards, func(s uint32) bool { return s == ch.Shard }), append(to.Shards, ch.Shard)
 			continue
 		}
-		ch.Cut.Id = rpc.NewestReshard(state) + 1
-		if ch.Cut.Split || mustSplit() {
-			ch.Cut.Split, ch.Cut.To = true, slices.Max(rpc.RoomShards(state))+1
-			to.Shards = append(to.Shards, ch.Cut.To)
+		ch.Reshard.Id = rpc.NewestReshard(state) + 1
+		if ch.Reshard.Split || mustSplit() {
+			ch.Reshard.Split, ch.Reshard.To = true, slices.Max(rpc.RoomShards(state))+1
+			to.Shards = append(to.Shards, ch.Reshard.To)
 		}
-		state.Routes.Cuts = append(state.Routes.Cuts, ch.Cut)
+		state.Routes.Cuts = append(state.Routes.Cuts, ch.Reshard)
 	}
 	t.Fatal("the changes do not end")
 	return made

@@ -15,7 +15,7 @@ import (
 type Change struct {
 	Shard     uint32
 	Placement string
-	Cut       *rpc.Cut // nil: the whole shard is reassigned. A split has no To yet
+	Reshard   *rpc.Cut // nil: the whole shard is reassigned. A split has no To yet
 }
 
 // Changes returns the changes that are needed now, the most urgent first. Each one may make others needed or needless.

@@ -15,7 +15,7 @@ import (
 // (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). That ends when a leader has
 // refilled the log.
 //
-// After a loss of power, a majority may abstain. But whatever was committed is still in some voter's log, unless a
+// After a loss of power, a quorum may abstain. But whatever was committed is still in some voter's log, unless a
 // majority of disks is damaged. So a replica that has heard where the logs of all other voters end votes for the most
 // complete one. Voters without a leader say that in every request for a pre-vote.
 

@@ -274,7 +274,7 @@ func TestStoppedReplicaDoesNotBlockVerify(t *testing.T) {
 	}
 }
 
-func TestStoppingReplicaAnswersItsProposals(t *testing.T) {
+func TestStoppingReplicaCompletesItsProposals(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool
 	applying, release := make(chan struct{}, 100), make(chan struct{})

@@ -77,7 +77,7 @@ func TestFollowerRefusesAtOnce(t *testing.T) {
 	})
 }
 
-func TestLeaderLossAnswersEverythingOnceAndTheRestGoesOn(t *testing.T) {
+func TestLeaderLossCompletesEachCommandOnce(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
 	c.put(1, "before")

@@ -27,13 +27,20 @@ import (
 )
 
 const (
-	// A step that is waited for is repeated after a backoff that doubles from minBackoff to maxBackoff.
+	// A step that is waited for is repeated after a backoff that grows from minBackoff to maxBackoff.
 	minBackoff = 20 * time.Millisecond
 	maxBackoff = time.Second
 	// checkEvery is how often the Raft groups are compared with the layout while nothing changes.
 	checkEvery = 30 * time.Second
 	// blockedTimeout is how long a step may fail before it is said to need an operator. A restart takes less.
 	blockedTimeout = time.Minute
+)
+
+// The jobs whose notes are shown as progress. See also moveJob.
+const (
+	reshardJob = "reshard"
+	confineJob = "confine"
+	controlJob = "control"
 )
 
 // A Coordinator does the work of control's leader. Reshards, moves and the checks of confinement each have a goroutine, and
@@ -102,9 +109,9 @@ func (c *Coordinator) lead(ctx context.Context) {
 	c.notes = map[string]*note{}
 	var jobs sync.WaitGroup
 	defer jobs.Wait()
-	jobs.Go(func() { c.repeat(ctx, "cut", c.reshard) })
-	jobs.Go(func() { c.repeat(ctx, "confine", c.confine) })
-	jobs.Go(func() { c.repeat(ctx, "control", c.spreadControl) })
+	jobs.Go(func() { c.repeat(ctx, reshardJob, c.reshard) })
+	jobs.Go(func() { c.repeat(ctx, confineJob, c.confine) })
+	jobs.Go(func() { c.repeat(ctx, controlJob, c.spreadControl) })
 	moving, chooser := map[uint32]bool{}, chooser{Coordinator: c}
 	c.repeat(ctx, "choose", func(ctx context.Context, state *rpc.ControlState) *note {
 		for _, shard := range rpc.RoomShards(state) {

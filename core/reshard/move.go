@@ -56,7 +56,7 @@ func (c *Coordinator) nextMove(state *rpc.ControlState, down []string) *rpc.Layo
 			moving++
 		}
 		resharding := slices.ContainsFunc(changes, func(ch plan.Change) bool {
-			return ch.Shard == r.GetShard() || ch.Cut.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
+			return ch.Shard == r.GetShard() || ch.Reshard.GetShare() != 0 && ch.Placement == rpc.PlacementOf(state, r.GetShard()).GetName()
 		})
 		if l.GetPlanned().GetCut().GetFrom() == r.GetShard() || resharding && len(r.GetLeaving()) == 0 {
 			continue

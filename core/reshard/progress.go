@@ -16,8 +16,8 @@ import (
 // maxSteps bounds the steps that are listed for a placement.
 const maxSteps = 12
 
-// glitch is how long a step may fail without a word. Every move has a moment without a leader.
-const glitch = 2 * time.Second
+// failureGrace is how long a step may fail before its error is shown. Every move has a moment without a leader.
+const failureGrace = 2 * time.Second
 
 // progress lists what remains to be done, with what each job is waiting for.
 func (c *Coordinator) progress(state *rpc.ControlState) *rpc.Progress {
@@ -25,8 +25,8 @@ func (c *Coordinator) progress(state *rpc.ControlState) *rpc.Progress {
 	for _, p := range state.GetPlacements() {
 		steps, blocked := c.stepsOf(state, p)
 		if len(steps) == 0 && len(p.GetRegions()) > 0 && p.GetConfinedMs() == 0 {
-			n := c.noteOf("confine")
-			steps, blocked = []string{n.after("erasing what other regions have left of its rooms")}, n.blocked
+			n := c.noteOf(confineJob)
+			steps, blocked = []string{n.annotate("erasing what other regions have left of its rooms")}, n.blocked
 		}
 		if len(steps) == 0 {
 			continue
@@ -48,8 +48,9 @@ func (c *Coordinator) noteOf(job string) note {
 	return *cmp.Or(c.notes[job], &note{})
 }
 
-func (n note) after(step string) string {
-	if n.text == "" || !n.failing.IsZero() && time.Since(n.failing) < glitch {
+// annotate appends the note to the description of a step.
+func (n note) annotate(step string) string {
+	if n.text == "" || !n.failing.IsZero() && time.Since(n.failing) < failureGrace {
 		return step
 	}
 	return step + ": " + n.text
@@ -62,32 +63,32 @@ func (c *Coordinator) stepsOf(state *rpc.ControlState, p *rpc.Placement) (steps 
 		if n.blocked {
 			at, blocked = 0, true
 		}
-		steps = slices.Insert(steps, at, n.after(fmt.Sprintf(format, args...)))
+		steps = slices.Insert(steps, at, n.annotate(fmt.Sprintf(format, args...)))
 	}
 	changes, err := c.changes(state)
 	if err = cmp.Or(err, plan.Check(state, p)); err != nil {
 		add(note{blocked: true}, "%v", err)
 	}
 	if p.GetName() == rpc.DefaultPlacement && !c.controlIsSpread(state) {
-		add(c.noteOf("control"), "choosing the voters of control")
+		add(c.noteOf(controlJob), "choosing the voters of control")
 	}
 	planned := state.GetLayout().GetPlanned()
 	if reshard := planned.GetCut(); planned != nil && planned.GetCancelled() && planned.GetPlacement() == p.GetName() {
-		add(c.noteOf("cut"), "cancelling the cut of shard %d", reshard.GetFrom())
+		add(c.noteOf(reshardJob), "cancelling the reshard of shard %d", reshard.GetFrom())
 	}
 	for _, ch := range changes {
 		var n note
 		switch from := planned.GetCut().GetFrom(); {
 		case planned == nil || from == ch.Shard:
-			n = c.noteOf("cut")
-		case c.noteOf("cut").blocked:
-			n = note{text: c.noteOf("cut").after(fmt.Sprint("waiting for shard ", from)), blocked: true}
+			n = c.noteOf(reshardJob)
+		case c.noteOf(reshardJob).blocked:
+			n = note{text: c.noteOf(reshardJob).annotate(fmt.Sprint("waiting for shard ", from)), blocked: true}
 		}
 		if r := rpc.ReplicasOf(state, ch.Shard); !r.GetSettled() && planned == nil {
 			n = c.noteOf(moveJob(ch.Shard))
 		}
 		switch {
-		case ch.Placement == p.GetName() && ch.Cut.GetShare() != 0:
+		case ch.Placement == p.GetName() && ch.Reshard.GetShare() != 0:
 			add(n, "splitting shard %d", ch.Shard)
 		case ch.Placement == p.GetName():
 			add(n, "taking its rooms from shard %d", ch.Shard)
@@ -134,19 +135,19 @@ func (c *Coordinator) confine(ctx context.Context, state *rpc.ControlState) (n *
 			return peer.CleanUp(ctx, &rpc.CleanUpRequest{Revision: state.GetLayout().GetRevision(), Scrub: true})
 		}
 		// A leader inside would send its old log, with the rooms that were split off, to the next node that joins.
-		_, left := c.callAll(ctx, inside, scrub)
-		if left == nil {
-			_, left = c.callAll(ctx, outside, scrub)
+		_, pending := c.callAll(ctx, inside, scrub)
+		if pending == nil {
+			_, pending = c.callAll(ctx, outside, scrub)
 		}
-		if left == nil {
-			left = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
+		if pending == nil {
+			pending = failed(c.record(ctx, func(now *rpc.ControlState) *rpc.LayoutStep {
 				if now.GetLayout().GetWish() != state.GetLayout().GetWish() {
 					return nil
 				}
 				return &rpc.LayoutStep{Step: &rpc.LayoutStep_Confined{Confined: p.GetName()}}
 			}))
 		}
-		n = cmp.Or(n, left)
+		n = cmp.Or(n, pending)
 	}
 	return n
 }

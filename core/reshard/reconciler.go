@@ -217,7 +217,7 @@ func (rec *Reconciler) scrub(ctx context.Context, state *rpc.ControlState) error
 			continue
 		}
 		if shards.LastReshard(shard) < reshard.GetId() {
-			return fmt.Errorf("its replica of shard %d has not come to the cut yet", shard.ID())
+			return fmt.Errorf("its replica of shard %d has not applied the reshard yet", shard.ID())
 		}
 		if err := shard.Wipe(ctx); err != nil {
 			return fmt.Errorf("shard %d: %w", shard.ID(), err)

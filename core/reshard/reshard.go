@@ -10,20 +10,20 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A plan is the result of plan.Changes, which can take a second with hundreds of patterns.
+// A cachedPlan is the result of plan.Changes, which can take a second with hundreds of patterns.
 type cachedPlan struct {
-	wish, reshard uint64
-	placements    *rpc.Placement // the first one: control replaces all of them together
-	changes       []plan.Change
-	err           error
+	generation, reshard uint64
+	placements          *rpc.Placement // the first one: control replaces all of them together
+	changes             []plan.Change
+	err                 error
 }
 
 // changes is plan.Changes, calculated once for each state in which it may differ.
 func (c *Coordinator) changes(state *rpc.ControlState) ([]plan.Change, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := cachedPlan{wish: state.GetLayout().GetWish(), reshard: rpc.NewestReshard(state), placements: state.GetPlacements()[0]}
-	if p.wish != c.cached.wish || p.reshard != c.cached.reshard || p.placements != c.cached.placements {
+	p := cachedPlan{generation: state.GetLayout().GetWish(), reshard: rpc.NewestReshard(state), placements: state.GetPlacements()[0]}
+	if p.generation != c.cached.generation || p.reshard != c.cached.reshard || p.placements != c.cached.placements {
 		p.changes, p.err = plan.Changes(state)
 		c.cached = p
 	}
@@ -76,12 +76,12 @@ func (c *Coordinator) recordReshardStep(ctx context.Context, reshard *rpc.Cut, s
 // nextReshard returns the first change that can begin. The replicas of a shard stay where they are while it is resharded.
 func (c *Coordinator) nextReshard(state *rpc.ControlState) *rpc.LayoutStep {
 	changes, _ := c.changes(state) // progress reports the error
-	i := slices.IndexFunc(changes, func(ch plan.Change) bool { return ch.Cut == nil || rpc.ReplicasOf(state, ch.Shard).GetSettled() })
+	i := slices.IndexFunc(changes, func(ch plan.Change) bool { return ch.Reshard == nil || rpc.ReplicasOf(state, ch.Shard).GetSettled() })
 	switch {
 	case i < 0 || state.GetLayout().GetPaused() || state.GetLayout().GetPlanned() != nil:
 		return nil
-	case changes[i].Cut == nil:
+	case changes[i].Reshard == nil:
 		return &rpc.LayoutStep{Step: &rpc.LayoutStep_Reassign{Reassign: &rpc.Reassign{Shard: changes[i].Shard, Placement: changes[i].Placement}}}
 	}
-	return &rpc.LayoutStep{Step: &rpc.LayoutStep_Plan{Plan: &rpc.PlannedCut{Cut: changes[i].Cut, Placement: changes[i].Placement}}}
+	return &rpc.LayoutStep{Step: &rpc.LayoutStep_Plan{Plan: &rpc.PlannedCut{Cut: changes[i].Reshard, Placement: changes[i].Placement}}}
 }

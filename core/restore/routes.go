@@ -58,7 +58,7 @@ func (p *Plan) lastReshard(shard uint32) *rpc.Cut {
 func (p *Plan) partOf(s *Source, shard uint32) *Part {
 	part := s.part(shard)
 	if part != nil && part.Problem == "" && !p.fits(part) {
-		return &Part{Problem: "it has gone through a cut that the newest control data does not have"}
+		return &Part{Problem: "it has gone through a reshard that the newest control data does not have"}
 	}
 	if born := slices.IndexFunc(p.reshards, func(c *rpc.Cut) bool { return c.GetSplit() && c.GetTo() == shard }); born >= 0 && (part == nil || part.Problem != "") {
 		reshard := p.reshards[born]

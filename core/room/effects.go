@@ -23,8 +23,8 @@ type Effects struct {
 	// Erased is set if a user was erased or a room deleted. Events that were read before may still have the name or the messages.
 	Erased bool
 
-	// Cut is the reshard that the entry has carried out, after all of its sections; nil: none. Shared, read only.
-	Cut *rpc.CutShard
+	// Reshard is the reshard that the entry has carried out, after all of its sections; nil: none. Shared, read only.
+	Reshard *rpc.CutShard
 
 	ReactCommands int // in the entry, including repeated ones
 }

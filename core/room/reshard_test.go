@@ -99,8 +99,8 @@ func TestReshardMovesOnlyUnusedNames(t *testing.T) {
 
 func TestReshardFencesStaleRoutes(t *testing.T) {
 	s := &site{replica: withLobby(rpc.Level), t: t, now: 1000}
-	if e := s.must(s.now, section(0, 0, 0, reshardCommand(reshardOf(5, false, "x")))); e.Cut.GetCut().GetId() != 5 {
-		t.Fatalf("the effects have the reshard %v", e.Cut)
+	if e := s.must(s.now, section(0, 0, 0, reshardCommand(reshardOf(5, false, "x")))); e.Reshard.GetCut().GetId() != 5 {
+		t.Fatalf("the effects have the reshard %v", e.Reshard)
 	}
 	s.restart()
 	hi := publish("lobby", "u", "k", "hi")

@@ -146,7 +146,7 @@ func (s *Shard) endEntry(e *Effects) {
 	s.logs.EndEntry()
 	events := s.outbox.EndEntry()
 	e.Events, e.EventsExpired, e.EventsOverflowed, e.Erased = events.Queues, events.Expired, events.Overflowed, events.Erased
-	e.Cut = s.resharder.endEntry()
+	e.Reshard = s.resharder.endEntry()
 	s.publisher.endEntry()
 	clear(s.decoder.commands) // their slices refer to the payload
 	s.tx.End()

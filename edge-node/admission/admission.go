@@ -26,8 +26,8 @@ const (
 	logInterval = time.Minute
 )
 
-// A Question is about one client. Room is empty when the client connects.
-type Question struct {
+// A Query is about one client. Room is empty when the client connects.
+type Query struct {
 	User string
 	Name string // display name
 	Room string
@@ -35,8 +35,8 @@ type Question struct {
 	Tags []string // of the user's token
 }
 
-// question is a Question as JSON.
-type question struct {
+// queryJSON is a Query as JSON.
+type queryJSON struct {
 	Type       string   `json:"type"` // connect or join
 	User       string   `json:"user"`
 	Name       string   `json:"name"`
@@ -97,7 +97,7 @@ func (c *Check) Close() {
 
 // Connect asks whether a client may connect, and waits for the response. An error has a
 // close code.
-func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
+func (c *Check) Connect(ctx context.Context, q Query) *protocol.Error {
 	if c == nil || c.cfg.Connect == Off {
 		return nil
 	}
@@ -118,7 +118,7 @@ func (c *Check) Connect(ctx context.Context, q Question) *protocol.Error {
 // Join asks whether a client may join a room with this admission policy. It calls then
 // once, perhaps from another goroutine and perhaps before it returns, with nil or with
 // the reason for the refusal.
-func (c *Check) Join(ctx context.Context, policy string, q Question, then func(*protocol.Error)) {
+func (c *Check) Join(ctx context.Context, policy string, q Query, then func(*protocol.Error)) {
 	if refusal, known := c.needless(policy); known {
 		then(refusal)
 		return
@@ -138,8 +138,8 @@ func (c *Check) needless(policy string) (refusal *protocol.Error, known bool) {
 }
 
 // request calls the back end, and remembers its decision.
-func (c *Check) request(ctx context.Context, policy string, about Question, then func(*protocol.Error)) {
-	q := question{
+func (c *Check) request(ctx context.Context, policy string, about Query, then func(*protocol.Error)) {
+	q := queryJSON{
 		Type: "join", User: about.User, Name: about.Name, Room: about.Room, Role: about.Role,
 		Tags:   append([]string{}, about.Tags...), // nil would become null
 		Region: c.region, DeadlineMS: c.cfg.Deadline.Milliseconds(),

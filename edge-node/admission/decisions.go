@@ -37,7 +37,7 @@ func (c *Check) ConnectPolicy() string {
 
 // Known returns the decision for a command under an admission policy, if the back end need not
 // be asked.
-func (c *Check) Known(policy string, q Question) (refusal *protocol.Error, known bool) {
+func (c *Check) Known(policy string, q Query) (refusal *protocol.Error, known bool) {
 	refusal, known = c.needless(policy)
 	if known {
 		return refusal, true
@@ -47,7 +47,7 @@ func (c *Check) Known(policy string, q Question) (refusal *protocol.Error, known
 
 // Admit is Known, but queries the back end if necessary, and waits. Callers with the same question
 // share one request.
-func (c *Check) Admit(ctx context.Context, policy string, q Question) *protocol.Error {
+func (c *Check) Admit(ctx context.Context, policy string, q Query) *protocol.Error {
 	if refusal, known := c.Known(policy, q); known {
 		return refusal
 	}
@@ -74,7 +74,7 @@ func (c *Check) Invalidate(user, room string) {
 }
 
 // fetchDecision makes the request that callers of Admit wait for.
-func (c *Check) fetchDecision(ctx context.Context, policy string, q Question) {
+func (c *Check) fetchDecision(ctx context.Context, policy string, q Query) {
 	then := func(refusal *protocol.Error) { c.decisions.resolve(q, refusal) }
 	if refusal, known := c.Known(policy, q); known { // an earlier request has just ended
 		then(refusal)
@@ -106,7 +106,7 @@ type decisionKey struct {
 var factsSeed = maphash.MakeSeed()
 
 // facts returns a hash of the role and the tags.
-func (q *Question) facts() uint64 {
+func (q *Query) facts() uint64 {
 	sum := maphash.Comparable(factsSeed, q.Role)
 	for _, tag := range q.Tags {
 		sum = maphash.Comparable(factsSeed, [2]uint64{sum, maphash.String(factsSeed, tag)})
@@ -125,7 +125,7 @@ type request struct {
 	refusal *protocol.Error // set before done is closed; shared, never changed
 }
 
-func (d *decisions) find(q Question, now time.Time) (refusal *protocol.Error, known bool) {
+func (d *decisions) find(q Query, now time.Time) (refusal *protocol.Error, known bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch x := d.latest[subject{q.User, q.Room}]; {
@@ -137,7 +137,7 @@ func (d *decisions) find(q Question, now time.Time) (refusal *protocol.Error, kn
 	return nil, true
 }
 
-func (d *decisions) remember(q Question, reason string, until time.Time) {
+func (d *decisions) remember(q Query, reason string, until time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.latest == nil {
@@ -172,7 +172,7 @@ func (c *Check) Sweep(now time.Time) {
 
 // await returns the request for a question. If first is true, the caller has to make it, and
 // to call resolve.
-func (d *decisions) await(q Question) (r *request, first bool) {
+func (d *decisions) await(q Query) (r *request, first bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	key := decisionKey{subject{q.User, q.Room}, q.facts()}
@@ -188,7 +188,7 @@ func (d *decisions) await(q Question) (r *request, first bool) {
 	return r, true
 }
 
-func (d *decisions) resolve(q Question, refusal *protocol.Error) {
+func (d *decisions) resolve(q Query, refusal *protocol.Error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	key := decisionKey{subject{q.User, q.Room}, q.facts()}

@@ -10,9 +10,9 @@ func TestDecisionsEndAndAreBounded(t *testing.T) {
 	var d decisions
 	until := time.Now().Add(time.Hour)
 	for i := range maxDecisions + 10 {
-		d.remember(Question{User: strconv.Itoa(i)}, "", until)
+		d.remember(Query{User: strconv.Itoa(i)}, "", until)
 	}
-	eve := Question{User: "eve", Room: "vip"}
+	eve := Query{User: "eve", Room: "vip"}
 	d.remember(eve, "no ticket", until)
 	if len(d.latest) > maxDecisions {
 		t.Errorf("%d decisions", len(d.latest))
@@ -28,13 +28,13 @@ func TestDecisionsEndAndAreBounded(t *testing.T) {
 func TestDecisionIsScopedToRoleAndTags(t *testing.T) {
 	var d decisions
 	now := time.Now()
-	paid := Question{User: "eve", Room: "vip", Role: "member", Tags: []string{"ticket"}}
+	paid := Query{User: "eve", Room: "vip", Role: "member", Tags: []string{"ticket"}}
 	d.remember(paid, "", now.Add(time.Minute))
 	if _, known := d.find(paid, now); !known {
 		t.Error("the same question is not known")
 	}
 	d.await(paid)
-	for _, other := range []Question{
+	for _, other := range []Query{
 		{User: "eve", Room: "vip", Role: "member"},
 		{User: "eve", Room: "vip", Role: "moderator", Tags: paid.Tags},
 	} {

@@ -4,32 +4,32 @@ import "time"
 
 // Limits of a connection's search.
 const (
-	tight = 1.07 // the bracket is closed when dead is less than this many times proven
-	// near is the factor for the next silence to test after one that was in doubt, or
+	closedRatio = 1.07 // the bracket is closed when dead is less than this many times proven
+	// near is the factor for the next silence to test after one that was retested, or
 	// that is known only from the class.
 	near = 1.07
 )
 
-// doubt says how uncertain Tracker.proven has become. After a lost connection, a quarter of
+// retest is the step in confirming Tracker.proven again. After a lost connection, a quarter of
 // proven is tested, then half of it, and then proven itself.
-type doubt uint8
+type retest uint8
 
 const (
-	sure doubt = iota
-	quarter
-	half
-	again
+	noRetest retest = iota
+	retestQuarter
+	retestHalf
+	retestFull
 )
 
-// silence returns the silence to test next while in doubt.
-func (d doubt) silence(proven millis) millis { return proven >> (again - d) }
+// silence returns the silence to test at this step.
+func (r retest) silence(proven millis) millis { return proven >> (retestFull - r) }
 
 // ages is how long a closed bracket is used before it is tested again, because the network may
 // now have a longer timeout. Each successful test leads to the next entry.
 var ages = [...]time.Duration{6 * time.Hour, 12 * time.Hour, 24 * time.Hour}
 
 // closed reports whether the search has ended below the cap.
-func (t *Tracker) closed() bool { return t.dead != 0 && t.dead <= t.proven.times(tight) }
+func (t *Tracker) closed() bool { return t.dead != 0 && t.dead <= t.proven.times(closedRatio) }
 
 // due reports whether the bracket has to be tested again.
 func (t *Tracker) due(now time.Time) bool {
@@ -50,11 +50,11 @@ func (t *Tracker) confirm(now time.Time) {
 func (t *Tracker) survived(r Rules, silence millis, now time.Time) {
 	longest := inMillis(r.Cap)
 	switch {
-	case t.doubt == sure || silence < t.doubt.silence(t.proven):
-	case t.doubt < again:
-		t.doubt++
+	case t.retest == noRetest || silence < t.retest.silence(t.proven):
+	case t.retest < retestFull:
+		t.retest++
 	default:
-		t.doubt = sure
+		t.retest = noRetest
 		if t.prober && t.dead == 0 && silence < longest {
 			t.dead, t.guess = silence.times(near), true
 		}
@@ -85,12 +85,12 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 	case silence > t.proven:
 		t.dead, t.confirmations, t.tested, t.reported, t.guess = silence, 0, unix(now), false, false
 	case t.proven <= floor: // shorter silences are not tested
-	case t.doubt == sure:
-		t.doubt = quarter
+	case t.retest == noRetest:
+		t.retest = retestQuarter
 	default:
 		safe := floor
-		if t.doubt > quarter {
-			safe = max((t.doubt - 1).silence(t.proven), floor)
+		if t.retest > retestQuarter {
+			safe = max((t.retest - 1).silence(t.proven), floor)
 		}
 		t.restart(safe, now)
 		if silence > safe {
@@ -103,7 +103,7 @@ func (t *Tracker) died(r Rules, silence millis, now time.Time) {
 func (t *Tracker) restart(safe millis, now time.Time) {
 	t.proven, t.dead, t.tested = safe, 0, unix(now)
 	t.disconnect, t.disconnects = 0, 0
-	t.doubt, t.guess, t.reported, t.confirmations = sure, false, false, 0
+	t.retest, t.guess, t.reported, t.confirmations = noRetest, false, false, 0
 }
 
 func (m millis) times(f float64) millis { return millis(float64(m) * f) }

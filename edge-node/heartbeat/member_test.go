@@ -126,8 +126,8 @@ func TestMissedBeatProvesNothing(t *testing.T) {
 	}
 }
 
-// Doubt also applies in the foreground, and while longer silences are tested on another connection.
-func TestDoubtPersistsWhereNothingIsProbed(t *testing.T) {
+// A retest also applies in the foreground, and while longer silences are tested on another connection.
+func TestRetestAppliesWithoutProbing(t *testing.T) {
 	for mode, known := range map[heartbeat.Mode]time.Duration{heartbeat.Foreground: 2 * time.Minute, heartbeat.SideFlow: 1200 * time.Second} {
 		w := newWalk(t, heartbeat.Estimate{Interval: known}, false)
 		w.tracker.SetMode(mode)

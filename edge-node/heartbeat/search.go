@@ -33,8 +33,8 @@ func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
 		return min(silence, limit).duration()
 	}
 	steady := t.proven
-	if t.doubt != sure {
-		steady = max(t.doubt.silence(t.proven), inMillis(r.Floor))
+	if t.retest != noRetest {
+		steady = max(t.retest.silence(t.proven), inMillis(r.Floor))
 	}
 	safe := min(steady, limit).duration()
 	return min(time.Duration(float64(safe)*(shortest+(longest-shortest)*random)), safe-min(margin, safe/20))
@@ -45,8 +45,8 @@ func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
 func (t *Tracker) probe(r Rules, now time.Time) (silence millis, ok bool) {
 	floor, longest := inMillis(r.Floor), inMillis(r.Cap)
 	switch {
-	case t.doubt != sure:
-		return max(t.doubt.silence(t.proven), floor), true
+	case t.retest != noRetest:
+		return max(t.retest.silence(t.proven), floor), true
 	case t.proven >= longest || !t.searches():
 		return 0, false
 	case t.dead == 0 && t.proven <= floor:
@@ -79,7 +79,7 @@ func (t *Tracker) learn(r Rules, e Estimate, now time.Time) {
 	case e.Probe:
 		t.prober = true
 		t.follow(r, e)
-	case t.doubt == sure:
+	case t.retest == noRetest:
 		t.follow(r, e)
 	}
 }
@@ -91,6 +91,6 @@ func (t *Tracker) follow(r Rules, e Estimate) {
 	}
 	t.proven = inMillis(min(max(e.Interval, r.Floor), r.Cap))
 	if t.prober {
-		t.doubt = again
+		t.retest = retestFull
 	}
 }

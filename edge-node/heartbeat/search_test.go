@@ -68,7 +68,7 @@ var follows = heartbeat.Estimate{Interval: 1200 * time.Second}
 
 // After a lost connection the next silences are a quarter of the one before, half of it, and
 // the same again. Shorter ones, for example in the foreground, do not count.
-func TestDoubtEndsStepByStep(t *testing.T) {
+func TestRetestEndsStepByStep(t *testing.T) {
 	w := newWalk(t, follows, false)
 	w.lives()
 	w.dies()
@@ -78,7 +78,7 @@ func TestDoubtEndsStepByStep(t *testing.T) {
 	}
 	for _, part := range []time.Duration{4, 2, 1} {
 		w.tracker.Plan(w.r, w.e, w.now, 1)
-		w.is("in doubt", follows.Interval/part*99/100, follows.Interval/part)
+		w.is("during the retest", follows.Interval/part*99/100, follows.Interval/part)
 		w.lives()
 	}
 }
@@ -99,14 +99,14 @@ func TestSecondLossKeepsSafeInterval(t *testing.T) {
 
 // A member that lost its connection at its class's interval, and then survived it, has seen a
 // router restart. It does not begin to probe because of that.
-func TestMemberStaysAfterDoubt(t *testing.T) {
+func TestMemberStaysAfterRetest(t *testing.T) {
 	w := newWalk(t, heartbeat.Estimate{Interval: 280 * time.Second}, false)
 	w.dies()
 	for range 3 {
 		w.lives()
 	}
 	for range 1000 {
-		w.is("after the doubt", 260*time.Second, 279*time.Second)
+		w.is("after the retest", 260*time.Second, 279*time.Second)
 		w.lives()
 	}
 }

@@ -16,7 +16,7 @@ type Tracker struct {
 	tested        uint32 // when the bracket was last confirmed, in Unix seconds
 	since         uint32 // when the oldest part of this state was learnt, in Unix seconds
 	mode          Mode
-	doubt         doubt
+	retest        retest
 	prober        bool  // the connection searches for its class
 	guess         bool  // dead is only a guess, and is tested next
 	reported      bool  // this bracket has been reported to the class
@@ -44,7 +44,7 @@ type Saved struct {
 
 // Bits of Saved.State.
 const (
-	stateDoubt         = 1<<2 - 1
+	stateRetest        = 1<<2 - 1
 	stateProber        = 1 << 2
 	stateReported      = 1 << 3
 	stateGuess         = 1 << 4
@@ -72,7 +72,7 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 		t.dead = dead
 	}
 	if s.State != 0 {
-		t.doubt = min(doubt(s.State&stateDoubt), again)
+		t.retest = min(retest(s.State&stateRetest), retestFull)
 		t.prober = prober || r.Search && s.State&stateProber != 0
 		t.reported = s.State&stateReported != 0
 		t.guess = s.State&stateGuess != 0 && t.dead > 0
@@ -86,7 +86,7 @@ func Begin(r Rules, e Estimate, s Saved, prober bool, now time.Time) Tracker {
 			t.disconnects++
 		}
 		if s.State&stateGuess != 0 {
-			t.dead = t.proven.times(tight)
+			t.dead = t.proven.times(closedRatio)
 		}
 		t.confirmations, t.reported, t.guess = 0, false, false
 	}
@@ -101,7 +101,7 @@ func (t *Tracker) Saved(r Rules, now time.Time) Saved {
 		after.confirmations, after.reported, after.guess = unconfirmedDisconnect, after.disconnects > 1, after.closed() && !after.guess
 		after.dead = after.disconnect
 	}
-	state := uint32(after.doubt) | uint32(after.confirmations)<<stateConfirmations | after.tested/testedUnit<<stateTested
+	state := uint32(after.retest) | uint32(after.confirmations)<<stateConfirmations | after.tested/testedUnit<<stateTested
 	if after.prober {
 		state |= stateProber
 	}

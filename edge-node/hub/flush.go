@@ -160,7 +160,7 @@ func (f *flush) send(s *memberGroup) {
 		}
 		b := f
 		if f.samples != nil {
-			b = f.samples.batches[m.wish.under(f.samples.policy)]
+			b = f.samples.batches[m.requested.under(f.samples.policy)]
 		}
 		if b == nil { // the first member of its tier has just joined
 			m.resume()

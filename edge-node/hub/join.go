@@ -165,7 +165,7 @@ func (h *Hub) admit(m *Member, epoch, start uint64, how string, reply *wire.Join
 	r.mu.Lock()
 	r.formats[m.format]++
 	r.count++
-	r.wishes[m.wish]++
+	r.requestedTiers[m.requested]++
 	s := r.takeSeat()
 	if r.presence && r.count == 1 {
 		h.later(r)
@@ -213,7 +213,7 @@ func (h *Hub) Leave(m *Member) {
 	r.freeSeat(m.group)
 	r.formats[m.format]--
 	r.count--
-	r.wishes[m.wish]--
+	r.requestedTiers[m.requested]--
 	if r.count == 0 {
 		r.sampling.restart()
 	}

@@ -50,11 +50,11 @@ const (
 
 // A Member is one session in one room. It has a cursor, but no messages of its own.
 type Member struct {
-	conn    transport.Conn
-	format  transport.Format
-	deflate bool          // the connection accepts compressed batches
-	wish    tier          // which messages the client has requested; never changed after the join
-	sent    *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
+	conn      transport.Conn
+	format    transport.Format
+	deflate   bool          // the connection accepts compressed batches
+	requested tier          // which messages the client has requested; never changed after the join
+	sent      *atomic.Int64 // steady.Nano: when the connection was last written to, for heartbeats
 
 	owner Owner
 	room  *Room

@@ -71,8 +71,8 @@ type Room struct {
 
 	reactions reactions
 
-	wishes   [byPolicy + 1]int32 // members in groups, by Member.wish
-	sampling *sampling           // nil until a member gets samples
+	requestedTiers [byPolicy + 1]int32 // members in groups, by Member.requested
+	sampling       *sampling           // nil until a member gets samples
 
 	traced []traced // messages of the tail that are traced and not flushed
 }

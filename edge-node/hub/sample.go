@@ -41,13 +41,13 @@ func (t tier) under(policy tier) tier {
 // AcceptSamples lets the member get a sample at one of protocol.DeliverRates, or with 0 at the
 // rate of the room's policy. Call it before Hub.Join.
 func (m *Member) AcceptSamples(rate uint32) {
-	m.wish = tierOf(rate)
+	m.requested = tierOf(rate)
 	if rate == 0 {
-		m.wish = byPolicy
+		m.requested = byPolicy
 	}
 }
 
-func (m *Member) tier() tier { return m.wish.under(m.room.policyTier()) }
+func (m *Member) tier() tier { return m.requested.under(m.room.policyTier()) }
 
 func (r *Room) policyTier() tier { return tierOf(r.policy.Load().GetDeliverRate()) }
 
@@ -79,7 +79,7 @@ func (r *Room) sample(f *flush, head uint64, now time.Time) {
 	policy := r.policyTier()
 	wait := time.Duration(math.MaxInt64)
 	for t := everything + 1; t < byPolicy; t++ {
-		if r.wishes[t] == 0 && (t != policy || r.wishes[byPolicy] == 0) {
+		if r.requestedTiers[t] == 0 && (t != policy || r.requestedTiers[byPolicy] == 0) {
 			if r.sampling != nil {
 				r.sampling.samplers[t] = nil
 			}

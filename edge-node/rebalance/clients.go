@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	// Settled is how long a client is left alone after a move, or after a request that it has
+	// Cooldown is how long a client is left alone after a move, or after a request that it has
 	// ignored, in seconds.
-	Settled = 600
+	Cooldown = 600
 	// maxMoves bounds the moves of a client that keeps landing on edges with too many clients.
 	maxMoves = 3
-	// handover is how long the SDKs may need to finish a move, in seconds. They ignore another
+	// moveDuration is how long the SDKs may need to finish a move, in seconds. They ignore another
 	// request until then.
-	handover = 6
-	// followWithin is how long a move may take if some endpoints do not respond, in seconds.
-	followWithin = 60
+	moveDuration = 6
+	// moveTimeout is how long a move may take if some endpoints do not respond, in seconds.
+	moveTimeout = 60
 	// idleAfter is how long after its last publish a client counts as idle, in seconds.
 	idleAfter = 60
 )
@@ -23,7 +23,7 @@ const (
 // A Mark is what an edge knows of a client's last move. The zero value means that there was none.
 type Mark struct {
 	At        Time
-	Moves     uint8 // in a row; maxMoves: it has settled
+	Moves     uint8 // in a row; at maxMoves, it is not asked again during Cooldown
 	Requested bool  // this connection was asked at that time
 }
 
@@ -33,10 +33,10 @@ func RequestedAt(now Time) Mark { return Mark{At: now, Moves: maxMoves, Requeste
 // RedirectedAt returns the mark of a new connection that a busy edge asks to move. It is no part of a round.
 func RedirectedAt(now Time) Mark { return Mark{At: now, Moves: 1, Requested: true} }
 
-func (m Mark) active(now Time) bool { return m.At != 0 && now <= m.At+Settled }
+func (m Mark) active(now Time) bool { return m.At != 0 && now <= m.At+Cooldown }
 
-// Following reports whether a connection that ends now does so because it was asked.
-func (m Mark) Following(now Time) bool { return m.Requested && now <= m.At+followWithin }
+// MovePending reports whether the client was recently asked to move. If its connection ends now, that counts as a move.
+func (m Mark) MovePending(now Time) bool { return m.Requested && now <= m.At+moveTimeout }
 
 // Arrived returns the mark of a client that continues an earlier connection, whose mark was
 // last. Clients do not say why they reconnect, so while an edge of the pool is in a round,
@@ -57,7 +57,7 @@ func (p *Planner) Arrived(now Time, last Mark, fromElsewhere bool) Mark {
 	return Mark{At: now, Moves: min(last.Moves, maxMoves-1) + 1}
 }
 
-// A Client is what decides whether a connection is asked.
+// A Client has the facts that decide whether a connection is asked to move.
 type Client struct {
 	Mark      Mark
 	Published Time // when it last published
@@ -70,14 +70,14 @@ type Chooser struct{ now, roundBegan Time }
 func (p *Planner) Chooser(now Time) Chooser { return Chooser{now, p.round.began} }
 
 // Choose returns up to n clients to ask: idle ones, then those that publish, then those that
-// have landed on this edge during its round. When the round ends, these have settled too.
+// have landed on this edge during its round. After the round, these wait for Cooldown too.
 func Choose[T any](c Chooser, n int, clients iter.Seq2[T, Client]) []T {
 	var idle, active, landed []T
 	for id, client := range clients {
 		list := &idle
 		switch m := client.Mark; {
 		case m.active(c.now):
-			if c.roundBegan == 0 || m.At < c.roundBegan || m.Moves >= maxMoves || c.now < m.At+handover {
+			if c.roundBegan == 0 || m.At < c.roundBegan || m.Moves >= maxMoves || c.now < m.At+moveDuration {
 				continue
 			}
 			list = &landed

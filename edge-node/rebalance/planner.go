@@ -94,7 +94,7 @@ func (p *Planner) WantsClients(now Time) bool {
 	return p.round.began == 0 && p.overSince != 0 && now >= max(p.overSince+startDelay, p.restUntil)
 }
 
-// Step returns how many clients to ask now. Call Asked for each one.
+// Step returns how many clients to ask now. Call Requested for each one.
 func (p *Planner) Step(in Input) int {
 	for _, counts := range []*[window]uint32{&p.left, &p.arrived} {
 		copy(counts[1:], counts[:])

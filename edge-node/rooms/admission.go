@@ -12,7 +12,7 @@ import (
 // A gate is a question to the admission check, with the policy that applies to it.
 type gate struct {
 	policy string // empty: the check is not queried
-	admission.Question
+	admission.Query
 }
 
 // gates returns what the admission check must allow before a caller reads or writes in a room: to
@@ -24,24 +24,24 @@ func (s *Service) gates(c Caller, room string, policy *rpc.Policy) (g [2]gate) {
 		return g
 	}
 	if _, isRequest := c.(request); isRequest {
-		g[0] = gate{s.admission.ConnectPolicy(), admission.Question{User: claims.User, Name: claims.Name, Tags: claims.Tags}}
+		g[0] = gate{s.admission.ConnectPolicy(), admission.Query{User: claims.User, Name: claims.Name, Tags: claims.Tags}}
 	}
 	if room != "" && policy.GetAdmission() != "" && !protocol.IsFeed(room) {
-		g[1] = gate{policy.GetAdmission(), JoinQuestion(claims, policy, room)}
+		g[1] = gate{policy.GetAdmission(), JoinQuery(claims, policy, room)}
 	}
 	return g
 }
 
-// JoinQuestion returns what the admission check is asked about a room. The role leaves out the room's
+// JoinQuery returns what the admission check is asked about a room. The role leaves out the room's
 // settings, which an edge may not have before the join.
-func JoinQuestion(claims *auth.Claims, policy *rpc.Policy, room string) admission.Question {
-	return admission.Question{User: claims.User, Name: claims.Name, Room: room, Role: roleIn(claims, policy, nil, room).Name, Tags: claims.Tags}
+func JoinQuery(claims *auth.Claims, policy *rpc.Policy, room string) admission.Query {
+	return admission.Query{User: claims.User, Name: claims.Name, Room: room, Role: roleIn(claims, policy, nil, room).Name, Tags: claims.Tags}
 }
 
 // knownAdmission returns the admission check's decision about a caller, if that needs no request.
 func (s *Service) knownAdmission(c Caller, room string, policy *rpc.Policy) (refusal *protocol.Error, known bool) {
 	for _, g := range s.gates(c, room, policy) {
-		refusal, known = s.admission.Known(g.policy, g.Question)
+		refusal, known = s.admission.Known(g.policy, g.Query)
 		if refusal != nil || !known {
 			return refusal, known
 		}
@@ -55,7 +55,7 @@ func (s *Service) awaitAdmission(ctx context.Context, c Caller, room string) *pr
 		if g.policy == admission.Closed && c.InRoom(g.Room) {
 			g.policy = admission.Open // the user was admitted, and must not fall silent while the check is down
 		}
-		if refusal := s.admission.Admit(ctx, g.policy, g.Question); refusal != nil {
+		if refusal := s.admission.Admit(ctx, g.policy, g.Query); refusal != nil {
 			return refusal
 		}
 	}

@@ -48,7 +48,7 @@ type moderationItem struct {
 	Match      string   `json:"match,omitempty"` // the part of the text that matched
 	Item       uint64   `json:"item,omitempty"`  // id in the review queue
 	Data       []byte   `json:"data,omitempty"`
-	Cut        bool     `json:"cut,omitempty"` // the text, the reason or the data was shortened or left out
+	Truncated  bool     `json:"cut,omitempty"` // the text, the reason or the data was shortened or left out
 }
 
 // A moderationFeed reports messages to moderators, in the room mod:NAME. It is the
@@ -112,15 +112,15 @@ func (n *moderationItem) fit(text string, limit int) (_ string, data []byte) {
 	}
 	over := encode()
 	if over > 0 && len(n.Data) > 0 {
-		n.Data, n.Cut = nil, true
+		n.Data, n.Truncated = nil, true
 		over = encode()
 	}
 	if over > 0 && len(text)-over < minText && n.Reason != "" {
-		n.Reason, n.Cut = "", true
+		n.Reason, n.Truncated = "", true
 		over = encode()
 	}
 	if over > 0 {
-		n.Cut = true
+		n.Truncated = true
 		over = encode()
 		text = rules.TruncateText(text, max(len(text)-over, min(minText, len(text))))
 	}

@@ -154,7 +154,7 @@ func (s *Service) findHeld(ctx context.Context, m *rpc.Moderate) *protocol.Error
 	if m.GetItem() != 0 {
 		return nil
 	}
-	if about.Cut && m.GetAction() == protocol.Approve {
+	if about.Truncated && m.GetAction() == protocol.Approve {
 		return protocol.Errorf(protocol.BadArgument, "message %d of %s was too large to be stored completely; ask its sender to send it again", m.GetSeq(), protocol.FeedRoom(m.GetRoom()))
 	}
 	m.Held = &rpc.Held{Key: about.Key, Item: &wire.ReviewItem{

@@ -33,17 +33,17 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 		s.end(err)
 		return
 	}
-	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Question{User: claims.User, Name: claims.Name, Tags: claims.Tags}); err != nil {
+	if err := s.srv.Admission.Connect(s.srv.ctx, admission.Query{User: claims.User, Name: claims.Name, Tags: claims.Tags}); err != nil {
 		s.end(err)
 		return
 	}
-	silent, ok := s.srv.users.enter(claims.User, s, time.Now().Add(-s.srv.cfg.Heartbeat-responseTime))
+	evicted, ok := s.srv.users.enter(claims.User, s, time.Now().Add(-s.srv.cfg.Heartbeat-responseTime))
 	if !ok {
 		s.end(protocol.Errorf(protocol.CloseUserConnections, "this user has too many connections on this edge; close one first"))
 		return
 	}
-	if silent != nil {
-		silent.end(protocol.Errorf(protocol.CloseHeartbeat, "this connection did not respond, and its user has opened a new one at the connection limit"))
+	if evicted != nil {
+		evicted.end(protocol.Errorf(protocol.CloseHeartbeat, "this connection did not respond, and its user has opened a new one at the connection limit"))
 	}
 	var random [9]byte
 	_, _ = rand.Read(random[:]) // never fails
@@ -63,14 +63,14 @@ func (s *Session) connect(id uint64, c *wire.Connect) {
 	}
 	mark, next := s.srv.onConnect(last)
 	next.session = name
-	if _, guests := s.srv.Verifier.(Host); guests {
+	if _, ok := s.srv.Verifier.(GuestVerifier); ok {
 		next.user = claims.User
 	}
-	beat, spare := s.beginHeartbeat(c, claims.User, last.session), s.spareEdge(mark)
-	if spare != nil {
+	beat, redirectTo := s.beginHeartbeat(c, claims.User, last.session), s.spareEdge(mark)
+	if redirectTo != nil {
 		mark = rebalance.RedirectedAt(s.srv.seconds())
 		next.moves, next.moved = mark.Moves, s.srv.Core.ControlTime()/1000
-		defer s.redirect(spare)
+		defer s.redirect(redirectTo)
 	}
 	cfg := &s.srv.cfg
 	s.reply(&wire.ServerFrame{Id: id, Body: &wire.ServerFrame_Connected{Connected: &wire.Connected{
@@ -95,9 +95,9 @@ func (s *Session) authenticate(token, previousUser string) (*auth.Claims, *proto
 	ctx, cancel := context.WithTimeout(s.srv.ctx, s.srv.cfg.AuthTimeout)
 	defer cancel()
 	verify := s.srv.Verifier.Verify
-	if host, guests := s.srv.Verifier.(Host); guests {
+	if verifier, ok := s.srv.Verifier.(GuestVerifier); ok {
 		verify = func(ctx context.Context, token string) (*auth.Claims, error) {
-			return host.Welcome(ctx, token, previousUser)
+			return verifier.VerifyOrAdmitGuest(ctx, token, previousUser)
 		}
 	}
 	claims, err := verify(ctx, token)

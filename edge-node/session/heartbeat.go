@@ -17,7 +17,7 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.He
 		s.srv.users.closeLost(user, resumes)
 	}
 	who := monitor.Client{User: user, Source: user, Resumes: resumes}
-	if _, guests := s.srv.Verifier.(Host); guests && s.address != "" {
+	if _, ok := s.srv.Verifier.(GuestVerifier); ok && s.address != "" {
 		who.Source = s.address // one client can be any number of guests
 	}
 	s.mu.Lock()

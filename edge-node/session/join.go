@@ -84,7 +84,7 @@ func (s *Server) samples(j *wire.Join) bool {
 // enter joins a room in the hub, after the application's back end has admitted the user
 // if the room's policy requires that. The client's other commands do not wait.
 func (s *Session) enter(m *hub.Member, room string, policy *rpc.Policy) {
-	s.srv.Admission.Join(s.srv.ctx, policy.GetAdmission(), rooms.JoinQuestion(s.Claims(), policy, room), func(refusal *protocol.Error) {
+	s.srv.Admission.Join(s.srv.ctx, policy.GetAdmission(), rooms.JoinQuery(s.Claims(), policy, room), func(refusal *protocol.Error) {
 		s.enterHub(m, room, refusal)
 	})
 }

@@ -146,7 +146,7 @@ func (s *Server) onConnect(last resume) (mark rebalance.Mark, next resume) {
 		return mark, next
 	}
 	now, control := s.seconds(), s.Core.ControlTime()/1000
-	if last.moves > 0 && last.moved >= control-rebalance.Settled {
+	if last.moves > 0 && last.moved >= control-rebalance.Cooldown {
 		mark = rebalance.Mark{At: now - rebalance.Time(max(control-last.moved, 0)), Moves: last.moves}
 	}
 	s.plan(func(p *rebalance.Planner) { mark = p.Arrived(now, mark, last.edge != next.edge) })

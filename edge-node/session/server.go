@@ -40,13 +40,13 @@ type Verifier interface {
 	Verify(ctx context.Context, token string) (*auth.Claims, error)
 }
 
-// A Host is a Verifier that also admits guests, who have no token. A guest who reconnects
+// A GuestVerifier is a Verifier that also admits guests, who have no token. A guest who reconnects
 // keeps its user, because core recognises a retried message by its user and key.
-type Host interface {
+type GuestVerifier interface {
 	Verifier
-	// Welcome is Verify for a client that names its previous user; "" if it names none. The
+	// VerifyOrAdmitGuest is Verify for a client that names its previous user; "" if it names none. The
 	// claim is accepted only for guests.
-	Welcome(ctx context.Context, token, previousUser string) (*auth.Claims, error)
+	VerifyOrAdmitGuest(ctx context.Context, token, previousUser string) (*auth.Claims, error)
 }
 
 // Options are the parts of the edge that sessions use.

@@ -191,7 +191,7 @@ func (s *Session) OnClose(err error) {
 	}
 	s.srv.met.closed.WithLabelValues(reason).Inc()
 	s.srv.met.sessions.WithLabelValues(s.conn.Info().Transport).Dec()
-	if mark.Following(s.srv.seconds()) {
+	if mark.MovePending(s.srv.seconds()) {
 		s.srv.followed(mark, claims, seats)
 	}
 	for _, seat := range seats {

@@ -47,7 +47,7 @@ type Options struct {
 
 // Open opens or creates a log. The caller should call CheckProgress before it uses the entries.
 func Open(opts Options) (_ *Log, err error) {
-	progress, doubt, err := openProgress(filepath.Join(filepath.Dir(opts.Dir), ProgressFile))
+	progress, suspicion, err := openProgress(filepath.Join(filepath.Dir(opts.Dir), ProgressFile))
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +56,12 @@ func Open(opts Options) (_ *Log, err error) {
 			err = errors.Join(err, progress.f.Close())
 		}
 	}()
-	if doubt != "" && !opts.Salvage {
-		if err := opts.Suspect(doubt); err != nil {
+	if suspicion != "" && !opts.Salvage {
+		if err := opts.Suspect(suspicion); err != nil {
 			return nil, err
 		}
 	}
-	g := &Log{opts: opts, progress: progress, copied: doubt != "" || opts.Salvage}
+	g := &Log{opts: opts, progress: progress, copied: suspicion != "" || opts.Salvage}
 	tail := tailCheck{synced: progress.get().Synced.Index, salvage: opts.Salvage, beforeTruncate: opts.Suspect}
 	g.wal, err = openWAL(opts.Dir, opts.SegmentBytes, opts.SegmentAge, &g.sealing, tail, opts.Logger)
 	if err != nil {

@@ -49,9 +49,9 @@ func (e EntryID) Before(other EntryID) bool {
 	return e.Term < other.Term || e.Term == other.Term && e.Index < other.Index
 }
 
-// openProgress opens or creates the file. doubt is the reason why the log may have lost entries that the file does not
+// openProgress opens or creates the file. suspicion is the reason why the log may have lost entries that the file does not
 // know of, or "".
-func openProgress(path string) (_ *progress, doubt string, err error) {
+func openProgress(path string) (_ *progress, suspicion string, err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, "", err
@@ -66,15 +66,15 @@ func openProgress(path string) (_ *progress, doubt string, err error) {
 	switch {
 	case len(b) == 0:
 	case len(b) != size+4 || b[0] != progressSchema || binary.BigEndian.Uint32(b[size:]) != crc32.Checksum(b[:size], integrity.Castagnoli):
-		doubt = path + " cannot be read"
+		suspicion = path + " cannot be read"
 	default:
 		_, _ = binary.Decode(b, binary.BigEndian, &p.now) // b is long enough
 		if p.now.File != id {
-			doubt = "the data directory is a copy, which may be older than what this node has confirmed"
+			suspicion = "the data directory is a copy, which may be older than what this node has confirmed"
 		}
 	}
 	p.now.Schema, p.now.File = progressSchema, id
-	return p, doubt, nil
+	return p, suspicion, nil
 }
 
 func (p *progress) get() progressRecord {

@@ -33,7 +33,7 @@ func TestHeartbeatsAreSentTogether(t *testing.T) {
 	}
 }
 
-func TestHeartbeatsDoNotWaitWhileSomebodyNeedsTheirAnswers(t *testing.T) {
+func TestHeartbeatsAreNotDelayedWhileAwaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBeats(time.Now(), time.Second, nil)
 		go b.wait("waiting")

@@ -43,12 +43,12 @@ type Details struct {
 
 // A Rule is an event that has been checked. It never changes.
 type Rule struct {
-	region  string
-	size    float64
-	once    Span    // if it does not repeat
-	repeats *repeat // nil: it does not
-	label   string  // names it in warnings
-	doubt   error   // why its size may be a mistake
+	region      string
+	size        float64
+	once        Span    // if it does not repeat
+	repeats     *repeat // nil: it does not
+	label       string  // names it in warnings
+	sizeWarning error   // why its size may be a mistake
 }
 
 // A Span is one occurrence of an event. It does not include End.

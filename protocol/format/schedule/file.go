@@ -35,12 +35,12 @@ type entry struct {
 }
 
 func (e entry) rule(zone string) (r Rule, err error) {
-	doubt := CheckSize(e.SizeText)
+	sizeWarning := CheckSize(e.SizeText)
 	if e.Size, err = strconv.ParseFloat(cmp.Or(e.SizeText, "0"), 64); err != nil {
-		return r, cmp.Or(doubt, fmt.Errorf("size %.40q is not a number", e.SizeText))
+		return r, cmp.Or(sizeWarning, fmt.Errorf("size %.40q is not a number", e.SizeText))
 	}
 	r, err = e.inZone(zone).Rule()
-	r.doubt = doubt // not an error, because release 0.2.0 accepts it
+	r.sizeWarning = sizeWarning // not an error, because release 0.2.0 accepts it
 	return r, err
 }
 

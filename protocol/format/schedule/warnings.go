@@ -35,8 +35,8 @@ func Warnings(rules []Rule, now time.Time) (warnings []string) {
 		if len(warnings) >= maxProblems {
 			break
 		}
-		if r.doubt != nil {
-			warnings = append(warnings, fmt.Sprintf("%s: %v; it counts as %v", r.label, r.doubt, r.size))
+		if r.sizeWarning != nil {
+			warnings = append(warnings, fmt.Sprintf("%s: %v; it counts as %v", r.label, r.sizeWarning, r.size))
 		}
 		next, ok := r.Next(now)
 		if !ok {
