@@ -80,7 +80,7 @@ func (s *Server) changeLayout(ctx context.Context, cmd *rpc.ControlCommand) (*rp
 	return s.changeAndCatchUp(ctx, cmd)
 }
 
-// changeAndCatchUp is change for a command whose progress the caller will read from this node next.
+// changeAndCatchUp makes a change, and waits until this node has applied it, because the caller reads the progress here next.
 func (s *Server) changeAndCatchUp(ctx context.Context, cmd *rpc.ControlCommand) (*rpc.ControlResult, error) {
 	res, err := s.change(ctx, cmd)
 	if err == nil && res.GetCode() == 0 && (cmd.GetPutPolicies() == nil || s.shards.State().GetLayout() != nil) {

@@ -42,7 +42,7 @@ func (c *Control) storeRoutes(routes *rpc.Routes) {
 	c.putMessage([]byte{keyRoutes}, routes)
 }
 
-// changeDesiredLayout is changeLayout for a change that may give control's leader new work.
+// changeDesiredLayout changes the layout, and increments its generation (Layout.Wish), so that control's leader plans again.
 func (c *Control) changeDesiredLayout(change func(*rpc.Layout)) {
 	c.changeLayout(func(l *rpc.Layout) {
 		l.Wish++

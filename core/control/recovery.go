@@ -8,7 +8,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// CheckRecovery returns why a state does not allow the recovery of a shard, or nil.
+// CheckRecovery returns an error if the shard cannot be recovered in this state.
 func CheckRecovery(state *rpc.ControlState, shard uint32) *protocol.Error {
 	switch planned := state.GetLayout().GetPlanned().GetCut(); {
 	case shard == 0:

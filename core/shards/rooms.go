@@ -71,8 +71,8 @@ func SubmitHere(ctx context.Context, shard *replica.Shard, cmd *rpc.Command) (*r
 	}
 }
 
-// LastReshard returns the id of the last reshard that a replica has carried out. If that is above the newest reshard of the routes
-// that led to it, what was read from it before may be of the wrong shard.
+// LastReshard returns the id of the last reshard that a replica has carried out. Call it after a read: if the id is
+// newer than the routes that the reader used, the room may have moved to another shard, and the read must be repeated.
 func LastReshard(shard *replica.Shard) (id uint64) {
 	ViewRooms(shard, func(rooms *room.Shard) { id = rooms.LastReshard() })
 	return id

@@ -4,9 +4,9 @@ import (
 	"time"
 )
 
-// A Tracker is what is known about one connection's network: a bracket around the silence
-// after which the network drops the connection. It has 40 bytes and no pointers. It is
-// not safe for concurrent use.
+// A Tracker is what is known about one connection's network: a lower and an upper bound
+// (the bracket) of the silence after which the network drops the connection. It has 40 bytes and no
+// pointers. It is not safe for concurrent use.
 type Tracker struct {
 	proven        millis // the longest silence that the connection has survived, or is assumed to survive; at least the floor
 	dead          millis // the shortest silence that it did not survive; more than proven; 0: none

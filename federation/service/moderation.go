@@ -49,8 +49,10 @@ func ReadModerationPage(ctx context.Context, core rpc.OperatorClient, room, curs
 // LacksSanction reports whether a user is known to have no such sanction in a room.
 func LacksSanction(ctx context.Context, core rpc.OperatorClient, room, user, kind string) bool {
 	const pageSize = 1000
-	_, last := utf8.DecodeLastRuneInString(user)
-	for cursor := user[:len(user)-last]; ; { // sanctions are sorted by user, so this skips most of them
+	// Sanctions are sorted by user, and a page begins after its cursor. So start at a prefix of the id, to skip most of them.
+	_, lastRuneSize := utf8.DecodeLastRuneInString(user)
+	cursor := user[:len(user)-lastRuneSize]
+	for {
 		page, err := core.RoomModeration(ctx, &rpc.HeadRequest{Room: room, Cursor: cursor, Limit: pageSize})
 		if err != nil || slices.ContainsFunc(page.GetSanctions(), func(x *rpc.Sanction) bool { return x.GetUser() == user && x.GetAction() == kind }) {
 			return false
@@ -62,7 +64,8 @@ func LacksSanction(ctx context.Context, core rpc.OperatorClient, room, user, kin
 	}
 }
 
-// Moderate carries out one of rpc.Actions, with the rank of an operator. The refusal protocol.Decided has the item.
+// Moderate carries out one of rpc.Actions, with the rank of an operator. If a review item was already decided, the error
+// has the code protocol.Decided, and its Item shows the earlier decision.
 func Moderate(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) (*rpc.Result, error) {
 	if err := checkModerate(m); err != nil {
 		return nil, &ops.UsageError{Err: err}
