@@ -134,5 +134,8 @@ func (s *Shard) checkRoom(r *room, store machine.Reader) error {
 	return errors.Join(r.log.CheckInvariants(store, r.policy.Policy), r.roster.CheckInvariants(int(r.policy.RosterLimit)))
 }
 
+// HasKind reports whether the table of kinds has a row for a key.
+func HasKind(key []byte) bool { return kindOf[key[0]].load != nil }
+
 // QueueOf returns the queue of a room's events.
 func QueueOf(room string) uint32 { return uint32(outbox.QueueOf(room)) }

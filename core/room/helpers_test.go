@@ -82,11 +82,21 @@ func (r *replica) apply(timeMS int64, sections ...[]byte) (*room.Effects, error)
 
 func (r *replica) applyEntry(entry []byte) (*room.Effects, error) {
 	r.index++
-	effects, err := r.Apply(r.index, entry, &r.store)
+	effects, err := r.Apply(r.index, entry, knownKinds{&r.store})
 	if err != nil {
 		return nil, err
 	}
 	return effects.(*room.Effects), nil
+}
+
+// knownKinds is a batch that panics at a key without a row in kinds.go. Such a key would stop every split of its shard.
+type knownKinds struct{ *machinetest.Memory }
+
+func (b knownKinds) Set(key, value []byte) {
+	if !room.HasKind(key) {
+		panic(fmt.Sprintf("key %q needs a constant in keyspace/kinds.go and a row in kinds.go", key))
+	}
+	b.Memory.Set(key, value)
 }
 
 // must is apply for valid entries.
