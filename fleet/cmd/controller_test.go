@@ -2,6 +2,8 @@ package cmd
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 type fakeElection struct {
@@ -73,5 +76,32 @@ func TestControllerExitsIfItCannotWork(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+// The controller's flags change only with the commit that completes a rollout.
+func TestControllerWithFlagsOfEarlierDescription(t *testing.T) {
+	need.Tier(t, need.Slow)
+	registry := httptest.NewServer(http.NotFoundHandler())
+	defer registry.Close()
+	w := newWorld(t, "registry.example.com", registry.Listener.Addr().String(),
+		"  signers: fleet-signers\n", "  branch: rendered\n  source_branch: main\ncontroller: {cluster: eu-1}\n")
+	w.branch = "rendered"
+	gittest.Git(t, w.remote, "branch", w.branch, "main")
+	watch, step := w.stepper()
+	watch.cluster, watch.o.Unchecked = "eu-1", false
+
+	w.save(strings.Replace(w.text(), "{cluster: eu-1}", "{cluster: eu-1, skip_image_check: true}", 1))
+	w.push("the controller cannot read the registry")
+	step("<nil>")
+	if subject := gittest.Git(t, w.remote, "log", "-1", "--format=%s", w.branch); subject != "fleet: update the controller" {
+		t.Errorf("the newest commit is %q", subject)
+	}
+
+	head := w.head()
+	w.save(strings.Replace(w.text(), "git:\n", "git:\n  signers: fleet-signers\n", 1))
+	w.push("Flux verifies commits")
+	if _, err := watch.step(t.Context()); err == nil || !strings.Contains(err.Error(), "no key to sign") || w.head() != head {
+		t.Errorf("got %v; committed without a signature: %t", err, w.head() != head)
 	}
 }

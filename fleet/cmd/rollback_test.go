@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -22,7 +23,7 @@ import (
 
 // stepper returns a watcher of the branch main, and a function that runs its steps up to a result.
 func (w *world) stepper() (*watcher, func(want string)) {
-	repo, err := rollout.Open(w.t.Context(), gittest.Clone(w.t, w.remote, ""), rollout.RepoOptions{Branch: "main"})
+	repo, err := rollout.Open(w.t.Context(), gittest.Clone(w.t, w.remote, ""), rollout.RepoOptions{Branch: cmp.Or(w.branch, "main"), Source: "main"})
 	if err != nil {
 		w.t.Fatal(err)
 	}

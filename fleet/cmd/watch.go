@@ -119,9 +119,14 @@ func (w *watcher) load(text []byte) error {
 			f.Git.Source(), f.Git.Branch, w.repo.Source, w.repo.Branch)
 	case w.cluster != "" && f.Controller.Cluster != w.cluster:
 		return fmt.Errorf("controller.cluster is no longer %s, and the controller cannot move or remove itself; run barrage fleet rollout", w.cluster)
+	case w.cluster != "" && f.Git.Signers != "" && w.o.Plan.Remote.Sign == "": // Flux would reject the rollback too
+		return errors.New("the description has git.signers, but this controller has no key to sign with; create its Secrets, and run barrage fleet rollout with --sign")
 	}
 	w.closeRunner()
 	w.runner = &runner{o: w.o, repo: w.repo, f: f, text: text, logf: w.logf, watching: true}
+	if w.cluster != "" && f.Controller.SkipImageCheck { // its flag comes only with a rollout, which the check may refuse
+		w.runner.o.Unchecked = true
+	}
 	return nil
 }
 
