@@ -12,6 +12,10 @@ import (
 	"github.com/barrage-im/barrage/fleet/spec"
 )
 
+// errOldPlan stops a first wave whose files were made from an older commit. They have the nodes and
+// disks of that commit, so they could undo what another process has done since.
+var errOldPlan = errors.New("the repository has changed; planning again")
+
 // A runner rolls out one description: it plans, moves the waves, and reshapes the fleet.
 type runner struct {
 	o        rolloutFlags
@@ -45,13 +49,17 @@ func (r *runner) step(ctx context.Context) (waits string, err error) {
 	}
 	if r.job != nil {
 		waits, err = r.job.Step(ctx)
-		if errors.Is(err, rollout.ErrStale) {
+		if errors.Is(err, rollout.ErrStale) || errors.Is(err, errOldPlan) {
 			r.plan = nil
 			return r.note(err.Error()), nil
 		}
 		if waits != "" || r.job.Begun() { // after an error too, the job must keep its timers
 			return waits, err
 		}
+	}
+	if err == nil && len(r.plan.Refused) > 0 { // refuse has let only the unfinished waves pass
+		r.plan = nil
+		return r.note("the waves have ended; planning again"), nil
 	}
 	if err == nil && r.plan.Reshapes {
 		r.close()
@@ -123,6 +131,9 @@ func (r *runner) continues() bool {
 
 // permit is rollout.Job.Permit.
 func (r *runner) permit(ctx context.Context, first bool) error {
+	if first && r.survey.heads[0] != r.repo.Head() {
+		return errOldPlan
+	}
 	if len(r.plan.Refused) > 0 {
 		plan, err := r.survey.plan(ctx)
 		if err != nil {

@@ -1,0 +1,57 @@
+package cmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
+)
+
+func (w *world) allowListingClaims() {
+	for _, cluster := range []string{"eu-1", "us-1", "ap-1"} {
+		w.lists.Store(cluster+"/persistentvolumeclaims", "")
+	}
+}
+
+// pushLargerDisks pushes a description that needs waves, and then a reshaping.
+func (w *world) pushLargerDisks() {
+	w.allowListingClaims()
+	w.edit(next, "1.5.0")
+	w.save(strings.Replace(w.text(), "home: eu", "home: eu\n  storage: 30GiB", 1))
+	w.push("1.5.0 and larger disks")
+}
+
+// The files of the waves have the old nodes and disks.
+func TestWatcherKeepsReshapingOfAnotherProcess(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.pushLargerDisks()
+	_, step := w.stepper()
+	step("moved to")
+	if _, err := w.run("rollout"); err != nil {
+		t.Fatal(err)
+	}
+	head := w.head()
+	step("<nil>")
+	step("<nil>")
+	if diff := gittest.Git(t, w.remote, "diff", "-U0", head, "main"); diff != "" {
+		t.Errorf("the watcher has committed %s", diff)
+	}
+}
+
+func TestRefusedReshapingDoesNotFollowResumedWaves(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.pushLargerDisks()
+	_, step := w.stepper()
+	for w.runs("ap-1") != next { // the soak takes time
+		step("<nil>")
+	}
+	w.lists.Store("us-1/persistentvolumeclaims", forbidden)
+	_, step = w.stepper()
+	step("the change is refused")
+	if got := w.subjects(); !strings.HasSuffix(got[len(got)-1], "is healthy") {
+		t.Errorf("commits: %q", got)
+	}
+}
