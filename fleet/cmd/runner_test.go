@@ -3,7 +3,9 @@ package cmd
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -54,4 +56,24 @@ func TestRefusedReshapingDoesNotFollowResumedWaves(t *testing.T) {
 	if got := w.subjects(); !strings.HasSuffix(got[len(got)-1], "is healthy") {
 		t.Errorf("commits: %q", got)
 	}
+}
+
+// Placements change no rendered file. Without an operator's certificate, only the history shows that core has them.
+func TestWatcherContinuesAfterPlacementsByCommand(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.allowListingClaims()
+	w.save(w.text() + "placements: [{name: near-us, home: us}]\n")
+	w.push("a placement")
+	watch, step := w.stepper()
+	for _, last := range []bool{false, true} {
+		step("a placement or core.home has to change")
+		if _, err := watch.repo.CommitStep(t.Context(), rollout.Change{Subject: "by the command", Trailers: rollout.Trailers{Title: titlePlacements}}, last, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	gittest.Git(t, w.work, "pull", "--quiet", "origin", "main")
+	w.edit(next, "1.5.0")
+	w.push("1.5.0")
+	step("moved to")
 }

@@ -17,9 +17,12 @@ func (r *Repo) Show(commit, name string) ([]byte, error) { return r.git.File(com
 func (r *Repo) Files(commit string) (map[string][]byte, error) { return r.git.Files(commit, clusters) }
 
 // Descriptions returns the descriptions up to a commit, each once. First come those that
-// were there when folders changed, from the newest on. The others may never have run.
+// were rolled out, from the newest on. The others may never have run.
 // With signers, it leaves out those that no signed commit has.
 func (r *Repo) Descriptions(commit string) (texts [][]byte, err error) {
+	if texts, err = r.reshapedWithoutFiles(commit); err != nil {
+		return nil, err
+	}
 	for _, changed := range []string{clusters, Description} {
 		for at, n := commit, 0; at != "" && n < gitrepo.MaxHistory; n++ {
 			last, err := r.git.LastChange(at, changed)
@@ -37,6 +40,23 @@ func (r *Repo) Descriptions(commit string) (texts [][]byte, err error) {
 		}
 	}
 	return texts, nil
+}
+
+// reshapedWithoutFiles returns the description of the newest complete reshaping up to a commit, if no
+// folder has changed since its last step. A change of placements leaves no other trace.
+func (r *Repo) reshapedWithoutFiles(commit string) (texts [][]byte, err error) {
+	rendered, err := r.git.LastChange(commit, clusters)
+	if err != nil {
+		return nil, err
+	}
+	since, later := r.after(rendered.Hash), r.after(commit)
+	for _, rec := range r.records {
+		if step := rec.Moved[len(rec.Moved)-1].Commit; rec.Reshapes && rec.Done != "" && slices.Contains(since, step) && !slices.Contains(later, rec.Done) {
+			text, err := r.Show(step, Description)
+			return [][]byte{text}, err
+		}
+	}
+	return nil, nil
 }
 
 // approved reports whether a commit is trusted, or a later one with the same description.
