@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+
+	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // FailoverEndpoints lists the URLs that a client tries if this edge fails. It differs from
@@ -30,4 +32,24 @@ func (r *Router) FailoverEndpoints(udp bool) []string {
 		}
 	}
 	return ordered[:min(len(ordered), maxHints)]
+}
+
+// StrandedEndpoints lists the URLs for the clients of an edge that core does not serve. It begins with one URL of
+// each scheme in another region, because the other edges of this region may be cut off too. They would accept the
+// clients, and send them back.
+func (r *Router) StrandedEndpoints(udp bool) []string {
+	others := r.routes().others
+	var urls, schemes []string
+	for _, i := range rand.Perm(len(others)) {
+		scheme, _, _ := strings.Cut(others[i], ":")
+		if !slices.Contains(schemes, scheme) && (udp || !transport.OverUDP(others[i])) {
+			urls, schemes = append(urls, others[i]), append(schemes, scheme)
+		}
+	}
+	for _, url := range r.OtherEndpoints(udp) {
+		if len(urls) < maxHints && !slices.Contains(urls, url) {
+			urls = append(urls, url)
+		}
+	}
+	return urls
 }

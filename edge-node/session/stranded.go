@@ -106,7 +106,7 @@ func (m *moveSchedule) scan(sessions []*Session, lost time.Duration, now time.Ti
 
 // requestReconnect asks the client to reconnect elsewhere, after a random time between the two delays.
 func (s *Session) requestReconnect(reason string, minDelay, maxDelay time.Duration) {
-	s.sendReconnect(reason, minDelay, maxDelay, s.srv.Router.OtherEndpoints(s.udp))
+	s.sendReconnect(reason, minDelay, maxDelay, s.srv.Router.StrandedEndpoints(s.udp))
 }
 
 func (s *Session) sendReconnect(reason string, minDelay, maxDelay time.Duration, endpoints []string) {

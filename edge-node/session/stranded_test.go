@@ -163,3 +163,25 @@ func TestStrandedEdgeMovesArrivalsAtBoundedRate(t *testing.T) {
 		}
 	})
 }
+
+// If the whole region is cut off, its edges would otherwise pass their clients around.
+func TestStrandedEdgeNamesAnotherRegionFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		core := coretest.New()
+		core.Member("test", "a", "a", "b", "c")
+		core.PutEdge(&rpc.Edge{Incarnation: 7, Name: "edge-2", Endpoints: []string{"tcp://sibling:1", "ws://sibling"}})
+		core.PutEdge(&rpc.Edge{Incarnation: 8, Name: "edge-3", Region: "us", Endpoints: []string{"quic://us", "tcp://us:1", "ws://us"}})
+		s, _ := behindFake(t, core)
+		tcp, _ := enter(t, s, "ann")
+		core.Problems(1)
+		time.Sleep(LostGrace)
+		synctest.Wait()
+		var urls []string
+		for _, f := range tcp.take(t) {
+			urls = append(urls, f.GetReconnect().GetEndpoints()...)
+		}
+		if len(urls) != 4 || !slices.Contains(urls[:2], "tcp://us:1") || !slices.Contains(urls[:2], "ws://us") {
+			t.Errorf("the client is sent to %v", urls)
+		}
+	})
+}
