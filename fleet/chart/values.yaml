@@ -1,4 +1,4 @@
-# docs/guide/helm.md explains these values. Unknown keys are refused.
+# docs/guide/helm.md and docs/reference/helm.md explain these values. Unknown keys are refused.
 
 image:
   repository: "" # required, such as registry.example.com/barrage

@@ -45,7 +45,7 @@ func (c *cluster) joinMesh(part string, direct []int) object {
 }
 
 // istio has the objects that a mesh needs for the parts that have joined it. Both modes have the same
-// ones, so that old and new pods work while the mode changes. docs/guide/mesh.md gives the reasons.
+// ones, so that old and new pods work while the mode changes. docs/reference/kubernetes.md gives the reasons.
 func (c *cluster) istio() part {
 	p := part{name: "istio", after: []string{"base"}, objects: c.otherNodes()}
 	for _, part := range slices.Sorted(maps.Keys(c.direct)) {

@@ -40,7 +40,7 @@ with the default ensemble, and draws the result into ` + showPlot + ` or the fil
 			},
 			{
 				Name: "serve-lines", Group: research, Summary: "Answer requests for forecasts and replicas, as JSON lines", OnlyJSON: true,
-				About:    "It reads standard input. docs/guide/predictor.md describes the lines.",
+				About:    "It reads standard input. docs/reference/predictor.md describes the lines.",
 				Examples: "barrage predictor serve-lines < requests.jsonl",
 				Action:   cli.Do(nil, linesTool),
 			},

@@ -1,4 +1,4 @@
-{{/* docs/guide/mesh.md gives the reasons for these objects. They select only the release's pods. */}}
+{{/* docs/reference/kubernetes.md gives the reasons for these objects. They select only the release's pods. */}}
 
 {{/* The ports of a part that do not use the mesh's TLS. */}}
 {{- define "barrage.istio.direct" -}}
