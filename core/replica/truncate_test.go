@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// docs/guide/operating.md promises when the bytes of a message have left the log: truncation alone does not remove them, but
+// docs/reference/core.md promises when the bytes of a message have left the log: truncation alone does not remove them, but
 // the file is deleted when it is full and all its entries are truncated.
 func TestTruncatedEntriesLeaveTheDisk(t *testing.T) {
 	t.Parallel()
@@ -25,7 +25,7 @@ func TestTruncatedEntriesLeaveTheDisk(t *testing.T) {
 		t.Fatalf("the log was not truncated: it begins at %d, %v", first, err)
 	}
 	if !onDisk(t, dir, secret) {
-		t.Error("the text left the disk with the truncation: correct docs/guide/operating.md")
+		t.Error("the text left the disk with the truncation: correct docs/reference/core.md")
 	}
 	for range 2 * segment / 4096 {
 		c.put(1, strings.Repeat("x", 4096))
