@@ -48,17 +48,16 @@ func TestLinksOfPagesLeadSomewhere(t *testing.T) {
 	}
 }
 
-// TestReadmeListsEveryPage keeps pages from being forgotten: the README has the only index.
-func TestReadmeListsEveryPage(t *testing.T) {
-	readme := readText(t, "../README.md")
+func TestIndexListsEveryPage(t *testing.T) {
+	index := readText(t, "README.md")
 	for _, folder := range []string{"guide", "reference", "internals", "results"} {
 		pages, err := filepath.Glob(folder + "/*.md")
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("no pages in %s: %v", folder, err)
 		}
 		for _, page := range pages {
-			if !strings.Contains(readme, "(docs/"+page+")") {
-				t.Errorf("README.md does not list docs/%s", page)
+			if !strings.Contains(index, "("+page+")") {
+				t.Errorf("docs/README.md does not list %s", page)
 			}
 		}
 	}
