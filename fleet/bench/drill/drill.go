@@ -4,7 +4,6 @@
 package drill
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -27,7 +26,6 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/rpc/survey"
-	"github.com/barrage-im/barrage/protocol/transport"
 )
 
 // ErrMissed means that the drill found a violated guarantee or a longer wait than allowed, or
@@ -116,17 +114,18 @@ type report struct {
 // A drill is one invocation.
 type drill struct {
 	options
-	Delay   time.Duration // of a slow link
-	force   bool          // skip the check for room in the other regions
-	rpc     rpc.OperatorClient
-	part    string
-	name    string
-	other   string     // for a link: its second region
-	regions []string   // of the clients
-	urls    [][]string // endpoints of their edges
-	votes   bool       // the part includes a core node that votes, or the link carries a room's log
-	began   time.Time
-	record  record
+	Delay    time.Duration // of a slow link
+	force    bool          // skip the check for room in the other regions
+	rpc      rpc.OperatorClient
+	part     string
+	name     string
+	other    string     // for a link: its second region
+	regions  []string   // of the clients
+	urls     [][]string // endpoints of their edges
+	votes    bool       // the part includes a core node that votes, or the link carries a room's log
+	warnings []string   // about regions without clients
+	began    time.Time
+	record   record
 
 	mu   sync.Mutex // held while printing to call
 	call *cli.Call
@@ -192,6 +191,9 @@ func (d *drill) run(ctx context.Context) error {
 	if err := d.prepare(ctx); err != nil {
 		return err
 	}
+	for _, warning := range d.warnings {
+		d.call.Warnf("%s", warning)
+	}
 	cfg := soak.Config{
 		Regions: d.urls, Clients: d.Clients, Viewers: d.Clients, Rate: min(float64(rate*d.Clients*len(d.urls)), maxRate),
 		Room: "drill-" + rand.Text()[:6] + "-", Duration: beforeOutage + d.For + afterOutage,
@@ -255,49 +257,7 @@ func (d *drill) prepare(ctx context.Context) error {
 		return fmt.Errorf("%w; add edges in other regions, or use --force to run the drill anyway", err)
 	}
 	d.votes = d.hitsVoter(st) || d.hitsReplication(st)
-	found := map[string][]string{}
-	for _, e := range d.Edges {
-		region, url, ok := strings.Cut(e, "=")
-		if !ok {
-			return ops.Usagef("--edges %s: use REGION=URL", e)
-		}
-		found[region] = append(found[region], url)
-	}
-	state := st.GetState()
-	var gone []string // URLs of the edge that will be isolated
-	for _, e := range state.GetEdges() {
-		if d.part == rpc.PartEdge && e.GetName() == d.name {
-			gone = e.GetEndpoints()
-		}
-		if len(d.Edges) > 0 || e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
-			continue
-		}
-		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
-			found[e.GetRegion()] = balanced
-		} else {
-			found[e.GetRegion()] = append(found[e.GetRegion()], e.GetEndpoints()...)
-		}
-	}
-	for region, urls := range found {
-		urls = slices.DeleteFunc(slices.Clone(urls), transport.OverUDP) // not every network allows UDP
-		// Clients connect to the first URL. Put those of the edge that will be isolated first, so
-		// that the clients notice the outage.
-		slices.SortStableFunc(urls, func(a, b string) int {
-			return cmp.Compare(min(slices.Index(gone, b), 0), min(slices.Index(gone, a), 0))
-		})
-		if len(urls) > 0 {
-			d.regions = append(d.regions, region)
-			found[region] = urls
-		}
-	}
-	slices.Sort(d.regions)
-	for _, region := range d.regions {
-		d.urls = append(d.urls, found[region])
-	}
-	if len(d.urls) == 0 {
-		return errors.New("no edge is attached to core, so the clients cannot connect")
-	}
-	return nil
+	return d.findEndpoints(st.GetState())
 }
 
 // known returns an error that lists the existing names if there is no part with this

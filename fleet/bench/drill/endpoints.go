@@ -1,0 +1,86 @@
+package drill
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
+	"github.com/barrage-im/barrage/protocol/transport"
+)
+
+// findEndpoints chooses the regions of the clients, and their URLs.
+func (d *drill) findEndpoints(state *rpc.ControlState) error {
+	found := map[string][]string{}
+	for _, e := range d.Edges {
+		region, url, ok := strings.Cut(e, "=")
+		if !ok {
+			return ops.Usagef("--edges %s: use REGION=URL", e)
+		}
+		found[region] = append(found[region], url)
+	}
+	var gone []string // URLs of the edge that will be isolated
+	for _, e := range state.GetEdges() {
+		if d.part == rpc.PartEdge && e.GetName() == d.name {
+			gone = e.GetEndpoints()
+		}
+		if len(d.Edges) > 0 || e.GetDraining() || !rpc.InActiveRegion(state, e.GetRegion()) {
+			continue
+		}
+		if balanced := rpc.RegionOf(state, e.GetRegion()).GetEndpoints(); len(balanced) > 0 {
+			found[e.GetRegion()] = balanced
+		} else {
+			found[e.GetRegion()] = append(found[e.GetRegion()], e.GetEndpoints()...)
+		}
+	}
+	for region, urls := range found {
+		urls = slices.DeleteFunc(slices.Clone(urls), transport.OverUDP) // not every network allows UDP
+		// Clients connect to the first URL. Put those of the edge that will be isolated first, so
+		// that the clients notice the outage.
+		slices.SortStableFunc(urls, func(a, b string) int {
+			return cmp.Compare(min(slices.Index(gone, b), 0), min(slices.Index(gone, a), 0))
+		})
+		if len(urls) > 0 {
+			d.regions = append(d.regions, region)
+			found[region] = urls
+		}
+	}
+	slices.Sort(d.regions)
+	for _, region := range d.regions {
+		d.urls = append(d.urls, found[region])
+	}
+	if len(d.urls) == 0 {
+		return errors.New("no edge is attached to core, so the clients cannot connect")
+	}
+	d.warnings = d.missedRegions(state)
+	return nil
+}
+
+// missedRegions returns a warning for each active region that gets no clients, because the verdict says nothing about it.
+func (d *drill) missedRegions(state *rpc.ControlState) (warnings []string) {
+	causes := map[string]string{}
+	for _, n := range state.GetNodes() {
+		if !n.GetRemoved() {
+			causes[n.GetRegion()] = "none of its edges is attached to core"
+		}
+	}
+	for _, e := range state.GetEdges() {
+		causes[e.GetRegion()] = "its edges are stopping, or advertise no URL over TCP"
+	}
+	for _, region := range slices.Sorted(maps.Keys(causes)) {
+		if slices.Contains(d.regions, region) || !rpc.InActiveRegion(state, region) {
+			continue
+		}
+		cause := causes[region]
+		if len(d.Edges) > 0 {
+			cause = "--edges has no URL over TCP for it"
+		}
+		warnings = append(warnings, fmt.Sprintf("the drill has no clients in region %s, because %s", operator.Printable(region), cause))
+	}
+	return warnings
+}
