@@ -52,6 +52,7 @@ type flush struct {
 	head      uint64 // where members should be afterwards; if that is after to, they catch up
 	arrivedAt int64  // steady.Nano: when the batch's messages reached this edge
 	truncated bool   // more messages wait than fit into one batch: flush again immediately
+	overtakes bool   // the tail has overflowed, so the samples may reach beyond a refresh
 	groups    []*memberGroup
 	done      atomic.Int32 // groups that are finished
 
@@ -106,7 +107,7 @@ func (r *Room) flush() {
 	if len(r.traced) > 0 {
 		f.delivery = r.deliver(f, now)
 	}
-	f.truncated = f.head < head
+	f.truncated, f.overtakes = f.head < head, r.refreshing != nil && r.refreshing.head < head
 	formats := r.formats
 	r.mu.Unlock()
 
@@ -163,6 +164,10 @@ func (f *flush) send(s *memberGroup) {
 			b = f.samples.batches[m.requested.under(f.samples.policy)]
 		}
 		if b == nil { // the first member of its tier has just joined
+			m.resume()
+			continue
+		}
+		if f.overtakes && m.awaitsRefresh() { // catchUp checks its rights first
 			m.resume()
 			continue
 		}

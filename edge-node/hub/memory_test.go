@@ -99,3 +99,22 @@ func TestCrowdSharesReadsDuringShortage(t *testing.T) {
 		}
 	})
 }
+
+func TestBanPrecedesSamples(t *testing.T) {
+	inArena(t, 5, func(t *testing.T, a *arena) {
+		a.hub.done.Go(a.hub.runWorker) // one waits for the slowOwner
+		slow, troll := a.join("slow", 0, JoinRequest{}), a.join("troll", 0, JoinRequest{})
+		slow.member.owner, troll.member.owner = slowOwner{slow}, bannedSpectator{troll}
+		a.roar(1, 1)
+		r := a.hub.Room("arena")
+		r.refreshUsers([]string{"slow"})
+		r.refreshUsers([]string{"troll"})
+		paid := a.say(protocol.RecordMark{Reserved: true}, "after the ban")
+		a.flood()
+		time.Sleep(3 * time.Second)
+		slow.has(2, 1002, paid)
+		if troll.at >= paid {
+			t.Errorf("the banned member got messages up to %d, want none from %d", troll.at, paid)
+		}
+	})
+}
