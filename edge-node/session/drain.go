@@ -48,15 +48,16 @@ func (s *Server) requestMoves(ctx context.Context, all []*Session, window time.D
 	tick := time.NewTicker(drainStep)
 	defer tick.Stop()
 	began := time.Now()
-	for len(all) > 0 || time.Since(began) < window {
+	for asked := 0; asked < len(all) || time.Since(began) < window; {
 		if s.Count() == 0 {
 			return
 		}
-		group := all[:min(each, len(all))]
-		all = all[len(group):]
-		for _, c := range group {
+		// An overloaded edge misses ticks, so the clock says how many are due.
+		due := min(each*(1+int(time.Since(began)/drainStep)), len(all))
+		for _, c := range all[asked:due] {
 			c.move() //nolint:contextcheck // what the session still reads must outlive the drain
 		}
+		asked = due
 		select {
 		case <-ctx.Done():
 			return
