@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,10 +77,9 @@ func TestOutcomes(t *testing.T) {
 	}{
 		"a burst waits for its places":          {final, 1000, 70 * time.Millisecond, 256, 1000, 0},
 		"the excess is no failure":              {final, 5000, 250 * time.Millisecond, 256, 1024, 0},
-		"a hanging service is not our overload": {final, 1000, time.Hour, 256, 0, 1000},
+		"a few calls cannot congest a service":  {final, fewCalls, time.Hour, fewCalls, 0, fewCalls},
 		"an import leaves most places free":     {imported, 1000, 70 * time.Millisecond, 64, 1000, 0},
 		"an import speeds up at a slow service": {imported, 1000, 180 * time.Millisecond, 64, 1000, 0},
-		"an import reports a hanging service":   {imported, 1000, time.Hour, 1, 0, 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -135,6 +135,64 @@ func TestOwnBurstIsNoFailure(t *testing.T) {
 			t.Errorf("outcomes %v, want no failure", s.outcomes)
 		}
 	})
+}
+
+// A service that shares its CPU among all calls responds to none of a burst in time.
+func TestBurstAfterIdleTimeIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(256, 0)
+		var running atomic.Int64
+		call := func(ctx context.Context) error {
+			running.Add(1)
+			defer running.Add(-1)
+			time.Sleep(time.Microsecond) // until the others have started
+			select {
+			case <-time.After(time.Duration(running.Load()) * 5 * time.Millisecond):
+			case <-ctx.Done():
+			}
+			return ctx.Err()
+		}
+		for _, when := range []string{"at the start", "after idle time"} {
+			s.outcomes = [...]int{0, 0, 0}
+			for range 900 {
+				s.calls.Go(t.Context(), final, call, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
+			}
+			s.calls.Wait()
+			if s.outcomes[Failed] > 0 || s.outcomes[Responded] < 50 {
+				t.Errorf("%s: outcomes %v, want no failure", when, s.outcomes)
+			}
+			for range 256 { // the window opens again
+				s.send(t.Context(), final, 1)
+				s.calls.Wait()
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+// Until then, it may only be working off the burst.
+func TestHangingServiceFailsAfterGracePeriod(t *testing.T) {
+	for _, from := range []overload.Source{final, imported} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService(256, time.Hour)
+			began := time.Now()
+			for s.outcomes[Failed] == 0 && time.Since(began) < time.Minute {
+				s.send(t.Context(), from, 10)
+				time.Sleep(100 * time.Millisecond)
+				synctest.Wait()
+			}
+			if took := time.Since(began); took < aliveFor || took > aliveFor+3*s.calls.limits.Deadline {
+				t.Errorf("class %v: the first failure came after %v", from.Class, took)
+			}
+			s.calls.Wait()
+			s.outcomes = [...]int{0, 0, 0}
+			s.send(t.Context(), from, 1000)
+			s.calls.Wait()
+			if s.outcomes[Failed] != 1000 {
+				t.Errorf("class %v: outcomes %v, want only failures", from.Class, s.outcomes)
+			}
+		})
+	}
 }
 
 func TestBusyResponses(t *testing.T) {
@@ -204,7 +262,7 @@ func TestWindowRecoversFromRejections(t *testing.T) {
 func TestWindowIgnoresIdleTimeBetweenRejections(t *testing.T) {
 	w, now := newWindow(Limits{Deadline: 300 * time.Millisecond, InFlight: 256}), time.Now()
 	w.rejected(60, now)
-	if !w.timedOut(false, 60, now.Add(300*time.Millisecond)) {
+	if !w.timedOut(false, 60, now.Add(200*time.Millisecond)) {
 		t.Error("a timeout at a service that sheds load counts as a failure")
 	}
 	for i, want := range []bool{true, true, false, false} {

@@ -64,7 +64,8 @@ func (p *places) recordResponse(req *request, took time.Duration) {
 func (p *places) timedOut(req *request) (congested bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.window.timedOut(req.class == overload.Bulk, req.concurrent, time.Now())
+	// The first calls of a burst began alone, and were slowed by those that followed.
+	return p.window.timedOut(req.class == overload.Bulk, max(req.concurrent, p.used), time.Now())
 }
 
 // rejected reports whether this edge's own calls have made the service shed load.

@@ -7,11 +7,11 @@ const (
 	bulkShare = 4
 	// fewCalls is a number of concurrent calls that any service should handle.
 	fewCalls = 4
-	// aliveFor is how long after a response and a deadline the service counts as congested, and not as
-	// down. It may first have to work off the calls that were abandoned.
+	// aliveFor is how long beyond a deadline all calls must fail before the service counts as down, and not
+	// as congested. It may first have to work off the calls that were abandoned.
 	aliveFor = 2 * time.Second
-	// maxRejectionGap limits what the time between two rejections counts for. Idle time says nothing about the service.
-	maxRejectionGap = time.Second
+	// maxIdle limits what the time between two calls counts for. Idle time says nothing about the service.
+	maxIdle = time.Second
 )
 
 // A window adapts the number of concurrent calls to what the service can handle in time. Without it, a burst
@@ -21,11 +21,11 @@ type window struct {
 	all, bulk int           // 1 <= bulk <= all <= limits.InFlight
 	fastest   time.Duration // of the recent responses
 
-	lastResponse, lastCongestion time.Time
+	lastCongestion time.Time
 
 	// A response resets these.
-	lastRejection time.Time
-	rejectingFor  time.Duration
+	lastFailure time.Time
+	failingFor  time.Duration
 }
 
 func newWindow(l Limits) window {
@@ -34,7 +34,7 @@ func newWindow(l Limits) window {
 
 // recordResponse records a response. Bulk work backs off before live chat would time out.
 func (w *window) recordResponse(bulk bool, took time.Duration, now time.Time) {
-	w.lastResponse, w.lastRejection, w.rejectingFor = now, time.Time{}, 0
+	w.lastFailure, w.failingFor = time.Time{}, 0
 	w.fastest = min(took, w.fastest+(took-w.fastest)/1024)
 	step := -1
 	if took <= (w.fastest+w.limits.Deadline)/2 {
@@ -50,40 +50,32 @@ func (w *window) recordResponse(bulk bool, took time.Duration, now time.Time) {
 
 // timedOut records a timeout, and reports whether the service is congested by our calls.
 func (w *window) timedOut(bulk bool, concurrent int, now time.Time) (congested bool) {
-	w.bulk = max(w.bulk/2, 1)
-	if !w.recent(w.lastResponse, now) && !w.shedding(now) { // it is down, and the breaker decides
-		w.all = w.limits.InFlight
-		return false
-	}
-	w.shrink(concurrent, now)
-	return bulk || w.recent(w.lastCongestion, now)
+	down := w.recordFailure(w.limits.Deadline, concurrent, now)
+	return !down && (bulk || w.recent(w.lastCongestion, now))
 }
 
-// rejected records that the service has shed a call, and reports whether it is congested by our calls. Rejections
-// are faster than responses, so a burst gets them before the service has shown that it works.
+// rejected records that the service has shed a call, and reports whether it is congested by our calls.
 func (w *window) rejected(concurrent int, now time.Time) (congested bool) {
-	w.bulk = max(w.bulk/2, 1)
-	if !w.lastRejection.IsZero() {
-		w.rejectingFor += min(now.Sub(w.lastRejection), maxRejectionGap)
+	return !w.recordFailure(0, concurrent, now)
+}
+
+// recordFailure records a call that has waited for a response in vain. It reports whether the service is down, in which
+// case the breaker decides. A burst can fail before the service has shown that it works, so that takes some time.
+func (w *window) recordFailure(waited time.Duration, concurrent int, now time.Time) (down bool) {
+	if w.lastFailure.IsZero() {
+		w.failingFor = waited
+	} else {
+		w.failingFor += min(now.Sub(w.lastFailure), waited+maxIdle)
 	}
-	w.lastRejection = now
-	if !w.shedding(now) { // it is down, and the breaker decides
+	w.lastFailure, w.bulk = now, max(w.bulk/2, 1)
+	if w.failingFor >= aliveFor+w.limits.Deadline {
 		w.all = w.limits.InFlight
-		return false
+		return true
 	}
-	w.shrink(concurrent, now)
-	return true
-}
-
-// shedding reports whether the service rejects calls, and has not done only that for too long.
-func (w *window) shedding(now time.Time) bool {
-	return w.recent(w.lastRejection, now) && w.rejectingFor < aliveFor+w.limits.Deadline
-}
-
-func (w *window) shrink(concurrent int, now time.Time) {
 	if concurrent > fewCalls {
 		w.all, w.lastCongestion = min(w.all, max(concurrent/2, fewCalls)), now
 	}
+	return false
 }
 
 func (w *window) recent(t, now time.Time) bool { return now.Sub(t) < aliveFor+w.limits.Deadline }
