@@ -62,6 +62,9 @@ func (f *Flow) charge(from Source, cost time.Duration, now int64) (t turn) {
 		t = turn{queue: heavyQueue(from.Class), room: from.Room, cost: max(min(used, maxTurn), cost, minTurn), continues: cost > maxTurn && since < turnTTL}
 		if used <= lightBurst { // it waits only once for the few frames that it has
 			t.queue, t.continues = lightQueue(from.Class), since < maxTurn
+			if from.Room == "" {
+				t.queue = commandQueue(from.Class)
+			}
 		}
 		f.turnAt, left = now, t.cost
 	}

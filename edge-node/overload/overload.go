@@ -131,7 +131,11 @@ func (m *Manager) Delay(class Class) time.Duration {
 	if m == nil {
 		return 0
 	}
-	return max(m.cpu.delay(lightQueue(class)), m.cpu.delay(requestQueue(class)), m.cpu.delay(heavyQueue(class)))
+	var longest time.Duration
+	for id := lightQueue(class); id <= heavyQueue(class); id++ {
+		longest = max(longest, m.cpu.delay(id))
+	}
+	return longest
 }
 
 // Shed counts n pieces of work that were rejected or skipped.

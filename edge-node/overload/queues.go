@@ -7,25 +7,27 @@ import "time"
 var weights = [numClasses]int64{Moderation: 512, Site: 128, Chat: 32, Arrival: 8, Bulk: 1}
 
 const (
-	// lightFactor multiplies the weight of a class's light queue.
+	// lightFactor multiplies the weight of a class's queues for light flows.
 	lightFactor = 4
 	// maxWeight is that of the first queue.
 	maxWeight = 512 * lightFactor
 )
 
-// A queueID names a queue. Each class has three, so that neither a connection that sends little nor a
-// single request waits behind the connections that flood.
+// A queueID names a queue. Each class has four. Neither a connection that sends little nor a single request
+// waits behind the connections that flood. Commands without a room, such as pings, come from all clients, so they
+// would starve if they took turns like one room.
 type queueID uint8
 
-const queuesPerClass = 3
+const queuesPerClass = 4
 
 func lightQueue(c Class) queueID   { return queueID(queuesPerClass * c) }
-func requestQueue(c Class) queueID { return lightQueue(c) + 1 }
-func heavyQueue(c Class) queueID   { return lightQueue(c) + 2 }
+func commandQueue(c Class) queueID { return lightQueue(c) + 1 }
+func requestQueue(c Class) queueID { return lightQueue(c) + 2 }
+func heavyQueue(c Class) queueID   { return lightQueue(c) + 3 }
 
 func (id queueID) weight() int64 {
 	class := Class(id / queuesPerClass)
-	if id == lightQueue(class) {
+	if id == lightQueue(class) || id == commandQueue(class) {
 		return lightFactor * weights[class]
 	}
 	return weights[class]

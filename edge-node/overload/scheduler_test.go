@@ -3,6 +3,7 @@ package overload
 import (
 	"context"
 	"runtime"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -69,6 +70,32 @@ func TestCrowdDelaysOnlyItsOwnRoom(t *testing.T) {
 	}
 	if q.pop() != quiet {
 		t.Error("a quiet room waits behind a crowd")
+	}
+}
+
+// A viewer leaves an edge that does not respond to its ping.
+func TestPingsDoNotWaitForEveryRoom(t *testing.T) {
+	const pings, rooms = 400, 1000
+	var q queues
+	request := func(room string) {
+		q.push(&waiter{turn: new(Flow).charge(Source{Chat, room}, minTurn, int64(time.Hour))})
+	}
+	for i := range rooms {
+		request(strconv.Itoa(i))
+	}
+	for range pings {
+		request("")
+	}
+	turns := 0
+	for left := pings; left > 0; turns++ {
+		if w := q.pop(); w.room == "" {
+			left--
+		} else {
+			request(w.room)
+		}
+	}
+	if turns > 2*pings {
+		t.Errorf("the last ping has waited for %d turns, want at most %d", turns, 2*pings)
 	}
 }
 
