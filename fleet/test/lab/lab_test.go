@@ -111,6 +111,7 @@ func TestLab(t *testing.T) {
 // survives runs a service in three regions, makes parts of them fail, and restores them.
 func (h *harness) survives() {
 	t := h.t
+	defer h.explainLab()
 	h.step("up again", func() { h.lab("up") })
 	if err := h.run(t.Context(), &bytes.Buffer{}, "up", "--regions", "eu"); err == nil || !strings.Contains(err.Error(), "take it down first") {
 		t.Errorf("up with other regions: %v", err)
@@ -253,6 +254,22 @@ func (h *harness) survives() {
 			h.within(2*time.Minute, r+" has DNS on both nodes", func() bool { return h.spreadsDNS(r) })
 		}
 	})
+}
+
+// explainLab logs the state of the lab after a failure, because the lab's logs are removed with it.
+func (h *harness) explainLab() {
+	if !h.t.Failed() {
+		return
+	}
+	commands := [][]string{{"status"}}
+	for _, r := range h.regions() {
+		commands = append(commands, []string{"kubectl", r, "--request-timeout=10s", "get", "nodes,pods,endpointslices,events", "-o", "wide"})
+	}
+	for _, args := range commands {
+		var out bytes.Buffer
+		err := h.run(h.t.Context(), &out, args...)
+		h.t.Logf("lab %s: %v\n%s", strings.Join(args, " "), err, indent(out.String()))
+	}
 }
 
 // spreadsDNS reports whether each node of a region has a DNS server. After a power cut both
