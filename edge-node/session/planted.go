@@ -25,7 +25,7 @@ func init() {
 			s.end(&protocol.Error{Code: protocol.CloseInternal, Message: "planted"})
 		})
 	case "reorder-fanout":
-		intercept = onSend(reorder())
+		intercept = func(s *Session) transport.Handler { return onSend(reorder())(s) }
 	case "lost-tail-on-resume":
 		intercept = onSend(loseOnResume())
 	}
@@ -53,11 +53,16 @@ type faultyHandler struct {
 
 func (h faultyHandler) OnFrame(frame []byte) { h.onFrame(frame) }
 
-// reorder swaps the first two messages of every eighth batch that has two.
+// reorder swaps the first two messages of every eighth batch that has two, on one connection. It spares a connection
+// that has resumed: the SDK reconnects after each swap, with a growing backoff, and would never catch up.
 func reorder() func(*wire.ServerFrame) {
 	var batches atomic.Uint64
+	var resumed atomic.Bool
 	return func(f *wire.ServerFrame) {
-		if m := f.GetBatch().GetMessages(); len(m) >= 2 && batches.Add(1)%8 == 0 {
+		if f.GetJoined().GetRecovered() {
+			resumed.Store(true)
+		}
+		if m := f.GetBatch().GetMessages(); len(m) >= 2 && !resumed.Load() && batches.Add(1)%8 == 1 {
 			m[0], m[1] = m[1], m[0]
 		}
 	}

@@ -41,3 +41,15 @@ func TestPlantedBugsChangeWhatClientsGet(t *testing.T) {
 		}
 	}
 }
+
+func TestPlantedReorderSparesResumedConnection(t *testing.T) {
+	change := reorder()
+	change(&wire.ServerFrame{Body: &wire.ServerFrame_Joined{Joined: &wire.Joined{Recovered: true}}})
+	for i := range 16 {
+		messages := []*wire.Message{{Seq: 1}, {Seq: 2}}
+		change(&wire.ServerFrame{Body: &wire.ServerFrame_Batch{Batch: &wire.Batch{Messages: messages}}})
+		if messages[0].GetSeq() != 1 {
+			t.Fatalf("batch %d of the backlog was reordered", i)
+		}
+	}
+}
