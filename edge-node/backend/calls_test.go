@@ -176,10 +176,11 @@ func TestHangingServiceFailsAfterGracePeriod(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService(256, time.Hour)
 			began := time.Now()
-			for s.outcomes[Failed] == 0 && time.Since(began) < time.Minute {
+			for failed := false; !failed && time.Since(began) < time.Minute; {
 				s.send(t.Context(), from, 10)
 				time.Sleep(100 * time.Millisecond)
 				synctest.Wait()
+				s.record(func() { failed = s.outcomes[Failed] > 0 })
 			}
 			if took := time.Since(began); took < aliveFor || took > aliveFor+3*s.calls.limits.Deadline {
 				t.Errorf("class %v: the first failure came after %v", from.Class, took)
