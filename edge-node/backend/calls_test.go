@@ -158,12 +158,13 @@ func TestBurstAfterIdleTimeIsNoFailure(t *testing.T) {
 				s.calls.Go(t.Context(), final, call, func(o Outcome) { s.record(func() { s.outcomes[o]++ }) })
 			}
 			s.calls.Wait()
-			if s.outcomes[Failed] > 0 || s.outcomes[Responded] < 50 {
-				t.Errorf("%s: outcomes %v, want no failure", when, s.outcomes)
-			}
+			burst := s.outcomes
 			for range 256 { // the window opens again
 				s.send(t.Context(), final, 1)
 				s.calls.Wait()
+			}
+			if later := s.outcomes[Responded] - burst[Responded]; s.outcomes[Failed] > 0 || later != 256 {
+				t.Errorf("%s: outcomes %v, then %d responses; want no failure, then 256", when, burst, later)
 			}
 			time.Sleep(time.Minute)
 		}
