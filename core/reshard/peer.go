@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -89,17 +91,38 @@ func callLeader[T any](ctx context.Context, c *Coordinator, state *rpc.ControlSt
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var first sync.Once
-	errs := c.callEach(ctx, rpc.Holders(state, shard), func(ctx context.Context, _ int, p Peer) error {
+	nodes := rpc.Holders(state, shard)
+	errs := c.callEach(ctx, nodes, followElection(len(nodes), func(ctx context.Context, p Peer) error {
 		res, err := request(ctx, p)
 		if err == nil {
 			first.Do(func() { response = res })
 			cancel()
 		}
 		return err
-	})
+	}))
 	if response == nil {
 		c.log.Debug("no leader has answered a step of the placements", "shard", shard, "error", errors.Join(errs...))
 		return nil, fmt.Errorf("shard %d has no leader that answers: see barrage core status", shard)
 	}
 	return response, nil
+}
+
+// electionPoll is the longest time between two requests to a follower that may become the leader.
+const electionPoll = 250 * time.Millisecond
+
+// followElection returns a request for callEach that asks followers again while another of the nodes has not responded.
+// That one may be a leader that was cut off. Rooms that it has begun to hand over would wait for the call's timeout.
+func followElection(nodes int, request func(context.Context, Peer) error) func(context.Context, int, Peer) error {
+	var pending atomic.Int64
+	pending.Store(int64(nodes))
+	return func(ctx context.Context, _ int, p Peer) error {
+		for backoff := minBackoff; ; backoff = min(2*backoff, electionPoll) {
+			err := request(ctx, p)
+			pending.Add(-1)
+			if status.Code(err) != status.Code(errNotLeader) || !sleep(ctx, backoff, nil) || pending.Load() == 0 {
+				return err
+			}
+			pending.Add(1)
+		}
+	}
 }
