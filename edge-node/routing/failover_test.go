@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/edge-node/upstream"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestFailoverEndpointsNameAnotherRegionSecond(t *testing.T) {
@@ -18,6 +19,23 @@ func TestFailoverEndpointsNameAnotherRegionSecond(t *testing.T) {
 		want := min(len(own)+2, maxHints)
 		if len(urls) != want || len(distinct(slices.Clone(urls))) != want || !slices.Contains(own, urls[0]) || urls[1] != "ws://us" {
 			t.Errorf("with %d edges in the region: %v", len(own), urls)
+		}
+	}
+}
+
+// An edge that has restarted in another region still finds its old lease, and keeps it while it is cut off from core.
+func TestStrandedEndpointsDoNotBeginWithOwnURL(t *testing.T) {
+	r := &Router{cluster: &upstream.Client{}}
+	o := newRoutes(&rpc.ControlState{Edges: []*rpc.Edge{
+		{Incarnation: 1, Name: "e1", Region: "eu", Endpoints: []string{"ws://e1"}},
+		{Incarnation: 2, Name: "e2", Region: "eu", Endpoints: []string{"ws://e2"}},
+		{Incarnation: 3, Name: "e2", Region: "ap", Endpoints: []string{"ws://e2"}},
+	}}, "ap", 3)
+	o.state = nil // that of the client
+	r.last.Store(o)
+	for range 50 {
+		if urls := r.StrandedEndpoints(false); urls[0] != "ws://e1" {
+			t.Fatalf("clients are sent to %v", urls)
 		}
 	}
 }

@@ -123,6 +123,8 @@ type routes struct {
 	waiting  []string // the same if it is not active; they accept clients while its drain is limited
 	others   []string // URLs of edges in other regions
 	balanced bool     // this edge shares a URL with others, so it is behind a load balancer
+
+	advertised []string // by this edge
 }
 
 // routes returns the routes for the newest control state.
@@ -169,8 +171,9 @@ func newRoutes(state *rpc.ControlState, region string, self uint64) *routes {
 			o.waiting = append(o.waiting, urls...)
 		}
 	}
+	o.advertised = me.GetEndpoints()
 	o.own, o.waiting, o.others = distinct(o.own), distinct(o.waiting), distinct(o.others)
-	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(me.GetEndpoints(), func(url string) bool {
+	o.balanced = len(rpc.RegionOf(state, region).GetEndpoints()) > 0 || slices.ContainsFunc(o.advertised, func(url string) bool {
 		return slices.Contains(o.own, url) || slices.Contains(o.others, url)
 	})
 	return o
