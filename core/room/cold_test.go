@@ -20,10 +20,11 @@ const pastKeyWindow = int64(2 * protocol.KeyWindow / 1e6)
 // countingReader counts the bytes that are read.
 type countingReader struct {
 	machine.Reader
-	bytes int
+	bytes, scans int
 }
 
 func (c *countingReader) Scan(lo, hi []byte, reverse bool, visit func(key, value []byte) bool) error {
+	c.scans++
 	return c.Reader.Scan(lo, hi, reverse, func(key, value []byte) bool {
 		c.bytes += len(key) + len(value)
 		return visit(key, value)
@@ -200,6 +201,30 @@ func TestFullRoomReadsEachOldBlockAboutOnce(t *testing.T) {
 		}
 		if blocks := store.bytes / (len(key) + len(value)); blocks > 64*most {
 			t.Errorf("64 messages, %d ms apart, have read %d blocks", pause, blocks)
+		}
+	}
+}
+
+func TestFullRoomTrimsWithoutReads(t *testing.T) {
+	for _, pause := range []int64{10_000, pastKeyWindow} {
+		for _, limit := range []int{0, msglog.MaxOutlineBytes} {
+			c := newChat(rpc.Level)
+			c.SetOutlineLimit(limit)
+			store := &countingReader{Reader: &c.store}
+			if err := c.Load(store); err != nil {
+				t.Fatal(err)
+			}
+			c.must(c.now, section(0, 0, 0, policies(2, &rpc.Policy{Pattern: "*", RetainMessages: 50})))
+			for i := range 200 {
+				if i == 50 {
+					store.scans = 0
+				}
+				c.fill("a", 1, 1+i%3)
+				c.wait(pause)
+			}
+			if view := info(t, c.replica, "a"); view.Head+1-view.First != 50 || (store.scans == 0) != (limit > 0) {
+				t.Errorf("%d ms apart, with %d bytes for outlines: %d scans, messages %d to %d", pause, limit, store.scans, view.First, view.Head)
+			}
 		}
 	}
 }

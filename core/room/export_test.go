@@ -51,6 +51,9 @@ func (s *Shard) SetCooldownLimit(users int) { s.tune(func() { s.cooldowns.Limit 
 // SetWindowLimit sets the limit of the memory for the key window, in bytes.
 func (s *Shard) SetWindowLimit(bytes int) { s.tune(func() { s.logs.WindowLimit = bytes }) }
 
+// SetOutlineLimit sets the limit of the memory for outlines of cold blocks, in bytes.
+func (s *Shard) SetOutlineLimit(bytes int) { s.tune(func() { s.logs.OutlineLimit = bytes }) }
+
 // SetSettingsLimit sets the limit of the names with settings.
 func (s *Shard) SetSettingsLimit(names int) { s.tune(func() { s.settings.Limit = names }) }
 

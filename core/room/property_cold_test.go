@@ -94,6 +94,8 @@ func TestColdHistoryIsTheSameAtEveryLevel(t *testing.T) {
 	need.Tier(t, need.Slow)
 	rapid.Check(t, func(t *rapid.T) {
 		g, old, lazy := &longLog{t: t}, newReplica(), newReplica()
+		old.SetOutlineLimit(0)
+		lazy.SetOutlineLimit(rapid.SampledFrom([]int{150, 300, 1 << 20}).Draw(t, "memory for outlines"))
 		var writes pending
 		model := retentionModel{}
 		apply := func(forOld, forLazy []byte) {

@@ -33,6 +33,21 @@ func (b blockInfo) appendStart(dst []byte) []byte {
 	return binary.LittleEndian.AppendUint32(dst, b.count)
 }
 
+// sizedBlock is what retention must know about a block.
+type sizedBlock struct {
+	blockInfo
+	sizes []uint32 // of its records
+}
+
+// describe sets s from a stored block, and reuses its sizes.
+func (s *sizedBlock) describe(b block) error {
+	s.blockInfo, s.sizes = b.blockInfo, s.sizes[:0]
+	return b.eachRecord(func(_ uint64, mark protocol.RecordMark, record []byte) {
+		s.sizes = append(s.sizes, uint32(len(record)))
+		s.retracts = s.retracts || mark.Retracts != 0
+	})
+}
+
 // block is a decoded block.
 type block struct {
 	blockInfo

@@ -138,7 +138,8 @@ func (l *Log) rewriteBlock(b block, retracted map[uint64]bool, rules purged) {
 	v := b.appendStart(machine.BeginValue(nil))
 	key := blockKey(l.path, b.first)
 	l.tx.Batch.Set(key, machine.EndValue(key, append(append(v, b.head...), records...)))
-	l.ahead, l.tx.Urgent = nil, true
+	l.dropOutlines(l.head + 1) // sizes have changed
+	l.tx.Urgent = true
 }
 
 // encode appends nothing for nil.

@@ -3,6 +3,7 @@ package msglog
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol"
@@ -11,9 +12,13 @@ import (
 
 // CheckInvariants is for tests. It compares the memory of all logs with the set's count.
 func (s *Set) CheckInvariants(logs iter.Seq[*Log]) error {
-	window := 0
+	window, outlines := 0, 0
 	for l := range logs {
 		window += l.blocks.Len()*blockMemory + l.keys.len()*keyMemory
+		outlines += l.cooled.memory()
+	}
+	if outlines != s.outlines {
+		return fmt.Errorf("the outlines have %d bytes, counted %d", s.outlines, outlines)
 	}
 	if window != s.window {
 		return fmt.Errorf("the key window has %d bytes, counted %d", s.window, window)
@@ -53,13 +58,17 @@ func (l *Log) checkStored(store machine.Reader) error {
 	var found extent
 	hot := 0
 	err := scanBlocks(store, l.path, 0, protocol.MaxSeq, false, func(b block) (bool, error) {
-		if err := found.measure(b, l.first); err != nil || b.first < l.keys.first {
+		if err := found.measure(b, l.first); err != nil {
 			return true, err
 		}
-		_ = b.eachRecord(func(_ uint64, mark protocol.RecordMark, _ []byte) { b.retracts = b.retracts || mark.Retracts != 0 })
+		var stored sizedBlock
+		_ = stored.describe(b) // measure has checked the records
+		if b.first < l.keys.first {
+			return true, l.checkOutline(stored)
+		}
 		hot++
-		if hot > l.blocks.Len() || b.blockInfo != *l.blocks.At(hot - 1) {
-			return false, fmt.Errorf("block %d of the key window is stored as %+v", hot, b.blockInfo)
+		if hot > l.blocks.Len() || stored.blockInfo != *l.blocks.At(hot - 1) {
+			return false, fmt.Errorf("block %d of the key window is stored as %+v", hot, stored.blockInfo)
 		}
 		return true, nil
 	})
@@ -72,4 +81,16 @@ func (l *Log) checkStored(store machine.Reader) error {
 	return store.Scan(tombstoneKey(l.path, 0), tombstoneKey(l.path, l.unretracted), false, func(k, _ []byte) bool {
 		panic(fmt.Sprintf("tombstone %q is before %d", k, l.unretracted))
 	})
+}
+
+// checkOutline compares a cold block with its outline, if it has one.
+func (l *Log) checkOutline(stored sizedBlock) error {
+	if !l.cooled.has(stored.first) {
+		return nil
+	}
+	o, b := *l.cooled, sizedBlock{} // a copy, because find moves the hint
+	if !o.find(stored.first, &b) || b.blockInfo != stored.blockInfo || !slices.Equal(b.sizes, stored.sizes) {
+		return fmt.Errorf("block %+v is outlined as %+v", stored, b)
+	}
+	return nil
 }

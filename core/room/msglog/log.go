@@ -42,6 +42,7 @@ type Log struct {
 	keys        keys                       // keys of records keys.first … head
 	sizes       container.Queue[uint32]    // sizes of the same records
 	blocks      container.Queue[blockInfo] // their blocks
+	cooled      *outline                   // of cold blocks, made when they left the key window
 	ahead       *readAhead                 // nil: nothing was read
 	unretracted uint64                     // no stored message before this seq has a tombstone; saves reads
 	erasure     *erasing                   // nil: no text has to be removed from its blocks

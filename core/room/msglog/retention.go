@@ -40,6 +40,7 @@ func (l *Log) Maintain(p *rpc.Policy, b *Budget) {
 	b.trim = min(b.trim, l.trim(p, b.trim+2*appended))
 	cold := l.keys.first
 	b.sweep = min(b.sweep, l.sweep(b.sweep+2))
+	l.coolDown(p)
 	b.erase = l.eraseTexts(cold, b.erase)
 }
 
@@ -119,13 +120,13 @@ func (l *Log) sweep(budget int) int {
 		budget = max(budget-l.deleteIndex(block), 1)
 		l.set.deferred.deleteBlock(l, block.first)
 		l.deleteRetractions(block)
+		l.dropOutlines(block.last() + 1)
 		l.oldest, l.oldestLast = 0, 0
 		if block.last() < l.head {
 			l.oldest, l.oldestLast = block.last()+1, l.blockFrom(block.last()+1).last()
 		}
 		budget--
 	}
-	l.coolDown()
 	return budget
 }
 
@@ -133,11 +134,14 @@ func (l *Log) sweep(budget int) int {
 func (l *Log) hasUnneeded() bool { return l.oldest != 0 && l.oldestLast < l.needed() }
 
 // coolDown removes the blocks without keys from memory.
-func (l *Log) coolDown() {
+func (l *Log) coolDown(p *rpc.Policy) {
 	for l.blocks.Len() > 0 && l.blocks.At(0).first < l.keys.first {
 		b := l.blocks.At(0)
 		l.tx.Urgent = l.tx.Urgent || b.time >= l.set.deferred.written
 		l.set.window -= b.memory()
+		if l.nearLimit(p) {
+			l.outlineCooled(sizedBlock{*b, l.sizes.Items()[:b.count]})
+		}
 		l.sizes.Pop(int(b.count))
 		l.blocks.Pop(1)
 	}

@@ -12,11 +12,12 @@ import (
 
 // A Set holds what the logs of a shard share: limits, buffers, and the writes that are deferred.
 type Set struct {
-	KeyLimit, WindowLimit int // MaxKeys and MaxWindowBytes, except in tests
+	KeyLimit, WindowLimit, OutlineLimit int // MaxKeys, MaxWindowBytes and MaxOutlineBytes, except in tests
 
 	tx         *txn.Tx
 	indexer    Indexer
 	window     int                   // memory of all key windows
+	outlines   int                   // memory of all Log.cooled
 	oldRecords container.Queue[*Log] // may still lack the extent; by name
 	deferred   deferred
 
@@ -24,11 +25,12 @@ type Set struct {
 	spare      []*blockBuilder
 	spareBytes int
 	scratch    []byte
+	found      sizedBlock // for decoding outlines
 }
 
 // NewSet returns a set without logs.
 func NewSet(tx *txn.Tx, indexer Indexer) *Set {
-	return &Set{KeyLimit: MaxKeys, WindowLimit: MaxWindowBytes, tx: tx, indexer: indexer}
+	return &Set{KeyLimit: MaxKeys, WindowLimit: MaxWindowBytes, OutlineLimit: MaxOutlineBytes, tx: tx, indexer: indexer}
 }
 
 // Create makes l the empty log of a new room.
@@ -49,6 +51,7 @@ func (s *Set) Load(l *Log, name string, content []byte) bool {
 // Adopt takes over a log from the set of a shard that was split. The log loses its pins.
 func (s *Set) Adopt(l *Log) {
 	l.tx, l.set, l.ahead, l.pins = s.tx, s, nil, 0
+	s.outlines += l.cooled.memory()
 	for _, b := range l.blocks.Items() {
 		s.window += b.memory()
 	}
