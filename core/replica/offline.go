@@ -59,7 +59,7 @@ func Create(cfg Config, log *slog.Logger) (*Offline, error) {
 func openOffline(cfg Config, log *slog.Logger) (*Offline, error) {
 	cfg.Fatal = func(error) {} // see watched
 	cfg.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.ErrUnsupported }
-	cfg.CacheBytes, cfg.memTableBytes = 3*offlineMemTableBytes, offlineMemTableBytes // two memory tables count against the cache
+	cfg.CacheBytes, cfg.memTableBytes = 2*offlineMemTableBytes, offlineMemTableBytes
 	n, err := openDir(cfg, log, nil)
 	return &Offline{node: n}, err
 }

@@ -36,8 +36,9 @@ const (
 	keyFloor       = 'f'
 	keyBirth       = 'b'
 	// memTableBytes is how much is gathered in memory before it is written to disk. Data that a room deletes before
-	// that is never written. A larger value saves no CPU time, and its flushes delay acknowledgements for longer.
-	memTableBytes  = 16 << 20
+	// that is never written. Pebble counts about 200 bytes for each key of a batch, and flushes a batch at once if that
+	// exceeds half of this size. A replica's largest batch, with 65,000 deletions, must stay below.
+	memTableBytes  = 32 << 20
 	storeOpenFiles = 512
 	// storeFormat is a fixed version, not FormatNewest, because an older Pebble cannot open a newer format. Raise it
 	// only one release after the first release whose Pebble can read the new format. Then a rollback can still open
@@ -46,6 +47,9 @@ const (
 	storeL0Stop     = 24
 	storeL0Compact  = 12 // with many rooms each flush overlaps all files, so merge six at once; Pebble counts each twice
 	storeMemStopAll = 4
+	// storeTombstoneShare is the share of a file's blocks that must be mostly deletions before it is compacted for that
+	// reason alone. Full rooms delete a key for each new one, so Pebble's default of a tenth matches ordinary files.
+	storeTombstoneShare = 0.5
 	// storeFlushDelay is how long a deletion may stay in memory. Its space is freed only after it is written.
 	storeFlushDelay = 2 * time.Minute
 )
@@ -70,9 +74,10 @@ type Store struct {
 // Open opens or creates a store.
 func Open(cfg Options) (*Store, error) {
 	log, fatal := cfg.Log, cfg.Fatal
+	memTable := cmp.Or(cfg.MemTableBytes, memTableBytes)
 	opts := &pebble.Options{
-		CacheSize:                   cfg.CacheBytes,
-		MemTableSize:                cmp.Or(cfg.MemTableBytes, memTableBytes),
+		CacheSize:                   cfg.CacheBytes + int64(memTable), // Pebble charges memtables to the cache
+		MemTableSize:                memTable,
 		DisableWAL:                  true, // see the package comment
 		MemTableStopWritesThreshold: storeMemStopAll,
 		L0CompactionThreshold:       storeL0Compact,
@@ -98,6 +103,7 @@ func Open(cfg Options) (*Store, error) {
 	// inherits it from the level above.
 	opts.Levels[0].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	opts.Levels[1].Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
+	opts.Experimental.TombstoneDenseCompactionThreshold = storeTombstoneShare
 	db, err := pebble.Open(cfg.Dir, opts)
 	if err != nil {
 		return nil, WrapCorruption(fmt.Errorf("open state store: %w", err))
