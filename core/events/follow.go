@@ -173,6 +173,8 @@ func (f *eventStream) checkRemoved() error {
 // follow sends events until the stream ends.
 func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 	more := true // whether there may be unread references
+	wake, pause := f.reader.wake, time.NewTimer(0)
+	defer pause.Stop()
 	for {
 		for {
 			if f.holdsErased() {
@@ -189,14 +191,24 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 				return err
 			}
 			f.settle()
+			if !more {
+				wake = nil
+				pause.Reset(untilNextRead(time.Now()))
+			}
 		}
 		select {
+		case <-pause.C:
+			wake = f.reader.wake
+		case <-f.reader.erased:
+			if f.holdsEvents() {
+				return nil
+			}
 		case cursor := <-f.acks:
 			if cursor > f.last {
 				return status.Errorf(codes.InvalidArgument, "cursor %d was acknowledged, but the last one that was sent is %d", cursor, f.last)
 			}
 			f.acknowledge(cursor)
-		case <-f.reader.wake:
+		case <-wake:
 			more = true
 		case <-f.reader.evicted:
 			return nil
@@ -215,11 +227,20 @@ func (f *eventStream) follow(ctx context.Context, moved <-chan struct{}) error {
 	}
 }
 
+// untilNextRead returns how long a stream that has read all events lets new ones gather. All streams resume at the same
+// time, so they share a write to the connection.
+func untilNextRead(now time.Time) time.Duration {
+	return now.Truncate(readEvery).Add(readEvery).Sub(now)
+}
+
+// holdsEvents reports whether events were read and are not acknowledged yet.
+func (f *eventStream) holdsEvents() bool { return len(f.pending) > 0 || len(f.sent) > 0 }
+
 // holdsErased reports whether text was erased since the last call, and unacknowledged events may have it.
 func (f *eventStream) holdsErased() bool {
 	select {
 	case <-f.reader.erased:
-		return len(f.pending) > 0 || len(f.sent) > 0
+		return f.holdsEvents()
 	default:
 		return false
 	}
@@ -239,7 +260,7 @@ func (f *eventStream) firstRetained(name string) (uint64, *protocol.Error) {
 	return view.First, err
 }
 
-// readMore reads the next references. more is false if there were none.
+// readMore reads the next references. more is false if it has reached the end of the queue.
 func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	w, _, replays := f.hook()
 	if w == nil {
@@ -248,16 +269,26 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	if replays != f.round.replays {
 		return false, errReplayed
 	}
-	if err := f.s.reads.Acquire(ctx); err != nil {
-		return false, err
-	}
-	defer f.s.reads.Release()
 	retention := outbox.Retention{First: f.firstRetained}
-	shards.ViewRooms(f.shard, func(rooms *room.Shard) { retention.Replayed = rooms.Replayed(f.webhook, f.at.queue) })
-	store, closer := f.shard.Reader()
-	batches, passed, bad := outbox.Events(store, f.at.shard, w, f.at.queue, f.read, retention)
-	if err := closer.Close(); err != nil {
-		return false, status.Error(codes.Internal, err.Error())
+	var tail outbox.Tail
+	shards.ViewRooms(f.shard, func(rooms *room.Shard) {
+		retention.Replayed, tail = rooms.Replayed(f.webhook, f.at.queue), rooms.EventTail(f.at.queue, f.read)
+	})
+	var batches []*rpc.RoomEvents
+	var passed uint64
+	var bad *protocol.Error
+	if tail.InMemory {
+		batches, passed, bad = tail.Events(w, retention)
+	} else {
+		if err := f.s.reads.Acquire(ctx); err != nil {
+			return false, err
+		}
+		defer f.s.reads.Release()
+		store, closer := f.shard.Reader()
+		batches, passed, bad = outbox.Events(store, f.at.shard, w, f.at.queue, f.read, retention)
+		if err := closer.Close(); err != nil {
+			return false, status.Error(codes.Internal, err.Error())
+		}
 	}
 	switch {
 	case bad != nil && bad.Code == protocol.Corrupt:
@@ -265,7 +296,7 @@ func (f *eventStream) readMore(ctx context.Context) (more bool, err error) {
 	case bad != nil:
 		return false, status.Error(codes.Unavailable, bad.Message)
 	}
-	more = passed != f.read
+	more = passed != f.read && passed+1 < tail.Next
 	f.read, f.pending = passed, batches
 	return more, nil
 }
@@ -296,7 +327,7 @@ func (f *eventStream) acknowledge(cursor uint64) {
 // settle records that the webhook has received everything that was read, if all of it is acknowledged. That moves the
 // cursor past references that the webhook does not want.
 func (f *eventStream) settle() {
-	if len(f.pending) == 0 && len(f.sent) == 0 {
+	if !f.holdsEvents() {
 		f.s.readers.receive(f.at, f.round, f.read)
 	}
 }

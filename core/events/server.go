@@ -23,6 +23,9 @@ const (
 	// maxOpenEvents bounds the messages with events that a reader has not acknowledged. So delivery does not wait for a
 	// round trip between regions after every message.
 	maxOpenEvents = 4
+	// readEvery is the shortest interval between the reads of a stream that keeps up. A frame costs as much as dozens of
+	// events, and so does the request that delivers it. The first event after a pause does not wait.
+	readEvery = 100 * time.Millisecond
 	// takeOverAfter is how long a reader of events may acknowledge nothing before another one replaces it.
 	takeOverAfter = 10 * time.Second
 	// cursorsEvery is the shortest time between two log entries with the cursors of webhooks.

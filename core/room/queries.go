@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/room/msglog"
+	"github.com/barrage-im/barrage/core/room/outbox"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -89,6 +90,9 @@ func (s *Shard) WebhooksVersion() uint64 { return s.outbox.Version() }
 func (s *Shard) Webhook(name string, queue uint32) (w *rpc.Webhook, cursor uint64) {
 	return s.outbox.Webhook(name, queue)
 }
+
+// EventTail is outbox.Outbox.Tail.
+func (s *Shard) EventTail(queue uint32, after uint64) outbox.Tail { return s.outbox.Tail(queue, after) }
 
 // Replays is outbox.Outbox.Replays.
 func (s *Shard) Replays(webhook string) uint64 { return s.outbox.Replays(webhook) }

@@ -88,3 +88,39 @@ func TestDamagedEventIsNotSkipped(t *testing.T) {
 		t.Errorf("%v, passed %d after %d: %v", batches, passed, after, err)
 	}
 }
+
+func TestEventsOfARoomAreReadInOneScan(t *testing.T) {
+	scans := func(blocks int) int {
+		r, queue := followed(), room.QueueOf("a")
+		for i := range blocks {
+			r.must(1000, section(1, 1, uint64(2+i), publish("a", "u", fmt.Sprint(i), "x")))
+		}
+		w, after := r.Webhook("w", queue)
+		store := &countingReader{Reader: &r.store}
+		batches, _, err := outbox.Events(store, 1, w, queue, after, outbox.Retention{})
+		if err != nil || len(batches[0].Events) != blocks {
+			t.Fatal(batches, err)
+		}
+		return store.scans
+	}
+	if one, many := scans(1), scans(100); many != one {
+		t.Errorf("%d scans for 100 blocks, and %d for one", many, one)
+	}
+}
+
+func TestRecentEventsLeaveMemoryWithARetraction(t *testing.T) {
+	r, queue := followed(), room.QueueOf("a")
+	w, after := r.Webhook("w", queue)
+	r.must(1000, section(1, 1, 2, publish("a", "u", "1", "secret")))
+	tail := r.EventTail(queue, after)
+	if batches, passed, err := tail.Events(w, outbox.Retention{}); !tail.InMemory || err != nil || passed != after+1 || batches[0].Events[0].Seq != 1 {
+		t.Fatal(tail.InMemory, batches, passed, err)
+	}
+	r.must(1000, section(1, 1, 3, moderate(&rpc.Moderate{Room: "a", Actor: "m", Rank: 1, Action: "retract", Seq: 1})))
+	r.must(1000, section(1, 1, 4, publish("a", "u", "2", "x")))
+	for read, want := range []bool{false, false, true, true} {
+		if got := r.EventTail(queue, after+uint64(read)).InMemory; got != want {
+			t.Errorf("after %d records: in memory %t", read, got)
+		}
+	}
+}

@@ -165,7 +165,8 @@ func (g *registry) endEntry(e *Effects) {
 	for _, r := range g.touched {
 		retention, first := g.policies.WithRetention(r.log.Name(), r.policy.Policy), r.log.First()
 		r.log.Maintain(retention, &budget)
-		if block := r.log.ClosedBlock(e.Blocks); block != nil {
+		block := r.log.ClosedBlock(e.Blocks)
+		if block != nil {
 			block.RetainedFrom = r.log.RetainedFrom()
 		} else {
 			r.changed.trimmed = r.log.First() != first
@@ -174,7 +175,7 @@ func (g *registry) endEntry(e *Effects) {
 		r.log.CountsOnly = r.roster.CountsOnly()
 		if g.outbox.Active() || r.events.Pending() {
 			g.outbox.AddRoom(&r.events, outbox.Change{
-				Log: &r.log, Members: r.roster.Members(), Roster: members, Moderated: r.changed.moderation != nil, Due: now >= r.log.Due,
+				Log: &r.log, Block: block, Members: r.roster.Members(), Roster: members, Moderated: r.changed.moderation != nil, Due: now >= r.log.Due,
 			})
 		}
 		if now > r.idleUntil() {

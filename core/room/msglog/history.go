@@ -3,6 +3,7 @@ package msglog
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/barrage-im/barrage/core/machine"
@@ -86,13 +87,34 @@ func outside(code protocol.Code, view View, message string, from uint64) *protoc
 
 // readForward reads forward from a seq that is in the history.
 func readForward(r machine.Reader, view View, from uint64, limit, maxBytes int) (Page, *protocol.Error) {
-	page := Page{Start: from}
-	next := from
 	start, err := blockAt(r, view, from)
 	if err != nil {
 		return Page{}, err
 	}
-	err = scan(r, view, start, view.Head, false, func(b block) (bool, *protocol.Error) {
+	return readFromBlock(r, view, start, from, limit, maxBytes)
+}
+
+// Blocks reads the messages view.First … view.Head, with tombstones as History does. A block must begin at view.First.
+// The caller bounds their size.
+func Blocks(r machine.Reader, view View) ([]byte, *protocol.Error) {
+	page, err := readFromBlock(r, view, view.First, view.First, math.MaxInt, math.MaxInt)
+	if err != nil {
+		return nil, err
+	}
+	if page.More {
+		return nil, view.Damaged(page.Start + uint64(page.Count))
+	}
+	if err := applyTombstones(r, view, &page); err != nil {
+		return nil, err
+	}
+	return page.Records, nil
+}
+
+// readFromBlock is readForward for a caller that knows where the block of from starts.
+func readFromBlock(r machine.Reader, view View, start, from uint64, limit, maxBytes int) (Page, *protocol.Error) {
+	page := Page{Start: from}
+	next := from
+	err := scan(r, view, start, view.Head, false, func(b block) (bool, *protocol.Error) {
 		if page.Count > 0 && b.first != next {
 			return false, view.Damaged(next)
 		}

@@ -18,7 +18,8 @@ type Room struct {
 
 // A Change is what a log entry has done to a room.
 type Change struct {
-	Log       *msglog.Log // after its block was closed
+	Log       *msglog.Log   // after its block was closed
+	Block     *msglog.Block // that block; nil: none
 	Members   uint64
 	Roster    *presence.Changes // nil: none
 	Moderated bool              // whether its sanctions or its slow mode have changed
@@ -38,6 +39,7 @@ func (o *Outbox) AddRoom(r *Room, c Change) {
 	count, size, retracts := l.Appended()
 	if count > 0 && (r.wanted&(kindPublished|kindHeld) != 0 || r.wanted&(kindRetracted|kindPurged) != 0 && retracts) {
 		rec.first, rec.count, rec.bytes = l.Head()+1-uint64(count), count, int(size)
+		rec.messages = c.Block.Records
 	}
 	d := departures{Room: r, tx: o.tx, path: l.Path()}
 	if c.Roster != nil {
@@ -50,6 +52,9 @@ func (o *Outbox) AddRoom(r *Room, c Change) {
 		o.takeSanctions(r.wanted, &rec)
 	}
 	o.addEvents(&rec, l)
+	if retracts {
+		o.queues[QueueOf(rec.room)].recent.keep(0)
+	}
 }
 
 // EndEntry stores the remaining events of an entry, after all calls of AddRoom, and returns the entry's effects.

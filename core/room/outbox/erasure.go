@@ -40,6 +40,7 @@ func (o *Outbox) EraseName(in *rpc.EraseName) protocol.Code {
 		return protocol.Overloaded
 	}
 	o.effects.Erased = 1<<rpc.EventQueues - 1
+	o.forgetRecent()
 	rule := erasure{until: o.tx.Time + eraseAheadMS}
 	rule.key = string(append(binary.AppendUvarint(erasurePrefix(in.User), uint64(rule.until)), in.Rooms...))
 	for i := o.erasures.Len() - 1; i >= 0 && o.erasures.At(i).until == rule.until; i-- {
@@ -86,8 +87,17 @@ func (o *Outbox) EndLoad() {
 	slices.SortFunc(o.erasures.Items(), func(a, b erasure) int { return cmp.Compare(a.until, b.until) })
 }
 
+// mayErase reports whether a rule may cover a name in a new record.
+func (o *Outbox) mayErase(rec *record) bool {
+	n := o.erasures.Len()
+	return n > 0 && rec.time <= o.erasures.At(n-1).until && len(rec.joined)+len(rec.left) > 0
+}
+
 // eraseNames applies the rules to the events that were found in a record.
 func (e *eventReader) eraseNames(rec *record) *protocol.Error {
+	if e.store == nil {
+		return nil
+	}
 	for _, x := range e.found {
 		if x.Name == "" && len(x.Profile) == 0 || x.Type != rpc.EventMemberJoined && x.Type != rpc.EventMemberLeft {
 			continue

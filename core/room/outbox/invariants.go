@@ -3,11 +3,15 @@ package outbox
 import (
 	"fmt"
 	"iter"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room/keyspace"
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/core/room/presence"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // CheckInvariants is for tests. It compares the references with the logs of all rooms, and with a store. count returns
@@ -25,6 +29,9 @@ func (o *Outbox) CheckInvariants(store machine.Reader, count func(kind byte) int
 	bytes, all, refs := 0, 0, map[*msglog.Log]int{}
 	for q := range o.queues {
 		queue := &o.queues[q]
+		if err := o.checkRecent(store, uint32(q)); err != nil {
+			return err
+		}
 		for i := range queue.refs.Len() {
 			ref := queue.refs.At(i)
 			bytes += ref.bytes
@@ -71,4 +78,24 @@ func (r *Room) CheckInvariants(roster *presence.Roster) (int, error) {
 		}
 	}
 	return len(r.away), nil
+}
+
+// checkRecent compares the events of a queue's recent records with those in the store.
+func (o *Outbox) checkRecent(store machine.Reader, queue uint32) error {
+	q := &o.queues[queue]
+	if q.recent.records.Len() == 0 {
+		return nil
+	}
+	after := q.next() - uint64(q.recent.records.Len()) - 1
+	for _, h := range o.hooks {
+		got, _, _ := o.Tail(queue, after).Events(h.Webhook, Retention{})
+		want, _, err := Events(store, o.tx.Shard, h.Webhook, queue, after, Retention{})
+		if err != nil {
+			return err
+		}
+		if !slices.EqualFunc(got, want, func(a, b *rpc.RoomEvents) bool { return proto.Equal(a, b) }) {
+			return fmt.Errorf("queue %d has %v in memory, and %v in the store", queue, got, want)
+		}
+	}
+	return nil
 }

@@ -91,8 +91,9 @@ func (o *Outbox) HasRoom(match func(string) bool) bool {
 
 // eventQueue has consecutive records. The number of the first one continues to grow when there are none.
 type eventQueue struct {
-	first uint64
-	refs  container.Queue[reference]
+	first  uint64
+	refs   container.Queue[reference]
+	recent recentRecords // of the last ones of refs
 }
 
 // reference is the in-memory part of a stored record.
@@ -135,7 +136,13 @@ func (o *Outbox) updateDelivered() {
 func (o *Outbox) add(queue int, rec *record, l *msglog.Log) {
 	k := append(o.tx.Key[:0], keyspace.Event, byte(queue))
 	k = binary.BigEndian.AppendUint64(k, o.queues[queue].next())
-	v := rec.append(machine.BeginValue(o.tx.Value))
+	header := machine.BeginValue(o.tx.Value)
+	v := rec.append(header)
+	if recent := &o.queues[queue].recent; o.mayErase(rec) {
+		recent.keep(0)
+	} else {
+		recent.add(v[len(header):], rec.messages)
+	}
 	o.tx.Batch.Set(k, machine.EndValue(k, v))
 	o.tx.Key, o.tx.Value = k, v
 	o.push(queue, rec, l)

@@ -20,8 +20,8 @@ func TestRecordPinsLogUntilDelivered(t *testing.T) {
 	logs, l := msglog.NewSet(tx, nil), &msglog.Log{}
 	logs.Create(l, "r")
 	l.Append(msglog.KeyHash{}, 0, nil, protocol.AppendBody(nil, "ann", "", "", "hello", nil))
-	logs.CloseBlocks()
-	o.AddRoom(&Room{}, Change{Log: l})
+	blocks := logs.CloseBlocks()
+	o.AddRoom(&Room{}, Change{Log: l, Block: &blocks[0]})
 	logs.WriteDeferred(store)
 
 	queue := uint32(QueueOf("r"))

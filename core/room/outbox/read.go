@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -44,8 +45,7 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 	if err != nil {
 		return nil, after, err
 	}
-	e := eventReader{store: r, shard: shard, queue: int(queue), hook: newHook(w), batch: &rpc.RoomEvents{Cursor: after}}
-	e.retention, e.firsts = retention, map[string]uint64{}
+	e := newEventReader(r, shard, w, queue, after, retention)
 	if e.shifts, err = readShifts(r); err != nil {
 		return nil, after, err
 	}
@@ -62,10 +62,23 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 			Type: rpc.EventLost, TimeMs: lost, Seq: after + 1, Last: from - 1,
 			Reason: rpc.LostBehind,
 		})
-		after = from - 1
+		e.done = from - 1
 	}
-	e.done = after
-	refs, err := e.scan(after)
+	refs, err := e.scan(e.done)
+	e.blocks = newBlockReader(r, refs)
+	return e.expand(refs, err)
+}
+
+func newEventReader(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after uint64, retention Retention) *eventReader {
+	return &eventReader{
+		store: r, shard: shard, queue: int(queue), hook: newHook(w), retention: retention, firsts: map[string]uint64{},
+		done: after, batch: &rpc.RoomEvents{Cursor: after},
+	}
+}
+
+// expand returns the results of Events for the next records, or for the error of reading them.
+func (e *eventReader) expand(refs []record, err *protocol.Error) ([]*rpc.RoomEvents, uint64, *protocol.Error) {
+	after := e.done
 	for i := 0; i < len(refs) && err == nil && e.count < readEvents && e.bytes < maxEventsSize; i++ {
 		e.found, e.index = e.found[:0], 0
 		if err = e.read(&refs[i]); err == nil {
@@ -86,12 +99,13 @@ func Events(r machine.Reader, shard uint32, w *rpc.Webhook, queue uint32, after 
 
 // eventReader expands records to events.
 type eventReader struct {
-	store   machine.Reader
+	store   machine.Reader // nil for recent records, which need nothing from it
 	shard   uint32
 	queue   int
 	hook    *hook
 	shifts  shifts
 	origins origins
+	blocks  blockReader
 
 	retention Retention
 	firsts    map[string]uint64 // results of retention.First
@@ -234,7 +248,11 @@ func (e *eventReader) find(x *rpc.RoomEvent) {
 // id returns the id of the next event of a record.
 func (e *eventReader) id() string {
 	e.index++
-	return fmt.Sprintf("%d-%d-%d-%d", e.origins.shardOf(e.shard, e.queue, e.done+1), e.queue, e.shifts.original(e.queue, e.done+1), e.index-1)
+	id := strconv.AppendUint(make([]byte, 0, 64), uint64(e.origins.shardOf(e.shard, e.queue, e.done+1)), 10)
+	for _, n := range [...]uint64{uint64(e.queue), e.shifts.original(e.queue, e.done+1), uint64(e.index - 1)} {
+		id = strconv.AppendUint(append(id, '-'), n, 10)
+	}
+	return string(id)
 }
 
 // messages finds the events of a block.
@@ -243,25 +261,8 @@ func (e *eventReader) messages(rec *record, about string) *protocol.Error {
 		e.index += int(rec.count)
 		return nil
 	}
-	view := msglog.View{Room: rec.room, Epoch: rec.epoch, First: rec.first, Head: rec.last()}
-	for from := rec.first; from <= rec.last(); {
-		page, err := msglog.History(e.store, view, from, 0, 0, false)
-		if err != nil {
-			return err
-		}
-		if page.Count == 0 {
-			return view.Damaged(from)
-		}
-		from += uint64(page.Count)
-		for rest := page.Records; len(rest) > 0; {
-			_, encoded, after, ok := protocol.NextRecord(rest)
-			m := &wire.Message{}
-			if !ok || proto.Unmarshal(encoded, m) != nil {
-				return view.Damaged(from)
-			}
-			rest = after
-			e.message(rec, about, m, encoded)
-		}
+	if err := e.blocks.each(rec, func(m *wire.Message, encoded []byte) { e.message(rec, about, m, encoded) }); err != nil {
+		return err
 	}
 	return e.expire(rec)
 }

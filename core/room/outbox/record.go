@@ -29,6 +29,8 @@ type record struct {
 	region *regionChange // set for a change of a region; the fields about a room are then empty
 	loss   *loss         // the same for a loss of events
 
+	messages []byte // the records of its block, if they are at hand; not stored
+
 	decision *decision // the only event, if it is set
 	profiles []string  // of joined; nil if none of them has one
 }

@@ -92,6 +92,7 @@ func (o *Outbox) oldest(received bool) (found *eventQueue) {
 func (o *Outbox) popReference(queue *eventQueue, unpinned func(room string)) {
 	ref := *queue.refs.At(0)
 	queue.refs.Pop(1)
+	queue.recent.keep(queue.refs.Len())
 	queue.first++
 	o.bytes -= int64(ref.bytes)
 	o.completeSince = max(o.completeSince, ref.time+1)

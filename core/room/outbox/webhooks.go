@@ -104,6 +104,7 @@ func (o *Outbox) SetWebhooks(body []byte) protocol.Code {
 		}
 		o.storeNumbers()
 	}
+	o.forgetRecent() // AddRoom overlooks retractions in the rooms that are no longer wanted
 	before, stopped, regionChange := o.hooks, o.stopped, o.regionChange
 	o.setTable(in)
 	for _, h := range o.hooks {
