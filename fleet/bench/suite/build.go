@@ -14,6 +14,16 @@ const (
 	bunFolder   = "fleet/bench/peers/uwebsockets"
 )
 
+// A build is a version of Barrage in a comparison.
+type build struct {
+	name    string // in the names of files
+	title   string // in tables
+	program string
+}
+
+func (o *options) thisTree() build    { return build{"tree", "this tree", o.barrage} }
+func (o *options) lastRelease() build { return build{"released", "the last release", o.released} }
+
 // buildPrograms builds, in the folder work, the programs that the flags do not name.
 func (o *options) buildPrograms(ctx context.Context, work string) error {
 	var steps [][]string
@@ -29,7 +39,7 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 		o.peers = filepath.Join(work, "peers")
 		steps = append(steps, []string{"go", "-C", "fleet/bench/peers", "build", "-o", o.peers, "."}, []string{"npm", "--prefix", bunFolder, "ci"})
 	}
-	if o.released == "" && (o.selected("busy") || o.selected("release")) {
+	if o.released == "" && (o.selected("busy") || o.selected("steady") || o.selected("release")) {
 		o.released = filepath.Join(work, "released")
 		archive := filepath.Join(work, "source.tar")
 		steps = append(steps,

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -20,9 +21,11 @@ const (
 type setup struct {
 	shards     int
 	edges      int
-	processors int  // of each process; 0: all
-	released   bool // of the last release, not of this tree
-	fresh      bool // earlier load would change the figure, so the cluster is not shared
+	processors int    // of each process; 0: all
+	cores      int    // 0: nodes
+	retain     int    // messages of a room; 0: all that a load sends
+	program    string // empty: that of this tree
+	fresh      bool   // earlier load would change the figure, so the cluster is not shared
 }
 
 var (
@@ -57,18 +60,14 @@ func (s *suite) stopCluster() {
 }
 
 func (s *suite) startCluster(ctx context.Context, on setup) (*cluster, error) {
-	program := s.barrage
-	if on.released {
-		program = s.released
-	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	c := &cluster{setup: on, scope: &rig.Scope{Dir: s.work, Log: s.stderr}}
 	err := c.scope.Do(ctx, func(t rig.T) {
-		c.Cluster = rig.NewCluster(t, program)
+		c.Cluster = rig.NewCluster(t, cmp.Or(on.program, s.barrage))
 		c.Env = limitCPUs(on.processors)
 		c.startCores(t)
-		c.SetPolicies(t, benchPolicies()...)
+		c.SetPolicies(t, benchPolicies(on.retain)...)
 		rig.Eventually(t, ctx, "form the cluster", func() error { return c.formed(ctx) })
 		c.startEdges(t, s.webTLS())
 	})
@@ -82,7 +81,7 @@ func (s *suite) startCluster(ctx context.Context, on setup) (*cluster, error) {
 // startCores starts one node after the other. A node that starts too early waits for seconds
 // before it tries to join again.
 func (c *cluster) startCores(t rig.T) {
-	for i := range nodes {
+	for i := range cmp.Or(c.setup.cores, nodes) {
 		flags := []string{"--region", fmt.Sprint("r", i+1), "--home", "r1", "--survive", "region", "--log-level", "warn"}
 		if i == 0 {
 			flags = append(flags, "--bootstrap", "--shards", strconv.Itoa(c.setup.shards))

@@ -43,6 +43,9 @@ type options struct {
 	idle     int
 	rounds   int
 	rooms    int
+	retain   int
+	cores    int
+	profiles string
 
 	factor    float64 // --scale
 	cpus      float64
@@ -67,6 +70,7 @@ var tables = []struct {
 	print func(*suite, context.Context)
 }{
 	{"publish", (*suite).publish},
+	{"steady", (*suite).steady},
 	{"busy", (*suite).busy},
 	{"shards", (*suite).shards},
 	{"single", (*suite).single},
@@ -94,10 +98,15 @@ var tables = []struct {
 	{"final", (*suite).final},
 }
 
+// parts are the rows of a table that --only can select.
+var parts = map[string][]string{
+	"steady": {"steady/full", "steady/large", "steady/webhook"},
+}
+
 func tableNames() []string {
 	var names []string
 	for _, table := range tables {
-		names = append(names, table.name)
+		names = append(append(names, table.name), parts[table.name]...)
 	}
 	return names
 }
@@ -107,8 +116,11 @@ func selects(name, table string) bool {
 	return name == table || strings.HasPrefix(table, name+"/") || name == "all" && table != "final"
 }
 
+// selected reports whether --only selects a table, or one of its parts.
 func (o *options) selected(table string) bool {
-	return slices.ContainsFunc(strings.Split(o.only, ","), func(name string) bool { return selects(name, table) })
+	return slices.ContainsFunc(strings.Split(o.only, ","), func(name string) bool {
+		return selects(name, table) || slices.Contains(parts[table], name)
+	})
 }
 
 func main() {
@@ -134,6 +146,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.IntVar(&o.idle, "idle", 5000, "connections of idle, and up to 2000 of them for join")
 	flags.IntVar(&o.rounds, "rounds", 3, "measurements of each row; the rows of a table take turns")
 	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
+	flags.IntVar(&o.retain, "retain", 25, "messages in each of 5,000 full rooms; a round of steady or publish replaces them all")
+	flags.IntVar(&o.cores, "cores", nodes, "core nodes in steady: 3, or 1 for a shorter run")
+	flags.StringVar(&o.profiles, "profiles", "", "directory for CPU profiles of core's leader in publish, steady, release and long")
 	flags.Float64Var(&o.factor, "scale", 1, "share of the clients in overload, sizing and final")
 	flags.Float64Var(&o.cpus, "cpus", 0.5, "CPU limit of the server in overload and final; overload/publishers uses a fifth of it")
 	flags.Float64Var(&o.minutes, "minutes", 10, "length of final")
@@ -176,6 +191,12 @@ func (o *options) check() error {
 	}
 	if min(o.seconds, o.rounds, o.members, o.rooms) < 1 {
 		return errors.New("--seconds, --rounds, --members and --rooms must be at least 1")
+	}
+	if most := maxRetain / steadyRooms; o.retain < 1 || o.retain > most {
+		return fmt.Errorf("--retain %d: give a number from 1 to %d", o.retain, most)
+	}
+	if o.cores != 1 && o.cores != nodes {
+		return fmt.Errorf("--cores %d: give 1 or %d", o.cores, nodes)
 	}
 	if o.factor <= 0 || o.factor > 1 {
 		return fmt.Errorf("--scale %v: give a number above 0 and at most 1", o.factor)

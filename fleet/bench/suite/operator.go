@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -29,7 +30,7 @@ func (c *cluster) shardsOf(ctx context.Context, node int) ([]*rpc.ShardStatus, e
 func (c *cluster) formed(ctx context.Context) error {
 	shards, err := c.shardsOf(ctx, 0)
 	for _, s := range shards {
-		if s.GetState() != "leader" || len(s.GetVoters()) != nodes {
+		if s.GetState() != "leader" || len(s.GetVoters()) != len(c.Cores) {
 			return fmt.Errorf("shard %d has the leader %q and the voters %v", s.GetShard(), s.GetLeader(), s.GetVoters())
 		}
 	}
@@ -54,13 +55,16 @@ func (c *cluster) hasRooms(ctx context.Context, node, want int) error {
 // roomsWithWindow is the prefix of the rooms whose policy has this flush_window.
 func roomsWithWindow(window string) string { return "window-" + window + "-" }
 
+// maxRetain is the highest retention that a policy allows. With it, a load can be read back.
+const maxRetain = 1_000_000
+
 // benchPolicies raise the limits that a benchmark would reach. All other settings are the
 // defaults.
-func benchPolicies() []*rpc.Policy {
+func benchPolicies(retain int) []*rpc.Policy {
 	open := func(prefix, window string) *rpc.Policy {
 		return &rpc.Policy{
 			Pattern: prefix + "*", PublishRate: 100_000, PublishBurst: 100_000, UserRate: 100_000, UserBurst: 100_000, FlushWindow: window,
-			RetainMessages: 1_000_000, RetainBytes: 1 << 30, // what one load sends, to be read back
+			RetainMessages: uint32(cmp.Or(retain, maxRetain)), RetainBytes: 1 << 30,
 		}
 	}
 	return []*rpc.Policy{open("bench-", ""), open(roomsWithWindow("off"), "off"), open(roomsWithWindow("short"), "short")}

@@ -59,7 +59,7 @@ func (s *suite) busy(ctx context.Context) {
 	load := fmt.Sprintf("publish --rooms 1 --publishers %d --read-back", connections) + limits
 	trials := []*trial{s.own("Barrage", fresh, load, toCores)}
 	if s.released != "none" {
-		trials = append(trials, s.own("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, released: true}, load, toCores))
+		trials = append(trials, s.own("Barrage, the last release", setup{shards: 1, edges: nodes, fresh: true, program: s.released}, load, toCores))
 	}
 	trials = append(trials, s.peer("hashicorp/raft, alone", 0, "raft"+limits))
 	s.inTurnsAlone(ctx, trials...)

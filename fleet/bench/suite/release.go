@@ -74,7 +74,7 @@ func (s *suite) releaseRound(ctx context.Context, round int, list []comparison, 
 	var clusters [2]*cluster
 	order := []int{round % 2, 1 - round%2}
 	for _, side := range order {
-		c, err := s.startCluster(ctx, setup{shards: 1, edges: 1, released: side == 0})
+		c, err := s.startCluster(ctx, setup{shards: 1, edges: 1, program: []string{s.released, s.barrage}[side]})
 		if err != nil {
 			return err
 		}

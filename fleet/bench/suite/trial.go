@@ -31,6 +31,9 @@ type result struct {
 	KB           float64 `json:"kb"`
 	KBLater      float64 `json:"kb_after_restart"`
 	ReadySeconds float64 `json:"ready_seconds"`
+
+	leaderCPUPerAck float64 // µs
+	writtenPerAck   float64 // bytes to the disk of one node
 }
 
 // A trial is one server under one load: a row of a table.
@@ -99,12 +102,17 @@ func (s *suite) once(ctx context.Context, t *trial) {
 		return
 	}
 	t.failed = true
-	s.failures.Add(1)
-	fmt.Fprintf(s.stderr, "FAILED: %s: %v\n", t.name, err)
+	s.fail(t.name, err)
 	if !t.peer && s.cluster != nil {
 		fmt.Fprintf(s.stderr, "last lines of the servers:\n%s\n", s.cluster.lastLines())
 		s.stopCluster()
 	}
+}
+
+// fail reports a row or table that has no figures. The run goes on, and fails at its end.
+func (s *suite) fail(name string, err error) {
+	s.failures.Add(1)
+	fmt.Fprintf(s.stderr, "FAILED: %s: %v\n", name, err)
 }
 
 // own makes a trial of "barrage bench". load is the mode and its flags; where adds the

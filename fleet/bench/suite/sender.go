@@ -1,0 +1,102 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol/client"
+)
+
+const (
+	textBytes = 128
+	inFlight  = 256 // messages of a sender without a response
+)
+
+// A sender publishes to its rooms in turn. Unlike "barrage bench", it sends an exact number of
+// messages, and can continue in the same rooms later. It is not safe for concurrent use.
+type sender struct {
+	clients []*client.Client
+	prefix  string
+	rooms   int
+	sent    int
+	slots   chan struct{}
+	pending sync.WaitGroup
+
+	mu      sync.Mutex // guards the fields below while messages are pending
+	latency *ledger.Latency
+	err     error // of a message that was not acknowledged
+}
+
+// newSender connects to the first edge. The connections are closed with the cluster.
+func (c *cluster) newSender(t rig.T, prefix string, rooms, clients int) *sender {
+	s := &sender{prefix: prefix, rooms: rooms, slots: make(chan struct{}, inFlight), latency: ledger.NewLatency()}
+	for i := range clients {
+		conn, err := c.Dial(t.Context(), fmt.Sprint("bench-p", i), c.tcp[0])
+		if err != nil {
+			t.Fatalf("connect publisher %d: %v", i, err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		s.clients = append(s.clients, conn)
+	}
+	return s
+}
+
+// send publishes the next message, as soon as fewer than inFlight are pending.
+func (s *sender) send() {
+	s.slots <- struct{}{}
+	s.pending.Add(1)
+	began := ledger.Now()
+	done := func(_ client.Ack, err error) {
+		s.mu.Lock()
+		s.latency.Record(ledger.Now() - began)
+		if err != nil {
+			s.err = fmt.Errorf("a message was not acknowledged: %w", err)
+		}
+		s.mu.Unlock()
+		<-s.slots
+		s.pending.Done()
+	}
+	text := ledger.AppendMessage(nil, 0, uint32(s.sent), began, textBytes)
+	conn, room := s.clients[s.sent%len(s.clients)], s.prefix+strconv.Itoa(s.sent%s.rooms)
+	s.sent++
+	if err := conn.PublishAsync(room, client.Message{Text: string(text)}, done); err != nil {
+		done(client.Ack{}, err)
+	}
+}
+
+func (s *sender) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.err
+}
+
+// burst sends n messages at full speed, and waits for their acknowledgements.
+func (s *sender) burst(ctx context.Context, n int) error {
+	for ; n > 0 && ctx.Err() == nil && s.failure() == nil; n-- {
+		s.send()
+	}
+	s.pending.Wait()
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return s.failure()
+}
+
+// checkRetained returns an error unless the history of the first room begins where this
+// retention says. So it notices a policy that does not apply, and a wrong number of stored messages.
+func (s *sender) checkRetained(ctx context.Context, retain int) error {
+	room := s.prefix + "0"
+	page, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: 1, Limit: 1})
+	if err != nil {
+		return fmt.Errorf("read %s: %w", room, err)
+	}
+	head := (s.sent + s.rooms - 1) / s.rooms
+	if want := uint64(max(1, head-retain+1)); len(page.Messages) == 0 || page.Messages[0].Seq != want {
+		return fmt.Errorf("the history of %s begins with %v instead of seq %d", room, page.Messages, want)
+	}
+	return nil
+}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol"
+)
+
+const (
+	// coolDown is how long rooms rest before a measurement. After it, their message keys have
+	// expired, so trimming has to read and delete stored messages.
+	coolDown = protocol.KeyWindow + 3*time.Second
+	// passTimeout bounds the filling of rooms, and one measurement in them.
+	passTimeout = 20 * time.Minute
+)
+
+// A workload is a number of messages at full speed, to rooms in a known state.
+type workload struct {
+	name     string // of its profiles
+	rooms    int
+	clients  int
+	retain   int // messages of each room, which is filled first; 0: the rooms never reach a limit
+	messages int // of one measurement
+	webhook  bool
+}
+
+// A testbed is a cluster that is kept for all rounds of one workload.
+type testbed struct {
+	*cluster
+	workload
+	sender   *sender
+	receiver *receiver // nil without a webhook
+	readyAt  time.Time // of the next measurement
+}
+
+// startTestbed starts a cluster, and fills its rooms.
+func (s *suite) startTestbed(ctx context.Context, on setup, w workload) (*testbed, error) {
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	on.retain = w.retain
+	c, err := s.startCluster(ctx, on)
+	if err != nil {
+		return nil, err
+	}
+	b := &testbed{cluster: c, workload: w}
+	starting, stop := context.WithTimeout(ctx, startTimeout)
+	defer stop()
+	err = c.scope.Do(starting, func(t rig.T) {
+		if w.webhook {
+			b.receiver = c.startWebhook(t)
+		}
+		b.sender = c.newSender(t, "bench-", w.rooms, w.clients)
+	})
+	if err == nil && w.retain > 0 {
+		fmt.Fprintf(s.stderr, "%s: filling %s with %s each\n", w.name, count(w.rooms, "room"), count(w.retain, "message"))
+		err = b.send(ctx, w.rooms*w.retain)
+	}
+	if err != nil {
+		err = fmt.Errorf("%w\n%s", err, c.lastLines())
+		c.scope.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+func (b *testbed) send(ctx context.Context, n int) error {
+	if err := b.sender.burst(ctx, n); err != nil {
+		return err
+	}
+	if b.receiver != nil {
+		return b.receiver.await(ctx, b.sender.sent)
+	}
+	if b.retain == 0 {
+		return nil
+	}
+	b.readyAt = time.Now().Add(coolDown)
+	return b.sender.checkRetained(ctx, b.retain)
+}
+
+// measureTestbed waits until the rooms are ready, and measures from idle to idle.
+func (s *suite) measureTestbed(ctx context.Context, b *testbed) (r result, err error) {
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
+	defer cancel()
+	if err := ledger.Wait(ctx, time.Until(b.readyAt)); err != nil {
+		return r, err
+	}
+	before, err := b.settledUsage(ctx)
+	if err != nil {
+		return r, err
+	}
+	stopProfile := s.startProfile(ctx, b.cluster, b.name)
+	defer func() { err = errors.Join(err, stopProfile()) }()
+	b.sender.latency = ledger.NewLatency()
+	began := time.Now()
+	if err := b.send(ctx, b.messages); err != nil {
+		return r, fmt.Errorf("%w\n%s", err, b.lastLines())
+	}
+	r.Seconds = time.Since(began).Seconds()
+	after, err := b.settledUsage(ctx)
+	if err != nil {
+		return r, err
+	}
+	n := float64(b.messages)
+	r.Ack, r.AckedPerSecond = b.sender.latency.Summary(), n/r.Seconds
+	r.CPUPerAck = (after.cpu - before.cpu).Seconds() * 1e6 / n
+	r.leaderCPUPerAck = (after.leaderCPU - before.leaderCPU).Seconds() * 1e6 / n
+	r.writtenPerAck = float64(after.written-before.written) / float64(len(b.Cores)) / n
+	fmt.Fprintf(s.stderr, "%s: %.1f CPU-µs (leader %.1f) and %.0f B a message, in %.0f s\n",
+		b.name, r.CPUPerAck, r.leaderCPUPerAck, r.writtenPerAck, r.Seconds)
+	return r, nil
+}
