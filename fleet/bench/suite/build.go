@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	lastRelease = "8ff0775b33f4ed45df21f73f73944e739902db0c"
-	bunFolder   = "fleet/bench/peers/uwebsockets"
+	lastRelease    = "8ff0775b33f4ed45df21f73f73944e739902db0c"
+	earlierRelease = "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6" // the one before it
+	bunFolder      = "fleet/bench/peers/uwebsockets"
 )
 
 // A build is a version of Barrage in a comparison.
@@ -23,6 +24,16 @@ type build struct {
 
 func (o *options) thisTree() build    { return build{"tree", "this tree", o.barrage} }
 func (o *options) lastRelease() build { return build{"released", "the last release", o.released} }
+
+// releaseSteps returns the commands that build a program from a commit.
+func releaseSteps(commit, program string) [][]string {
+	work, archive := filepath.Dir(program), program+".tar"
+	return [][]string{
+		{"git", "archive", "--prefix", commit + "/", "--output", archive, commit},
+		{"tar", "-C", work, "-xf", archive},
+		{"go", "-C", filepath.Join(work, commit), "build", "-buildvcs=false", "-tags=grpcnotrace,devonly", "-o", program, "."},
+	}
+}
 
 // buildPrograms builds, in the folder work, the programs that the flags do not name.
 func (o *options) buildPrograms(ctx context.Context, work string) error {
@@ -39,13 +50,13 @@ func (o *options) buildPrograms(ctx context.Context, work string) error {
 		o.peers = filepath.Join(work, "peers")
 		steps = append(steps, []string{"go", "-C", "fleet/bench/peers", "build", "-o", o.peers, "."}, []string{"npm", "--prefix", bunFolder, "ci"})
 	}
-	if o.released == "" && (o.selected("busy") || o.selected("steady") || o.selected("release")) {
+	if o.released == "" && (o.selected("busy") || o.selected("steady") || o.selected("release/loads") || o.selected("release/everyday")) {
 		o.released = filepath.Join(work, "released")
-		archive := filepath.Join(work, "source.tar")
-		steps = append(steps,
-			[]string{"git", "archive", "--prefix", "source/", "--output", archive, lastRelease},
-			[]string{"tar", "-C", work, "-xf", archive},
-			[]string{"go", "-C", filepath.Join(work, "source"), "build", "-buildvcs=false", "-tags=grpcnotrace,devonly", "-o", o.released, "."})
+		steps = append(steps, releaseSteps(lastRelease, o.released)...)
+	}
+	if o.earlier == "" && o.selected("release/everyday") {
+		o.earlier = filepath.Join(work, "earlier")
+		steps = append(steps, releaseSteps(earlierRelease, o.earlier)...)
 	}
 	for _, step := range steps {
 		cmd := exec.CommandContext(ctx, step[0], step[1:]...)

@@ -36,6 +36,7 @@ type options struct {
 	dir      string
 	barrage  string
 	released string
+	earlier  string
 	peers    string
 	only     string
 	seconds  int
@@ -46,6 +47,7 @@ type options struct {
 	retain   int
 	cores    int
 	profiles string
+	duration time.Duration
 
 	factor    float64 // --scale
 	cpus      float64
@@ -94,7 +96,9 @@ var tables = []struct {
 	{"overload/resume", (*suite).overloadResume},
 	{"overload/arrivals", (*suite).overloadArrivals},
 	{"sizing", (*suite).sizing},
-	{"release", (*suite).release},
+	{"release/loads", (*suite).release},
+	{"release/everyday", (*suite).everyday},
+	{"long", (*suite).long},
 	{"final", (*suite).final},
 }
 
@@ -113,7 +117,7 @@ func tableNames() []string {
 
 // selects reports whether an element of --only selects a table. "overload" selects "overload/slow".
 func selects(name, table string) bool {
-	return name == table || strings.HasPrefix(table, name+"/") || name == "all" && table != "final"
+	return name == table || strings.HasPrefix(table, name+"/") || name == "all" && table != "long" && table != "final"
 }
 
 // selected reports whether --only selects a table, or one of its parts.
@@ -139,8 +143,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where to put the servers' data: the disk to measure")
 	flags.StringVar(&o.barrage, "barrage", "", "barrage binary (default: built from this tree)")
 	flags.StringVar(&o.released, "released", "", "barrage binary of the last release (default: built from the history; none leaves it out)")
+	flags.StringVar(&o.earlier, "earlier", "", "barrage binary of the release before the last (default: built from the history; none leaves it out)")
 	flags.StringVar(&o.peers, "peers", "", "peers binary (default: built from this tree; none leaves the peers out)")
-	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except final), overload, "+strings.Join(tableNames(), ", "))
+	flags.StringVar(&o.only, "only", "all", "tables to measure, separated by commas: all (except long and final), overload, release, "+strings.Join(tableNames(), ", "))
 	flags.IntVar(&o.seconds, "seconds", 5, "length of a measurement")
 	flags.IntVar(&o.members, "members", 1000, "members of fanout and storm; rooms of small")
 	flags.IntVar(&o.idle, "idle", 5000, "connections of idle, and up to 2000 of them for join")
@@ -148,9 +153,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	flags.IntVar(&o.rooms, "rooms", 600_000, "rooms on the node that is killed")
 	flags.IntVar(&o.retain, "retain", 25, "messages in each of 5,000 full rooms; a round of steady or publish replaces them all")
 	flags.IntVar(&o.cores, "cores", nodes, "core nodes in steady: 3, or 1 for a shorter run")
-	flags.StringVar(&o.profiles, "profiles", "", "directory for CPU profiles of core's leader in publish, steady, release and long")
+	flags.StringVar(&o.profiles, "profiles", "", "directory for CPU profiles of core's leader in publish, steady, release/everyday and long")
 	flags.Float64Var(&o.factor, "scale", 1, "share of the clients in overload, sizing and final")
 	flags.Float64Var(&o.cpus, "cpus", 0.5, "CPU limit of the server in overload and final; overload/publishers uses a fifth of it")
+	flags.DurationVar(&o.duration, "duration", 30*time.Minute, "length of long")
 	flags.Float64Var(&o.minutes, "minutes", 10, "length of final")
 	flags.Uint64Var(&o.seed, "seed", 0, "seed of the loads in final (default: random)")
 	flags.Int64Var(&o.memoryMiB, "memory", 512, "memory limit of the edge in final, in MiB")
@@ -194,6 +200,9 @@ func (o *options) check() error {
 	}
 	if most := maxRetain / steadyRooms; o.retain < 1 || o.retain > most {
 		return fmt.Errorf("--retain %d: give a number from 1 to %d", o.retain, most)
+	}
+	if o.duration < sampleEvery {
+		return fmt.Errorf("--duration %v: give at least %v", o.duration, sampleEvery)
 	}
 	if o.cores != 1 && o.cores != nodes {
 		return fmt.Errorf("--cores %d: give 1 or %d", o.cores, nodes)
@@ -250,5 +259,5 @@ func (s *suite) writeWebTLS() error {
 func (s *suite) heading(args []string) {
 	fmt.Fprintf(s.stdout, "Measured %s on %s.\n", time.Now().UTC().Format("2006-01-02 15:04 UTC"), proc.Machine())
 	fmt.Fprintf(s.stdout, "Command: `go run ./fleet/bench/suite %s`\n", strings.Join(args, " "))
-	fmt.Fprintf(s.stdout, "Each figure is the median of %s, except in overload, sizing and final, which run once. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
+	fmt.Fprintf(s.stdout, "Each figure is the median of %s, except in overload, sizing, long and final, which run once. JetStream has three replicas on file, with `sync_interval: always`.\n", count(s.rounds, "round"))
 }

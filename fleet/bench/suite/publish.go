@@ -117,12 +117,11 @@ func (s *suite) twoSyncs(context.Context) (r result, err error) {
 }
 
 func (s *suite) pace(ctx context.Context) {
-	share := column{"% of a CPU", 1, func(r result) float64 { return 100 * r.ServerCPUSeconds / r.Seconds }}
 	var trials []*trial
-	for _, perSecond := range []int{0, 100, 1000} {
+	for _, perSecond := range append([]int{0}, everydayRates...) {
 		name, load := "nobody speaks", "idle --rooms 1000 --members 1 --settle 0s"
 		if perSecond > 0 {
-			name, load = count(perSecond, "message")+"/s", fmt.Sprintf("fanout --rooms 1000 --members 1 --publish-only --rate %g", float64(perSecond)/1000)
+			name, load = count(perSecond, "message")+"/s", everydayLoad(perSecond)
 		}
 		trials = append(trials, s.own("Barrage, "+name, fresh, load, toCores),
 			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),
@@ -130,5 +129,5 @@ func (s *suite) pace(ctx context.Context) {
 	}
 	s.inTurnsAlone(ctx, trials...)
 	s.table("An ordinary pace over 1,000 rooms with one member each: the three servers together, and the time until the acknowledgement. "+
-		"JetStream has one stream of 1,000 subjects, and no consumer. "+raftAlone, trials, share, ackP50, ackP99)
+		"JetStream has one stream of 1,000 subjects, and no consumer. "+raftAlone, trials, cpuShare, ackP50, ackP99)
 }

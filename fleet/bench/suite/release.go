@@ -43,15 +43,14 @@ func (s *suite) comparisons() []comparison {
 // the speed of a shared machine varies by more than the difference that matters.
 func (s *suite) release(ctx context.Context) {
 	if s.released == "none" {
-		fmt.Fprintln(s.stderr, "table release is left out because of --released none")
+		fmt.Fprintln(s.stderr, "table release/loads is left out because of --released none")
 		return
 	}
 	list := s.comparisons()
 	trials := make([][2]trial, len(list)) // the release, and this tree
 	for round := range s.rounds {
 		if err := s.releaseRound(ctx, round, list, trials); err != nil {
-			s.failures.Add(1)
-			fmt.Fprintf(s.stderr, "FAILED: release: %v\n", err)
+			s.fail("release/loads", err)
 			return
 		}
 	}
@@ -98,7 +97,7 @@ func (s *suite) releaseRound(ctx context.Context, round int, list []comparison, 
 }
 
 func (s *suite) measureComparison(ctx context.Context, comp comparison, c *cluster) (result, error) {
-	ctx, cancel := context.WithTimeout(ctx, trialTimeout+s.periods(1))
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout+s.periods(3))
 	defer cancel()
 	measured := c.Edges
 	if comp.cores {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/test/rig"
@@ -79,6 +80,22 @@ func (s *sender) burst(ctx context.Context, n int) error {
 	for ; n > 0 && ctx.Err() == nil && s.failure() == nil; n-- {
 		s.send()
 	}
+	return s.wait(ctx)
+}
+
+// pace sends at a fixed rate for some time, and waits for the acknowledgements.
+func (s *sender) pace(ctx context.Context, perSecond float64, d time.Duration) error {
+	pacing, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	ledger.Pace(pacing, perSecond, func(int, int64) {
+		if pacing.Err() == nil { // Pace does not stop while it is behind
+			s.send()
+		}
+	})
+	return s.wait(ctx)
+}
+
+func (s *sender) wait(ctx context.Context) error {
 	s.pending.Wait()
 	if err := ctx.Err(); err != nil {
 		return err

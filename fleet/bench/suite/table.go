@@ -16,6 +16,7 @@ type column struct {
 var (
 	rate        = column{"messages/s", 0, func(r result) float64 { return r.AckedPerSecond }}
 	perMessage  = column{"CPU-µs a message", 1, func(r result) float64 { return r.CPUPerAck }}
+	cpuShare    = column{"% of a CPU", 1, func(r result) float64 { return 100 * r.ServerCPUSeconds / r.Seconds }}
 	perDelivery = column{"CPU-µs a delivery", 2, func(r result) float64 { return r.CPUPerDelivery }}
 	wireBytes   = column{"bytes on the wire a delivery", 0, func(r result) float64 { return r.BytesPerDelivery }}
 	ackP50      = column{"p50 ms", 2, func(r result) float64 { return r.Ack.P50 }}

@@ -1,0 +1,33 @@
+package main
+
+import "time"
+
+// The constants of the formulas for core nodes in docs/guide/sizing.md. Change both together.
+const (
+	entryCPU   = 900 * time.Microsecond // of three nodes
+	messageCPU = 60 * time.Microsecond  // of three nodes
+	maxEntries = 200                    // a second, in a shard that combines messages
+
+	logOverhead   = 80      // bytes of a message in the log, besides its text
+	logFileBytes  = 8 << 20 // preallocated for each shard, and for the control shard
+	logAge        = time.Hour
+	logLimitBytes = 1 << 30 // storage.log_bytes
+
+	storeOverhead    = 60   // bytes of a message in the store, besides its text
+	uncompactedBytes = 30e6 // trimmed messages that wait for a compaction: the mean, and half of the peak
+)
+
+// predictCPUs returns the CPUs that three nodes need for the load of the table long.
+func predictCPUs() float64 {
+	return (min(longRate, maxEntries)*entryCPU + longRate*messageCPU).Seconds()
+}
+
+// predictDisk returns a node's disk space after some time under the load of the table long.
+func predictDisk(elapsed time.Duration) diskUse {
+	logged := longRate * min(elapsed, logAge).Seconds() * (textBytes + logOverhead)
+	stored := longRate * elapsed.Seconds() * (textBytes + storeOverhead)
+	return diskUse{
+		log:   min(logged, logLimitBytes) + 2*logFileBytes,
+		store: min(stored, longRooms*defaultRetain*(textBytes+storeOverhead)+uncompactedBytes),
+	}
+}

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"time"
+)
+
+const (
+	// With these, a room is full after 200 s, and what it trims is past the key window.
+	longRate      = 1000 // messages a second
+	longRooms     = 200
+	defaultRetain = 1000
+
+	sampleEvery = 5 * time.Second
+)
+
+// diskUse is the size of a core node's files, in bytes.
+type diskUse struct{ log, store float64 }
+
+// long checks the formulas of docs/guide/sizing.md against a run with the default policy.
+func (s *suite) long(ctx context.Context) {
+	if err := s.measureLong(ctx); err != nil {
+		s.fail("long", err)
+	}
+}
+
+func (s *suite) measureLong(ctx context.Context) (err error) {
+	b, err := s.startTestbed(ctx, setup{shards: 1, edges: 1}, workload{rooms: longRooms, clients: connections})
+	if err != nil {
+		return err
+	}
+	defer b.scope.Close()
+	b.sender.prefix = "long-" // matches no policy
+	before, err := b.usage()
+	if err != nil {
+		return err
+	}
+	stopProfile := s.startProfile(ctx, b.cluster, "long")
+	defer func() { err = errors.Join(err, stopProfile()) }()
+	var measured, predicted []diskUse
+	var cpus float64
+	for began := time.Now(); time.Since(began) < s.duration; {
+		if err := b.sender.pace(ctx, longRate, sampleEvery); err != nil {
+			return fmt.Errorf("%w\n%s", err, b.lastLines())
+		}
+		disk, err := b.diskUse()
+		if err != nil {
+			return err
+		}
+		used, err := b.usage()
+		if err != nil {
+			return err
+		}
+		elapsed := time.Since(began)
+		cpus = (used.cpu - before.cpu).Seconds() / elapsed.Seconds()
+		measured, predicted = append(measured, disk), append(predicted, predictDisk(elapsed))
+		fmt.Fprintf(s.stderr, "%5.0fs  sent %d  CPUs %.3f  log %.1f MB  store %.1f MB\n", elapsed.Seconds(), b.sender.sent, cpus, disk.log/1e6, disk.store/1e6)
+	}
+	if err := b.sender.checkRetained(ctx, defaultRetain); err != nil {
+		return err
+	}
+	fmt.Fprintf(s.stdout, "\n%s of %d B in %v, to %s with the default policy. Disk space is the mean of the nodes.\n\n",
+		count(b.sender.sent, "message"), textBytes, s.duration, count(longRooms, "room"))
+	s.printPredictions(cpus, measured, predicted)
+	return nil
+}
+
+func (s *suite) printPredictions(cpus float64, measured, predicted []diskUse) {
+	fmt.Fprint(s.stdout, "| | measured | predicted | error, % |\n|---|---|---|---|\n")
+	row := func(name string, got, want float64, digits int) {
+		fmt.Fprintf(s.stdout, "| %s | %s | %s | %+.0f |\n", name, number(got, digits), number(want, digits), 100*(want/got-1))
+	}
+	row("CPUs of three core nodes", cpus, predictCPUs(), 3)
+	disk := func(name string, of func(diskUse) float64, swing float64) {
+		row(name+", mean MB", mean(measured, of)/1e6, mean(predicted, of)/1e6, 0)
+		row(name+", peak MB", highest(measured, of)/1e6, (highest(predicted, of)+swing)/1e6, 0)
+	}
+	disk("log", func(d diskUse) float64 { return d.log }, 0)
+	disk("store", func(d diskUse) float64 { return d.store }, uncompactedBytes)
+	disk("log and store", func(d diskUse) float64 { return d.log + d.store }, uncompactedBytes)
+}
+
+func highest(samples []diskUse, of func(diskUse) float64) (peak float64) {
+	for _, d := range samples {
+		peak = max(peak, of(d))
+	}
+	return peak
+}
+
+// diskUse returns the mean of the nodes. All files outside the store count as log.
+func (c *cluster) diskUse() (d diskUse, _ error) {
+	for _, p := range c.Cores {
+		dir := filepath.Join(c.Dir, p.Name)
+		err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+			switch {
+			case errors.Is(err, fs.ErrNotExist) && path != dir: // the node has just deleted it
+			case err != nil:
+				return err
+			case filepath.Dir(path) == filepath.Join(dir, "state"):
+				d.store += float64(info.Size()) / float64(len(c.Cores))
+			default:
+				d.log += float64(info.Size()) / float64(len(c.Cores))
+			}
+			return nil
+		})
+		if err != nil {
+			return d, err
+		}
+	}
+	return d, nil
+}
