@@ -30,6 +30,7 @@ import (
 // options are the flags of one measurement.
 type options struct {
 	rooms       int
+	retain      int
 	streams     int
 	json        bool
 	tls         string
@@ -123,6 +124,7 @@ func run(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("peers "+args[0], flag.ContinueOnError)
 	flags.IntVar(&o.rooms, "rooms", 1, "rooms: subjects or channels")
 	flags.IntVar(&o.streams, "streams", 1, "streams that the rooms are spread over (jetstream)")
+	flags.IntVar(&o.retain, "retain", 0, "limit of each subject; send as many messages to each, with ids, for every line of standard input (jetstream)")
 	flags.BoolVar(&o.json, "json", false, "use JSON instead of protobuf (centrifuge)")
 	flags.StringVar(&o.tls, "tls", "", "directory with tls.crt and tls.key for 127.0.0.1; SSL_CERT_FILE must name their authority (fan-out)")
 	flags.IntVar(&o.members, "members", 1000, "members of each room (fan-out)")
@@ -161,9 +163,15 @@ func run(ctx context.Context, args []string) error {
 	if o.restart && (args[0] != "jetstream" || o.streams > 1 || o.outstanding < 1) {
 		return errors.New("--restart needs jetstream with one stream, and --outstanding above 0")
 	}
+	if o.retain != 0 && (o.retain < 0 || args[0] != "jetstream" || o.restart || o.outstanding < 1) {
+		return errors.New("--retain must be above 0, and needs jetstream without --restart, and --outstanding above 0")
+	}
 	result, err := peers[args[0]](ctx, o)
 	if err != nil {
 		return fmt.Errorf("%s: %w", args[0], err)
+	}
+	if o.retain > 0 { // each pass has printed its result
+		return nil
 	}
 	encoder := json.NewEncoder(os.Stdout)
 	encoder.SetIndent("", "  ")

@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/protocol"
 )
 
 // retries is how many times a message is sent again, every 250 ms, while its stream has
@@ -109,9 +111,12 @@ func measureNATS(ctx context.Context, o options) (Result, error) {
 
 // measureJetStream measures durable publishes to streams with three replicas.
 func measureJetStream(ctx context.Context, o options) (Result, error) {
-	result := Result{Peer: "nats-server JetStream R3 file", Version: server.VERSION, Note: "sync_interval: always; no deduplication"}
+	result := Result{Peer: "nats-server JetStream R3 file", Version: server.VERSION, Note: "sync_interval: always"}
 	if !o.sync {
-		result.Note = "sync_interval: 2 min (default), acknowledged before fsync; no deduplication"
+		result.Note = "sync_interval: 2 min (default), acknowledged before fsync"
+	}
+	if o.retain == 0 {
+		result.Note += "; no deduplication"
 	}
 	dir, err := os.MkdirTemp(o.dir, "barrage-peers-")
 	if err != nil {
@@ -150,6 +155,9 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	if err != nil {
 		return result, err
 	}
+	if o.retain > 0 {
+		return result, turnOver(ctx, o, publishers, servers, result)
+	}
 	if o.restart {
 		err = fillAndKill(ctx, o, publishers, servers, &result)
 		return result, err
@@ -157,10 +165,7 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	err = measure(ctx, o, l, servers, &result, func(ctx context.Context) {
 		var all sync.WaitGroup
 		var sent atomic.Int64
-		next := func() string { // the rooms take turns
-			room := int(sent.Add(1)) % o.rooms
-			return fmt.Sprintf("s%d.%d", room%o.streams, room)
-		}
+		next := func() string { return o.subject(int(sent.Add(1))) }
 		// Streams respond in any order, so each outstanding message has its own goroutine.
 		for i := range o.outstanding {
 			all.Go(func() {
@@ -179,12 +184,20 @@ func measureJetStream(ctx context.Context, o options) (Result, error) {
 	return result, err
 }
 
+// subject returns the subject of message n. The rooms take turns.
+func (o options) subject(n int) string {
+	room := n % o.rooms
+	return fmt.Sprintf("s%d.%d", room%o.streams, room)
+}
+
 // streamPublisher is one connection that publishes.
 type streamPublisher struct {
 	nc     *nats.Conn
 	js     jetstream.JetStream
 	ledger *ledger.Ledger
 	id     int
+
+	idPrefix string // of the message ids; empty: no deduplication
 }
 
 func openStreams(ctx context.Context, o options, ports []int, l *ledger.Ledger) ([]*streamPublisher, error) {
@@ -207,17 +220,18 @@ func openStreams(ctx context.Context, o options, ports []int, l *ledger.Ledger) 
 	var group errgroup.Group
 	group.SetLimit(16)
 	for i := range o.streams {
-		group.Go(func() error { return createStream(ctx, publishers[0].js, fmt.Sprintf("s%d", i)) })
+		group.Go(func() error { return createStream(ctx, publishers[0].js, fmt.Sprintf("s%d", i), o.retain) })
 	}
 	return publishers, group.Wait()
 }
 
 // createStream retries until ctx ends, because the cluster elects its leader first.
-func createStream(ctx context.Context, js jetstream.JetStream, name string) error {
+func createStream(ctx context.Context, js jetstream.JetStream, name string, retain int) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
 		_, err := js.CreateStream(attempt, jetstream.StreamConfig{
 			Name: name, Subjects: []string{name + ".*"}, Storage: jetstream.FileStorage, Replicas: 3,
+			MaxMsgsPerSubject: int64(retain), Duplicates: protocol.KeyWindow,
 		})
 		if err == nil { // a stream exists before its leader accepts messages
 			_, err = js.Publish(attempt, name+".ready", nil)
@@ -235,7 +249,11 @@ func createStream(ctx context.Context, js jetstream.JetStream, name string) erro
 // publish sends one message and records its response.
 func (p *streamPublisher) publish(subject string, due int64, size int) {
 	n := p.ledger.Sent(p.id)
-	response, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), jetstream.WithRetryAttempts(retries))
+	opts := []jetstream.PublishOpt{jetstream.WithRetryAttempts(retries)}
+	if p.idPrefix != "" {
+		opts = append(opts, jetstream.WithMsgID(p.idPrefix+strconv.Itoa(int(n))))
+	}
+	response, err := p.js.PublishAsync(subject, ledger.AppendMessage(nil, p.id, n, due, size), opts...)
 	if err != nil {
 		p.ledger.Refused(p.id, err.Error())
 		return

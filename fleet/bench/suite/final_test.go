@@ -33,6 +33,10 @@ func TestFlagOnlySelectsTables(t *testing.T) {
 	}{
 		{"all", "overload/slow", true},
 		{"all", "final", false},
+		{"all", "long", false},
+		{"all", "steady/large", true},
+		{"steady/webhook", "steady", true},
+		{"steady/webhook", "steady/full", false},
 		{"idle,overload", "overload/slow", true},
 		{"overload/resume", "overload/slow", false},
 		{"over", "overload/slow", false},

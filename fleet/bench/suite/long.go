@@ -29,7 +29,7 @@ func (s *suite) long(ctx context.Context) {
 }
 
 func (s *suite) measureLong(ctx context.Context) (err error) {
-	b, err := s.startTestbed(ctx, setup{shards: 1, edges: 1}, workload{rooms: longRooms, clients: connections})
+	b, err := s.startTestbed(ctx, setup{shards: 1, edges: 1}, workload{rooms: longRooms})
 	if err != nil {
 		return err
 	}

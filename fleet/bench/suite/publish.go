@@ -44,14 +44,6 @@ func (s *suite) overRooms(on setup) []*trial {
 	return trials
 }
 
-func (s *suite) publish(ctx context.Context) {
-	own, peers := s.overRooms(usual), []*trial{s.jetStream(0, 1), s.jetStream(0, 16), s.jetStream(0, 200)}
-	alone := s.saturate(usual, 1, 1)
-	trials := slices.Concat([]*trial{alone}, own, peers)
-	s.inTurnsAlone(ctx, trials...)
-	s.table("Durable publish with one shard: "+saturated, trials, rate, perMessage, ackP50, ackP99)
-}
-
 // busy is one room with so many outstanding messages that entries are full.
 func (s *suite) busy(ctx context.Context) {
 	const outstanding = 2048
@@ -63,7 +55,7 @@ func (s *suite) busy(ctx context.Context) {
 	}
 	trials = append(trials, s.peer("hashicorp/raft, alone", 0, "raft"+limits))
 	s.inTurnsAlone(ctx, trials...)
-	s.table("Durable publish in one busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftAlone,
+	s.table("Durable publish in one new, busy room: 128 B, "+number(outstanding, 0)+" outstanding; CPU time of the three servers together. "+raftAlone,
 		trials, rate, perMessage, ackP50, ackP99)
 }
 
@@ -71,16 +63,18 @@ const raftAlone = "hashicorp/raft has raft-wal as its log, no TLS and no state, 
 
 func (s *suite) shards(ctx context.Context) {
 	own := s.overRooms(setup{shards: 8, edges: nodes})
-	trials := slices.Concat(own, []*trial{s.jetStream(0, 8)})
+	oneShard := s.saturate(usual, 200, connections)
+	oneShard.name += ", one shard"
+	trials := slices.Concat(own, []*trial{oneShard, s.jetStream(0, 8)})
 	s.inTurnsAlone(ctx, trials...)
-	s.table("Durable publish with eight shards: "+saturated+" A stream is one Raft group, as a shard is.",
+	s.table("Durable publish in new rooms with eight shards: "+saturated+" A stream is one Raft group, as a shard is.",
 		trials, rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) single(ctx context.Context) {
 	own, peer := s.saturate(setup{shards: 1, edges: nodes, processors: 1}, 1, 1), s.jetStream(1, 1)
 	s.inTurns(ctx, own, peer)
-	s.table("Durable publish with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
+	s.table("Durable publish in a new room with `GOMAXPROCS=1` for each process: "+saturated, []*trial{own, peer}, rate, perMessage, ackP50, ackP99)
 }
 
 func (s *suite) writer(ctx context.Context) {

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/bench/ledger"
 	"github.com/barrage-im/barrage/fleet/test/rig"
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 )
 
@@ -33,9 +36,9 @@ type sender struct {
 }
 
 // newSender connects to the first edge. The connections are closed with the cluster.
-func (c *cluster) newSender(t rig.T, prefix string, rooms, clients int) *sender {
+func (c *cluster) newSender(t rig.T, prefix string, rooms int) *sender {
 	s := &sender{prefix: prefix, rooms: rooms, slots: make(chan struct{}, inFlight), latency: ledger.NewLatency()}
-	for i := range clients {
+	for i := range connections {
 		conn, err := c.Dial(t.Context(), fmt.Sprint("bench-p", i), c.tcp[0])
 		if err != nil {
 			t.Fatalf("connect publisher %d: %v", i, err)
@@ -107,13 +110,13 @@ func (s *sender) wait(ctx context.Context) error {
 // retention says. So it notices a policy that does not apply, and a wrong number of stored messages.
 func (s *sender) checkRetained(ctx context.Context, retain int) error {
 	room := s.prefix + "0"
-	page, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: 1, Limit: 1})
-	if err != nil {
-		return fmt.Errorf("read %s: %w", room, err)
+	first := uint64(max(1, (s.sent+s.rooms-1)/s.rooms-retain+1))
+	if _, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: first, Limit: 1}); err != nil || first == 1 {
+		return err
 	}
-	head := (s.sent + s.rooms - 1) / s.rooms
-	if want := uint64(max(1, head-retain+1)); len(page.Messages) == 0 || page.Messages[0].Seq != want {
-		return fmt.Errorf("the history of %s begins with %v instead of seq %d", room, page.Messages, want)
+	_, err := s.clients[0].History(ctx, room, client.HistoryOptions{From: first - 1, Limit: 1})
+	if e, ok := errors.AsType[*protocol.Error](err); ok && e.Code == protocol.Trimmed {
+		return nil
 	}
-	return nil
+	return cmp.Or(err, fmt.Errorf("%s still has message %d, which is beyond its retention", room, first-1))
 }

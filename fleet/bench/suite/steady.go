@@ -29,7 +29,6 @@ type steadyRow struct {
 func (s *suite) steadyRows() (rows []*steadyRow) {
 	n := steadyRooms * s.retain
 	add := func(title string, base *steadyRow, w workload) *steadyRow {
-		w.clients = connections
 		rows = append(rows, &steadyRow{title: count(w.rooms, "room") + ", " + title, load: w, base: base})
 		return rows[len(rows)-1]
 	}

@@ -47,7 +47,7 @@ func TestFailedRowFailsRunAtItsEnd(t *testing.T) {
 }
 
 func TestBadFlagsAreRefused(t *testing.T) {
-	for flag, value := range map[string]string{"--only": "storm,fly", "--rounds": "0", "--idle": "1500"} {
+	for flag, value := range map[string]string{"--only": "storm,fly", "--rounds": "0", "--idle": "1500", "--retain": "201", "--cores": "2", "--duration": "1s"} {
 		if err := run(t.Context(), []string{flag, value}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), flag) {
 			t.Errorf("%s %s: %v; want an error that names the flag", flag, value, err)
 		}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -42,6 +43,7 @@ type trial struct {
 	peer    bool
 	run     func(context.Context) (result, error) // nil: left out
 	results []result                              // one for each round
+	timeout time.Duration                         // of a round; 0: trialTimeout
 	failed  bool
 }
 
@@ -91,7 +93,7 @@ func (s *suite) once(ctx context.Context, t *trial) {
 	if t.run == nil || t.failed {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, trialTimeout+time.Duration(s.seconds)*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(t.timeout, trialTimeout)+time.Duration(s.seconds)*time.Second)
 	defer cancel()
 	r, err := t.run(ctx)
 	if err == nil && r.Refused+r.Unknown > 0 {

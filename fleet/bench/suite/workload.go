@@ -23,7 +23,6 @@ const (
 type workload struct {
 	name     string // of its profiles
 	rooms    int
-	clients  int
 	retain   int // messages of each room, which is filled first; 0: the rooms never reach a limit
 	messages int // of one measurement
 	webhook  bool
@@ -54,7 +53,7 @@ func (s *suite) startTestbed(ctx context.Context, on setup, w workload) (*testbe
 		if w.webhook {
 			b.receiver = c.startWebhook(t)
 		}
-		b.sender = c.newSender(t, "bench-", w.rooms, w.clients)
+		b.sender = c.newSender(t, "bench-", w.rooms)
 	})
 	if err == nil && w.retain > 0 {
 		fmt.Fprintf(s.stderr, "%s: filling %s with %s each\n", w.name, count(w.rooms, "room"), count(w.retain, "message"))

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
+	"github.com/barrage-im/barrage/protocol/ops/proc"
+)
+
+// turnOver sends --retain messages to each subject, and prints a result, for each line of standard
+// input. The first pass fills the subjects, and each later one replaces all messages. So the caller
+// can let several servers wait for the duplicate window together.
+func turnOver(ctx context.Context, o options, publishers []*streamPublisher, servers []*process, result Result) error {
+	lines := bufio.NewScanner(os.Stdin)
+	for lines.Scan() {
+		if err := measurePass(ctx, o, publishers, servers, &result); err != nil {
+			return err
+		}
+		if err := json.NewEncoder(os.Stdout).Encode(result); err != nil {
+			return err
+		}
+	}
+	return lines.Err()
+}
+
+func measurePass(ctx context.Context, o options, publishers []*streamPublisher, servers []*process, result *Result) error {
+	l := ledger.New()
+	for i, p := range publishers {
+		p.ledger, p.id, p.idPrefix = l, l.Publisher(i), fmt.Sprintf("%x-%x-", ledger.Now(), i)
+	}
+	before, err := proc.Read(pidsOf(servers))
+	if err != nil {
+		return err
+	}
+	began, total := time.Now(), o.rooms*o.retain
+	var all sync.WaitGroup
+	var sent atomic.Int64
+	for i := range o.outstanding {
+		all.Go(func() {
+			for n := int(sent.Add(1)); n <= total && ctx.Err() == nil; n = int(sent.Add(1)) {
+				publishers[i%len(publishers)].publish(o.subject(n), ledger.Now(), o.size)
+			}
+		})
+	}
+	all.Wait()
+	result.Seconds = time.Since(began).Seconds()
+	after, err := proc.Read(pidsOf(servers))
+	if err != nil {
+		return err
+	}
+	result.Account, result.Size = l.Close(), o.size
+	if result.Acknowledged != uint64(total) {
+		return fmt.Errorf("%d of %d messages were acknowledged: %v", result.Acknowledged, total, result.Refusals)
+	}
+	result.ServerCPUSeconds, result.ServerRSS = (after.CPU - before.CPU).Seconds(), after.RSS
+	result.AckedPerSecond, result.CPUPerAck = float64(total)/result.Seconds, result.ServerCPUSeconds*1e6/float64(total)
+	return checkRetained(ctx, o, publishers[0])
+}
+
+// checkRetained returns an error unless the first subject is exactly at its limit.
+func checkRetained(ctx context.Context, o options, p *streamPublisher) error {
+	stream, err := p.js.Stream(ctx, "s0")
+	if err != nil {
+		return err
+	}
+	subject := o.subject(0)
+	info, err := stream.Info(ctx, jetstream.WithSubjectFilter(subject))
+	if err != nil {
+		return err
+	}
+	if got := info.State.Subjects[subject]; got != uint64(o.retain) {
+		return fmt.Errorf("%s has %d messages instead of %d", subject, got, o.retain)
+	}
+	return nil
+}
