@@ -5,14 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/bench/ledger"
 )
 
 // everydayRates are in messages a second.
 var everydayRates = []int{100, 1000}
 
-func everydayLoad(perSecond int) string {
-	return fmt.Sprintf("fanout --rooms 1000 --members 1 --publish-only --rate %g", float64(perSecond)/1000)
-}
+const everydayRooms = 1000
 
 // everyday compares core's CPU time at low rates with that of two releases. This tree runs twice:
 // the difference between its two clusters is the error of the method.
@@ -49,25 +50,27 @@ func (s *suite) everyday(ctx context.Context) {
 
 // everydayRound returns the percent of a CPU, by rate and build.
 func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (all [][]float64, _ error) {
-	clusters := make([]*cluster, len(builds))
-	for n := range builds {
-		i := (n + round) % len(builds) // no build is always the first
-		c, err := s.startCluster(ctx, setup{shards: 1, edges: 1, program: builds[i].program})
+	ctx, cancel := context.WithTimeout(ctx, passTimeout+s.periods(6))
+	defer cancel()
+	beds := make([]*testbed, len(builds))
+	err := atOnce(len(builds), func(i int) (err error) {
+		beds[i], err = s.startTestbed(ctx, setup{shards: 1, edges: 1, program: builds[i].program}, workload{name: builds[i].name, rooms: everydayRooms})
 		if err != nil {
-			return nil, err
+			return err
 		}
-		defer c.scope.Close()
-		clusters[i] = c
+		return beds[i].sender.join(ctx)
+	})
+	defer stopAll(beds)
+	if err != nil {
+		return nil, err
 	}
 	for _, perSecond := range everydayRates {
-		// The warm-up outlasts the joins of all clusters, and the work that follows them.
-		comp := comparison{load: fmt.Sprintf("%s --warmup 5s --duration %v", everydayLoad(perSecond), s.periods(3)), cores: true}
 		shares := make([]float64, len(builds))
-		err := atOnce(len(builds), func(i int) error {
-			stopProfile := s.startProfile(ctx, clusters[i], fmt.Sprintf("everyday-%d-%s", perSecond, builds[i].name))
-			r, err := s.measureComparison(ctx, comp, clusters[i])
-			shares[i] = cpuShare.of(r)
-			return errors.Join(err, stopProfile())
+		err := atOnce(len(builds), func(i int) (err error) {
+			// The clusters send one after the other, and in another order in each round.
+			offset := time.Second * time.Duration((i+round)%len(builds)) / time.Duration(perSecond*len(builds))
+			shares[i], err = s.measurePaced(ctx, beds[i], perSecond, offset)
+			return err
 		})
 		if err != nil {
 			return nil, err
@@ -75,4 +78,29 @@ func (s *suite) everydayRound(ctx context.Context, round int, builds []build) (a
 		all = append(all, shares)
 	}
 	return all, nil
+}
+
+// measurePaced returns the percent of a CPU that core needs at a fixed rate.
+func (s *suite) measurePaced(ctx context.Context, b *testbed, perSecond int, offset time.Duration) (share float64, err error) {
+	start := time.Now().Add(3*warmup + offset)
+	if err := errors.Join(b.sender.pace(ctx, float64(perSecond), 2*warmup), ledger.Wait(ctx, time.Until(start))); err != nil {
+		return 0, err
+	}
+	name := fmt.Sprintf("everyday-%d-%s", perSecond, b.name)
+	stopProfile := s.startProfile(ctx, b.cluster, name)
+	defer func() { err = errors.Join(err, stopProfile()) }()
+	before, err := b.usage()
+	if err != nil {
+		return 0, err
+	}
+	sent := b.sender.sent
+	if err := b.sender.pace(ctx, float64(perSecond), s.periods(3)); err != nil {
+		return 0, err
+	}
+	sent = b.sender.sent - sent
+	after, err := b.usage()
+	// Divide by the messages, not by the time, so that a cluster that falls behind does not look cheaper.
+	share = 100 * (after.cpu - before.cpu).Seconds() * float64(perSecond) / float64(sent)
+	fmt.Fprintf(s.stderr, "%s: %.1f %% of a CPU, %s\n", name, share, count(sent, "message"))
+	return share, err
 }

@@ -23,9 +23,10 @@ func predictCPUs() float64 {
 }
 
 // predictDisk returns a node's disk space after some time under the load of the table long.
-func predictDisk(elapsed time.Duration) diskUse {
-	logged := longRate * min(elapsed, logAge).Seconds() * (textBytes + logOverhead)
-	stored := longRate * elapsed.Seconds() * (textBytes + storeOverhead)
+func predictDisk(sent int, elapsed time.Duration) diskUse {
+	perSecond := float64(sent) / elapsed.Seconds() // below longRate on an overloaded machine
+	logged := perSecond * min(elapsed, logAge).Seconds() * (textBytes + logOverhead)
+	stored := float64(sent) * (textBytes + storeOverhead)
 	return diskUse{
 		log:   min(logged, logLimitBytes) + 2*logFileBytes,
 		store: min(stored, longRooms*defaultRetain*(textBytes+storeOverhead)+uncompactedBytes),

@@ -57,7 +57,7 @@ func (s *suite) measureLong(ctx context.Context) (err error) {
 		}
 		elapsed := time.Since(began)
 		cpus = (used.cpu - before.cpu).Seconds() / elapsed.Seconds()
-		measured, predicted = append(measured, disk), append(predicted, predictDisk(elapsed))
+		measured, predicted = append(measured, disk), append(predicted, predictDisk(b.sender.sent, elapsed))
 		fmt.Fprintf(s.stderr, "%5.0fs  sent %d  CPUs %.3f  log %.1f MB  store %.1f MB\n", elapsed.Seconds(), b.sender.sent, cpus, disk.log/1e6, disk.store/1e6)
 	}
 	if err := b.sender.checkRetained(ctx, defaultRetain); err != nil {

@@ -115,7 +115,7 @@ func (s *suite) pace(ctx context.Context) {
 	for _, perSecond := range append([]int{0}, everydayRates...) {
 		name, load := "nobody speaks", "idle --rooms 1000 --members 1 --settle 0s"
 		if perSecond > 0 {
-			name, load = count(perSecond, "message")+"/s", everydayLoad(perSecond)
+			name, load = count(perSecond, "message")+"/s", fmt.Sprintf("fanout --rooms %d --members 1 --publish-only --rate %g", everydayRooms, float64(perSecond)/everydayRooms)
 		}
 		trials = append(trials, s.own("Barrage, "+name, fresh, load, toCores),
 			s.peer("JetStream, "+name, 0, fmt.Sprintf("jetstream --rooms 1000 --outstanding 0 --rate %d", perSecond)),

@@ -97,7 +97,7 @@ func (s *suite) releaseRound(ctx context.Context, round int, list []comparison, 
 }
 
 func (s *suite) measureComparison(ctx context.Context, comp comparison, c *cluster) (result, error) {
-	ctx, cancel := context.WithTimeout(ctx, trialTimeout+s.periods(3))
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout+s.periods(1))
 	defer cancel()
 	measured := c.Edges
 	if comp.cores {

@@ -49,6 +49,18 @@ func (c *cluster) newSender(t rig.T, prefix string, rooms int) *sender {
 	return s
 }
 
+// join gives each room one member.
+func (s *sender) join(ctx context.Context) error {
+	return atOnce(len(s.clients), func(i int) error {
+		for room := i; room < s.rooms; room += len(s.clients) {
+			if _, err := s.clients[i].Join(ctx, s.prefix+strconv.Itoa(room), client.JoinOptions{}, client.Events{OnMessages: func([]client.Message) {}}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
 // send publishes the next message, as soon as fewer than inFlight are pending.
 func (s *sender) send() {
 	s.slots <- struct{}{}

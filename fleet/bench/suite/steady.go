@@ -88,7 +88,7 @@ func (s *suite) steady(ctx context.Context) {
 func (s *suite) measureSteady(ctx context.Context, rows []*steadyRow, builds []build) error {
 	for _, row := range rows {
 		row.beds, row.results = make([]*testbed, len(builds)), make([][]result, len(builds))
-		defer row.stop()
+		defer stopAll(row.beds)
 		if row.load.retain > 0 {
 			if err := s.startRow(ctx, row, builds); err != nil {
 				return err
@@ -116,7 +116,7 @@ func (s *suite) startRow(ctx context.Context, row *steadyRow, builds []build) er
 
 func (s *suite) measureRow(ctx context.Context, row *steadyRow, builds []build) error {
 	if row.load.retain == 0 { // new rooms need a new cluster in each round
-		defer row.stop()
+		defer stopAll(row.beds)
 		if err := s.startRow(ctx, row, builds); err != nil {
 			return err
 		}
@@ -131,15 +131,6 @@ func (s *suite) measureRow(ctx context.Context, row *steadyRow, builds []build) 
 		row.results[i] = append(row.results[i], r)
 		return err
 	})
-}
-
-func (r *steadyRow) stop() {
-	for _, b := range r.beds {
-		if b != nil {
-			b.scope.Close()
-		}
-	}
-	clear(r.beds)
 }
 
 // atOnce calls f for 0 to n-1 concurrently, and waits for all calls.

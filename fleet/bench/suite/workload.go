@@ -67,6 +67,16 @@ func (s *suite) startTestbed(ctx context.Context, on setup, w workload) (*testbe
 	return b, nil
 }
 
+// stopAll stops the testbeds that have started, and clears the list.
+func stopAll(beds []*testbed) {
+	for _, b := range beds {
+		if b != nil {
+			b.scope.Close()
+		}
+	}
+	clear(beds)
+}
+
 func (b *testbed) send(ctx context.Context, n int) error {
 	if err := b.sender.burst(ctx, n); err != nil {
 		return err
