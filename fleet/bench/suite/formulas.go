@@ -4,17 +4,18 @@ import "time"
 
 // The constants of the formulas for core nodes in docs/guide/sizing.md. Change both together.
 const (
-	entryCPU   = 900 * time.Microsecond // of three nodes
-	messageCPU = 60 * time.Microsecond  // of three nodes
-	maxEntries = 200                    // a second, in a shard that combines messages
+	entryCPU   = 1500 * time.Microsecond // of three nodes
+	messageCPU = 60 * time.Microsecond   // of three nodes
+	maxEntries = 200                     // a second, in a shard that combines messages
 
-	logOverhead   = 80      // bytes of a message in the log, besides its text
+	logOverhead   = 90      // bytes of a message in the log, besides its text
 	logFileBytes  = 8 << 20 // preallocated for each shard, and for the control shard
 	logAge        = time.Hour
 	logLimitBytes = 1 << 30 // storage.log_bytes
 
-	storeOverhead    = 60   // bytes of a message in the store, besides its text
-	uncompactedBytes = 30e6 // trimmed messages that wait for a compaction: the mean, and half of the peak
+	storeOverhead = 30   // bytes of a compressed message in the store, besides its text
+	storeMean     = 1.25 // for trimmed messages that wait for a compaction
+	storePeak     = 1.5
 )
 
 // predictCPUs returns the CPUs that three nodes need for the load of the table long.
@@ -26,9 +27,8 @@ func predictCPUs() float64 {
 func predictDisk(sent int, elapsed time.Duration) diskUse {
 	perSecond := float64(sent) / elapsed.Seconds() // below longRate on an overloaded machine
 	logged := perSecond * min(elapsed, logAge).Seconds() * (textBytes + logOverhead)
-	stored := float64(sent) * (textBytes + storeOverhead)
 	return diskUse{
 		log:   min(logged, logLimitBytes) + 2*logFileBytes,
-		store: min(stored, longRooms*defaultRetain*(textBytes+storeOverhead)+uncompactedBytes),
+		store: min(float64(sent), longRooms*defaultRetain*storeMean) * (textBytes + storeOverhead),
 	}
 }

@@ -75,13 +75,15 @@ func (s *suite) printPredictions(cpus float64, measured, predicted []diskUse) {
 		fmt.Fprintf(s.stdout, "| %s | %s | %s | %+.0f |\n", name, number(got, digits), number(want, digits), 100*(want/got-1))
 	}
 	row("CPUs of three core nodes", cpus, predictCPUs(), 3)
-	disk := func(name string, of func(diskUse) float64, swing float64) {
+	peak := predicted[len(predicted)-1]
+	peak.store *= storePeak / storeMean
+	disk := func(name string, of func(diskUse) float64) {
 		row(name+", mean MB", mean(measured, of)/1e6, mean(predicted, of)/1e6, 0)
-		row(name+", peak MB", highest(measured, of)/1e6, (highest(predicted, of)+swing)/1e6, 0)
+		row(name+", peak MB", highest(measured, of)/1e6, of(peak)/1e6, 0)
 	}
-	disk("log", func(d diskUse) float64 { return d.log }, 0)
-	disk("store", func(d diskUse) float64 { return d.store }, uncompactedBytes)
-	disk("log and store", func(d diskUse) float64 { return d.log + d.store }, uncompactedBytes)
+	disk("log", func(d diskUse) float64 { return d.log })
+	disk("store", func(d diskUse) float64 { return d.store })
+	disk("log and store", func(d diskUse) float64 { return d.log + d.store })
 }
 
 func highest(samples []diskUse, of func(diskUse) float64) (peak float64) {
