@@ -31,7 +31,7 @@ func encodeDPlayer(q query, page *rpc.TrackPage) []byte {
 		d := m.GetDanmaku()
 		color, _ := strconv.ParseUint(cmp.Or(d.GetColor(), protocol.DefaultColor)[1:], 16, 24) // checked when it was published
 		list[i] = [5]any{
-			float64(d.GetAtMs()) / 1000, max(slices.Index(dplayerModes, d.GetMode()), 0), color, authorOf(q.room, m.GetSender()), html.EscapeString(m.GetText()),
+			float64(d.GetAtMs()) / 1000, max(slices.Index(dplayerModes, d.GetMode()), 0), color, authorOf(q.room, m.GetSender()), html.EscapeString(oneLine.Replace(m.GetText())),
 		}
 	}
 	return marshal(map[string]any{"code": 0, "data": list})

@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/format/comments"
@@ -92,9 +93,21 @@ func encodeXML(q query, page *rpc.TrackPage) []byte {
 	for _, m := range page.GetComments() {
 		c := comments.Of(m)
 		c.User, c.ID = authorOf(q.room, m.GetSender()), strconv.FormatUint(m.GetSeq(), 10)
+		c.Text, c.Color = oneLine.Replace(c.Text), artPlayerColor(c.Color)
 		out = comments.AppendXML(out, c)
 	}
 	return append(out, comments.XMLFooter...)
+}
+
+// oneLine is for players that load comments without the SDK. A comment of many lines would cover the video.
+var oneLine = strings.NewReplacer("\n", " ", "\v", " ", "\f", " ", "\r", " ", "\u0085", " ", "\u2028", " ", "\u2029", " ")
+
+// artPlayerColor raises red to at least 0x10. ArtPlayer does not pad a color to six digits, so it misreads smaller ones.
+func artPlayerColor(color string) string {
+	if strings.HasPrefix(color, "#0") {
+		return "#10" + color[3:]
+	}
+	return color
 }
 
 // marshal leaves & and < as they are, because no browser reads the response as a page.

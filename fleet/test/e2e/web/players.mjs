@@ -50,11 +50,12 @@ const withoutInput = {
 };
 const danmaku = { ...withoutInput, script: ["danmaku/dist/danmaku.js"] };
 
-/** The guide's first page. Only its addresses differ, and the test gets the player. */
+/** The guide's first page. Only its addresses differ, it has an addition, and the test gets the player. */
 const quickStart = (room) =>
   guideBlock("index.html")
     .replaceAll("http://localhost:8080", edge)
     .replace("video:first", room)
+    .replace("danmaku: {", `danmaku: { addition: ['data:,{"code":0,"data":[[9,0,255,"ann","<b>added &amp;"]]}'],`)
     .replace("const player =", "const player = window.player =");
 
 const players = {
@@ -116,7 +117,11 @@ async function playAt(page, seconds, text) {
 async function checkPlayer(name, player, { browser, site, moderator }) {
   const room = moderator.room(`video:${name}`);
   const say = (text, at, style) => room.publish({ text, danmaku: { at, ...style } });
-  await Promise.all([say(markup, 1000), say("skipped", 6000), say("late", 12_000, { mode: "top", color: "#ff0000" })]);
+  await Promise.all([
+    say(markup, 1000),
+    say("skipped", 6000),
+    say("very\nlate", 12_000, { mode: "top", color: "#00cd00", size: 64 }),
+  ]);
 
   const page = await browser.newPage();
   const errors = [];
@@ -133,8 +138,14 @@ async function checkPlayer(name, player, { browser, site, moderator }) {
     await isText();
   });
 
-  await step(`${name}: follows a seek`, async () => {
-    await playAt(page, 12, "late");
+  await step(`${name}: follows a seek, and draws a comment in one line of limited size`, async () => {
+    await playAt(page, 12, "very late");
+    if (player.items) {
+      const item = page.locator(player.items, { hasText: "very late" }).first();
+      const [color, size] = await item.evaluate((item) => [getComputedStyle(item).color, getComputedStyle(item).fontSize]);
+      assert.match(color, /^rgb\((0|16), 205, 0\)/);
+      assert.ok(Number.parseFloat(size) <= 36, size);
+    }
     assert.ok(!(await onScreen(page)).includes("skipped"));
   });
 
@@ -175,6 +186,7 @@ async function checkPlayer(name, player, { browser, site, moderator }) {
     });
   }
   await extras[name]?.(page);
+  await optionChecks[name]?.(page, say);
   assert.deepEqual(errors, []);
   await page.close();
 }
@@ -216,6 +228,37 @@ const extras = {
       const [laterX, laterTime] = await place();
       const speed = (x - laterX) / (laterTime - time);
       assert.ok(speed > 80 && speed < 100, `${speed} px for a second of video, which should cross 800 px in ten`);
+    }),
+};
+
+const optionChecks = {
+  dplayer: (page) =>
+    step("dplayer: shows danmaku.addition, and fires danmaku_send", async () => {
+      await playAt(page, 9, "<b>added &");
+      await page.evaluate(() => {
+        window.player.on("danmaku_send", (sent) => Object.assign(window, { sent }));
+        window.player.danmaku.send({ text: "event", color: 255, type: 1 });
+      });
+      await page.waitForFunction(() => window.sent?.text === "event");
+    }),
+  artplayer: (page, say) =>
+    step("artplayer: follows the viewer's font size, and refuses a queued comment at another position", async () => {
+      await page.evaluate(() => {
+        window.player.plugins.artplayerPluginDanmuku.config({ fontSize: 14 });
+        window.player.on("artplayerPluginDanmuku:visible", (item) => item.text === "large" && Object.assign(window, { item }));
+      });
+      await say("large", 9000, { size: 64 });
+      await playAt(page, 9, "large");
+      const seen = await page.evaluate(() => {
+        const { player, item } = window;
+        player.video.pause();
+        const allowedAt = (late) => {
+          player.video.currentTime = item.time + late;
+          return player.plugins.artplayerPluginDanmuku.option.beforeVisible(item);
+        };
+        return [item.style.fontSize, ...[-3, 1, 3].map(allowedAt)];
+      });
+      assert.deepEqual(seen, ["20px", false, true, false]);
     }),
 };
 

@@ -2,7 +2,7 @@
 // after a seek, and cannot remove one. So it gets each comment once, and asks before it shows one.
 import { type BarrageError, warn } from "../errors.js";
 import type { Off } from "../types.js";
-import { defaultSize } from "./comments.js";
+import { oneLine, scaleOf } from "./appearance.js";
 import { attachRenderer, modes, type VideoLike } from "./playback.js";
 import type { Counts, Track } from "./types.js";
 
@@ -20,6 +20,7 @@ interface Plugin {
   emit(item: Item): unknown;
   readonly option: {
     heatmap: unknown;
+    fontSize: number | string;
     filter(item: Item): boolean;
     beforeEmit(item: Item): boolean | Promise<boolean>;
     beforeVisible(item: Item): boolean | Promise<boolean>;
@@ -42,7 +43,12 @@ export interface ArtPlayerLike {
 /** The plugin shows a comment while the video is within this many seconds of its time. */
 const showWithin = 0.1;
 
-const idPrefix = "barrage-";
+/** The plugin queues a comment for as long as it finds no lane. After this many seconds of video, it is left out. */
+const maxWait = 2;
+
+/** The plugin's smallest font, in pixels. */
+const minFontSize = 12;
+
 let lastId = 0;
 
 /** Shows a track in an ArtPlayer that has the danmuku plugin, sends what users type, and feeds the heat map if it is on. */
@@ -51,13 +57,23 @@ export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
   if (!plugin) throw new TypeError("Create the ArtPlayer with plugins: [artplayerPluginDanmuku({ danmuku: [] })]");
   /** The ids of the comments that the plugin has and may show, by seq. */
   const ids = new Map<number, string>();
-  const allowed = new Set<string>();
+  /** The scales of their fonts, by id. */
+  const allowed = new Map<string, number>();
+  /** Each attachment has its own, because the check of an earlier one stays in place. */
+  const prefix = `barrage-${++lastId}-`;
   const sent = new WeakSet<Item>();
 
   // `plugin.config` ignores a change of functions alone.
   const { filter, beforeEmit, beforeVisible } = plugin.option;
-  const isAllowed = (item: Item) => (!item.id?.startsWith(idPrefix) || allowed.has(item.id)) && beforeVisible(item);
-  plugin.option.beforeVisible = isAllowed;
+  plugin.option.beforeVisible = (item) => {
+    if (!item.id?.startsWith(prefix)) return beforeVisible(item);
+    const scale = allowed.get(item.id);
+    const late = art.video.currentTime - (item.time ?? 0);
+    if (!scale || late < -2 * showWithin || late > maxWait) return false;
+    // The viewer can change the size at any time.
+    if (scale !== 1) item.style = { ...item.style, fontSize: `${Math.round(scale * fontSizeOf(plugin, art))}px` };
+    return beforeVisible(item);
+  };
   plugin.option.filter = (item) => !sent.has(item) && filter(item); // the track shows the user's comment, as it was stored
   plugin.option.beforeEmit = async (item) => {
     if ((await beforeEmit(item)) !== true) return false;
@@ -83,11 +99,17 @@ export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
   const stop = attachRenderer(track, art.video, {
     show({ seq, text, mode, color, size, own }) {
       if (ids.has(seq)) return;
-      const id = `${idPrefix}${++lastId}`;
+      const id = `${prefix}${++lastId}`;
       ids.set(seq, id);
-      allowed.add(id);
-      const style = size === defaultSize ? {} : { fontSize: `${size}px` };
-      plugin.emit({ id, text, time: art.video.currentTime + showWithin, mode: modes.indexOf(mode), color, border: own, style });
+      allowed.set(id, scaleOf(size));
+      plugin.emit({
+        id,
+        text: oneLine(text),
+        time: art.video.currentTime + showWithin,
+        mode: modes.indexOf(mode),
+        color,
+        border: own,
+      });
     },
     remove,
   });
@@ -101,6 +123,13 @@ export function attachArtPlayer(track: Track, art: ArtPlayerLike): Off {
   };
   art.on("destroy", detach);
   return detach;
+}
+
+/** The font size that the viewer has chosen, in pixels. A string is a percentage of the player's height. */
+function fontSizeOf({ option: { fontSize } }: Plugin, art: ArtPlayerLike): number {
+  const pixels =
+    typeof fontSize === "number" ? fontSize : (Number.parseFloat(fontSize) * art.template.$danmuku.clientHeight) / 100;
+  return Math.max(minFontSize, pixels);
 }
 
 /** How many stretches the heat map has at most, and the height of the highest in the plugin's units. */

@@ -1,6 +1,8 @@
 // The adapter for the npm package `danmaku`. It keeps each comment that it is given, shows it again after a seek, and cannot
 // remove one. So it gets each comment once, and a removed one loses its text.
 import type { Off } from "../types.js";
+import { oneLine, scaleOf } from "./appearance.js";
+import { defaultSize } from "./comments.js";
 import { attachRenderer, type VideoLike } from "./playback.js";
 import type { Track } from "./types.js";
 
@@ -36,13 +38,13 @@ export function attachDanmaku(track: Track, danmaku: DanmakuLike): Off {
   const stop = attachRenderer(track, media, {
     show({ seq, text, mode, color, size, own }) {
       if (styles.has(seq) || !internals.comments) return;
-      const font = `${size}px sans-serif`;
+      const font = `${Math.round(defaultSize * scaleOf(size))}px sans-serif`;
       const style =
         engine === "canvas"
           ? { font, fillStyle: color, strokeStyle: "#000", lineWidth: 2 }
           : { font, color, textShadow: "0 0 2px #000, 0 0 2px #000", border: own ? "1px solid" : "" };
       styles.set(seq, style);
-      danmaku.emit({ text, time: media.currentTime, mode: mode === "scroll" ? "rtl" : mode, style });
+      danmaku.emit({ text: oneLine(text), time: media.currentTime, mode: mode === "scroll" ? "rtl" : mode, style });
     },
     remove,
   });

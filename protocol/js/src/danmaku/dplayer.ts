@@ -1,5 +1,6 @@
-// The adapter for DPlayer. DPlayer only draws; its own list of comments stays empty.
+// The adapter for DPlayer. DPlayer only draws; its own list of comments has only those of `danmaku.addition`.
 import type { Off } from "../types.js";
+import { oneLine } from "./appearance.js";
 import { attachRenderer, modes, type VideoLike } from "./playback.js";
 import type { Track } from "./types.js";
 
@@ -33,6 +34,39 @@ const escapeHtml = (text: string) => text.replace(/[&<>]/g, (character) => `&#${
 
 const colorOf = (color: number | string) => (typeof color === "string" ? color : `#${color.toString(16).padStart(6, "0")}`);
 
+/** Loads an address of `danmaku.addition`. Its texts are HTML already, so entities stay and only tags are escaped. */
+async function readAddition(url: string, signal: AbortSignal) {
+  const response = await fetch(url, { signal });
+  if (!response.ok) throw new Error(`status ${response.status}`);
+  const { code, msg, data } = (await response.json()) as { code: number; msg?: string; data?: unknown[][] };
+  if (code !== 0 || !data) throw new Error(msg ?? "the response is not in DPlayer's format");
+  return data.map(([time, type, color, author, text]) => ({
+    time,
+    type,
+    color,
+    author,
+    text: oneLine(`${text}`).replace(/</g, "&lt;"),
+  }));
+}
+
+/** Puts the comments of `danmaku.addition` into DPlayer's own list. `dplayerBackend` cannot tell their addresses from the track's. */
+function showAdditions(player: DPlayerLike): Off {
+  const layer = player.danmaku;
+  const loading = new AbortController();
+  const failed = (error: Error) => {
+    if (!loading.signal.aborted) player.notice(`Cannot load additional comments: ${error.message}`, noticeTime, noticeOpacity);
+    return [];
+  };
+  const urls: string[] = layer.options?.api?.addition ?? [];
+  Promise.all(urls.map((url) => readAddition(url, loading.signal).catch(failed))).then((lists) => {
+    if (loading.signal.aborted || lists.length === 0) return;
+    const items = lists.flat().sort((a, b) => Number(a.time) - Number(b.time));
+    layer.dan = items;
+    layer.danIndex = items.filter(({ time }) => Number(time) < player.video.currentTime).length;
+  });
+  return () => loading.abort();
+}
+
 /** Shows a track in a DPlayer that has the options `danmaku: {}` and `apiBackend: dplayerBackend`, and sends what users type. */
 export function attachDPlayer(track: Track, player: DPlayerLike): Off {
   const layer = player.danmaku;
@@ -43,8 +77,13 @@ export function attachDPlayer(track: Track, player: DPlayerLike): Off {
   const { send } = layer;
   layer.send = ({ text, color, type }: Item, sent?: () => void) => {
     const mode = modes[Number(type)] ?? modes.find((name) => name === type);
-    track.send({ text, at: player.video.currentTime * 1000, mode, color: colorOf(color) }).then(
-      () => sent?.(),
+    const time = player.video.currentTime;
+    track.send({ text, at: time * 1000, mode, color: colorOf(color) }).then(
+      (stored) => {
+        sent?.();
+        const { token, id, user } = layer.options?.api ?? {};
+        layer.events?.trigger("danmaku_send", { token, id, author: user, time, text: stored.text, color, type });
+      },
       (error: Error) => player.notice(error.message, noticeTime, noticeOpacity),
     );
   };
@@ -53,7 +92,7 @@ export function attachDPlayer(track: Track, player: DPlayerLike): Off {
     show({ seq, text, color, mode, own }) {
       const before = container.lastElementChild;
       const rgb = Number.parseInt(color.slice(1), 16) || 1; // DPlayer draws 0 in white
-      layer.draw({ text: escapeHtml(text), color: rgb, type: modes.indexOf(mode), border: own && "2px solid" });
+      layer.draw({ text: escapeHtml(oneLine(text)), color: rgb, type: modes.indexOf(mode), border: own && "2px solid" });
       if (container.lastElementChild !== before) container.lastElementChild?.setAttribute("data-seq", `${seq}`);
     },
     remove({ seq }) {
@@ -62,7 +101,9 @@ export function attachDPlayer(track: Track, player: DPlayerLike): Off {
     },
     seek: () => layer.clear(),
   });
+  const stopAdditions = showAdditions(player);
   const detach = () => {
+    stopAdditions();
     stop();
     layer.send = send;
   };

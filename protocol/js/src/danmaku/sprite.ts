@@ -1,12 +1,9 @@
 // Renders a flying message once, to a canvas of its own.
-import { defaultSize } from "./comments.js";
+import { scaleOf } from "./appearance.js";
 
 /** Longer texts and names are cut. */
 const maxLetters = 60;
 const maxName = 18;
-
-/** How much larger than the default a font may be and still fit its lane. */
-const maxScale = 1.45;
 
 const family = 'system-ui, -apple-system, "Segoe UI", Roboto, "Noto Sans", "PingFang SC", "Microsoft YaHei", sans-serif';
 
@@ -38,7 +35,7 @@ function shorten(text: string, most: number): string {
 /** A small name, then the text with a dark outline that is readable on any background. `base` is the default font size. */
 export function paint(message: FlyingMessage, base: number, ratio: number): HTMLCanvasElement {
   const { name = "", text, color = "#ffffff", own } = message;
-  const size = base * Math.min(maxScale, (message.size ?? defaultSize) / defaultSize);
+  const size = base * scaleOf(message.size);
   const sprite = document.createElement("canvas");
   const c = sprite.getContext("2d") as CanvasRenderingContext2D;
   const who = shorten(name, maxName);
