@@ -34,6 +34,7 @@ require (
 	github.com/quic-go/webtransport-go v0.13.0
 	github.com/spdx/tools-golang v0.5.7
 	github.com/standard-webhooks/standard-webhooks/libraries v1.3.0
+	go.mongodb.org/mongo-driver/v2 v2.5.0
 	go.opentelemetry.io/proto/otlp v1.11.0
 	go.uber.org/goleak v1.3.0
 	go.yaml.in/yaml/v4 v4.0.0

@@ -43,7 +43,8 @@ type copied struct {
 // A liveCopy is the state of one call.
 type liveCopy struct {
 	*fromLiveIn
-	out copied
+	out    copied
+	epochs []string // that the ids of earlier copies may have
 
 	// The cursor: the messages of this epoch up to after are done, and the copy ends with head. It needs no signature,
 	// because every page is read with the caller's rights.
@@ -133,6 +134,9 @@ func (a *API) copyPage(ctx context.Context, c *liveCopy, limit uint64) *protocol
 			list, at = append(list, c.commentOf(m)), append(at, i)
 		}
 	}
+	if err := a.resolveCopyIDs(ctx, c, list); err != nil {
+		return err
+	}
 	stored, err := a.store(ctx, c.Room, list)
 	if err != nil {
 		return err
@@ -184,6 +188,6 @@ func (c *liveCopy) obstacle(m *wire.Message) (cause, why string) {
 func (c *liveCopy) commentOf(m *wire.Message) comments.Comment {
 	return comments.Comment{
 		AtMS: uint32(m.GetTimeMs() - int64(c.ZeroMS)), Text: m.GetText(), User: m.GetSender(), Name: m.GetName(), WrittenMS: m.GetTimeMs(),
-		ID: fmt.Sprintf("%s-%d", c.epoch, m.GetSeq()),
+		ID: fmt.Sprint(copyIDPrefix, m.GetSeq()),
 	}
 }

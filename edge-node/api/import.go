@@ -24,11 +24,18 @@ func (a *API) importComments(ctx context.Context, in *importIn) (*imported, erro
 	if len(in.Comments) > comments.MaxBatch {
 		return nil, protocol.Errorf(protocol.TooLarge, "the request has more than %d comments", comments.MaxBatch)
 	}
+	var ids comments.IDSet
 	for i := range in.Comments {
 		if ms := in.Comments[i].WrittenMS; ms > 0 && ms < comments.MinWrittenMS {
 			return nil, protocol.Errorf(protocol.BadArgument, "written_ms of comment %d is before 1973: it counts milliseconds since 1970, not seconds", i)
 		}
-		in.Comments[i].Identify()
+		ids.Assign(&in.Comments[i])
+	}
+	if err := a.backend.MayImport(claimsOf(ctx), in.Room); err != nil {
+		return nil, err
+	}
+	if err := a.resolveSharedIDs(ctx, in.Room, in.Comments); err != nil {
+		return nil, err
 	}
 	out, err := a.store(ctx, in.Room, in.Comments)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rights"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 // placeComment checks a message's position in a video, and adds it to the draft. The message is malformed if there is
@@ -56,6 +57,11 @@ func (b Backend) MayImport(claims *auth.Claims, room string) *protocol.Error {
 	return nil
 }
 
+// importKey returns the message key of an imported comment.
+func importKey(d *wire.Danmaku) []byte {
+	return append(append(strconv.AppendUint([]byte("at:"), uint64(d.GetAtMs()), 10), ':'), d.GetId()...)
+}
+
 // Import is Post for comments that were written elsewhere. Each needs As, Text and a Danmaku with an id.
 // These two and the position identify it for as long as the track has it, so a repeated one is a duplicate
 // even if its text differs. The filter and sanctions apply. The rates of the room and of users do not, and
@@ -73,7 +79,7 @@ func (b Backend) Import(ctx context.Context, claims *auth.Claims, room string, c
 			return nil, protocol.Errorf(protocol.BadArgument, "comment %d needs a user and an id", i)
 		}
 		p.Room, p.imported = room, true
-		p.Key = append(append(strconv.AppendUint([]byte("at:"), uint64(p.Danmaku.AtMs), 10), ':'), p.Danmaku.Id...)
+		p.Key = importKey(p.Danmaku)
 	}
 	return b.Post(ctx, claims, comments), nil
 }

@@ -50,7 +50,7 @@ func TestCommentsMoveInAndOut(t *testing.T) {
 	})
 	for name, test := range map[string]func(importer){
 		"round trip": testRoundTrip, "causes": testImportCauses, "quota": testImportQuota, "faults": testImportFaults, "refusals": testImportRefusals,
-		"from live": testFromLive, "long stream": testLongStream, "delete": testDeleteTrack,
+		"from live": testFromLive, "long stream": testLongStream, "delete": testDeleteTrack, "shared ids": testSharedIDs, "dump": testImportDump, "mutes": testImportMutes,
 	} {
 		t.Run(name, func(t *testing.T) {
 			i := importer{application: a}
@@ -148,6 +148,43 @@ func testImportCauses(i importer) {
 	}
 }
 
+// Each text is stored once, whatever the order of the files.
+func testSharedIDs(i importer) {
+	file := func(texts ...string) string {
+		const tag = `<d p="1,1,25,255,1600000000,0,0,5">`
+		return "<i>" + tag + strings.Join(texts, "</d>"+tag) + "</d></i>"
+	}
+	i.wantText(file("a", "b", "a"), "import video:h -", "imported 2 comments; the track already had 1\n")
+	i.wantText(file("c", "b", "a"), "import video:h -", "imported 1 comment; the track already had 2\n")
+	i.wantText("", "export video:h", `"text":"c"`)
+	i.wantText(file("turnip", "b"), "import video:i -", "imported 2 comments, 1 of them masked")
+	i.wantText(file("turnip", "b"), "import video:i -", "imported 0 comments")
+}
+
+func testImportDump(i importer) {
+	var lines strings.Builder
+	for k, video := range []string{"x", "y", "x", "no name"} {
+		fmt.Fprintf(&lines, `{"_id":{"$oid":"5f5e1000000000000000000%d"},"player":%q,"author":"ann","time":%[1]d,"text":"a","color":255,"type":2}`+"\n", k, video)
+	}
+	dump := lines.String()
+	i.wantText(dump, "import video:x -", "error: ", "--video")
+	i.wantText(numbered(1), "import video:{id} -", "error: ", "no ids of videos")
+	i.wantText(dump, "import video:{id} -", "imported 3 comments into 2 tracks\nskipped 1 (bad_video)", "line 4")
+	i.wantText(dump, "import video:{id} -", "they already had 3")
+	i.wantText(dump, "import video:z - --video w", "error: ", "no comments of the video")
+	i.wantText(dump, "import video:z - --video x --offset -1.5s", "imported 1 comment\nskipped 1 (bad_position)")
+	i.wantText("", "export video:z", `{"at_ms":500,"text":"a","mode":"bottom"`)
+}
+
+func testImportMutes(i importer) {
+	for user, duration := range map[string]int{"ann": 600_000, "eve": 0} {
+		i.post(0, i.shop, "/rooms/live:m/messages", fmt.Sprintf(`{"text":"hello","as":%q}`, user), "")
+		i.post(0, i.shop, "/rooms/video:m/moderation", fmt.Sprintf(`{"action":"mute","user":%q,"duration_ms":%d}`, user, duration), "")
+	}
+	i.wantText("", fmt.Sprint("from-live video:m live:m --zero ", time.Now().Add(-time.Hour).UnixMilli()), "imported 1 comment\nskipped 1 (muted)")
+	i.wantText("", "export video:m", `"user":"ann"`)
+}
+
 func testImportQuota(i importer) {
 	i.wantText(numbered(1200), "import small -", "imported 3 comments\n", "error: stopped at line 4: room_full", "quota_messages", "run the command again")
 	i.quota(2000)
@@ -186,7 +223,7 @@ func testImportRefusals(i importer) {
 	}
 	i.wantText("", "import video:d "+huge, "error: ", "limit of 2 GiB")
 	i.wantText("a,b", "import video:d -", "error: ", "neither")
-	i.wantText(`{"time":1}`, "import video:d -", "error: all entries were skipped")
+	i.wantText(`{"at_ms":1}`, "import video:d -", "error: all entries were skipped")
 	i.wantText(numbered(1), "import lobby -", "error: bad_argument", "not a track")
 	i.post(0, i.shop, "/rooms/lobby/messages", `{"text":"hello"}`, "")
 	i.wantText("", "export lobby", "error: bad_argument", "not a track")

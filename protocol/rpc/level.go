@@ -56,6 +56,7 @@ const (
 	LevelPlacementRooms = 4 // placements have room patterns of their own
 	LevelDeleteRoom     = 4 // rooms are deleted, and control records it
 	LevelRaidSlowMode   = 4 // the shards enforce the slow mode of raid mode
+	LevelImports        = 4 // a timed mute does not stop imported comments, and the ids of copied messages have no epoch
 	LevelDiskFull       = 4 // a leader marks the publishes for which it has no space
 	LevelRecovery       = 4 // a new shard replaces one that has lost its quorum
 	LevelMachines       = 4 // control records the machines that have joined with a token

@@ -39,7 +39,7 @@ const (
 	VerdictFlag
 	VerdictMask
 	VerdictShadow // only the sender and moderators see the message
-	// VerdictRefused has no body: the edge refuses the message, unless it is a retry of a stored one. Core responds as
+	// VerdictRefused has no text: the edge refuses the message, unless it is a retry of a stored one. Core responds as
 	// for a retry, or with NotFound.
 	VerdictRefused
 	// VerdictNoSpace has no body either: the shard's leader has removed it, because its disk is nearly full. Core responds

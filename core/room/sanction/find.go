@@ -11,18 +11,32 @@ import (
 func (t *Table) Find(state *rpc.ModerationState, p *rpc.PublishView) (x *rpc.Sanction, left int64) {
 	rank := uint32(rights.Immunity(rpc.Rank(p.Rank), p.UserIsService))
 	x = Strongest(state, p.User, rank, t.tx.Time)
+	if t.exempt(x, p) {
+		x = nil
+	}
 	if Refusal(x) != protocol.Banned && len(t.patterns.byUser) > 0 {
 		if wide := t.patterns.sanctioned(p.Room, p.User, rank); x == nil || Refusal(wide) == protocol.Banned {
 			x = wide
 		}
 	}
 	switch {
+	case t.exempt(x, p):
+		return nil, 0
 	case x.GetUntilMs() == 0:
 		return x, 0
 	case x.Rooms != "": // control ends it, by the time of day
 		return x, max(x.UntilMs-t.tx.Day(), 1)
 	}
 	return x, x.End() - t.tx.Time
+}
+
+// exempt reports whether x is a timed mute and p an imported comment. Such a mute is about what the user writes now.
+func (t *Table) exempt(x *rpc.Sanction, p *rpc.PublishView) bool {
+	if Refusal(x) != protocol.Muted || x.GetUntilMs() == 0 || t.tx.Level < rpc.LevelImports {
+		return false
+	}
+	place, _ := protocol.PlaceOf(p.Body)
+	return len(place.ID) > 0
 }
 
 // OfActor returns the strongest sanction of the user who has sent a moderation command, or nil.

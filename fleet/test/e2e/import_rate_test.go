@@ -24,7 +24,7 @@ import (
 var importedComments = flag.Int("imported-comments", 1_000_000, "size of the file in BenchmarkTrackImport")
 
 // BenchmarkTrackImport compares "barrage track import" with "barrage bench publish" on the same edge. It also imports
-// a tenth of the comments, to show that the command's memory does not depend on the file's size.
+// a tenth of the comments, to show how the command's memory depends on the file's size.
 func BenchmarkTrackImport(b *testing.B) {
 	g := startTarget(b)
 	// An edge's default limits would slow the publishers down, and so flatter the import.

@@ -92,6 +92,7 @@ var light = map[string][]string{
 // allowedImporters are the only folders that import a large dependency, so that it can be replaced there.
 var allowedImporters = map[string][]string{
 	"filippo.io/age":                          {"core/backup/location", "core", "fleet/restore"}, // the last two only in tests
+	"go.mongodb.org/mongo-driver":             {"protocol/format/comments"},
 	"github.com/minio/minio-go":               {"core/backup/location"},
 	"github.com/KimMachineGun/automemlimit":   {"edge-node"},
 	"github.com/hashicorp/raft":               {"core/replica"},

@@ -58,8 +58,8 @@ type client struct {
 	backoff time.Duration // before the last retry
 }
 
-// connect checks the flags, and returns a client for the room in the first argument. The caller closes it.
-func (o Connection) connect(call *cli.Call) (*client, error) {
+// connect checks the flags, and returns a client for a track. The caller closes it.
+func (o Connection) connect(call *cli.Call, track string) (*client, error) {
 	u, err := url.Parse(o.Server)
 	switch {
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.User != nil:
@@ -69,7 +69,7 @@ func (o Connection) connect(call *cli.Call) (*client, error) {
 	case o.Timeout <= 0:
 		return nil, ops.Usagef("--timeout must be greater than 0")
 	}
-	room, err := protocol.CanonicalRoom(protocol.Canonical(call.Args[0]))
+	room, err := protocol.CanonicalRoom(protocol.Canonical(track))
 	if err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
@@ -82,11 +82,13 @@ func (o Connection) connect(call *cli.Call) (*client, error) {
 		}
 	}
 	o.Server = u.Scheme + "://" + u.Host + strings.TrimSuffix(strings.TrimSuffix(u.EscapedPath(), "/"), "/v1")
-	return &client{Connection: o, call: call, path: "/v1/rooms/" + url.PathEscape(room), http: &http.Client{
+	return &client{Connection: o, call: call, path: roomPath(room), http: &http.Client{
 		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, ResponseHeaderTimeout: responseTimeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // the token is for this server only
 	}}, nil
 }
+
+func roomPath(room string) string { return "/v1/rooms/" + url.PathEscape(room) }
 
 func (c *client) close() { c.http.CloseIdleConnections() }
 

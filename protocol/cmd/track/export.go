@@ -33,7 +33,7 @@ func exportTrack(ctx context.Context, call *cli.Call, o *exportOptions) error {
 	case call.JSON && format == export.XML:
 		return ops.Usagef("give either --format xml or -o json, not both")
 	}
-	c, err := o.connect(call)
+	c, err := o.connect(call, call.Args[0])
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func fromLive(ctx context.Context, call *cli.Call, o *liveOptions) error {
 	if zero == 0 {
 		return ops.Usagef("say when the video begins, such as --zero 2026-05-01T20:00:00Z")
 	}
-	c, err := o.connect(call)
+	c, err := o.connect(call, call.Args[0])
 	if err != nil {
 		return err
 	}

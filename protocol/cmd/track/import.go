@@ -1,14 +1,13 @@
 package track
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/format/comments"
@@ -16,33 +15,25 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )
 
-// fullBatch is the size at which a batch gets no further comment, in bytes. With its last one it stays below
-// the API's 1 MiB.
-const fullBatch = 960 << 10
+// idPlaceholder in the name of a track stands for the id of each video in a dump.
+const idPlaceholder = "{id}"
 
 type importOptions struct {
 	Connection `yaml:",inline"`
 
-	UserPrefix string `yaml:"user_prefix" value:"TEXT" help:"put this before each user id, so that the file's users stay apart from yours; use the same one when you repeat an import"`
-}
-
-// A batch is the next comments of a file, and what the reader knew after them.
-type batch struct {
-	encoded []byte   // JSON objects, each with a comma after it
-	starts  []int    // of each comment in encoded
-	lines   []uint64 // of each comment in the file
-
-	read             uint64 // bytes of the file
-	skipped, changed comments.Causes
-	last, truncated  bool
-	err              error // why the rest of the file cannot be read
+	UserPrefix string        `yaml:"user_prefix" value:"TEXT" help:"put this before each user id, so that the file's users stay apart from yours; use the same one when you repeat an import"`
+	Offset     time.Duration `yaml:"offset" help:"add this to each position, such as 45m or -1.5s; use the same one when you repeat an import"`
+	Video      string        `yaml:"video" value:"ID" help:"from a dump of DPlayer's server, import only the video with this danmaku.id"`
 }
 
 func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	if err := protocol.CheckUser(o.UserPrefix + "x"); err != nil {
 		return ops.Usagef("--user-prefix %.80q: use the beginning of a user id, such as bilibili:", o.UserPrefix)
 	}
-	c, err := o.connect(call)
+	if o.Offset.Abs() > protocol.MaxPosition {
+		return ops.Usagef("--offset must be within %.0f hours, the length of the longest video", protocol.MaxPosition.Hours())
+	}
+	c, err := o.connect(call, strings.ReplaceAll(call.Args[0], idPlaceholder, "id"))
 	if err != nil {
 		return err
 	}
@@ -70,13 +61,22 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)
-	go readBatches(ctx, &counter{from: file}, o.UserPrefix, batches)
-	r, b := &report{place: "line"}, &batch{}
+	go o.readBatches(ctx, &counter{from: file}, call.Args[0], batches)
+	r, b, tracks := &report{}, &batch{}, map[string]bool{}
 	for !b.last && err == nil {
 		select {
 		case b = <-batches:
-			if b.err == nil || len(b.starts) > 0 {
+			r.place = b.unit
+			if b.track != "" {
+				c.path, tracks[b.track] = roomPath(b.track), true
+				r.Tracks = len(tracks)
+			}
+			// For an empty file, one request checks the token and the track.
+			if len(b.starts) > 0 || b.err == nil && !c.reached && !strings.Contains(call.Args[0], idPlaceholder) {
 				err = c.send(ctx, b, r)
+			}
+			if err != nil && b.track != "" {
+				err = fmt.Errorf("%s: %w", b.track, err)
 			}
 			r.progress(call, b.read, size)
 		case <-ctx.Done():
@@ -87,6 +87,9 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	if err == nil && b.err != nil {
 		err = fmt.Errorf("%s: %w", name, b.err)
 	}
+	if err == nil && o.Video != "" && r.Imported+r.Duplicates+r.Skipped.Sum() == 0 {
+		err = fmt.Errorf("%s has no comments of the video %.200q; --video takes a value of the field player", name, o.Video)
+	}
 	if err == nil && b.truncated {
 		call.Warnf("%s is not complete: its end is missing", name)
 	}
@@ -94,66 +97,6 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 		return errors.New("all entries were skipped")
 	}
 	return err
-}
-
-// A counter counts the bytes that are read.
-type counter struct {
-	from io.Reader
-	n    uint64
-}
-
-func (c *counter) Read(p []byte) (int, error) {
-	n, err := c.from.Read(p)
-	c.n += uint64(n)
-	return n, err
-}
-
-// readBatches sends batches until the last one, or until ctx ends.
-func readBatches(ctx context.Context, file *counter, userPrefix string, out chan<- *batch) {
-	r, err := comments.NewReader(file)
-	for last := false; !last; {
-		b := &batch{last: true, err: err}
-		if err == nil {
-			b = readBatch(r, userPrefix)
-		}
-		b.read, last = file.n, b.last
-		select {
-		case out <- b:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-func readBatch(r *comments.Reader, userPrefix string) *batch {
-	b := &batch{}
-	var encoded bytes.Buffer
-	encoder := json.NewEncoder(&encoded)
-	encoder.SetEscapeHTML(false)
-	for len(b.starts) < comments.MaxBatch && encoded.Len() < fullBatch {
-		if !r.Scan() {
-			b.last, b.truncated, b.err = true, r.Truncated, r.Err()
-			break
-		}
-		b.starts, b.lines = append(b.starts, encoded.Len()), append(b.lines, r.Line)
-		r.Comment.User = userPrefix + r.Comment.User
-		_ = encoder.Encode(&r.Comment)         // strings and numbers always encode
-		encoded.Bytes()[encoded.Len()-1] = ',' // in place of the line feed
-	}
-	b.encoded, b.skipped, b.changed = encoded.Bytes(), slices.Clone(r.Skipped), slices.Clone(r.Changed)
-	return b
-}
-
-// objects returns the comments from one index up to another, with commas between them.
-func (b *batch) objects(from, to int) []byte {
-	if from == to {
-		return nil
-	}
-	end := len(b.encoded)
-	if to < len(b.starts) {
-		end = b.starts[to]
-	}
-	return b.encoded[b.starts[from] : end-1]
 }
 
 // send imports a batch. After a temporary refusal it goes on with the comment that was refused.
@@ -182,7 +125,7 @@ func (c *client) send(ctx context.Context, b *batch, r *report) error {
 		}
 		next += int(response.Done)
 		if err := c.wait(ctx, response.Stopped); err != nil {
-			return fmt.Errorf("stopped at line %d: %w", b.lines[next], err)
+			return fmt.Errorf("stopped at %s %d: %w", b.unit, b.lines[next], err)
 		}
 	}
 }

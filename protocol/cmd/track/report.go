@@ -21,7 +21,8 @@ type report struct {
 	Changed       comments.Causes `json:"changed,omitempty"`
 	FileTruncated bool            `json:"file_cut,omitempty"`
 	MissingBefore uint64          `json:"missing_before,omitempty"`
-	Complete      bool            `json:"complete"` // the command has come to the end
+	Tracks        int             `json:"tracks,omitempty"` // that a dump was imported into
+	Complete      bool            `json:"complete"`         // the command has come to the end
 
 	place string // what Cause.First counts
 }
@@ -55,13 +56,18 @@ func (r *report) finish(c *cli.Call, failure error) error {
 func (r *report) write(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "imported %s", human.Count(r.Imported, "comment", "comments"))
+	if r.Tracks > 0 {
+		fmt.Fprintf(&b, " into %s", human.Count(uint64(r.Tracks), "track", "tracks"))
+	}
 	if r.Shadowed > 0 {
 		fmt.Fprintf(&b, ", %d of them shadowed by the filter", r.Shadowed)
 	}
 	if r.Masked > 0 {
 		fmt.Fprintf(&b, ", %d of them masked by the filter", r.Masked)
 	}
-	if r.Duplicates > 0 {
+	if r.Duplicates > 0 && r.Tracks > 1 {
+		fmt.Fprintf(&b, "; they already had %d", r.Duplicates)
+	} else if r.Duplicates > 0 {
 		fmt.Fprintf(&b, "; the track already had %d", r.Duplicates)
 	}
 	b.WriteString("\n")

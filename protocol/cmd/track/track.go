@@ -18,12 +18,17 @@ A track is a room whose policy has the key track. These commands call the server
 edge, with the token of a back end.`,
 		Commands: []*cli.Command{
 			{
-				Name: "import", Args: "TRACK FILE", Summary: "Import comments from Bilibili's XML or from JSON Lines",
+				Name: "import", Args: "TRACK FILE", Summary: "Import comments from Bilibili's XML, DPlayer or JSON Lines",
 				About: fmt.Sprintf(`
 The file may be compressed with gzip, and may have up to %d GiB; - is standard input. Faulty
 entries are repaired or skipped, and counted by cause. An import that is repeated doubles
-nothing. The token needs the verb speak.`, comments.MaxFile>>30),
+nothing. The token needs the verb speak.
+
+A dump of DPlayer's server, from mongodump or mongoexport, has many videos. Write {id} in
+TRACK to give each video its own track, or choose one video with --video.`, comments.MaxFile>>30),
 				Examples: "barrage track import video:1 comments.xml\n" +
+					"barrage track import video:1 part2.xml --offset 45m\n" +
+					"barrage track import 'video:{id}' dump/danmaku/dans.bson\n" +
 					"barrage track import video:1 comments.jsonl.gz --server http://10.0.0.5:8070 --token-file import.jwt",
 				Action: cli.Do(func() importOptions { return importOptions{Connection: defaults()} }, importFile),
 			},

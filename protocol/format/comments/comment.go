@@ -1,5 +1,5 @@
 // Package comments reads and writes files with the comments of a video: Bilibili's XML, and JSON Lines.
-// It knows nothing about rooms or rights.
+// It also reads DPlayer's JSON, and dumps of its server. It knows nothing about rooms or rights.
 package comments
 
 import (

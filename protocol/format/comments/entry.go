@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/format/textfile"
@@ -22,6 +23,7 @@ type reason struct{ name, message string }
 // Why entries are skipped.
 var (
 	malformed   = &reason{"malformed", "the entry is incomplete, or its syntax is wrong"}
+	unclosed    = &reason{"unclosed_section", "it comes after a <!-- or <![CDATA[ that is never closed; remove that, and import the file again"}
 	hugeEntry   = &reason{"huge_entry", fmt.Sprintf("the entry has more than %d KiB", MaxEntry>>10)}
 	notAComment = &reason{"not_a_comment", "it is a gift, a paid message or another event"}
 	specialMode = &reason{"special_mode", "it is an animation or a script (modes 7 to 9)"}
@@ -38,6 +40,7 @@ var (
 	badCharacters = &reason{"bad_characters", "control characters or invalid bytes are removed"}
 	unknownEntity = &reason{"unknown_entity", "an entity stays as it is written"}
 	otherMode     = &reason{"other_mode", "the mode is not supported, so the comment scrolls"}
+	numericMode   = &reason{"numeric_mode", "modes 1 and 2 scroll, as on Bilibili; for DPlayer's meaning, write top and bottom, or import its own file"}
 	badSize       = &reason{"bad_size", fmt.Sprintf("the size is brought into the range %d to %d", protocol.MinSize, protocol.MaxSize)}
 	badColor      = &reason{"bad_color", "the color is not valid, so the comment is white"}
 	badDate       = &reason{"bad_date", "the date is not valid, so the comment gets that of the import"}
@@ -50,6 +53,7 @@ type entry struct {
 	unitMS                  float64 // of position
 	mode, size, color, date string
 	user, name, id, text    string
+	video                   string // in a dump
 
 	skip    *reason
 	changes []*reason
@@ -72,10 +76,10 @@ func (e *entry) repair(text []byte) []byte {
 }
 
 // comment converts an entry, or sets skip.
-func (e *entry) comment() Comment {
+func (e *entry) comment(offset time.Duration) Comment {
 	c := Comment{Text: e.text, Mode: e.readMode(), Size: e.readSize(), Color: e.readColor(), WrittenMS: e.readDate(), User: e.readUser(), ID: e.id}
 	at, ok := number(e.position)
-	at = math.Round(at * e.unitMS)
+	at = math.Round(at*e.unitMS) + float64(offset.Milliseconds())
 	switch {
 	case e.skip != nil:
 	case !ok || at < 0 || at > float64(protocol.MaxPosition.Milliseconds()):
@@ -89,7 +93,6 @@ func (e *entry) comment() Comment {
 		if protocol.CheckDanmaku(&wire.Danmaku{Id: c.ID}) != nil {
 			c.ID = digest(c.ID)
 		}
-		c.Identify()
 	}
 	return c
 }

@@ -7,10 +7,14 @@ import (
 	"unicode/utf8"
 )
 
+// positionMember tells our JSON Lines from other JSON.
+const positionMember = `"at_ms"`
+
 // linesFormat reads JSON Lines.
 type linesFormat struct {
 	midLine   bool // the last piece did not end its line
 	truncated bool // an export has said so in its last line
+	placed    bool // a line had a position
 }
 
 // A line is a Comment, or a message of a track as the export of a room has it.
@@ -65,6 +69,7 @@ func (*linesFormat) split(data []byte, final bool) int {
 
 func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	rest := f.midLine
+	f.placed = f.placed || bytes.Contains(piece, []byte(positionMember))
 	f.midLine = piece[len(piece)-1] != '\n'
 	text := bytes.TrimSpace(bytes.TrimPrefix(piece, []byte("\ufeff"))) // files that were joined have several marks
 	switch {
@@ -94,6 +99,10 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	}
 	p := cmp.Or(l.Danmaku, &l.place)
 	e.position, e.unitMS, e.mode, e.size, e.color = string(p.AtMS), 1, string(p.Mode), string(p.Size), string(p.Color)
+	f.placed = f.placed || e.position != ""
+	if e.mode == "1" || e.mode == "2" {
+		e.change(numericMode)
+	}
 	e.date, e.id = string(cmp.Or(p.WrittenMS, l.TimeMS)), string(cmp.Or(p.ID, l.Seq))
 	e.user, e.name, e.text = string(cmp.Or(l.User, l.Sender)), string(l.Name), string(l.Text)
 	return e, true

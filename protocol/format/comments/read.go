@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 )
@@ -18,18 +19,27 @@ const (
 	sampleBytes = 4096
 	// maxExcerpt bounds Cause.Excerpt, in bytes.
 	maxExcerpt = 160
+
+	unitLine, unitEntry = "line", "entry"
 )
 
 // ErrTooLarge is the error for a file above MaxFile.
 var ErrTooLarge = fmt.Errorf("the file is larger than the limit of %d GiB; split it", MaxFile>>30)
 
-var errFormat = errors.New(`the file is neither Bilibili's XML, with <d p="…"> for each comment, nor JSON Lines, with an object in each line`)
-
-// A Reader takes the comments out of a file, in constant memory. It is used like a bufio.Scanner. A faulty
-// entry does not stop it: it is repaired or skipped, and counted. In these counts, First is a line number.
+// A Reader takes the comments out of a file, as a stream. It is used like a bufio.Scanner. A faulty
+// entry does not stop it: it is repaired or skipped, and counted. In these counts, First is as Line.
 type Reader struct {
+	// Set by NewReader.
+	Dump bool   // the file has the comments of many videos
+	Unit string // what Line counts: "line", or "entry" if the format has no lines
+
+	// The caller may set these before the first Scan.
+	Offset    time.Duration // is added to each position
+	OnlyVideo string        // in a dump, pass over the entries of other videos
+
 	Comment Comment // the one that Scan has found; valid in a track
 	Line    uint64  // on which it begins
+	Video   string  // its video's id, in a dump
 
 	Skipped Causes // entries that were left out
 	Changed Causes // comments that were taken with a change
@@ -39,8 +49,11 @@ type Reader struct {
 	source   *limited
 	pieces   *bufio.Scanner
 	format   format
+	ids      IDSet
+	section  uint64 // the line on which the last XML comment or CDATA section begins
+	entries  uint64
 	nextLine uint64
-	found    bool // the file has entries
+	foreign  bool // the end has shown that the format is unknown
 }
 
 // A format splits a file into pieces, and reads them. Every byte is in a piece.
@@ -60,22 +73,12 @@ func NewReader(file io.Reader) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	source := &limited{from: unpacked, left: MaxFile}
-	decoded, _, err := textfile.NewReader(source)
+	r := &Reader{source: &limited{from: unpacked, left: MaxFile}, Unit: unitLine, nextLine: 1}
+	content, err := r.open()
 	if err != nil {
 		return nil, err
 	}
-	text := bufio.NewReaderSize(decoded, sampleBytes)
-	sample, _ := text.Peek(sampleBytes) // textfile has read more than that, without an error
-	r := &Reader{source: source, pieces: bufio.NewScanner(text), nextLine: 1}
-	switch first := bytes.IndexAny(sample, "<{["); {
-	case len(bytes.TrimSpace(sample)) == 0, first >= 0 && sample[first] == '{':
-		r.format = &linesFormat{}
-	case first >= 0 && sample[first] == '<':
-		r.format = &xmlFormat{}
-	default:
-		return nil, errFormat
-	}
+	r.pieces = bufio.NewScanner(content)
 	r.pieces.Buffer(make([]byte, MaxEntry), MaxEntry)
 	r.pieces.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		if len(data) > 0 {
@@ -86,6 +89,36 @@ func NewReader(file io.Reader) (*Reader, error) {
 		return 0, nil, nil
 	})
 	return r, nil
+}
+
+// open chooses the format, and returns the content for it.
+func (r *Reader) open() (io.Reader, error) {
+	raw := bufio.NewReaderSize(r.source, sampleBytes)
+	switch sample, err := raw.Peek(sampleBytes); {
+	case err != nil && !errors.Is(err, io.EOF):
+		return nil, err
+	case begins(sample, archiveMagic):
+		return nil, errArchive
+	case isBSON(sample) && !bytes.Contains(sample, []byte("player\x00")):
+		return nil, errFormat
+	case isBSON(sample):
+		r.format, r.Dump, r.Unit = &bsonFormat{}, true, unitEntry
+		return raw, nil
+	}
+	decoded, _, err := textfile.NewReader(raw)
+	if err != nil {
+		return nil, err
+	}
+	text := bufio.NewReaderSize(decoded, sampleBytes)
+	sample, _ := text.Peek(sampleBytes) // textfile has read more than that, without an error
+	r.format, err = detect(sample)
+	if f, ok := r.format.(*dplayerFormat); ok {
+		r.Dump = f.dump
+		if f.list {
+			r.Unit = unitEntry
+		}
+	}
+	return text, err
 }
 
 // unpack undoes gzip, and the raw deflate in which Bilibili serves its files.
@@ -134,11 +167,21 @@ func (r *Reader) Scan() bool {
 		r.nextLine += uint64(bytes.Count(piece, []byte("\n")))
 		e, ok := r.format.read(piece)
 		if !ok {
+			if begins(piece, "<!--") || begins(piece, beginCDATA) {
+				r.section = r.Line
+			}
 			continue
 		}
-		r.found = true
+		r.entries++
+		if r.Unit == unitEntry {
+			r.Line = r.entries
+		}
+		r.Video = e.video
+		if r.OnlyVideo != "" && e.video != r.OnlyVideo && (e.video != "" || e.skip == nil) { // a damaged entry may be of any video
+			continue
+		}
 		if e.skip == nil {
-			r.Comment = e.comment()
+			r.Comment = e.comment(r.Offset)
 		}
 		if e.skip != nil {
 			r.Skipped.Add(r.causeOf(e.skip, piece))
@@ -147,13 +190,38 @@ func (r *Reader) Scan() bool {
 		for _, change := range e.changes {
 			r.Changed.Add(r.causeOf(change, piece))
 		}
+		if r.Dump {
+			r.Comment.Identify() // a database has unique ids
+		} else {
+			r.ids.Assign(&r.Comment)
+		}
 		return true
 	}
-	r.Truncated = r.source.truncated || !r.format.complete()
+	r.finish()
 	return false
 }
 
+// finish notes what only the end of the file shows.
+func (r *Reader) finish() {
+	r.Truncated = r.source.truncated || !r.format.complete()
+	r.foreign = r.Truncated && r.entries == 0
+	switch f := r.format.(type) {
+	case *xmlFormat:
+		if f.hidden > 0 {
+			r.Skipped.Add(Cause{Name: unclosed.name, Count: f.hidden, First: r.section, Message: unclosed.message})
+			r.foreign = false
+		}
+	case *linesFormat:
+		if r.entries > 0 && !f.placed {
+			r.foreign, r.Skipped = true, nil
+		}
+	}
+}
+
 func (r *Reader) causeOf(why *reason, piece []byte) Cause {
+	if _, binary := r.format.(*bsonFormat); binary {
+		piece = bsonAsJSON(piece)
+	}
 	return Cause{Name: why.name, Count: 1, First: r.Line, Message: why.message, Excerpt: Excerpt(piece)}
 }
 
@@ -168,7 +236,7 @@ func Excerpt(entry []byte) string {
 
 // Err returns why Scan has stopped, or nil at the end of the file.
 func (r *Reader) Err() error {
-	if r.pieces.Err() == nil && r.Truncated && !r.found {
+	if r.pieces.Err() == nil && r.foreign {
 		return errFormat
 	}
 	return r.pieces.Err()

@@ -69,6 +69,10 @@ func TestOneEntry(t *testing.T) {
 		{`<d p="1.5,1,25,16777215,1600000000,0,[site]ann,0">a</d>`, with(func(c *Comment) { c.User, c.ID = "imported:186a6e7732124526", "a551187881852d8f" }), "bad_user:1@1"},
 		{`<d p="1.5">a</d>`, &Comment{AtMS: 1500, Text: "a", User: "imported:unknown", ID: "cf6d9263cf71ceca"}, "missing_fields:1@1 bad_user:1@1"},
 		{`<d p="1.5,1,65280,ann">a</d>`, &Comment{AtMS: 1500, Text: "a", Color: "#00ff00", User: "ann", ID: "cf6d9263cf71ceca"}, "missing_fields:1@1"},
+		{`<d p="1.5,1,65280">a</d>`, &Comment{AtMS: 1500, Text: "a", Color: "#00ff00", User: "imported:unknown", ID: "cf6d9263cf71ceca"}, "missing_fields:1@1 bad_user:1@1"},
+		{`<d p="1.5,1,255,ann">a</d>`, &Comment{AtMS: 1500, Text: "a", Color: "#0000ff", User: "imported:unknown", ID: "cf6d9263cf71ceca"}, "missing_fields:1@1 bad_user:1@1"},
+		{`<d p="1.5,1,36,255">a</d>`, &Comment{AtMS: 1500, Text: "a", Size: 36, Color: "#0000ff", User: "imported:unknown", ID: "cf6d9263cf71ceca"}, "missing_fields:1@1 bad_user:1@1"},
+		{plain + "<![CDATA[b</d>" + plain + "<![CDATA[a]]></d>", text("a"), "malformed:1@1"},
 		{`<d p="1,7,25,0,0,0,ann,7">[0,0]</d><d p="1,8">x</d>`, nil, "special_mode:2@1"},
 		{`<d p="-1">a</d><d p="NaN">a</d><d p="172801">a</d><d>a</d>`, nil, "bad_position:4@1"},
 		{plain + `</d><d p="1"/><gift ts="1"/><sc ts="2">thanks</sc>`, nil, "no_text:2@1 not_a_comment:2@1"},
@@ -79,7 +83,7 @@ func TestOneEntry(t *testing.T) {
 		{`{"at_ms":1500.0,"text":"\u0008\r ","user":"ann","written_ms":"1600000000","id":7,"mode":null}`, text("\b\r "), ""},
 		{`{"at_ms":1500,"text":"a","user":"ann","written_ms":1600000000000,"id":"7","color":"#F00","likes":[1]}`, with(func(c *Comment) { c.Color = "#ff0000" }), "unknown_member:1@1"},
 		{`{"seq":7,"time_ms":1600000000000,"sender":"ann","text":"a","danmaku":{"at_ms":1500}}`, text("a"), ""},
-		{"{\n\n" + `{"text":"a"}` + "\n{} x\n", nil, "malformed:2@1 bad_position:1@3"},
+		{"{\n\n" + `{"at_ms":null,"text":"a"}` + "\n{} x\n", nil, "malformed:2@1 bad_position:1@3"},
 		{`{"text":"` + strings.Repeat("x", 2*MaxEntry) + "\"}\n" + `{"at_ms":1}`, nil, "huge_entry:1@1 no_text:1@2"},
 	} {
 		file := c.entry
@@ -128,7 +132,12 @@ func TestTruncatedAndForeignFiles(t *testing.T) {
 		"<html><div>404</div></html>":           "neither",
 		"[" + line + "]":                        "neither",
 		"time,text\n1,a":                        "neither",
-		"PK\x03\x04":                            "ZIP",
+		`{"time":1}`:                            "0  unsupported format",
+		`{"replayChatItemAction":{}}`:           "yt-dlp",
+		`{"comments":[{"content_offset_seconds":1}]}`: "Twitch",
+		archiveMagic:           "--archive",
+		`{"code":0,"data":[]}`: "0  <nil>",
+		"PK\x03\x04":           "ZIP",
 	} {
 		list, causes, err := readAll(strings.NewReader(file))
 		if got := fmt.Sprint(len(list), " ", causes, " ", err); !strings.Contains(got, want) {
@@ -144,6 +153,9 @@ func TestTruncatedAndForeignFiles(t *testing.T) {
 func FuzzFiles(f *testing.F) {
 	f.Add("<i>" + plain + " <b>\"a\"</b>&amp;amp;]]>\n\t&#13;</d></i>")
 	f.Add(`{"at_ms":172800000,"text":"\u0001\r\n\uffff","user":"o'neil","name":"A","mode":"top","color":"#000000","size":12}`)
+	f.Add(`{"code":0,"data":[` + row + "]}")
+	f.Add(exported)
+	f.Add(dumped(f))
 	f.Fuzz(func(t *testing.T, file string) {
 		list, _, _ := readAll(strings.NewReader(file))
 		for _, c := range list {

@@ -28,8 +28,6 @@ const (
 //
 // The text has only the entities that ArtPlayer resolves. XML cannot hold control characters, so those other than tab
 // and line feed become spaces.
-//
-// ArtPlayer does not pad a color to six digits, so it misreads those below #100000.
 func AppendXML(dst []byte, c Comment) []byte {
 	mode := xmlScroll
 	switch c.Mode {

@@ -9,13 +9,16 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/protocol"
 )
 
 const (
-	space      = " \t\r\n"
-	endComment = "</d>"
-	beginCDATA = "<![CDATA["
-	endCDATA   = "]]>"
+	space        = " \t\r\n"
+	beginComment = "<d p="
+	endComment   = "</d>"
+	beginCDATA   = "<![CDATA["
+	endCDATA     = "]]>"
 	// xmlFields is the number of fields of the attribute p that are used. Newer files have more.
 	xmlFields = 8
 )
@@ -25,6 +28,7 @@ const (
 type xmlFormat struct {
 	until  string // inside an XML comment or a CDATA section: what ends it
 	inside bool   // the last piece was a part of one
+	hidden uint64 // elements <d> in it so far
 	closed bool   // </i> has followed the last entry
 }
 
@@ -34,10 +38,11 @@ func (x *xmlFormat) split(data []byte, final bool) int {
 	x.inside = x.until != ""
 	if x.inside {
 		if at := bytes.Index(data, []byte(x.until)); at >= 0 {
-			at, x.until = at+len(x.until), ""
+			at, x.until, x.hidden = at+len(x.until), "", 0
 			return at
 		}
-		if n := len(data) - len(x.until); n > 0 || !final {
+		x.hidden += uint64(bytes.Count(data, []byte(beginComment)))
+		if n := len(data) - (len(beginComment) - 1); n > 0 || !final { // the rest may begin an element, or the end
 			return max(n, 0)
 		}
 		return len(data)
@@ -53,7 +58,7 @@ func (x *xmlFormat) split(data []byte, final bool) int {
 	case begins(data, "<!ENTITY"): // its value may look like comments
 		n = readTag(data, nil)
 	case isElement(data, "d"):
-		n = elementLength(data)
+		n = elementLength(data, final)
 	default:
 		n = 1 + bytes.IndexByte(data[1:], '<')
 	}
@@ -71,8 +76,9 @@ func isElement(data []byte, name string) bool {
 }
 
 // elementLength returns where an element <d> ends, or 0. One that is not closed ends where the next one begins.
-func elementLength(data []byte) int {
-	tag := 0 // length of the opening tag; -1: it does not end
+func elementLength(data []byte, final bool) int {
+	tag := 0          // length of the opening tag; -1: it does not end
+	unclosed := false // a CDATA section does not end
 	for at := 1; ; at++ {
 		next := bytes.IndexByte(data[at:], '<')
 		if next < 0 {
@@ -82,13 +88,14 @@ func elementLength(data []byte) int {
 		switch {
 		case begins(data[at:], endComment):
 			return at + len(endComment)
-		case begins(data[at:], beginCDATA):
-			next = bytes.Index(data[at:], []byte(endCDATA))
+		case begins(data[at:], beginCDATA) && !unclosed:
+			next = cdataLength(data[at:], final)
 			if next < 0 {
 				return 0
 			}
+			unclosed = next == 0
 			at += next
-		case begins(data[at:], "<d p="):
+		case begins(data[at:], beginComment):
 			return at
 		default:
 			if tag == 0 {
@@ -99,6 +106,26 @@ func elementLength(data []byte) int {
 			}
 		}
 	}
+}
+
+// cdataLength returns where the CDATA section at the start of data ends, 0 if it is not closed, or -1 if it needs more
+// data. The end of a later element's section does not close it.
+func cdataLength(data []byte, final bool) int {
+	later := false
+	for at := len(beginCDATA); at < len(data); at++ {
+		switch {
+		case begins(data[at:], endCDATA):
+			return at
+		case begins(data[at:], beginComment):
+			later = true
+		case begins(data[at:], beginCDATA) && later:
+			return 0
+		}
+	}
+	if final {
+		return 0
+	}
+	return -1
 }
 
 // readTag returns the length of the tag at the start of data, or 0 if it does not end. It reports each
@@ -162,7 +189,7 @@ func readElement(element []byte) (e entry) {
 		return entry{skip: hugeEntry}
 	case n > 0 && element[n-2] == '/':
 		return entry{skip: noText}
-	case n == 0 || !closed:
+	case n == 0 || !closed, bytes.LastIndex(text, []byte(beginCDATA)) > bytes.LastIndex(text, []byte(endCDATA)):
 		return entry{skip: malformed}
 	}
 	var f [xmlFields]string
@@ -170,8 +197,11 @@ func readElement(element []byte) (e entry) {
 	for i := range min(len(fields), xmlFields) {
 		f[i] = strings.TrimSpace(fields[i])
 	}
-	if size, _ := number(f[2]); len(fields) == 4 && size > 255 { // dandanplay writes position, mode, color and user
+	if third, _ := number(f[2]); len(fields) == 4 && third > 255 { // dandanplay writes position, mode, color and user
 		f[2], f[3], f[6] = "", f[2], f[3]
+	} else if len(fields) <= 4 && isColorField(f[2], f[3]) {
+		// Release 0.3.0 stored these without their user. With it, a repeated import would double them.
+		f[2], f[3] = "", f[2]
 	}
 	if len(fields) < xmlFields {
 		e.change(fewFields)
@@ -182,6 +212,18 @@ func readElement(element []byte) (e entry) {
 	}
 	e.text = unescape(text, &e)
 	return e
+}
+
+// isColorField reports whether the third field of a short attribute p is a color and not a size.
+func isColorField(third, fourth string) bool {
+	n, ok := number(third)
+	if n >= protocol.MinSize && n < 2*protocol.MaxSize {
+		return false
+	}
+	next := entry{color: fourth}
+	next.readColor()
+	noOtherColor := fourth == "" || len(next.changes) > 0
+	return n >= 2*protocol.MaxSize || noOtherColor && (ok && n <= 0 || strings.HasPrefix(third, "#"))
 }
 
 var (

@@ -1,0 +1,118 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/edge-node/rooms"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/format/comments"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// A track recognises a repeated comment by its id. This file finds the id that a comment had in an earlier import.
+
+// resolveSharedIDs handles sources that give one id to several texts. comments.IDSet leaves the id to the first text at each
+// position. The track may have another text under it, because the first was blocked, or an earlier file had another order.
+func (a *API) resolveSharedIDs(ctx context.Context, room string, list []comments.Comment) *protocol.Error {
+	keys, lastText, shared := make([]rooms.CommentKey, len(list)), map[string]string{}, map[string]bool{}
+	for i, c := range list {
+		id := c.BaseID()
+		if text, ok := lastText[id]; ok && text != c.Text || id != c.ID {
+			shared[id] = true
+		}
+		keys[i], lastText[id] = rooms.CommentKey{AtMS: c.AtMS, User: c.User, ID: id}, c.Text
+	}
+	if len(shared) == 0 {
+		return nil
+	}
+	seqs, err := a.backend.FindComments(ctx, room, slices.DeleteFunc(slices.Clone(keys), func(k rooms.CommentKey) bool { return !shared[k.ID] }))
+	if err != nil {
+		return err
+	}
+	texts, err := a.backend.CommentTexts(ctx, room, slices.Collect(maps.Values(seqs)))
+	if err != nil {
+		return err
+	}
+	for i, key := range keys {
+		switch c, stored := &list[i], texts[seqs[key]]; {
+		case stored.Text == c.Text:
+			c.ID = key.ID
+		case stored.Original:
+			c.ID = c.VariantID()
+		}
+	}
+	return nil
+}
+
+// copyIDPrefix and its seq are the id of a live message's copy. Release 0.3.0 used epochID, which a restore changes.
+const copyIDPrefix = "live."
+
+func epochID(epoch, copyID string) string {
+	return fmt.Sprint(epoch, "-", strings.TrimPrefix(copyID, copyIDPrefix))
+}
+
+// maxCopyEpochs bounds the epochs that are tried. Each restore between two copies by release 0.3.0 has added one.
+const maxCopyEpochs = 8
+
+// resolveCopyIDs gives each copy the id with an epoch, if the track has it under one.
+func (a *API) resolveCopyIDs(ctx context.Context, c *liveCopy, list []comments.Comment) *protocol.Error {
+	if len(list) == 0 {
+		return nil
+	}
+	if c.epochs == nil { // the whole track, because all comments of one page may be retracted
+		if err := a.findEpochs(ctx, c, 0, 0); err != nil {
+			return err
+		}
+	}
+	from := list[0].AtMS
+	if err := a.findEpochs(ctx, c, from, max(from, list[len(list)-1].AtMS)+1); err != nil {
+		return err
+	}
+	ids := make([]string, len(list))
+	for _, epoch := range c.epochs {
+		keys := make([]rooms.CommentKey, len(list))
+		for i, m := range list {
+			keys[i] = rooms.CommentKey{AtMS: m.AtMS, User: m.User, ID: epochID(epoch, m.ID)}
+		}
+		seqs, err := a.backend.FindComments(ctx, c.Room, keys)
+		if err != nil {
+			return err
+		}
+		for i, key := range keys {
+			if seqs[key] != 0 {
+				ids[i] = key.ID
+			}
+		}
+	}
+	for i, id := range ids {
+		if id != "" {
+			list[i].ID = id
+		} else if !a.backend.HasStableCopyIDs() {
+			list[i].ID = epochID(c.epoch, list[i].ID)
+		}
+	}
+	return nil
+}
+
+// findEpochs adds the epochs in the ids of earlier copies to c.epochs, from a sample of a range of the track.
+func (a *API) findEpochs(ctx context.Context, c *liveCopy, fromMS, toMS uint32) *protocol.Error {
+	page, err := a.backend.ReadTrack(ctx, &rpc.TrackRequest{Room: c.Room, FromMs: fromMS, ToMs: toMS, Max: comments.MaxBatch})
+	if err != nil {
+		return err
+	}
+	if c.epochs == nil {
+		c.epochs = []string{c.epoch}
+	}
+	for _, m := range page.GetComments() {
+		d := m.GetDanmaku()
+		epoch, _, ok := strings.Cut(d.GetId(), "-")
+		if ok && d.GetWrittenMs()-int64(d.GetAtMs()) == int64(c.ZeroMS) && !slices.Contains(c.epochs, epoch) && len(c.epochs) < maxCopyEpochs {
+			c.epochs = append(c.epochs, epoch)
+		}
+	}
+	return nil
+}

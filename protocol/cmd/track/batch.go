@@ -1,0 +1,157 @@
+package track
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/format/comments"
+	"github.com/barrage-im/barrage/protocol/ops"
+)
+
+// fullBatch is the size at which a batch gets no further comment, in bytes. With its last one it stays below
+// the API's 1 MiB.
+const fullBatch = 960 << 10
+
+// maxPending bounds the batches that are not full yet, in bytes. A dump is in the order of writing, so its videos are mixed.
+const maxPending = 32 << 20
+
+// A batch is the next comments of a file, and what the reader knew after them.
+type batch struct {
+	track   string   // empty: the one on the command line
+	encoded []byte   // JSON objects, each with a comma after it
+	starts  []int    // of each comment in encoded
+	lines   []uint64 // of each comment in the file
+
+	unit             string // what lines counts
+	read             uint64 // bytes of the file
+	skipped, changed comments.Causes
+	last, truncated  bool
+	err              error // why the rest of the file cannot be read
+}
+
+// A counter counts the bytes that are read.
+type counter struct {
+	from io.Reader
+	n    uint64
+}
+
+func (c *counter) Read(p []byte) (int, error) {
+	n, err := c.from.Read(p)
+	c.n += uint64(n)
+	return n, err
+}
+
+// readBatches sends batches until the last one, or until ctx ends.
+func (o *importOptions) readBatches(ctx context.Context, file *counter, track string, out chan<- *batch) {
+	send := func(b *batch) bool {
+		b.read = file.n
+		select {
+		case out <- b:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+	r, err := o.newReader(file, track)
+	if err != nil {
+		send(&batch{last: true, err: err})
+		return
+	}
+	o.fillBatches(r, track, func(b *batch) bool {
+		b.unit, b.skipped, b.changed = r.Unit, slices.Clone(r.Skipped), slices.Clone(r.Changed)
+		return send(b)
+	})
+}
+
+// newReader opens a file, and checks that the arguments fit its format.
+func (o *importOptions) newReader(file io.Reader, track string) (*comments.Reader, error) {
+	r, err := comments.NewReader(file)
+	switch byVideo := o.Video != "" || strings.Contains(track, idPlaceholder); {
+	case err != nil:
+		return nil, err
+	case r.Dump && !byVideo:
+		return nil, ops.Usagef("a dump can have many videos; name the tracks like 'video:%s', or choose one video with --video", idPlaceholder)
+	case !r.Dump && byVideo:
+		return nil, ops.Usagef("%s and --video need a dump of DPlayer's server, but this file has no ids of videos; name one track", idPlaceholder)
+	}
+	r.Offset, r.OnlyVideo = o.Offset, o.Video
+	return r, nil
+}
+
+// fillBatches groups a file's comments by track, in the file's order. It stops if send returns false.
+func (o *importOptions) fillBatches(r *comments.Reader, pattern string, send func(*batch) bool) {
+	pending, size := map[string]*batch{}, 0
+	flush := func(tracks ...string) bool {
+		for _, track := range tracks {
+			b := pending[track]
+			delete(pending, track)
+			size -= len(b.encoded)
+			if !send(b) {
+				return false
+			}
+		}
+		return true
+	}
+	var encoded bytes.Buffer
+	encoder := json.NewEncoder(&encoded)
+	encoder.SetEscapeHTML(false)
+	for r.Scan() {
+		track, err := trackOf(pattern, r.Video)
+		if err != nil {
+			r.Skipped.Add(comments.Cause{Name: "bad_video", Count: 1, First: r.Line, Message: err.Error()})
+			continue
+		}
+		b := pending[track]
+		if b == nil {
+			b = &batch{track: track}
+			pending[track] = b
+		}
+		r.Comment.User = o.UserPrefix + r.Comment.User
+		encoded.Reset()
+		_ = encoder.Encode(&r.Comment)         // strings and numbers always encode
+		encoded.Bytes()[encoded.Len()-1] = ',' // in place of the line feed
+		b.starts, b.lines = append(b.starts, len(b.encoded)), append(b.lines, r.Line)
+		b.encoded = append(b.encoded, encoded.Bytes()...)
+		size += encoded.Len()
+		if (len(b.starts) == comments.MaxBatch || len(b.encoded) >= fullBatch) && !flush(track) {
+			return
+		}
+		if size >= maxPending && !flush(slices.Sorted(maps.Keys(pending))...) {
+			return
+		}
+	}
+	if flush(slices.Sorted(maps.Keys(pending))...) {
+		send(&batch{last: true, truncated: r.Truncated, err: r.Err()})
+	}
+}
+
+// trackOf returns the track for a video, or "" if the pattern names only one.
+func trackOf(pattern, video string) (string, error) {
+	if !strings.Contains(pattern, idPlaceholder) {
+		return "", nil
+	}
+	track, err := protocol.CanonicalRoom(protocol.Canonical(strings.ReplaceAll(pattern, idPlaceholder, video)))
+	if err != nil || video == "" {
+		return "", fmt.Errorf("the video's id %.200q gives no valid name of a room; import that video with --video", video)
+	}
+	return track, nil
+}
+
+// objects returns the comments from one index up to another, with commas between them.
+func (b *batch) objects(from, to int) []byte {
+	if from == to {
+		return nil
+	}
+	end := len(b.encoded)
+	if to < len(b.starts) {
+		end = b.starts[to]
+	}
+	return b.encoded[b.starts[from] : end-1]
+}

@@ -1,0 +1,71 @@
+package comments
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"go.mongodb.org/mongo-driver/v2/bson"
+)
+
+const (
+	// A BSON document begins with its length. In a dump, its first element is the ObjectId _id.
+	bsonLengthLen = 4
+	bsonID        = "\x07_id\x00"
+	// archiveMagic begins a file from mongodump --archive.
+	archiveMagic = "\x6d\xe2\x99\x81"
+)
+
+// bsonFormat reads the file that mongodump writes for the collection of DPlayer's server: one document after the other.
+type bsonFormat struct {
+	midway bool // the last piece did not reach the end of its document
+	rest   bool // it continued such a document
+}
+
+func isBSON(data []byte) bool {
+	return len(data) > bsonLengthLen && begins(data[bsonLengthLen:], bsonID)
+}
+
+func (f *bsonFormat) complete() bool { return !f.midway }
+
+// split follows a document's length if the document is valid. Otherwise it looks for the next _id.
+func (f *bsonFormat) split(data []byte, final bool) int {
+	f.rest = f.midway
+	if len(data) > bsonLengthLen {
+		n := int64(binary.LittleEndian.Uint32(data))
+		if n > int64(len(data)) && n <= MaxEntry && !final {
+			return 0
+		}
+		if n <= int64(len(data)) && bsonAsJSON(data[:n]) != nil {
+			f.midway, f.rest = false, false
+			return int(n)
+		}
+		if next := bytes.Index(data[bsonLengthLen+1:], []byte(bsonID)); next >= 0 {
+			f.midway = false
+			return next + 1
+		}
+	}
+	if !final {
+		return 0
+	}
+	f.midway = true
+	return len(data)
+}
+
+func (f *bsonFormat) read(piece []byte) (entry, bool) {
+	if e, ok := decodeDocument(bsonAsJSON(piece)); ok {
+		return e, true
+	}
+	return entry{skip: malformed}, !f.rest
+}
+
+// bsonAsJSON returns a document as mongoexport would write it, or nil if it is damaged.
+func bsonAsJSON(document []byte) []byte {
+	if len(document) <= bsonLengthLen {
+		return nil
+	}
+	text, err := bson.MarshalExtJSON(bson.Raw(document), false, false)
+	if err != nil {
+		return nil
+	}
+	return text
+}

@@ -1,0 +1,66 @@
+package comments
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"regexp"
+)
+
+var (
+	errFormat = errors.New(`unsupported format: the file is neither Bilibili's XML, DPlayer's JSON, a dump of DPlayer's server, ` +
+		`nor JSON Lines with at_ms and text in each line`)
+	errArchive = errors.New("unsupported format: the file is from mongodump --archive; run mongodump without that flag, and import dans.bson")
+)
+
+// foreignFormats are recognised only to name them in the error.
+var foreignFormats = []struct{ mark, name string }{
+	{`"replayChatItemAction"`, "YouTube's chat from yt-dlp"},
+	{`"content_offset_seconds"`, "Twitch's chat"},
+	{`"vposMs"`, "niconico's JSON"},
+	{` vpos="`, "niconico's XML"},
+	{"[Script Info]", "ASS subtitles"},
+}
+
+var (
+	// dplayerResponse matches a response up to the first character in its list.
+	dplayerResponse = regexp.MustCompile(`^\s*\{[^\[{]*"(?:data|danmaku|danmuku)"\s*:\s*\[\s*[\[\]{]`)
+	// dplayerList matches such a list without the response around it.
+	dplayerList = regexp.MustCompile(`^\s*\[\s*[\[\]{]`)
+)
+
+// detect chooses the format of a text by its beginning.
+func detect(sample []byte) (format, error) {
+	has := func(text string) bool { return bytes.Contains(sample, []byte(text)) }
+	var first byte
+	if at := bytes.IndexAny(sample, "<{["); at >= 0 {
+		first = sample[at]
+	}
+	switch {
+	case len(bytes.TrimSpace(sample)) == 0, first == '{' && has(positionMember):
+		return &linesFormat{}, nil
+	case first == '<' && has(beginComment):
+		return &xmlFormat{}, nil
+	}
+	for _, f := range foreignFormats {
+		if has(f.mark) {
+			return nil, fmt.Errorf("unsupported format: the file has %s; convert it to JSON Lines with at_ms and text in each line", f.name)
+		}
+	}
+	header := dplayerResponse.Find(sample)
+	response := header != nil
+	if !response {
+		header = dplayerList.Find(sample)
+	}
+	switch {
+	case first == '<':
+		return &xmlFormat{}, nil
+	case header != nil && header[len(header)-1] != '{':
+		return &dplayerFormat{header: len(header) - 1, list: true, rows: true}, nil
+	case has(`"time"`) && has(`"text"`) && (has(`"player"`) || has(`"author"`) && has(`"type"`)):
+		return &dplayerFormat{header: max(len(header)-1, 0), list: header != nil, dump: !response && has(`"player"`)}, nil
+	case first == '{':
+		return &linesFormat{}, nil
+	}
+	return nil, errFormat
+}

@@ -1,0 +1,171 @@
+package comments
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"html"
+	"io"
+	"regexp"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/barrage-im/barrage/protocol"
+)
+
+// dplayerFormat reads the responses of DPlayer's server (DPlayer-node), and what mongoexport makes of its database.
+// Either may be one long line. After a damaged entry, it continues where the next one seems to begin.
+type dplayerFormat struct {
+	header int  // bytes before the first entry that are not split off yet
+	list   bool // the entries are in an array
+	rows   bool // they are [time, type, color, author, text], not objects
+	dump   bool // they belong to many videos
+
+	closed  bool // the array has ended
+	damaged bool // the last entry could not be decoded
+	midway  bool // its end is not found yet
+
+	last    entry // of the last piece
+	isEntry bool
+}
+
+var (
+	rowStart      = regexp.MustCompile(`\[\s*"?-?[\d.]+"?\s*,`)
+	documentStart = regexp.MustCompile(`\{\s*"[^$]`)
+)
+
+func (f *dplayerFormat) complete() bool { return f.closed || !f.list && !f.damaged }
+
+func (f *dplayerFormat) read([]byte) (entry, bool) { return f.last, f.isEntry }
+
+func (f *dplayerFormat) split(data []byte, final bool) int {
+	f.isEntry = false
+	if n := min(f.header, len(data)); n > 0 {
+		f.header -= n
+		return n
+	}
+	if n := len(data) - len(bytes.TrimLeft(data, space+",\ufeff")); n > 0 {
+		return n
+	}
+	if data[0] == ']' {
+		f.closed = true
+		return 1
+	}
+	var value json.RawMessage
+	err := json.NewDecoder(bytes.NewReader(data)).Decode(&value)
+	if errors.Is(err, io.ErrUnexpectedEOF) && !final {
+		return 0
+	}
+	decode, start := decodeDocument, documentStart
+	if f.rows {
+		decode, start = decodeRow, rowStart
+	}
+	if f.last, f.isEntry = decode(value); f.isEntry {
+		f.closed, f.damaged, f.midway = false, false, false
+		return len(value)
+	}
+	n, next := len(data), start.FindIndex(data[1:])
+	if next != nil {
+		n = 1 + next[0]
+	} else if !final {
+		return 0
+	}
+	f.last, f.isEntry = entry{skip: malformed}, !f.closed && !f.midway // a response may have more members after its list
+	if n >= MaxEntry {
+		f.last.skip = hugeEntry
+	}
+	f.damaged, f.midway = true, next == nil
+	return n
+}
+
+// A document is a comment in the server's database. Its IP address and referrer are not read.
+type document struct {
+	ID                                            mongoValue `json:"_id"`
+	Player, Author, Time, Text, Color, Type, Date mongoValue
+}
+
+// A mongoValue is a scalar that may be wrapped: in MongoDB's Extended JSON, such as {"$numberInt":"1"}, or in an array.
+type mongoValue string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (v *mongoValue) UnmarshalJSON(value []byte) error {
+	const maxWrapped = 1024 // bytes; bounds the recursion
+	var list []mongoValue
+	var object map[string]mongoValue
+	switch {
+	case len(value) > maxWrapped:
+	case value[0] == '[' && json.Unmarshal(value, &list) == nil && len(list) == 1:
+		*v = list[0]
+		return nil
+	case value[0] == '{' && json.Unmarshal(value, &object) == nil && len(object) == 1:
+		for _, inner := range object {
+			*v = inner
+		}
+		return nil
+	}
+	return (*scalar)(v).UnmarshalJSON(value)
+}
+
+// decodeJSON repairs invalid bytes first, because package json would replace them silently.
+func (e *entry) decodeJSON(value []byte, into any) bool {
+	if !utf8.Valid(value) {
+		value = e.repair(value)
+	}
+	return json.Unmarshal(value, into) == nil
+}
+
+func decodeRow(value []byte) (e entry, ok bool) {
+	var row []mongoValue
+	if !e.decodeJSON(value, &row) || len(row) < 5 {
+		return e, false
+	}
+	e.setDPlayer(&document{Time: row[0], Type: row[1], Color: row[2], Author: row[3], Text: row[4]}, true)
+	return e, true
+}
+
+func decodeDocument(value []byte) (e entry, ok bool) {
+	var d document
+	if !e.decodeJSON(value, &d) {
+		return e, false
+	}
+	// The old server stored types as names, and escaped texts before it stored them. The current one does neither.
+	_, numeric := number(string(d.Type))
+	e.setDPlayer(&d, d.Type != "" && !numeric)
+	const objectIDLen = 24
+	if e.date == "" && len(e.id) == objectIDLen { // an ObjectId begins with the time of its creation
+		seconds, _ := strconv.ParseUint(e.id[:8], 16, 32) // 0 is no date
+		e.date = strconv.FormatUint(seconds, 10)
+	}
+	return e, true
+}
+
+// setDPlayer fills an entry. escaped says whether the strings are HTML.
+func (e *entry) setDPlayer(d *document, escaped bool) {
+	e.position, e.unitMS, e.date, e.id = string(d.Time), 1000, string(d.Date), string(d.ID)
+	e.video, e.user, e.text = string(d.Player), string(d.Author), string(d.Text)
+	if escaped {
+		e.video, e.user, e.text = html.UnescapeString(e.video), html.UnescapeString(e.user), html.UnescapeString(e.text)
+	}
+	e.name = e.user
+	if color := plainNumber(d.Color); color != "0" { // DPlayer draws 0 in white
+		e.color = color
+	}
+	switch cmp.Or(plainNumber(d.Type), "0") {
+	case "0", "right":
+	case "1", "top":
+		e.mode = protocol.ModeTop
+	case "2", "bottom":
+		e.mode = protocol.ModeBottom
+	default:
+		e.change(otherMode)
+	}
+}
+
+// plainNumber turns 1.0 and 1E+00 into 1, and leaves other text as it is. MongoDB may store any number as a double.
+func plainNumber(v mongoValue) string {
+	if n, ok := number(string(v)); ok {
+		return strconv.FormatFloat(n, 'f', -1, 64)
+	}
+	return string(v)
+}
