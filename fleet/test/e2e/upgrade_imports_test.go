@@ -21,7 +21,9 @@ func TestUpgradeRecognisesEarlierImports(t *testing.T) {
 	c, api := releases[2].startCluster(t, rig.ClusterOptions{Shards: 1, NoEdges: true}), rig.FreeAddress(t)
 	c.AddEdge(t, "--listen-api", api)
 	rig.Launch(t, c.Edges...)
-	o, granted := c.CLI(t, 0), serviceToken(t, c)
+	o := c.CLI(t, 0)
+	o.Program = c.Program
+	granted := strings.Fields(o.RunLocal(t, "token", "sign", "--key", c.KeyFile, "--user", "site", "--room", "*=moderator,speak,manage"))[0]
 	o.AwaitLevel(t, rpc.LevelTracks)
 	o.Run(t, "room", "policy", "set", file(t, "policies.yaml", `policies: [{pattern: "video:*", track: "on"}]`))
 	post := func(path, body string) {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/format/comments"
@@ -21,6 +22,12 @@ const fullBatch = 960 << 10
 
 // maxPending bounds the batches that are not full yet, in bytes. A dump is in the order of writing, so its videos are mixed.
 const maxPending = 32 << 20
+
+// An importPlan has the arguments that decide how a file becomes batches.
+type importPlan struct {
+	track, video, userPrefix string
+	offset                   time.Duration
+}
 
 // A batch is the next comments of a file, and what the reader knew after them.
 type batch struct {
@@ -49,7 +56,7 @@ func (c *counter) Read(p []byte) (int, error) {
 }
 
 // readBatches sends batches until the last one, or until ctx ends.
-func (o *importOptions) readBatches(ctx context.Context, file *counter, track string, out chan<- *batch) {
+func (p *importPlan) readBatches(ctx context.Context, file *counter, out chan<- *batch) {
 	send := func(b *batch) bool {
 		b.read = file.n
 		select {
@@ -59,21 +66,21 @@ func (o *importOptions) readBatches(ctx context.Context, file *counter, track st
 			return false
 		}
 	}
-	r, err := o.newReader(file, track)
+	r, err := p.newReader(file)
 	if err != nil {
 		send(&batch{last: true, err: err})
 		return
 	}
-	o.fillBatches(r, track, func(b *batch) bool {
+	p.fillBatches(r, func(b *batch) bool {
 		b.unit, b.skipped, b.changed = r.Unit, slices.Clone(r.Skipped), slices.Clone(r.Changed)
 		return send(b)
 	})
 }
 
 // newReader opens a file, and checks that the arguments fit its format.
-func (o *importOptions) newReader(file io.Reader, track string) (*comments.Reader, error) {
+func (p *importPlan) newReader(file io.Reader) (*comments.Reader, error) {
 	r, err := comments.NewReader(file)
-	switch byVideo := o.Video != "" || strings.Contains(track, idPlaceholder); {
+	switch byVideo := p.video != "" || strings.Contains(p.track, idPlaceholder); {
 	case err != nil:
 		return nil, err
 	case r.Dump && !byVideo:
@@ -81,12 +88,12 @@ func (o *importOptions) newReader(file io.Reader, track string) (*comments.Reade
 	case !r.Dump && byVideo:
 		return nil, ops.Usagef("%s and --video need a dump of DPlayer's server, but this file has no ids of videos; name one track", idPlaceholder)
 	}
-	r.Offset, r.OnlyVideo = o.Offset, o.Video
+	r.Offset, r.OnlyVideo = p.offset, p.video
 	return r, nil
 }
 
 // fillBatches groups a file's comments by track, in the file's order. It stops if send returns false.
-func (o *importOptions) fillBatches(r *comments.Reader, pattern string, send func(*batch) bool) {
+func (p *importPlan) fillBatches(r *comments.Reader, send func(*batch) bool) {
 	pending, size := map[string]*batch{}, 0
 	flush := func(tracks ...string) bool {
 		for _, track := range tracks {
@@ -103,7 +110,7 @@ func (o *importOptions) fillBatches(r *comments.Reader, pattern string, send fun
 	encoder := json.NewEncoder(&encoded)
 	encoder.SetEscapeHTML(false)
 	for r.Scan() {
-		track, err := trackOf(pattern, r.Video)
+		track, err := trackOf(p.track, r.Video)
 		if err != nil {
 			r.Skipped.Add(comments.Cause{Name: "bad_video", Count: 1, First: r.Line, Message: err.Error()})
 			continue
@@ -113,7 +120,7 @@ func (o *importOptions) fillBatches(r *comments.Reader, pattern string, send fun
 			b = &batch{track: track}
 			pending[track] = b
 		}
-		r.Comment.User = o.UserPrefix + r.Comment.User
+		r.Comment.User = p.userPrefix + r.Comment.User
 		encoded.Reset()
 		_ = encoder.Encode(&r.Comment)         // strings and numbers always encode
 		encoded.Bytes()[encoded.Len()-1] = ',' // in place of the line feed

@@ -1,6 +1,7 @@
 package track
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,17 +22,18 @@ const idPlaceholder = "{id}"
 type importOptions struct {
 	Connection `yaml:",inline"`
 
-	UserPrefix string        `yaml:"user_prefix" value:"TEXT" help:"put this before each user id, so that the file's users stay apart from yours; use the same one when you repeat an import"`
-	Offset     time.Duration `yaml:"offset" help:"add this to each position, such as 45m or -1.5s; use the same one when you repeat an import"`
-	Video      string        `yaml:"video" value:"ID" help:"from a dump of DPlayer's server, import only the video with this danmaku.id"`
+	UserPrefix string `yaml:"user_prefix" value:"TEXT" help:"put this before each user id, so that the file's users stay apart from yours; use the same one when you repeat an import"`
+	Offset     string `yaml:"offset" value:"DURATION" help:"add this to each position, such as 45m or -1.5s; use the same one when you repeat an import"`
+	Video      string `yaml:"video" value:"ID" help:"from a dump of DPlayer's server, import only the video with this danmaku.id"`
 }
 
 func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	if err := protocol.CheckUser(o.UserPrefix + "x"); err != nil {
 		return ops.Usagef("--user-prefix %.80q: use the beginning of a user id, such as bilibili:", o.UserPrefix)
 	}
-	if o.Offset.Abs() > protocol.MaxPosition {
-		return ops.Usagef("--offset must be within %.0f hours, the length of the longest video", protocol.MaxPosition.Hours())
+	offset, err := time.ParseDuration(cmp.Or(o.Offset, "0")) // flags of that type cannot be negative
+	if err != nil || offset.Abs() > protocol.MaxPosition {
+		return ops.Usagef("--offset %.40q: use a duration such as 45m or -1.5s, of at most %.0f hours", o.Offset, protocol.MaxPosition.Hours())
 	}
 	c, err := o.connect(call, strings.ReplaceAll(call.Args[0], idPlaceholder, "id"))
 	if err != nil {
@@ -61,7 +63,8 @@ func importFile(ctx context.Context, call *cli.Call, o *importOptions) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch)
-	go o.readBatches(ctx, &counter{from: file}, call.Args[0], batches)
+	plan := &importPlan{track: call.Args[0], video: o.Video, userPrefix: o.UserPrefix, offset: offset}
+	go plan.readBatches(ctx, &counter{from: file}, batches)
 	r, b, tracks := &report{}, &batch{}, map[string]bool{}
 	for !b.last && err == nil {
 		select {

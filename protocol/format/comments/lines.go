@@ -99,7 +99,7 @@ func (f *linesFormat) read(piece []byte) (e entry, ok bool) {
 	}
 	p := cmp.Or(l.Danmaku, &l.place)
 	e.position, e.unitMS, e.mode, e.size, e.color = string(p.AtMS), 1, string(p.Mode), string(p.Size), string(p.Color)
-	f.placed = f.placed || e.position != ""
+	f.placed = f.placed || e.position != "" // the member's name may have another case
 	if e.mode == "1" || e.mode == "2" {
 		e.change(numericMode)
 	}
