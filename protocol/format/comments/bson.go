@@ -63,6 +63,7 @@ func bsonAsJSON(document []byte) []byte {
 	if len(document) <= bsonLengthLen {
 		return nil
 	}
+	defer func() { _ = recover() }() // package bson panics on some invalid lengths
 	text, err := bson.MarshalExtJSON(bson.Raw(document), false, false)
 	if err != nil {
 		return nil

@@ -77,3 +77,15 @@ func TestVariantIDsAreStable(t *testing.T) {
 		t.Errorf("got %+v", list)
 	}
 }
+
+func TestDamagedBSONLosesOneDocument(t *testing.T) {
+	document := dumped(t)
+	for at := range len(document) {
+		for _, b := range []string{"\x00", "\x05", "\x7f", "\xff"} {
+			list, causes, err := readAll(strings.NewReader(document + document[:at] + b + document[at+1:] + document))
+			if err != nil || len(list) < 2 || len(list) == 2 && causes == "" {
+				t.Errorf("%q at byte %d: %d comments, %q, %v", b, at, len(list), causes, err)
+			}
+		}
+	}
+}
