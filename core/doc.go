@@ -49,6 +49,7 @@
 //	directory the leaders and replicas of the shards that this node does not have
 //	task      recurring work: the cluster's level, clocks, edges' leases, copies of tables, comparing replicas
 //	health    whether this node can serve edges
+//	tracks    reads of tracks: their turns at the store, and their indexes in memory
 //	tracing   the spans of traced messages
 //	networks  what edges have learned for their adaptive heartbeats
 //	activity  live figures for the console: the edges' reports, and the busiest rooms

@@ -35,7 +35,7 @@ const (
 
 // SettingNames lists the fields of Settings that can be set and cleared.
 func SettingNames() []string {
-	return []string{"writers", "tags", "slow_mode_ms", "pinned", "data", "raid", "moderators", "words", "spam"}
+	return []string{"writers", "tags", "slow_mode_ms", "pinned", "data", "raid", "moderators", "words", "spam", "duration_ms"}
 }
 
 // ChangedSettings returns the names of the fields that a command sets or clears, in the order of
@@ -71,6 +71,8 @@ func CheckConfigure(c *wire.Configure) error {
 		return Errorf(BadArgument, "writers %.40q: use everybody, tags or moderators", s.GetWriters())
 	case int64(s.GetSlowModeMs()) > MaxSlowMode.Milliseconds():
 		return Errorf(BadArgument, "slow_mode_ms must be at most %d (a day)", MaxSlowMode.Milliseconds())
+	case int64(s.GetDurationMs()) > MaxPosition.Milliseconds():
+		return Errorf(BadArgument, "duration_ms must be at most %d (%.0f hours)", MaxPosition.Milliseconds(), MaxPosition.Hours())
 	case s.GetPinned() != nil && (s.GetPinned().GetSeq() == 0 || s.GetPinned().GetSeq() > MaxSeq):
 		return Errorf(BadArgument, "pinned needs the seq of a message")
 	case len(s.GetData()) > MaxSettingsData:

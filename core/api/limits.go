@@ -21,6 +21,8 @@ const (
 	// maxTrackReads bounds concurrent reads of comments. Anybody can cause them in a public track, so they must not
 	// delay history.
 	maxTrackReads = 2
+	// maxCatalogBytes bounds the indexes of tracks in memory, to about 2,500,000 comments.
+	maxCatalogBytes = 64 << 20
 	// maxPageBytes bounds a history page, in bytes, so that it fits into a client frame.
 	maxPageBytes = 768 << 10
 	// defaultPage is the page size if the request names none.

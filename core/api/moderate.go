@@ -115,6 +115,8 @@ func requiredLevel(m *rpc.Moderate) (level uint32, feature string) {
 	switch {
 	case m.GetLocks() != nil:
 		return rpc.LevelModeration, "locking settings"
+	case rpc.ChangesDuration(m):
+		return rpc.LevelDuration, "duration_ms"
 	case rpc.Purges(m) && a.Level <= rpc.LevelPurge:
 		return rpc.LevelPurge, "a purge"
 	case a.Level <= 1, a.Name == rpc.ActionNote: // nobody repeats a note, so stale knowledge of the level must not drop it

@@ -34,6 +34,7 @@ import (
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/core/tracing"
+	"github.com/barrage-im/barrage/core/tracks"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
 	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -105,7 +106,9 @@ type Server struct {
 	shares   atomic.Pointer[share.Table]    // nil until followShares has run
 	headroom atomic.Pointer[headroom.Table] // likewise
 
-	historyReads, trackReads, fetches, pushes, backups call.Slots
+	tracks *tracks.Cache
+
+	historyReads, fetches, pushes, backups call.Slots
 }
 
 // New makes a server. It serves only after Start and Serve.
@@ -116,7 +119,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	cfg.Clock = cfg.Clock.OrSystem()
 	s := &Server{
 		cfg: cfg, log: log, metrics: newMetrics(reg), started: time.Now(), shards: shards.NewSet(cfg.Self), networks: networks.New(),
-		historyReads: make(call.Slots, maxHistoryReads), trackReads: make(call.Slots, maxTrackReads),
+		historyReads: make(call.Slots, maxHistoryReads), tracks: tracks.NewCache(maxTrackReads, maxCatalogBytes),
 		fetches: make(call.Slots, maxFetches), pushes: make(call.Slots, maxPushes),
 		backups: make(call.Slots, maxBackups),
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/core/machine"
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
+	"github.com/barrage-im/barrage/core/room/settings"
 	"github.com/barrage-im/barrage/core/room/track"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
@@ -25,16 +27,36 @@ func (c coreService) ReadTrack(ctx context.Context, req *rpc.TrackRequest) (*rpc
 	if ban := c.s.ban(shard, &info, req.GetUser(), req.GetRank()); ban != nil {
 		return &rpc.TrackPage{Code: uint32(protocol.Banned), Ban: ban}, nil
 	}
-	if version := track.Version(info.View); version == req.GetKnown() || code == protocol.NotFound {
-		return &rpc.TrackPage{Version: version, Unchanged: version == req.GetKnown()}, nil
+	if code == protocol.NotFound || req.GetToMs() != 0 && req.GetToMs() <= req.GetFromMs() {
+		return track.EmptyPage(req), nil
 	}
 	var page *rpc.TrackPage
 	var refusal *protocol.Error
-	if err := shards.Read(ctx, c.s.trackReads, shard, func(r machine.Reader) { page, refusal = track.Read(r, info.View, req) }); err != nil {
+	err := c.s.tracks.Read(ctx, shard, req.GetRoom(), func(catalog *track.Catalog, r machine.Reader) {
+		page, refusal = readCatalog(shard, catalog, r, req)
+	})
+	if err != nil {
 		return nil, err
 	}
 	if refusal != nil {
 		return &rpc.TrackPage{Code: uint32(refusal.Code)}, nil
 	}
 	return page, nil
+}
+
+// readCatalog looks the room up again, because other reads may have advanced the catalog while this one waited.
+func readCatalog(shard *replica.Shard, catalog *track.Catalog, r machine.Reader, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
+	info, code := infoIn(shard, req.GetRoom())
+	if code != protocol.OK {
+		return nil, protocol.Errorf(protocol.Unavailable, "the track was moved or dropped")
+	}
+	var durationMS uint32
+	if info.Configured {
+		stored, err := settings.Read(r, info.Room)
+		if err != nil {
+			return nil, protocol.Errorf(protocol.Unavailable, "read settings: %v", err)
+		}
+		durationMS = stored.GetSettings().GetDurationMs()
+	}
+	return catalog.Read(r, info.View, durationMS, req)
 }

@@ -118,7 +118,7 @@ func (h *restrictor) slowWithoutLocks(m *rpc.Moderate) protocol.Code {
 
 // configure changes the settings of a name: all that the command names, or none.
 func (h *restrictor) configure(m *rpc.Moderate, res *rpc.Result) protocol.Code {
-	if m.Configure == nil || protocol.CheckConfigure(m.Configure) != nil || protocol.IsFeed(m.Room) {
+	if m.Configure == nil || protocol.CheckConfigure(m.Configure) != nil || rpc.ChangesDuration(m) && h.tx.Level < rpc.LevelDuration || protocol.IsFeed(m.Room) {
 		return protocol.BadArgument
 	}
 	var created int64

@@ -3,6 +3,7 @@ package room_test
 import (
 	"cmp"
 	"fmt"
+	"hash/maphash"
 	"runtime"
 	"slices"
 	"strconv"
@@ -65,10 +66,12 @@ func (s *site) importAll(n int, at func(i int) uint32, text string) {
 	}
 }
 
+func newCatalog() *track.Catalog { return track.NewCatalog(maphash.MakeSeed()) }
+
 func (s *site) track(req *rpc.TrackRequest) *rpc.TrackPage {
 	s.t.Helper()
 	info, _ := s.Info("live")
-	page, err := track.Read(&s.store, info.View, req)
+	page, err := newCatalog().Read(&s.store, info.View, 0, req)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -114,7 +117,7 @@ func TestTrackThinsOnlyBusyMoments(t *testing.T) {
 		}
 	}
 	info, _ := s.Info("live")
-	if _, err := track.Read(&s.store, info.View, &rpc.TrackRequest{StepMs: 1}); err == nil || err.Code != protocol.BadArgument {
+	if _, err := newCatalog().Read(&s.store, info.View, 0, &rpc.TrackRequest{StepMs: 1}); err == nil || err.Code != protocol.BadArgument {
 		t.Errorf("59,001 counts: %v", err)
 	}
 }
@@ -288,7 +291,7 @@ func TestRandomTracks(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		g, eager, lazy := &trackLog{t: rt}, &site{replica: newReplica(), t: t}, newReplica()
 		var writes pending
-		texts := map[uint64]string{}
+		texts, catalog := map[uint64]string{}, newCatalog()
 		apply := func(entry []byte) {
 			want, err := eager.applyEntry(entry)
 			got, lazyErr := lazy.ApplyDeferred(eager.index, entry, &writes)
@@ -307,6 +310,12 @@ func TestRandomTracks(t *testing.T) {
 		apply(room.AppendEntry(nil, 0, section(0, 0, 0, raiseLevel(rpc.Level))))
 		for n := range 120 {
 			apply(g.next())
+			if info, ok := eager.Info("live"); ok && n%3 == 0 {
+				req := &rpc.TrackRequest{Max: 5, StepMs: 2, User: userNames[0], Own: n%2 == 0}
+				if got, err := catalog.Read(&eager.store, info.View, 0, req); err != nil || !proto.Equal(got, eager.track(req)) {
+					rt.Fatalf("a catalog that has followed the log returns %v, %v; a new one %v", got, err, eager.track(req))
+				}
+			}
 			if n%30 != 29 {
 				continue
 			}

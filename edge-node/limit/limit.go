@@ -90,6 +90,13 @@ func (t *Table) Allow(key string, now time.Time) (bool, time.Duration) {
 
 // AllowN is Allow for n tokens, at most burst. It takes all of them or none.
 func (t *Table) AllowN(key string, n int, now time.Time) (bool, time.Duration) {
+	return t.take(key, n, now, false)
+}
+
+// Charge takes n tokens for work that is already done. Missing ones become a debt, and the key is refused until it is paid.
+func (t *Table) Charge(key string, n int, now time.Time) { t.take(key, n, now, true) }
+
+func (t *Table) take(key string, n int, now time.Time, onCredit bool) (bool, time.Duration) {
 	if t.cost == 0 {
 		return true, 0
 	}
@@ -110,7 +117,7 @@ func (t *Table) AllowN(key string, n int, now time.Time) (bool, time.Duration) {
 	b := &s.buckets[i]
 	fullAt := max(b.fullAt, at) + int64(n)*t.cost
 	// A bucket may miss at most burst tokens.
-	if over := fullAt - at - t.full; over > 0 {
+	if over := fullAt - at - t.full; over > 0 && !onCredit {
 		return false, time.Duration(over)
 	}
 	b.fullAt = fullAt

@@ -37,6 +37,9 @@ func placeComment(d *draft, p *protocol.Publish, imported bool) (refusal, _ *pro
 	if !track {
 		return notATrack(), nil
 	}
+	if duration := d.settings.Values().GetDurationMs(); p.Danmaku.AtMs >= rpc.TrackEnd(duration) {
+		return protocol.Errorf(protocol.BadArgument, "at_ms is %d, but the video ends at %d; correct the position, or the track's setting duration_ms", p.Danmaku.AtMs, duration), nil
+	}
 	return nil, nil
 }
 

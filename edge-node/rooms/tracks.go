@@ -26,15 +26,29 @@ func (b Backend) Track(room string) (public bool, _ *protocol.Error) {
 }
 
 // MayReadTrack returns why a user cannot read a track's comments, or nil. It counts as a page of history, and asks core
-// for a ban. known is a version of the track, or 0; while that is the current one, core responds without a read.
-func (b Backend) MayReadTrack(ctx context.Context, claims *auth.Claims, room string, known uint64) *protocol.Error {
-	call, err := b.svc.begin(ctx, request{claims}, rights.History, room)
+// for a ban.
+func (b Backend) MayReadTrack(ctx context.Context, claims *auth.Claims, room string) *protocol.Error {
+	_, err := b.readTrackAs(ctx, claims, &rpc.TrackRequest{Room: room, FromMs: 1, ToMs: 1})
+	return err
+}
+
+// ReadOwnComments reads a user's comments, including the shadowed ones. It makes the checks of MayReadTrack.
+func (b Backend) ReadOwnComments(ctx context.Context, claims *auth.Claims, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
+	if !b.svc.reached(rpc.LevelOwnComments) {
+		return nil, protocol.Errorf(protocol.NotFound, "this route needs level %d of the cluster: upgrade all core nodes and edges, then see barrage core level", rpc.LevelOwnComments)
+	}
+	req.Own = true
+	return b.readTrackAs(ctx, claims, req)
+}
+
+func (b Backend) readTrackAs(ctx context.Context, claims *auth.Claims, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
+	call, err := b.svc.begin(ctx, request{claims}, rights.History, req.GetRoom())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer call.end()
-	_, err = b.ReadTrack(ctx, &rpc.TrackRequest{Room: room, FromMs: 1, ToMs: 1, Known: known, User: claims.User, Rank: uint32(call.standing().Immunity)})
-	return err
+	req.User, req.Rank = claims.User, uint32(call.standing().Immunity)
+	return b.ReadTrack(ctx, req)
 }
 
 // ReadTrack reads comments from core. The caller checks rights and limits.

@@ -26,7 +26,7 @@ type cache struct {
 	entries map[query]*list.Element // of recent
 	recent  list.List               // of *entry; the front was used last
 	bytes   int                     // of entries, at most maxBytes
-	flights map[query]*flight       // at most maxReads
+	flights map[query]*flight       // at most maxReads+spareReads
 }
 
 type readFunc func(context.Context, *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error)
@@ -36,6 +36,7 @@ type entry struct {
 	*response
 	query     query
 	version   uint64
+	head      uint64
 	fetchedAt time.Time // when the last read began that returned or confirmed the response
 	fresh     time.Duration
 }
@@ -88,19 +89,9 @@ func (c *cache) get(ctx context.Context, q query, caller func() string) (*respon
 	return nil, err
 }
 
-// version returns the version of the track that the cached response to a query has, or 0.
-func (c *cache) version(q query) uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if e := c.find(q); e != nil {
-		return e.version
-	}
-	return 0
-}
-
 // begin adds a flight, if the limits allow it. Caller holds mu.
 func (c *cache) begin(q query, who string) (*flight, *protocol.Error) {
-	if err := c.admit(who); err != nil {
+	if err := c.admit(q.room, who); err != nil {
 		c.met.reads.WithLabelValues(readLimited).Inc()
 		return nil, err
 	}
@@ -109,9 +100,19 @@ func (c *cache) begin(q query, who string) (*flight, *protocol.Error) {
 	return f, nil
 }
 
-func (c *cache) admit(who string) *protocol.Error {
+// isReading reports whether a track has a flight. Caller holds mu.
+func (c *cache) isReading(room string) bool {
+	for q := range c.flights {
+		if q.room == room {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *cache) admit(room, who string) *protocol.Error {
 	const slowDown = "too many requests for comments that are not cached; slow down, and ask for the same segments as other viewers"
-	if len(c.flights) >= maxReads {
+	if len(c.flights) >= maxReads+spareReads || len(c.flights) >= maxReads && c.isReading(room) {
 		return &protocol.Error{Code: protocol.Overloaded, Message: "too many segments are being read; try again", RetryAfter: 500}
 	}
 	if who == "" {
@@ -129,7 +130,7 @@ func (c *cache) admit(who string) *protocol.Error {
 // fly reads from core, and ends the flight. old may be nil.
 func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who string) {
 	defer c.end(f, q, who)
-	req := &rpc.TrackRequest{Room: q.room, FromMs: q.from, ToMs: q.to, Max: q.max, StepMs: q.step}
+	req := q.request()
 	if old != nil {
 		req.Known = old.version
 	}
@@ -141,13 +142,16 @@ func (c *cache) fly(ctx context.Context, f *flight, q query, old *entry, who str
 		f.err = err
 	case old != nil && page.GetUnchanged():
 		c.met.reads.WithLabelValues(readUnchanged).Inc()
-		f.entry = &entry{old.response, q, old.version, fetchedAt, old.fresh}
+		f.entry = &entry{old.response, q, old.version, max(old.head, page.GetHead()), fetchedAt, old.fresh}
+		if q.format == commentsJSON && f.entry.head != old.head {
+			f.entry.response = newResponse(replaceHead(old.body(), old.head, f.entry.head))
+		}
 	default:
 		c.met.reads.WithLabelValues(readFull).Inc()
 		fresh := min(minFresh+time.Duration(page.GetTotal())*freshPerComment, maxFresh)
-		f.entry = &entry{newResponse(q.format.encode(q, page)), q, page.GetVersion(), fetchedAt, fresh}
-		for n := page.GetTotal() / commentsPerToken; n > 0 && who != ""; n-- {
-			c.rates.Allow(who, time.Now()) // takes what is left
+		f.entry = &entry{newResponse(q.format.encode(q, page)), q, page.GetVersion(), page.GetHead(), fetchedAt, fresh}
+		if who != "" {
+			c.rates.Charge(who, int(page.GetTotal()/commentsPerToken), time.Now())
 		}
 	}
 }

@@ -163,6 +163,18 @@ func TestLargeReadsCountMore(t *testing.T) {
 	})
 }
 
+func TestLargeReadLeavesDebt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := (&fakeCore{total: (burst + 15) * commentsPerToken}).cache(DefaultCacheBytes)
+		for segment, want := range []protocol.Code{protocol.OK, protocol.RateLimited, protocol.OK} {
+			if _, code := fetch(t.Context(), c, segment, "odd"); code != want {
+				t.Errorf("request %d: %s, want %s", segment, code.Name(), want.Name())
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
+}
+
 func TestReadsAtTheSameTimeAreBounded(t *testing.T) {
 	for want, who := range map[uint64]func(int) string{maxCallerReads: func(int) string { return "odd" }, maxReads: strconv.Itoa} {
 		synctest.Test(t, func(t *testing.T) {
@@ -172,9 +184,13 @@ func TestReadsAtTheSameTimeAreBounded(t *testing.T) {
 			for segment := range 2 * maxReads {
 				callers.Go(func() { fetch(t.Context(), c, segment, who(segment)) })
 			}
+			synctest.Wait()
+			if _, err := c.get(t.Context(), query{format: commentsJSON, room: "other"}, func() string { return "" }); err != nil {
+				t.Errorf("another track: %v", err)
+			}
 			callers.Wait()
-			if core.reads.Load() != want {
-				t.Errorf("%d reads, want %d", core.reads.Load(), want)
+			if core.reads.Load() != want+1 {
+				t.Errorf("%d reads, want %d", core.reads.Load(), want+1)
 			}
 			time.Sleep(time.Second)
 			if _, code := fetch(t.Context(), c, 1000, who(0)); code != protocol.OK {

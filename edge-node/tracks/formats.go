@@ -75,17 +75,30 @@ func encodeComments(q query, page *rpc.TrackPage) []byte {
 		ToMS     uint32    `json:"to_ms"`
 		Total    uint32    `json:"total"`
 		Comments []comment `json:"comments"`
-	}{q.room, epoch, page.GetHead(), q.from, q.to, page.GetTotal(), list})
+		Removed  []uint64  `json:"removed,omitempty"`
+	}{q.room, epoch, page.GetHead(), q.from, q.to, page.GetTotal(), list, page.GetRemoved()})
+}
+
+// replaceHead updates a result of encodeComments. Connected viewers read all messages after its head, so that must
+// advance even if the comments stay the same.
+func replaceHead(body []byte, old, head uint64) []byte {
+	const member = `,"head":%d,`
+	return bytes.Replace(body, fmt.Appendf(nil, member, old), fmt.Appendf(nil, member, head), 1)
 }
 
 func encodeCounts(q query, page *rpc.TrackPage) []byte {
+	beyond := page.GetTotal()
+	for _, n := range page.GetCounts() {
+		beyond -= n
+	}
 	return marshal(struct {
 		Room   string   `json:"room"`
 		FromMS uint32   `json:"from_ms"`
 		StepMS uint32   `json:"step_ms"`
 		Total  uint32   `json:"total"`
 		Counts []uint32 `json:"counts"`
-	}{q.room, q.from, q.step, page.GetTotal(), append([]uint32{}, page.GetCounts()...)})
+		Beyond uint32   `json:"beyond,omitempty"`
+	}{q.room, q.from, q.step, page.GetTotal(), append([]uint32{}, page.GetCounts()...), beyond})
 }
 
 func encodeXML(q query, page *rpc.TrackPage) []byte {

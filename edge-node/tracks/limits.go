@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // DefaultCacheBytes holds about 2,000 segments of 1,000 comments.
@@ -29,6 +30,8 @@ const (
 	entryBytes = 512
 	// maxReads bounds the reads from core at the same time, and maxCallerReads those of one address or user.
 	maxReads, maxCallerReads = 64, 8
+	// spareReads are for tracks without a running read, so that a busy track does not lock them out.
+	spareReads = 64
 	// commentsPerToken makes large reads count more: one token of the caller's rate for so many comments visited.
 	commentsPerToken = 25_000
 	// maxCallers bounds the addresses and users whose rate is remembered.
@@ -40,7 +43,7 @@ const (
 	defaultMax    = 1000
 	defaultStepMS = 10_000
 	// endMS is after the last position that a comment can have.
-	endMS = uint32(protocol.MaxPosition/time.Millisecond) + 1
+	endMS = rpc.TrackEndMS
 	// maxBody bounds what DPlayer sends, in bytes: a token, a text of which JSON escapes every byte, and the rest.
 	maxBody = protocol.MaxToken + 6*protocol.MaxComment + 2048
 )

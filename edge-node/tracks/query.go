@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 // A query is what a response depends on, with the defaults filled in. It is the key of the cache.
@@ -15,6 +16,10 @@ type query struct {
 	format              *format
 	room                string
 	from, to, max, step uint32
+}
+
+func (q query) request() *rpc.TrackRequest {
+	return &rpc.TrackRequest{Room: q.room, FromMs: q.from, ToMs: q.to, Max: q.max, StepMs: q.step, UpdatesHead: true}
 }
 
 // parseQuery reads a request, and its token if it has one. It refuses unknown parameters, because a misspelt one would

@@ -57,7 +57,19 @@ func (a *response) send(w http.ResponseWriter, r *http.Request, contentType stri
 		return
 	}
 	h.Set("Content-Length", strconv.Itoa(a.size))
-	if plain, err := gzip.NewReader(bytes.NewReader(a.zipped)); err == nil && r.Method != http.MethodHead {
+	if r.Method != http.MethodHead {
+		a.unzip(w)
+	}
+}
+
+func (a *response) unzip(w io.Writer) {
+	if plain, err := gzip.NewReader(bytes.NewReader(a.zipped)); err == nil {
 		_, _ = io.CopyN(w, plain, int64(a.size))
 	}
+}
+
+func (a *response) body() []byte {
+	plain := bytes.NewBuffer(make([]byte, 0, a.size+bytes.MinRead))
+	a.unzip(plain)
+	return plain.Bytes()
 }

@@ -65,6 +65,7 @@ func New(o Options) (*Server, error) {
 	} {
 		s.route("GET "+Prefix+pattern, f.name, f.refuse, func(w http.ResponseWriter, r *http.Request) *protocol.Error { return s.read(w, r, f) })
 	}
+	s.route("GET "+Prefix+"{room}/own", "own", refuseJSON, s.readOwn)
 	s.route("POST "+DPlayerPath+"{$}", "dplayer_send", refuseDPlayer, s.sendDPlayer)
 	s.route("/", "unknown", refuseJSON, unknown)
 	s.mux.HandleFunc("OPTIONS /", preflight)
@@ -127,7 +128,7 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protoc
 		if err != nil {
 			return err
 		}
-		if err := s.o.Rooms.MayReadTrack(r.Context(), claims, q.room, s.cache.version(q)); err != nil {
+		if err := s.o.Rooms.MayReadTrack(r.Context(), claims, q.room); err != nil {
 			return err
 		}
 		caller = func() string { return "user " + claims.User }
@@ -137,6 +138,28 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request, f *format) *protoc
 		return err
 	}
 	a.send(w, r, f.contentType, public)
+	return nil
+}
+
+// readOwn responds with the comments of the token's user. Nobody shares such a response, so it is not cached.
+func (s *Server) readOwn(w http.ResponseWriter, r *http.Request) *protocol.Error {
+	q, token, err := parseQuery(r, commentsJSON)
+	if err != nil {
+		return err
+	}
+	if _, err := s.o.Rooms.Track(q.room); err != nil {
+		return err
+	}
+	claims, err := s.authenticate(r, token, "reading your own comments needs a token")
+	if err != nil {
+		return err
+	}
+	page, err := s.o.Rooms.ReadOwnComments(r.Context(), claims, q.request())
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", typeJSON)
+	_, _ = w.Write(encodeComments(q, page)) // an error means that the client has disconnected
 	return nil
 }
 
@@ -188,7 +211,7 @@ func unknown(w http.ResponseWriter, r *http.Request) *protocol.Error {
 	return protocol.Errorf(protocol.NotFound, "there is nothing at this path")
 }
 
-const useRoutes = "use GET " + Prefix + "ROOM/comments, comments.xml or counts"
+const useRoutes = "use GET " + Prefix + "ROOM/comments, comments.xml, counts or own"
 
 // hints replace those of the server API, which are about publishing.
 var hints = map[protocol.Code]string{

@@ -21,7 +21,13 @@ func (c *Client) spread() bool {
 // shardReads counts the reads that wait for each shard.
 type shardReads struct {
 	mu sync.Mutex // guards the field below
-	by map[uint32]*waitingReads
+	by map[readQueue]*waitingReads
+}
+
+// Reads of tracks are counted separately, because they can be slow on a healthy shard.
+type readQueue struct {
+	shard  uint32
+	tracks bool
 }
 
 type waitingReads struct {
@@ -30,25 +36,29 @@ type waitingReads struct {
 }
 
 // beginRead admits a read of a room. The caller calls end with the outcome, unless there is an error.
-func (c *Client) beginRead(room string) (end func(responded bool), _ error) {
+func (c *Client) beginRead(room string, track bool) (end func(responded bool), _ error) {
 	if room == "" || !c.spread() {
 		return func(bool) {}, nil
 	}
 	shard, _ := c.shard(room)
+	queue, timeout := readQueue{shard, track}, shardReadTimeout
+	if track {
+		timeout = readTimeout
+	}
 	r := &c.reads
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.by == nil {
-		r.by = map[uint32]*waitingReads{}
+		r.by = map[readQueue]*waitingReads{}
 	}
-	w := r.by[shard]
+	w := r.by[queue]
 	if w == nil {
 		w = &waitingReads{}
-		r.by[shard] = w
+		r.by[queue] = w
 	}
 	if w.since.IsZero() {
 		w.since = time.Now()
-	} else if w.running > 0 && time.Since(w.since) >= shardReadTimeout {
+	} else if w.running > 0 && time.Since(w.since) >= timeout {
 		return nil, unavailable()
 	}
 	w.running++

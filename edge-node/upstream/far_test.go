@@ -24,8 +24,14 @@ func TestSilentShardBlocksOnlyItsRooms(t *testing.T) {
 		c.link.Store(&link{})
 		c.learn(&rpc.ControlState{Routes: &rpc.Routes{First: []uint32{1}, Cuts: []*rpc.Cut{{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "far", Moves: true}}}}}})
 		publish := func(room string) bool { return c.Publish(Publish{Room: room}, &Message{}) == nil }
-		read := func(room string) bool { _, err := c.beginRead(room); return err == nil }
-		end, _ := c.beginRead("far")
+		read := func(room string) bool { _, err := c.beginRead(room, false); return err == nil }
+		for _, track := range []bool{true, true, false} { // none of them gets a response
+			time.Sleep(shardReadTimeout)
+			if _, err := c.beginRead("far", track); err != nil {
+				t.Fatal("a slow read of a track makes its shard look silent")
+			}
+		}
+		end, _ := c.beginRead("far", false)
 		if !publish("far") || !read("far") {
 			t.Fatal("a shard is refused before it was silent")
 		}

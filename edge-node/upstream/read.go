@@ -37,7 +37,8 @@ func request[Q, A any](ctx context.Context, c *Client, what string, method func(
 	if q, ok := any(question).(interface{ GetRoom() string }); ok {
 		room = q.GetRoom()
 	}
-	end, err := c.beginRead(room)
+	_, track := any(question).(*rpc.TrackRequest)
+	end, err := c.beginRead(room, track)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (c *Client) ReadHistory(ctx context.Context, req *rpc.HistoryRequest) (*rpc
 		return nil, unavailable()
 	}
 	defer l.conn.release()
-	end, err := c.beginRead(req.GetRoom())
+	end, err := c.beginRead(req.GetRoom(), false)
 	if err != nil {
 		return nil, err
 	}

@@ -183,6 +183,9 @@ func TestTrackRoutes(t *testing.T) {
 	}{
 		{"formats", testTrackFormats},
 		{"caching", testTrackCaching},
+		{"other segments", testOtherSegmentsStayCached},
+		{"own comments", testOwnComments},
+		{"duration", testTrackDuration},
 		{"bad requests", testBadTrackRequests},
 		{"tokens", testTrackTokens},
 		{"sending", testDPlayerSends},
@@ -238,6 +241,46 @@ func testTrackCaching(v videoSite) {
 	v.backEnd("/rooms/film:cached/moderation", `{"action":"retract","seq":1}`)
 	await.True(v, "the answer changes", func() bool { return v.get("film:cached/comments", "If-None-Match", tag).StatusCode != 304 })
 	v.want(v.get("film:cached/comments"), 200, `"head":2,`, `"comments":[]`)
+}
+
+func testOtherSegmentsStayCached(v videoSite) {
+	const segment = "film:parts/comments?to_ms=120000"
+	v.backEnd("/rooms/film:parts/comments", `{"comments":[{"at_ms":1,"text":"early","user":"ann"}]}`)
+	v.want(v.get(segment), 200, `"head":1,`)
+	before := v.coreReads("read")
+	v.backEnd("/rooms/film:parts/comments", `{"comments":[{"at_ms":120000,"text":"late","user":"ann"}]}`)
+	await.True(v, "the head advances", func() bool { return strings.Contains(v.get(segment).body, `"head":2,`) })
+	if v.coreReads("read") != before {
+		v.Error("the unchanged segment was read again")
+	}
+	v.want(v.do(http.MethodGet, "http://"+v.f.sites[0].http+"/v1/tracks/"+segment, "", "If-None-Match", v.get(segment).Header.Get("ETag")), 304) // another edge
+}
+
+func testOwnComments(v videoSite) {
+	v.want(v.sendDPlayer(fmt.Sprintf(`{"token":%q,"id":"film:own","time":1,"text":"mine"}`, v.token("dan", "*"))), 200, `"code":0`)
+	v.want(v.get("film:own/own?token="+v.token("dan", "*")), 200, "mine", "Cache-Control: no-store")
+	v.want(v.get("film:own/own?token="+v.token("eve", "*")), 200, `"comments":[]`)
+	v.want(v.get("film:own/own?token="+v.token("dan", "paid:*")), 403)
+	v.want(v.get("film:own/own"), 401, "needs a token")
+}
+
+func testTrackDuration(v videoSite) {
+	v.backEnd("/rooms/film:short/comments", `{"comments":[{"at_ms":1,"text":"a","user":"ann"},{"at_ms":5000,"text":"b","user":"ann"},{"at_ms":169200000,"text":"far","user":"ann"}]}`)
+	v.want(v.get("film:short/counts"), 200, `"total":3,"counts":[2],"beyond":1}`)
+	set := func(value, want string) {
+		a := v.do(http.MethodPatch, "http://"+v.f.sites[0].http+"/v1/rooms/film:short/settings", `{"duration_ms":`+value+`}`, "Authorization", "Bearer "+v.f.serverToken)
+		if !strings.Contains(a.body, want) {
+			v.Fatalf("duration_ms %s: %s", value, a.body)
+		}
+	}
+	late := fmt.Sprintf(`{"token":%q,"id":"film:short","time":6,"text":"late"}`, v.token("dan", "*"))
+	set("172800001", "at most")
+	set("5000", `"duration_ms":5000`)
+	v.want(v.sendDPlayer(late), 200, "the video ends at 5000")
+	await.True(v, "the far comment is hidden", func() bool { return strings.Contains(v.get("film:short/counts").body, `"total":2,"counts":[2]}`) })
+	set("null", `"version"`)
+	v.want(v.sendDPlayer(late), 200, `"code":0`)
+	v.want(v.get("dplayer/v3/?id=film:short"), 200, "far", "late")
 }
 
 func testBadTrackRequests(v videoSite) {

@@ -31,12 +31,14 @@ type TrackRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
 	FromMs        uint32                 `protobuf:"varint,2,opt,name=from_ms,json=fromMs,proto3" json:"from_ms,omitempty"`
-	ToMs          uint32                 `protobuf:"varint,3,opt,name=to_ms,json=toMs,proto3" json:"to_ms,omitempty"`       // 0: up to the last comment
-	Max           uint32                 `protobuf:"varint,4,opt,name=max,proto3" json:"max,omitempty"`                     // comments; more are thinned out evenly. 0: only total and counts are wanted
-	StepMs        uint32                 `protobuf:"varint,5,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"` // count the comments of each stretch of this length; 0: no counts
-	Known         uint64                 `protobuf:"varint,6,opt,name=known,proto3" json:"known,omitempty"`                 // TrackPage.version of an earlier answer to the same request
-	User          string                 `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`                    // who wants to read; refused when banned. Empty: nobody in particular
-	Rank          uint32                 `protobuf:"varint,8,opt,name=rank,proto3" json:"rank,omitempty"`                   // of user
+	ToMs          uint32                 `protobuf:"varint,3,opt,name=to_ms,json=toMs,proto3" json:"to_ms,omitempty"`                       // 0: up to the last comment
+	Max           uint32                 `protobuf:"varint,4,opt,name=max,proto3" json:"max,omitempty"`                                     // comments; more are thinned out evenly. 0: only total and counts are wanted
+	StepMs        uint32                 `protobuf:"varint,5,opt,name=step_ms,json=stepMs,proto3" json:"step_ms,omitempty"`                 // count the comments of each stretch of this length; 0: no counts
+	Known         uint64                 `protobuf:"varint,6,opt,name=known,proto3" json:"known,omitempty"`                                 // TrackPage.version of an earlier answer to the same request
+	User          string                 `protobuf:"bytes,7,opt,name=user,proto3" json:"user,omitempty"`                                    // who wants to read; refused when banned. Empty: nobody in particular
+	Rank          uint32                 `protobuf:"varint,8,opt,name=rank,proto3" json:"rank,omitempty"`                                   // of user
+	Own           bool                   `protobuf:"varint,9,opt,name=own,proto3" json:"own,omitempty"`                                     // only the comments of user, including the shadow ones. Nodes of 0.3.0 ignore it
+	UpdatesHead   bool                   `protobuf:"varint,10,opt,name=updates_head,json=updatesHead,proto3" json:"updates_head,omitempty"` // the caller takes head from an unchanged page, so version need not depend on it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -127,18 +129,33 @@ func (x *TrackRequest) GetRank() uint32 {
 	return 0
 }
 
+func (x *TrackRequest) GetOwn() bool {
+	if x != nil {
+		return x.Own
+	}
+	return false
+}
+
+func (x *TrackRequest) GetUpdatesHead() bool {
+	if x != nil {
+		return x.UpdatesHead
+	}
+	return false
+}
+
 // TrackPage has no retracted, purged or shadow comments. A room that does not exist is an empty track.
 type TrackPage struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`            // 0, or bad_room, bad_argument (too many counts), banned, unavailable, corrupt
-	Ban           *Sanction              `protobuf:"bytes,2,opt,name=ban,proto3" json:"ban,omitempty"`               // with banned
-	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`      // changes whenever the answer may have changed; never 0
-	Unchanged     bool                   `protobuf:"varint,4,opt,name=unchanged,proto3" json:"unchanged,omitempty"`  // version is the known one, and the fields below are not set
-	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`          // 0: the room does not exist
-	Head          uint64                 `protobuf:"varint,6,opt,name=head,proto3" json:"head,omitempty"`            // the answer includes all messages up to this seq
-	Total         uint32                 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`          // comments of the stretch, before they were thinned out
-	Comments      []*wire.Message        `protobuf:"bytes,8,rep,name=comments,proto3" json:"comments,omitempty"`     // by position; only seq, time_ms, sender, text and danmaku are set
-	Counts        []uint32               `protobuf:"varint,9,rep,packed,name=counts,proto3" json:"counts,omitempty"` // from from_ms on, up to the last stretch that has a comment
+	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`               // 0, or bad_room, bad_argument (too many counts), banned, unavailable, corrupt
+	Ban           *Sanction              `protobuf:"bytes,2,opt,name=ban,proto3" json:"ban,omitempty"`                  // with banned
+	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`         // changes whenever the answer may have changed; never 0
+	Unchanged     bool                   `protobuf:"varint,4,opt,name=unchanged,proto3" json:"unchanged,omitempty"`     // version is the known one, and only epoch and head are set below; by 0.3.0, none
+	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`             // 0: the room does not exist
+	Head          uint64                 `protobuf:"varint,6,opt,name=head,proto3" json:"head,omitempty"`               // the answer includes all messages up to this seq
+	Total         uint32                 `protobuf:"varint,7,opt,name=total,proto3" json:"total,omitempty"`             // comments of the stretch, before they were thinned out
+	Comments      []*wire.Message        `protobuf:"bytes,8,rep,name=comments,proto3" json:"comments,omitempty"`        // by position; only seq, time_ms, sender, text and danmaku are set
+	Counts        []uint32               `protobuf:"varint,9,rep,packed,name=counts,proto3" json:"counts,omitempty"`    // from from_ms on, up to the last stretch that has a comment
+	Removed       []uint64               `protobuf:"varint,10,rep,packed,name=removed,proto3" json:"removed,omitempty"` // if comments were thinned out: seqs of retracted and purged ones, as far as they fit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +249,13 @@ func (x *TrackPage) GetComments() []*wire.Message {
 func (x *TrackPage) GetCounts() []uint32 {
 	if x != nil {
 		return x.Counts
+	}
+	return nil
+}
+
+func (x *TrackPage) GetRemoved() []uint64 {
+	if x != nil {
+		return x.Removed
 	}
 	return nil
 }
@@ -6750,7 +6774,7 @@ var File_protocol_rpc_core_proto protoreflect.FileDescriptor
 
 const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\n" +
-	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1bprotocol/rpc/activity.proto\x1a\x19protocol/rpc/backup.proto\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x19protocol/rpc/layout.proto\x1a\x18protocol/wire/wire.proto\"\xb9\x01\n" +
+	"\x17protocol/rpc/core.proto\x12\x0ebarrage.rpc.v1\x1a\x1bprotocol/rpc/activity.proto\x1a\x19protocol/rpc/backup.proto\x1a\x1aprotocol/rpc/command.proto\x1a\x1aprotocol/rpc/control.proto\x1a\x19protocol/rpc/layout.proto\x1a\x18protocol/wire/wire.proto\"\xee\x01\n" +
 	"\fTrackRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x17\n" +
 	"\afrom_ms\x18\x02 \x01(\rR\x06fromMs\x12\x13\n" +
@@ -6759,7 +6783,10 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\astep_ms\x18\x05 \x01(\rR\x06stepMs\x12\x14\n" +
 	"\x05known\x18\x06 \x01(\x04R\x05known\x12\x12\n" +
 	"\x04user\x18\a \x01(\tR\x04user\x12\x12\n" +
-	"\x04rank\x18\b \x01(\rR\x04rank\"\x8c\x02\n" +
+	"\x04rank\x18\b \x01(\rR\x04rank\x12\x10\n" +
+	"\x03own\x18\t \x01(\bR\x03own\x12!\n" +
+	"\fupdates_head\x18\n" +
+	" \x01(\bR\vupdatesHead\"\xa6\x02\n" +
 	"\tTrackPage\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12*\n" +
 	"\x03ban\x18\x02 \x01(\v2\x18.barrage.rpc.v1.SanctionR\x03ban\x12\x18\n" +
@@ -6769,7 +6796,9 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x04head\x18\x06 \x01(\x04R\x04head\x12\x14\n" +
 	"\x05total\x18\a \x01(\rR\x05total\x12/\n" +
 	"\bcomments\x18\b \x03(\v2\x13.barrage.v1.MessageR\bcomments\x12\x16\n" +
-	"\x06counts\x18\t \x03(\rR\x06counts\"\xbb\x01\n" +
+	"\x06counts\x18\t \x03(\rR\x06counts\x12\x18\n" +
+	"\aremoved\x18\n" +
+	" \x03(\x04R\aremoved\"\xbb\x01\n" +
 	"\vRoomRequest\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +

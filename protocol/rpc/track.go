@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"cmp"
+	"slices"
+	"time"
 
 	"github.com/barrage-im/barrage/protocol"
 )
@@ -25,6 +27,22 @@ const (
 	DefaultQuotaBytes    = 512 << 20
 	MaxQuotaMessages     = 5_000_000 // a read of a whole track visits each of them, and must end within its timeout
 )
+
+// TrackEndMS is after the last position that a comment can have.
+const TrackEndMS = uint32(protocol.MaxPosition/time.Millisecond) + 1
+
+// TrackEnd returns the first position after a video with the setting duration_ms.
+func TrackEnd(durationMS uint32) uint32 {
+	if durationMS == 0 {
+		return TrackEndMS
+	}
+	return durationMS + 1
+}
+
+// ChangesDuration reports whether a command sets or clears duration_ms, which needs LevelDuration.
+func ChangesDuration(m *Moderate) bool {
+	return slices.Contains(protocol.ChangedSettings(m.GetConfigure()), "duration_ms")
+}
 
 // IsTrack reports whether a room with policy p is a track. A moderation feed never is, whichever pattern matches it.
 func IsTrack(p *Policy, room string) bool {

@@ -4283,10 +4283,11 @@ type Settings struct {
 	Data       []byte                 `protobuf:"bytes,6,opt,name=data,proto3" json:"data,omitempty"`                                  // the application's own
 	Raid       bool                   `protobuf:"varint,7,opt,name=raid,proto3" json:"raid,omitempty"`                                 // the raid rules apply as well
 	// Only moderators see the fields below.
-	Moderators    []string    `protobuf:"bytes,8,rep,name=moderators,proto3" json:"moderators,omitempty"` // users
-	Words         []string    `protobuf:"bytes,9,rep,name=words,proto3" json:"words,omitempty"`           // blocked in this room
-	Spam          []*SpamRule `protobuf:"bytes,10,rep,name=spam,proto3" json:"spam,omitempty"`            // each replaces the policy's rule of that name
-	Locked        []string    `protobuf:"bytes,11,rep,name=locked,proto3" json:"locked,omitempty"`        // names of the settings that only operators can change; the server sets it
+	Moderators    []string    `protobuf:"bytes,8,rep,name=moderators,proto3" json:"moderators,omitempty"`                     // users
+	Words         []string    `protobuf:"bytes,9,rep,name=words,proto3" json:"words,omitempty"`                               // blocked in this room
+	Spam          []*SpamRule `protobuf:"bytes,10,rep,name=spam,proto3" json:"spam,omitempty"`                                // each replaces the policy's rule of that name
+	Locked        []string    `protobuf:"bytes,11,rep,name=locked,proto3" json:"locked,omitempty"`                            // names of the settings that only operators can change; the server sets it
+	DurationMs    uint32      `protobuf:"varint,12,opt,name=duration_ms,json=durationMs,proto3" json:"duration_ms,omitempty"` // of a track's video: later comments are refused and not served; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4396,6 +4397,13 @@ func (x *Settings) GetLocked() []string {
 		return x.Locked
 	}
 	return nil
+}
+
+func (x *Settings) GetDurationMs() uint32 {
+	if x != nil {
+		return x.DurationMs
+	}
+	return 0
 }
 
 // SpamRule is one rule against spam. A field without a value has the rule's default.
@@ -5553,7 +5561,7 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x06totals\x18\x03 \x03(\v2\x19.barrage.v1.ReactionTotalR\x06totals\"9\n" +
 	"\rReactionTotal\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05total\x18\x02 \x01(\x04R\x05total\"\xc1\x02\n" +
+	"\x05total\x18\x02 \x01(\x04R\x05total\"\xe2\x02\n" +
 	"\bSettings\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x18\n" +
 	"\awriters\x18\x02 \x01(\tR\awriters\x12\x12\n" +
@@ -5569,7 +5577,9 @@ const file_protocol_wire_wire_proto_rawDesc = "" +
 	"\x05words\x18\t \x03(\tR\x05words\x12(\n" +
 	"\x04spam\x18\n" +
 	" \x03(\v2\x14.barrage.v1.SpamRuleR\x04spam\x12\x16\n" +
-	"\x06locked\x18\v \x03(\tR\x06locked\"\xa7\x01\n" +
+	"\x06locked\x18\v \x03(\tR\x06locked\x12\x1f\n" +
+	"\vduration_ms\x18\f \x01(\rR\n" +
+	"durationMs\"\xa7\x01\n" +
 	"\bSpamRule\x12\x12\n" +
 	"\x04rule\x18\x01 \x01(\tR\x04rule\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x19\n" +

@@ -14,7 +14,7 @@ func (l *Log) Clear(m *rpc.Moderate, p *rpc.Policy) {
 	l.bytes = uint64(*l.sizes.At(l.sizes.Len() - 1))
 	l.front, l.frontTime = 0, 0 // closeBlock sets them
 	l.trimmedDay = l.tx.Day()
-	l.kept = false // as for a new room, only the policy decides
+	l.kept, l.freed = false, 0 // as for a new room, only the policy decides
 	l.ApplyPolicy(p)
 }
 
@@ -28,4 +28,4 @@ func (l *Log) expires() bool { return !l.kept || l.Emptied() }
 func (l *Log) Cleared() uint64 { return l.deleted }
 
 // TrimBefore removes the messages before a seq from the history, without a notice.
-func (l *Log) TrimBefore(seq uint64) { l.backlog.first = seq }
+func (l *Log) TrimBefore(seq uint64) { l.backlog.first, l.freed = seq, 0 }

@@ -129,6 +129,9 @@ func (l *Log) rewriteBlock(b block, retracted map[uint64]bool, rules purged) {
 		l.tx.Fail(err)
 		if seq >= l.first {
 			l.bytes = l.bytes - uint64(len(record)) + uint64(len(records)-before)
+			if _, hash := b.hashes(uint32(seq - b.first)); hash != 0 && !bytes.Equal(record, records[before:]) { // erased for the first time
+				l.freeQuota(purged)
+			}
 		}
 		clear(b.head[int(seq-b.first)*blockRecord:][len(KeyHash{}):blockRecord]) // a guess could be checked against the body's hash
 	}))

@@ -72,6 +72,30 @@ func EachMessage(r machine.Reader, view View, seqs []uint64, visit func(*wire.Me
 	return nil
 }
 
+// EachRecord visits the records from a seq of the history up to the head. It ignores retractions.
+func EachRecord(r machine.Reader, view View, from uint64, visit func(seq uint64, mark protocol.RecordMark, record []byte)) *protocol.Error {
+	if from > view.Head {
+		return nil
+	}
+	start, err := blockAt(r, view, from)
+	if err != nil {
+		return err
+	}
+	err = scan(r, view, start, view.Head, false, func(b block) (bool, *protocol.Error) {
+		damaged := b.eachRecord(func(seq uint64, mark protocol.RecordMark, record []byte) {
+			if seq == from && seq <= view.Head {
+				visit(seq, mark, record)
+				from++
+			}
+		})
+		return damaged == nil, nil
+	})
+	if err == nil && from <= view.Head {
+		return view.Damaged(from)
+	}
+	return err
+}
+
 // Hidden says which messages of a history are retracted or purged.
 type Hidden struct {
 	retracted map[uint64]bool

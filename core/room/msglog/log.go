@@ -46,6 +46,7 @@ type Log struct {
 	ahead       *readAhead                 // nil: nothing was read
 	unretracted uint64                     // no stored message before this seq has a tombstone; saves reads
 	erasure     *erasing                   // nil: no text has to be removed from its blocks
+	freed       uint64                     // messages of a kept history that no longer count for the quota
 
 	pins       int // while there are any, the blocks from pinnedFrom on are kept
 	pinnedFrom uint64

@@ -9,6 +9,9 @@ func (l *Log) ApplyPolicy(p *rpc.Policy) {
 	kept := rpc.KeepsForever(p, l.name, l.kept) && l.tx.Level >= rpc.LevelTracks
 	began := kept && !l.kept
 	l.kept = kept
+	if !kept {
+		l.freed = 0
+	}
 	if began && l.oldest != 0 {
 		l.planErasing(1, l.head) // earlier retractions have relied on retention
 	}
@@ -20,7 +23,18 @@ func (l *Log) OverQuota(p *rpc.Policy, size int) bool {
 		return false
 	}
 	messages, bytes := rpc.QuotaOf(p)
-	return l.head+1-l.first >= messages || l.bytes+uint64(size) > bytes
+	return l.head+1-l.first >= min(messages+l.freed, rpc.MaxQuotaMessages) || l.bytes+uint64(size) > bytes
+}
+
+// freeQuota stops counting a message whose text was erased. Its tombstone stays, so rpc.MaxQuotaMessages still counts it.
+func (l *Log) freeQuota(purged bool) {
+	if !l.kept || l.tx.Level < rpc.LevelFreedQuota {
+		return
+	}
+	l.freed++
+	if !purged {
+		l.freed++ // its retraction
+	}
 }
 
 // Kept reports whether retention is off.

@@ -27,10 +27,11 @@ const (
 	flagIndexed
 	flagErasure // an erasing follows the flags
 	flagDeleted // then the seq of a deletion follows; from level 4 on
+	flagFreed   // then Log.freed follows; from level 4 on
 )
 
 func (l *Log) flags() (flags byte) {
-	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deleted != 0} {
+	for i, set := range [...]bool{l.CountsOnly, l.kept, l.indexed, l.erasure != nil, l.deleted != 0, l.freed != 0} {
 		if set {
 			flags |= 1 << i
 		}
@@ -53,6 +54,9 @@ func (l *Log) storeRecord(b machine.Batch) {
 	v = l.erasure.encode(append(v, l.flags()))
 	if l.deleted != 0 {
 		v = binary.AppendUvarint(v, l.deleted)
+	}
+	if l.freed != 0 {
+		v = binary.AppendUvarint(v, l.freed)
 	}
 	if l.trimmedDay != 0 || l.storesExtent {
 		v = binary.AppendUvarint(v, uint64(l.trimmedDay))
@@ -83,6 +87,9 @@ func (l *Log) decodeRecord(name string, v []byte) bool {
 	}
 	if flags&flagDeleted != 0 {
 		l.deleted = f.Uvarint()
+	}
+	if flags&flagFreed != 0 {
+		l.freed = f.Uvarint()
 	}
 	l.trimmedDay = int64(f.Optional())
 	l.storesExtent = len(f.Rest) > 0

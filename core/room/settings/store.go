@@ -75,7 +75,7 @@ func (s *Store) Digest(name string) (digest uint64, configured bool) {
 
 // digest hashes the settings against which edges check messages. A new pin or new data does not change it.
 func digest(x *wire.Settings) uint64 {
-	enforced := keyspace.Encode(&wire.Settings{Writers: x.Writers, Tags: x.Tags, Raid: x.Raid, Moderators: x.Moderators, Words: x.Words, Spam: x.Spam})
+	enforced := keyspace.Encode(&wire.Settings{Writers: x.Writers, Tags: x.Tags, Raid: x.Raid, Moderators: x.Moderators, Words: x.Words, Spam: x.Spam, DurationMs: x.DurationMs})
 	if len(enforced) == 0 {
 		return 0
 	}

@@ -2,16 +2,12 @@ package track
 
 import (
 	"cmp"
-	"encoding/binary"
-	"errors"
-	"hash/fnv"
-	"math"
+	"hash/maphash"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/core/room/keyspace"
 	"github.com/barrage-im/barrage/core/room/msglog"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -21,151 +17,160 @@ import (
 const (
 	// maxTrackBytes bounds the comments of one response, below the 4 MiB of a gRPC message. Only very long texts reach it.
 	maxTrackBytes = 3 << 20
-	// maxStretches bounds the parts of a segment that are thinned out each by itself.
-	maxStretches = 1024
+	// maxRemoved bounds TrackPage.removed, to about 8 kB after compression.
+	maxRemoved = 2000
+	// maxHeadLag bounds how far the head in a cached response falls behind, if the edge cannot update it. Connected viewers
+	// read all messages after that head.
+	maxHeadLag = 256
 )
 
-// Version returns TrackPage.version.
-func Version(view msglog.View) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write(keyspace.Uvarints(view.Epoch, view.First, view.Head)) // a hash returns no error
-	return h.Sum64() | 1
+// EmptyPage returns the response for a room that does not exist, or for an empty range.
+func EmptyPage(req *rpc.TrackRequest) *rpc.TrackPage {
+	const version = 2 // all others are odd
+	return &rpc.TrackPage{Version: version, Unchanged: req.GetKnown() == version}
 }
 
-// Read reads comments by their position. It visits the index of the requested part of the video twice, to count
-// and to choose, and then only the blocks of the chosen comments. view is as for msglog.History.
+// Read reads comments by their position. It uses r only for new messages, for segments that the catalog lacks, and for the
+// blocks of the chosen comments. view is as for msglog.History. durationMS is that of the video, or 0.
 //
 // Errors: BadArgument (more than protocol.MaxCounts counts), Corrupt and Unavailable.
-func Read(r machine.Reader, view msglog.View, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
-	page := &rpc.TrackPage{Version: Version(view), Epoch: view.Epoch, Head: view.Head}
-	t, err := newReader(r, view, req)
-	if err != nil || t.from >= t.to {
-		return page, err
-	}
-	limit, step := int(min(req.GetMax(), protocol.MaxSegment)), req.GetStepMs()
-	width := (t.to-t.from-1)/uint32(min(max(limit, 1), maxStretches)) + 1
-	stretches := make([]int, (t.to-t.from-1)/width+1)
-	if step > 0 {
-		if (t.to-t.from-1)/step >= protocol.MaxCounts {
-			return nil, protocol.Errorf(protocol.BadArgument, "the step is too short")
-		}
-		page.Counts = make([]uint32, (t.to-t.from-1)/step+1)
-	}
-	err = t.each(func(at uint32, _ uint64) {
-		page.Total++
-		stretches[(at-t.from)/width]++
-		if step > 0 {
-			page.Counts[(at-t.from)/step]++
-		}
-	})
-	for len(page.Counts) > 0 && page.Counts[len(page.Counts)-1] == 0 {
-		page.Counts = page.Counts[:len(page.Counts)-1]
-	}
-	if err != nil || limit == 0 {
-		return page, err
-	}
-	var chosen []uint64
-	shares, seen := shareOut(stretches, limit), make([]int, len(stretches))
-	err = t.each(func(at uint32, seq uint64) {
-		i := (at - t.from) / width
-		seen[i]++
-		if takes(seen[i]-1, shares[i], stretches[i]) {
-			chosen = append(chosen, seq)
-		}
-	})
-	if err == nil {
-		page.Comments, err = t.read(chosen)
-	}
-	return page, err
-}
-
-// shareOut returns how many comments each stretch may show. Quiet stretches keep all of theirs, and the busy ones get
-// equal parts of the rest.
-func shareOut(stretches []int, limit int) []int {
-	sorted := slices.Sorted(slices.Values(stretches))
-	for len(sorted) > 0 && sorted[0]*len(sorted) <= limit {
-		limit, sorted = limit-sorted[0], sorted[1:]
-	}
-	shares, busy := slices.Clone(stretches), 0
-	for i, n := range stretches {
-		if len(sorted) == 0 || n < sorted[0] {
-			continue
-		}
-		shares[i] = limit / len(sorted)
-		if takes(busy, limit%len(sorted), len(sorted)) {
-			shares[i]++
-		}
-		busy++
-	}
-	return shares
-}
-
-// takes reports whether element i is one of some that are spread evenly over all.
-func takes(i, some, all int) bool { return ((i+1)*some+all/2)/all > (i*some+all/2)/all }
-
-// A reader reads a part of a room's index.
-type reader struct {
-	store    machine.Reader
-	view     msglog.View
-	path     string
-	from, to uint32 // to is after the last comment; 0: there is none
-	hidden   msglog.Hidden
-}
-
-func newReader(r machine.Reader, view msglog.View, req *rpc.TrackRequest) (t *reader, err *protocol.Error) {
-	t = &reader{store: r, path: keyspace.RoomPath(view.Epoch, view.Room), from: req.GetFromMs()}
-	if t.view, err = view.Exact(r); err != nil {
+func (c *Catalog) Read(r machine.Reader, view msglog.View, durationMS uint32, req *rpc.TrackRequest) (*rpc.TrackPage, *protocol.Error) {
+	from, to := req.GetFromMs(), min(cmp.Or(req.GetToMs(), rpc.TrackEndMS), rpc.TrackEnd(durationMS))
+	parts, err := c.parts(r, view, from, to)
+	if err != nil {
 		return nil, err
 	}
-	if to := cmp.Or(req.GetToMs(), math.MaxUint32); t.from < to {
-		err = t.scan(to, true, func(at uint32, _ uint64, _ []byte) bool {
-			t.to = at + 1
-			return false
-		})
-	}
-	if err != nil || t.to == 0 {
-		return t, err
-	}
-	t.hidden, err = msglog.ReadHidden(r, t.view)
-	return t, err
-}
-
-// scan verifies and visits the index from the position t.from up to to.
-func (t *reader) scan(to uint32, reverse bool, visit func(at uint32, seq uint64, value []byte) bool) *protocol.Error {
-	var bad error
-	err := t.store.Scan(appendPosition(nil, t.path, t.from), appendPosition(nil, t.path, to), reverse, func(key, value []byte) bool {
-		value, bad = machine.OpenValue(key, value)
-		if bad != nil || len(value) == 0 || len(key) != 1+len(t.path)+commentKey {
-			bad = machine.ErrCorrupt
-			return false
+	page := &rpc.TrackPage{Version: c.version(parts, to, req), Epoch: view.Epoch, Head: view.Head}
+	limit, endKnown := int(min(req.GetMax(), protocol.MaxSegment)), to < rpc.TrackEndMS
+	if req.GetOwn() {
+		for i := range parts {
+			parts[i].keepAuthor(maphash.String(c.seed, req.GetUser()))
 		}
-		return visit(binary.BigEndian.Uint32(key[len(key)-commentKey:]), binary.BigEndian.Uint64(key[len(key)-8:]), value)
-	})
-	switch {
-	case bad != nil || errors.Is(err, machine.ErrCorrupt):
-		return t.view.Damaged(t.view.First)
-	case err != nil:
-		return protocol.Errorf(protocol.Unavailable, "read comments: %v", err)
+	} else if page.Version == req.GetKnown() {
+		page.Unchanged = true
+		return page, nil
 	}
-	return nil
-}
-
-// each visits the comments that everybody may see.
-func (t *reader) each(visit func(at uint32, seq uint64)) *protocol.Error {
-	return t.scan(t.to, false, func(at uint32, seq uint64, value []byte) bool {
-		shadow, sender := value[0] != 0, value[1:]
-		if seq >= t.view.First && seq <= t.view.Head && !shadow && !t.hidden.Has(seq, sender) {
-			visit(at, seq)
+	page.Total = uint32(countVisible(parts))
+	if req.GetStepMs() > 0 {
+		if page.Counts, err = countSteps(parts, from, req.GetStepMs(), endKnown); err != nil {
+			return nil, err
 		}
-		return true
-	})
+	}
+	if limit == 0 {
+		return page, nil
+	}
+	if page.Comments, err = c.messages(r, thin(parts, limit, endKnown)); err != nil {
+		return nil, err
+	}
+	if len(page.Comments) < int(page.Total) {
+		var removed []entry
+		for _, p := range parts {
+			removed = appendBest(removed, p.removed, maxRemoved)
+		}
+		page.Removed = seqsOf(appendBest(nil, removed, maxRemoved))
+	}
+	return page, nil
 }
 
-// read returns comments in the order of their positions, and then of their seqs. It reads each block once.
-func (t *reader) read(seqs []uint64) ([]*wire.Message, *protocol.Error) {
+// A part is a segment, cut to the positions from <= at < to. It shares the segment's entries.
+type part struct {
+	segment
+	from, to uint32
+}
+
+// parts returns the current segments of a range, without the empty ones.
+func (c *Catalog) parts(r machine.Reader, view msglog.View, from, to uint32) (parts []part, _ *protocol.Error) {
+	view, err := view.Exact(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.catchUp(r, view); err != nil || from >= to {
+		return nil, err
+	}
+	first, end := from/segmentMS, (to-1)/segmentMS+1
+	if err := c.load(r, first, end); err != nil {
+		return nil, err
+	}
+	for n := first; n < end; n++ {
+		if s := c.segments[n]; s != nil {
+			cut := segment{s.visible.between(from, to), s.shadowed.between(from, to), s.removed.between(from, to), s.version}
+			parts = append(parts, part{cut, max(from, n*segmentMS), min(to, (n+1)*segmentMS)})
+		}
+	}
+	return parts, nil
+}
+
+// keepAuthor reduces a part to one author's comments, and makes the shadowed ones visible.
+func (p *part) keepAuthor(author uint64) {
+	filter := func(dst, list entries) entries {
+		for _, e := range list {
+			if e.author == author {
+				dst = append(dst, e)
+			}
+		}
+		return dst
+	}
+	p.visible, p.removed = filter(filter(nil, p.visible), p.shadowed), filter(nil, p.removed)
+	slices.SortFunc(p.visible, func(a, b entry) int { return cmp.Compare(a.at, b.at) })
+}
+
+func (c *Catalog) version(parts []part, to uint32, req *rpc.TrackRequest) uint64 {
+	v := mix(mix(c.view.Epoch) + uint64(to))
+	if !req.GetUpdatesHead() {
+		v = mix(v + c.view.Head/maxHeadLag)
+	}
+	for _, p := range parts {
+		v += p.version
+	}
+	return v | 1
+}
+
+func countVisible(parts []part) (n int) {
+	for _, p := range parts {
+		n += len(p.visible)
+	}
+	return n
+}
+
+// countSteps returns TrackPage.counts. If the video's end is unknown, a minority of comments beyond the last possible
+// count is no error, because any viewer can put them there.
+func countSteps(parts []part, from, step uint32, endKnown bool) (counts []uint32, _ *protocol.Error) {
+	step = min(step, rpc.TrackEndMS)
+	beyond := 0
+	for _, p := range parts {
+		for rest := p.visible; len(rest) > 0; {
+			i := (rest[0].at - from) / step
+			if i >= protocol.MaxCounts {
+				beyond += len(rest)
+				break
+			}
+			n := rest.before(from + (i+1)*step)
+			counts = append(counts, make([]uint32, int(i)+1-len(counts))...)
+			counts[i] += uint32(n)
+			rest = rest[n:]
+		}
+	}
+	if beyond > 0 && (endKnown || 2*beyond >= countVisible(parts)) {
+		return nil, protocol.Errorf(protocol.BadArgument, "the step is too short")
+	}
+	return counts, nil
+}
+
+// seqsOf returns the seqs in ascending order.
+func seqsOf(list []entry) []uint64 {
+	seqs := make([]uint64, len(list))
+	for i, e := range list {
+		seqs[i] = e.seq
+	}
 	slices.Sort(seqs)
+	return seqs
+}
+
+// messages returns comments in the order of their positions, and then of their seqs. It reads each block once.
+func (c *Catalog) messages(r machine.Reader, chosen []entry) ([]*wire.Message, *protocol.Error) {
+	seqs := seqsOf(chosen)
 	comments, size := make([]*wire.Message, 0, len(seqs)), 0
-	err := msglog.EachMessage(t.store, t.view, seqs, func(m *wire.Message) {
+	err := msglog.EachMessage(r, c.view, seqs, func(m *wire.Message) {
 		m = &wire.Message{Seq: m.Seq, TimeMs: m.TimeMs, Sender: m.Sender, Text: m.Text, Danmaku: m.Danmaku}
 		comments, size = append(comments, m), size+proto.Size(m)
 	})

@@ -1,6 +1,7 @@
 package track
 
 import (
+	"hash/maphash"
 	"testing"
 
 	"github.com/barrage-im/barrage/core/room/keyspace"
@@ -23,7 +24,7 @@ func TestReadOrdersByPosition(t *testing.T) {
 	l.Retract(&rpc.Moderate{Actor: "bob"}, 2)
 	logs.CloseBlocks()
 	logs.WriteDeferred(store)
-	page, err := Read(store, l.View(nil), &rpc.TrackRequest{ToMs: 1000, Max: 10})
+	page, err := NewCatalog(maphash.MakeSeed()).Read(store, l.View(nil), 0, &rpc.TrackRequest{ToMs: 1000, Max: 10})
 	if err != nil || len(page.Comments) != 2 || page.Comments[0].Seq != 3 || page.Comments[1].Seq != 1 {
 		t.Errorf("page %v, error %v; want the seqs 3 and 1", page, err)
 	}

@@ -30,6 +30,7 @@ type settingsOptions struct {
 	Moderators []string           `yaml:"moderators" help:"users who moderate the room"`
 	Words      []string           `yaml:"words" help:"words to block in this room"`
 	Spam       []service.SpamRule `yaml:"spam" help:"rules that replace those of the policy, such as '[{rule: links, action: hold}]'"`
+	Duration   time.Duration      `yaml:"duration" help:"length of a track's video; 0s: unknown"`
 	Lock       []string           `yaml:"lock" help:"the settings that only operators can change, such as writers,pinned; '' unlocks all. Without it, the restrictions that you set are locked"`
 	IfVersion  uint64             `yaml:"if_version" help:"change nothing unless the settings have this version"`
 }
@@ -47,10 +48,14 @@ func settings(ctx context.Context, c operator.Call, o *settingsOptions) error {
 	if o.Slow > protocol.MaxSlowMode || o.Slow > 0 && o.Slow < time.Millisecond {
 		return ops.Usagef("--slow must be from 1ms to 24h, or 0s for the slow mode of the policy")
 	}
+	if o.Duration > protocol.MaxPosition || o.Duration != 0 && o.Duration < time.Millisecond {
+		return ops.Usagef("--duration must be from 1ms to 48h, or 0s if it is unknown")
+	}
 	patch := roomjson.SettingsPatch{
 		Writers: flagged(c, "writers", o.Writers), Tags: flagged(c, "tags", o.Tags), SlowModeMS: flagged(c, "slow", uint32(o.Slow.Milliseconds())),
 		Pinned: flagged(c, "pin", o.Pin), Data: flagged(c, "data", append([]byte(nil), o.Data...)), Raid: flagged(c, "raid", o.Raid),
 		Moderators: flagged(c, "moderators", o.Moderators), Words: flagged(c, "words", o.Words), Spam: flagged(c, "spam", o.Spam),
+		DurationMS: flagged(c, "duration", uint32(o.Duration.Milliseconds())),
 	}
 	var shown *roomjson.Settings
 	var err error
@@ -94,6 +99,9 @@ func writeSettings(w io.Writer, s *roomjson.Settings) error {
 	row("words", strings.Join(s.Words, ", "))
 	for _, r := range s.Spam {
 		row("spam", inline(reflect.ValueOf(r)))
+	}
+	if s.DurationMS != 0 {
+		row("duration", milliseconds(uint64(s.DurationMS)))
 	}
 	if len(s.Locked) > 0 {
 		row("locked", strings.Join(s.Locked, ", "))

@@ -52,7 +52,7 @@ const releaseDir = "../../../bin/releases"
 var releaseBuilds sync.Map // commit → func() (string, error), each run once
 
 // program is the release's own program, built from the project's history.
-func (r release) program(t *testing.T) string {
+func (r release) program(t testing.TB) string {
 	t.Helper()
 	build, _ := releaseBuilds.LoadOrStore(r.commit, sync.OnceValues(r.build))
 	path, err := build.(func() (string, error))()

@@ -10,7 +10,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// Settings is a wire.Settings. Only pinned and data may be absent.
+// Settings is a wire.Settings. Only pinned, data, locked and duration_ms may be absent.
 type Settings struct {
 	Version    uint64     `json:"version" doc:"grows with every change"`
 	Writers    string     `json:"writers" enum:"writers" doc:"who may publish"`
@@ -23,6 +23,7 @@ type Settings struct {
 	Words      []string   `json:"words" doc:"blocked in this room"`
 	Locked     []string   `json:"locked,omitempty" doc:"names of the settings that only operators can change"`
 	Spam       []SpamRule `json:"spam" doc:"each replaces the policy's rule of that name"`
+	DurationMS uint32     `json:"duration_ms,omitempty" doc:"length of a track's video; later comments are refused and not served"`
 }
 
 // SettingsOf converts settings; nil gives the defaults.
@@ -31,6 +32,7 @@ func SettingsOf(s *wire.Settings) *Settings {
 		Version: s.GetVersion(), Writers: cmp.Or(s.GetWriters(), protocol.WritersEverybody), Tags: append([]string{}, s.GetTags()...),
 		SlowModeMS: s.GetSlowModeMs(), Pinned: MessageOf(s.GetPinned()), Data: s.GetData(), Raid: s.GetRaid(),
 		Moderators: append([]string{}, s.GetModerators()...), Words: append([]string{}, s.GetWords()...), Spam: []SpamRule{}, Locked: s.GetLocked(),
+		DurationMS: s.GetDurationMs(),
 	}
 	for _, r := range s.GetSpam() {
 		out.Spam = append(out.Spam, SpamRule{r.GetRule(), r.GetAction(), r.Limit, r.GetWindowMs(), r.GetAllow(), r.GetMuteMs()})
@@ -60,6 +62,7 @@ type SettingsPatch struct {
 	Moderators rest.Patch[[]string]   `json:"moderators,omitempty" doc:"users who are moderators of the room; moderators cannot change this"`
 	Words      rest.Patch[[]string]   `json:"words,omitempty" doc:"blocked in this room"`
 	Spam       rest.Patch[[]SpamRule] `json:"spam,omitempty" doc:"each replaces the policy's rule of that name"`
+	DurationMS rest.Patch[uint32]     `json:"duration_ms,omitempty" doc:"length of a track's video; later comments are refused and not served"`
 	IfVersion  *uint64                `json:"if_version,omitempty" doc:"refuse the change with settings_conflict if the settings have another version"`
 }
 
@@ -68,7 +71,7 @@ type SettingsPatch struct {
 func (p *SettingsPatch) Configure(room string) (*wire.Configure, error) {
 	set := &wire.Settings{
 		Writers: p.Writers.Value, Tags: p.Tags.Value, SlowModeMs: p.SlowModeMS.Value, Data: p.Data.Value, Raid: p.Raid.Value,
-		Moderators: p.Moderators.Value, Words: p.Words.Value,
+		Moderators: p.Moderators.Value, Words: p.Words.Value, DurationMs: p.DurationMS.Value,
 	}
 	if p.Pinned.Value != 0 {
 		set.Pinned = &wire.Message{Seq: p.Pinned.Value}
@@ -100,6 +103,6 @@ func (p *SettingsPatch) Empty() bool {
 func (p *SettingsPatch) given() map[string]bool {
 	return map[string]bool{
 		"writers": p.Writers.Given, "tags": p.Tags.Given, "slow_mode_ms": p.SlowModeMS.Given, "pinned": p.Pinned.Given, "data": p.Data.Given,
-		"raid": p.Raid.Given, "moderators": p.Moderators.Given, "words": p.Words.Given, "spam": p.Spam.Given,
+		"raid": p.Raid.Given, "moderators": p.Moderators.Given, "words": p.Words.Given, "spam": p.Spam.Given, "duration_ms": p.DurationMS.Given,
 	}
 }

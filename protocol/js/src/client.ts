@@ -1,5 +1,6 @@
 // The client: rooms and publishes that outlive any one connection.
 import { checkEvent, unknownField } from "./check.js";
+import { clientToken, type HasToken } from "./client-token.js";
 import { Connection } from "./connection.js";
 import { BarrageError, warn } from "./errors.js";
 import { events } from "./events.js";
@@ -36,7 +37,8 @@ export const createClient = (options: ClientOptions = {}): Client => {
   };
   const unwatch = watchPage(page);
 
-  return {
+  const client: Client & HasToken = {
+    [clientToken]: () => connection.tokens.latest,
     get state() {
       return connection.state;
     },
@@ -54,4 +56,5 @@ export const createClient = (options: ClientOptions = {}): Client => {
       save(options, connection);
     },
   };
+  return client;
 };

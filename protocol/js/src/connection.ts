@@ -32,7 +32,7 @@ export class Connection implements Link {
   private readonly heartbeat = new Heartbeat();
   private readonly stalls = new StallDetector();
   private readonly ticker = new Ticker((due) => this.work(due));
-  private readonly tokens: Tokens;
+  readonly tokens: Tokens;
   private readonly dialer: Dialer;
   /** The server's wall-clock time minus the monotonic clock. */
   private clockOffset?: number;

@@ -415,6 +415,7 @@ export interface Settings {
   words?: string[];
   spam?: SpamRule[];
   locked?: string[];
+  duration_ms?: number;
 }
 
 export interface SpamRule {

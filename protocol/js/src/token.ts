@@ -17,6 +17,8 @@ function tokenError(thrown: unknown): BarrageError {
 }
 
 export class Tokens {
+  /** The token that was fetched last. */
+  latest = "";
   /** When to renew the token. */
   renewAt = never;
   /** The server rejected the last token. */
@@ -90,6 +92,7 @@ export class Tokens {
       await Promise.resolve(); // let `get` set `pending` first
       const token: unknown = typeof option === "function" ? await option({ signal, refused: this.refused }) : option;
       if (typeof token !== "string") throw Error(`the function returned ${token}`);
+      if (drops === this.drops) this.latest = token.trim();
       return token.trim();
     } catch (thrown) {
       throw tokenError(thrown);

@@ -370,6 +370,7 @@ export const schema: Record<string, Record<number, Field>> = {
     9: ["words", "string", "repeated"],
     10: ["spam", "SpamRule", "repeated"],
     11: ["locked", "string", "repeated"],
+    12: ["duration_ms", "uint32"],
   },
   SpamRule: {
     1: ["rule", "string"],

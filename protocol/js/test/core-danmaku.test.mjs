@@ -74,3 +74,38 @@ for (const away of [false, true]) {
     track.close();
   });
 }
+
+const listOf = (...seqs) => seqs.map((seq) => ({ seq, at_ms: seq, text: "x", author: "a" }));
+const seqsOf = (track) => track.between(0, 1000).map(({ seq }) => seq);
+
+test("a comment that is thinned out is not reported as removed", async (t) => {
+  const { pass } = setup(t);
+  const track = openTrack("video:1", { url: "http://test" });
+  const removed = [];
+  track.on("remove", ({ seq }) => removed.push(seq));
+  let answer = { epoch: "1", head: 3, total: 3, comments: listOf(1, 2, 3) };
+  t.mock.method(globalThis, "fetch", async () => Response.json(answer));
+  await track.load(0);
+  answer = { epoch: "1", head: 6, total: 4, comments: listOf(3, 4, 5), removed: [2] };
+  await pass(61_000);
+  await track.load(0);
+  assert.deepEqual(removed, [2]);
+  assert.deepEqual(seqsOf(track), [3, 4, 5]);
+});
+
+test("a server without the route for own comments is asked once, and causes no error", async (t) => {
+  const { client, pass } = setup(t);
+  const track = openTrack("video:1", { url: "http://test", client: client("ada") });
+  const seen = [];
+  track.on("error", ({ code }) => seen.push(code));
+  t.mock.method(globalThis, "fetch", async (address) => {
+    if (!address.includes("/own?")) return Response.json({ epoch: "", head: 0, total: 0, comments: [] });
+    seen.push("asked");
+    return Response.json({ name: "not_found" }, { status: 404 });
+  });
+  await pass(100);
+  await track.load(0);
+  await track.load(600_000);
+  assert.deepEqual(seen, ["asked"]);
+  track.close();
+});

@@ -143,7 +143,7 @@ function feedHeatMap(track: Track, art: ArtPlayerLike): Off {
     const duration = art.duration * 1000;
     if (!duration) return;
     try {
-      loaded ??= track.counts(Math.ceil(duration / heatMapPoints / 1000) * 1000);
+      loaded ??= track.counts(Math.ceil(duration / heatMapPoints / 1000) * 1000, duration);
       const { counts, step } = await loaded;
       const width = (art.controls as { heatmap?: HTMLElement }).heatmap?.offsetWidth ?? 0;
       const shown = Array.from({ length: Math.ceil(duration / step) }, (_, i) => counts[i] ?? 0);

@@ -80,6 +80,12 @@ export class Comments {
     }
   }
 
+  /** Drops comments of a segment without reporting them as removed. */
+  forget(index: number, matches: (comment: TrackComment) => boolean): void {
+    const segment = this.segments.get(index);
+    for (const comment of segment?.values() ?? []) if (matches(comment)) segment?.delete(comment.seq);
+  }
+
   /** Forgets everything, because the room's seqs begin again. */
   clear(): void {
     this.remove(() => true);

@@ -1,6 +1,8 @@
 // A track loads segments over HTTP. Each answer names the last seq that it includes, and the room's stream is read from the
 // lowest of these, so nothing is lost between the two. Without the stream, segments are loaded again every minute.
+// A shared answer may lack the user's own comments, so a track with a client requests those separately.
 import { checkEvent, checkString, unknownField } from "../check.js";
+import { clientToken, type HasToken } from "../client-token.js";
 import { now } from "../clock.js";
 import { BarrageError, temporary, warn } from "../errors.js";
 import { events } from "../events.js";
@@ -29,8 +31,15 @@ const maxStreamed = 10_000;
 interface Answer {
   epoch: string;
   head: number;
+  /** Before thinning. */
+  total: number;
+  /** Seqs. Only a thinned answer has them. */
+  removed?: number[];
   comments: (Omit<Danmaku, "at"> & { seq: number; at_ms: number; text: string; author: string })[];
 }
+
+/** The route for the comments that all viewers share, or for those of the user. */
+type Route = "comments" | "own";
 
 interface Segment {
   loading?: Promise<void>;
@@ -55,8 +64,11 @@ class OpenTrack implements Track {
   readonly room?: Room;
   private readonly events = events<TrackEvents>();
   private readonly comments = new Comments((comment) => this.events.emit("remove", comment));
-  private readonly segments = new Map<number, Segment>();
-  private readonly routes: TrackRoutes;
+  private readonly segments = { comments: new Map<number, Segment>(), own: new Map<number, Segment>() };
+  private readonly routes: Record<Route, TrackRoutes>;
+  private readonly clientToken: () => string;
+  /** False once the server has said that it lacks the route. */
+  private servesOwn = true;
   /** Empty until the room exists. */
   private epoch = "";
   /** Set while the room's stream is read. It began after the seq `since`. */
@@ -71,7 +83,11 @@ class OpenTrack implements Track {
     options: TrackOptions,
     private readonly max: number,
   ) {
-    this.routes = new TrackRoutes(name, options);
+    this.clientToken = (options.client as HasToken | undefined)?.[clientToken] ?? (() => "");
+    this.routes = {
+      comments: new TrackRoutes(name, options),
+      own: new TrackRoutes(name, { url: options.url, token: this.clientToken }),
+    };
     this.room = options.client?.room(name, options.roomOptions ?? { recent: 0 });
     // The stream may be stopped, for example by a gap just before the notice.
     this.room?.on("purge", ({ user, seq }) => {
@@ -81,6 +97,7 @@ class OpenTrack implements Track {
     this.room?.on("state", ({ phase }) => {
       if (phase === "joined" && wasLost) this.stopStream(0);
       if (phase === "joined" || phase === "lost") wasLost = phase === "lost";
+      for (const index of this.segments.comments.keys()) if (!this.segments.own.has(index)) this.loadOwn(index);
     });
   }
 
@@ -91,7 +108,8 @@ class OpenTrack implements Track {
 
   async load(at: number): Promise<void> {
     if (this.closed || !(at >= 0 && at <= maxPosition)) return;
-    await Promise.all([at, Math.min(at + lookAhead, maxPosition)].map((position) => this.loadSegment(segmentOf(position))));
+    const indexes = [at, Math.min(at + lookAhead, maxPosition)].map(segmentOf);
+    await Promise.all(indexes.flatMap((index) => [this.loadSegment("comments", index), this.loadOwn(index)]));
   }
 
   between(from: number, to: number): TrackComment[] {
@@ -110,33 +128,43 @@ class OpenTrack implements Track {
     return comment;
   }
 
-  async counts(step = defaultStep): Promise<Counts> {
-    const { counts, total } = await this.routes.get<Counts>(`counts?step_ms=${step}`);
+  async counts(step = defaultStep, to?: number): Promise<Counts> {
+    const end = to === undefined || to > maxPosition ? "" : `&to_ms=${Math.ceil(to)}`;
+    const { counts, total } = await this.routes.comments.get<Counts>(`counts?step_ms=${step}${end}`);
     return { counts, step, total };
   }
 
   close(): void {
     this.closed = true;
     this.stopStream(0);
-    this.routes.abort();
+    for (const routes of Object.values(this.routes)) routes.abort();
     this.room?.leave();
   }
 
-  private loadSegment(index: number): Promise<void> | undefined {
-    const segment = this.segments.get(index) ?? { expires: -Infinity };
-    this.segments.set(index, segment);
+  private get loadsOwn(): boolean {
+    return this.servesOwn && !this.closed && this.room?.state.phase === "joined" && this.clientToken() !== "";
+  }
+
+  private loadOwn(index: number): Promise<void> | undefined {
+    return this.loadsOwn ? this.loadSegment("own", index) : undefined;
+  }
+
+  private loadSegment(route: Route, index: number): Promise<void> | undefined {
+    const segment = this.segments[route].get(index) ?? { expires: -Infinity };
+    this.segments[route].set(index, segment);
     if (segment.loading || now() < segment.expires) return segment.loading;
     const from = index * segmentLength;
-    segment.loading = this.routes
-      .get<Answer>(`comments?from_ms=${from}&to_ms=${from + segmentLength}&max=${this.max}`)
+    segment.loading = this.routes[route]
+      .get<Answer>(`${route}?from_ms=${from}&to_ms=${from + segmentLength}&max=${this.max}`)
       .then((answer) => {
         if (this.closed) return;
-        this.takeAnswer(index, answer);
+        this.takeAnswer(route, index, answer);
         segment.expires = this.stream ? Infinity : now() + cacheTime;
       })
       .catch((error: BarrageError) => {
         segment.expires = now() + (error.temporary ? retryDelay * (1 + Math.random()) : cacheTime);
-        this.report(error);
+        if (route === "own" && error.code === "not_found") this.servesOwn = false;
+        else this.report(error);
       })
       .finally(() => {
         segment.loading = undefined;
@@ -144,12 +172,16 @@ class OpenTrack implements Track {
     return segment.loading;
   }
 
-  private takeAnswer(index: number, { epoch, head, comments }: Answer): void {
+  private takeAnswer(route: Route, index: number, { epoch, head, total, comments, removed = [] }: Answer): void {
     if (this.pastEpochs.has(epoch)) throw temporary("unavailable", `A cache still has the deleted track ${this.name}`);
     this.enterEpoch(epoch);
     const listed = new Set(comments.map(({ seq }) => seq));
     const upTo = epoch || this.room ? head : Infinity; // a deleted track is dropped in the end, and has no head then
-    this.comments.remove(({ seq, at }) => segmentOf(at) === index && seq <= upTo && !listed.has(seq));
+    const missing = ({ seq, at, own }: TrackComment) =>
+      segmentOf(at) === index && seq <= upTo && !listed.has(seq) && (route === "own" ? own : !(own && this.loadsOwn));
+    for (const seq of removed) this.comments.retract(seq);
+    if (total > comments.length) this.comments.forget(index, (comment) => missing(comment) && !comment.own);
+    else this.comments.remove(missing);
     const own = this.ownAuthor();
     for (const { seq, at_ms: at, text, author, ...style } of comments) {
       this.comments.add(commentOf(seq, text, { ...style, at }, author, author === own));
@@ -207,7 +239,8 @@ class OpenTrack implements Track {
   private stopStream(delay: number): void {
     this.stream?.controller.abort();
     this.stream = undefined;
-    for (const segment of this.segments.values()) segment.expires = Math.min(segment.expires, now() + delay);
+    for (const segment of [...this.segments.comments.values(), ...this.segments.own.values()])
+      segment.expires = Math.min(segment.expires, now() + delay);
   }
 
   private ownAuthor(): string {

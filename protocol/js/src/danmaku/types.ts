@@ -34,7 +34,7 @@ export interface CommentDraft extends Pick<Danmaku, "at" | "mode" | "color" | "s
 }
 
 export interface TrackEvents {
-  /** A loaded comment was retracted or purged, or is no longer in the server's answer. */
+  /** A loaded comment was retracted or purged, or its track was deleted. Thinning does not cause it. */
   remove: TrackComment;
   /** Loading has failed, or the room was lost. The track tries again by itself. */
   error: BarrageError;
@@ -59,8 +59,8 @@ export interface Track {
   between(from: number, to: number): TrackComment[];
   /** Publishes a comment. Resolves once it is stored, with the text that the filter let through. */
   send(comment: CommentDraft, options?: PublishOptions): Promise<TrackComment>;
-  /** Counts the comments of each stretch of `step` milliseconds, for a heat map. Default 10,000. */
-  counts(step?: number): Promise<Counts>;
+  /** Counts the comments of each stretch of `step` milliseconds, for a heat map. Default 10,000. `to` is the end of the video. */
+  counts(step?: number, to?: number): Promise<Counts>;
   /** Stops loading, and leaves the room. */
   close(): void;
 }

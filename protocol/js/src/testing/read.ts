@@ -30,6 +30,7 @@ const settings: Fields = {
   locked: ["text"],
   words: ["text"],
   spam: [spamRule],
+  duration_ms: "number",
 };
 
 /** The commands and their fields, as defined in wire.proto. */

@@ -99,7 +99,7 @@ export class Room {
   }
 
   get publicSettings(): Settings {
-    const { moderators, words, spam, ...rest } = this.wholeSettings;
+    const { moderators, words, spam, duration_ms, ...rest } = this.wholeSettings;
     return rest;
   }
 

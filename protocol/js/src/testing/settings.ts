@@ -1,12 +1,23 @@
 // A room's own settings on the fake server. Spam rules and raid mode are stored, but not applied.
 import type { Configure, ServerFrame, Settings } from "../frames.js";
-import { maxSlowMode } from "../limits.js";
+import { maxPosition, maxSlowMode } from "../limits.js";
 import { readError } from "./join.js";
 import { type Refusal, refusal } from "./refusal.js";
 import type { Room } from "./room.js";
 import type { Service, Session } from "./service.js";
 
-const names = ["writers", "tags", "slow_mode_ms", "pinned", "data", "raid", "moderators", "words", "spam"] as const;
+const names = [
+  "writers",
+  "tags",
+  "slow_mode_ms",
+  "pinned",
+  "data",
+  "raid",
+  "moderators",
+  "words",
+  "spam",
+  "duration_ms",
+] as const;
 
 export function configure(session: Session, command: Configure): ServerFrame {
   const { room: name = "", set, clear = [] } = command;
@@ -36,6 +47,7 @@ export function change(service: Service, room: Room, command: Configure, mayAppo
   const both = clear.find((name) => name in set);
   if (both) return refusal(108, `${both} is both set and cleared; leave one out`);
   if ((set.slow_mode_ms ?? 0) > maxSlowMode) return refusal(108, `slow_mode_ms must be at most ${maxSlowMode}`);
+  if ((set.duration_ms ?? 0) > maxPosition) return refusal(108, `duration_ms must be at most ${maxPosition}`);
 
   const next: Settings = { ...room.wholeSettings, ...set, version: version + 1 };
   for (const name of clear) delete next[name as keyof Settings];

@@ -46,6 +46,7 @@ export async function checkTracks({ edge, openTrack, clientOf }) {
     const cache = new Map();
     const realFetch = fetch;
     globalThis.fetch = async (url, options) => {
+      if (url.includes("/own?")) return realFetch(url, options);
       if (!cache.has(url)) cache.set(url, await (await realFetch(url, options)).text());
       return new Response(cache.get(url));
     };
@@ -81,6 +82,17 @@ export async function checkTracks({ edge, openTrack, clientOf }) {
     await say(eve, "video:new", "first", 0);
     await becomes(texts(track), ["first"]);
     track.close();
+  });
+
+  await step("authors find their comments in a thinned segment", async () => {
+    const authors = Object.entries({ ada, eve, mia });
+    for (const [name, client] of authors) await say(client, "video:thinned", name, 1000);
+    for (const [name, client] of authors) {
+      const track = openTrack("video:thinned", { url: edge, client, roomOptions: {}, max: 1 });
+      await track.load(0);
+      await becomes(() => track.between(0, 2000).flatMap(({ own, text }) => (own ? [text] : [])), [name]);
+      track.close();
+    }
   });
 
   await step("the next segment is loaded ahead, and counts cover the whole video", async () => {

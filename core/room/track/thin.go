@@ -1,0 +1,125 @@
+package track
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+)
+
+const (
+	// perStretch is the average number of comments that are chosen from a stretch: a part of a segment that is thinned out by itself.
+	perStretch = 2
+	// proportionalPercent is the part of a response that is divided in proportion to the segments' comments, if the video's end is unknown.
+	proportionalPercent = 90
+	// From the seq firstRun on, the seqs that agree in their leading runBits form a run. A run is less than 1 % of its track.
+	firstRun, runBits = 1 << 14, 8
+)
+
+// rankOf returns a comment's rank. Thinning keeps the lowest ranks. They are pseudorandom, so old and new comments have the
+// same chance, and they never change, so a new comment displaces few others.
+//
+// The comments of a run have adjacent ranks. They are also stored together, so a read finds its comments in the best few runs
+// and skips the other blocks, however many there are.
+func rankOf(seq uint64) uint32 {
+	run := seq
+	if seq >= firstRun {
+		shift := bits.Len64(seq) - runBits
+		run = seq >> shift << shift
+	}
+	return uint32(mix(run)>>48)<<16 | uint32(mix(seq)&0xffff)
+}
+
+// mix is a hash of a number: the finalizer of SplitMix64.
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// thin chooses up to limit visible comments.
+//
+// If the video's end is unknown, a quiet segment may lie beyond it, where no player shows anything. So such segments get
+// little more than their proportion of the comments.
+func thin(parts []part, limit int, endKnown bool) []entry {
+	total := countVisible(parts)
+	reserved, others, left := make([]int, len(parts)), make([]int, len(parts)), limit
+	for i, p := range parts {
+		if !endKnown && total > limit {
+			reserved[i] = int(int64(len(p.visible)) * int64(limit) * proportionalPercent / 100 / int64(total))
+		}
+		others[i] = len(p.visible) - reserved[i]
+		left -= reserved[i]
+	}
+	chosen := make([]entry, 0, min(limit, total))
+	for i, share := range shareOut(others, left) {
+		chosen = parts[i].appendThinned(chosen, reserved[i]+share)
+	}
+	return chosen
+}
+
+// appendThinned appends limit visible comments. The stretches do not depend on the comments, which keeps the choice stable.
+func (p part) appendThinned(dst []entry, limit int) []entry {
+	width := (p.to-p.from-1)/uint32(max(limit/perStretch, 1)) + 1
+	var sizes []int
+	for at := p.from; at < p.to; at += width {
+		sizes = append(sizes, len(p.visible.between(at, at+width)))
+	}
+	rest := p.visible
+	for i, share := range shareOut(sizes, limit) {
+		dst, rest = appendBest(dst, rest[:sizes[i]], share), rest[sizes[i]:]
+	}
+	return dst
+}
+
+// appendBest appends the n entries with the lowest ranks, or all if there are no more.
+func appendBest(dst, list []entry, n int) []entry {
+	if n == 0 || n >= len(list) {
+		return append(dst, list[:min(n, len(list))]...)
+	}
+	start, worst := len(dst), ^uint32(0)
+	keepBest := func() {
+		slices.SortFunc(dst[start:], func(a, b entry) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.seq, b.seq)) })
+		dst = dst[:start+n]
+		worst = dst[len(dst)-1].rank
+	}
+	for i := range list {
+		if list[i].rank > worst {
+			continue
+		}
+		dst = append(dst, list[i])
+		if len(dst) == start+2*n {
+			keepBest()
+		}
+	}
+	keepBest()
+	return dst
+}
+
+// shareOut returns how many comments each stretch may show. Quiet stretches keep all of theirs, and the busy ones get
+// equal parts of the rest. A remainder goes to the busy ones in a fixed order, so it does not move when one more gets busy.
+func shareOut(stretches []int, limit int) []int {
+	sorted := slices.Sorted(slices.Values(stretches))
+	for len(sorted) > 0 && sorted[0]*len(sorted) <= limit {
+		limit, sorted = limit-sorted[0], sorted[1:]
+	}
+	shares, busy := slices.Clone(stretches), make([]int, 0, len(sorted))
+	for i, n := range stretches {
+		if len(sorted) == 0 || n < sorted[0] {
+			continue
+		}
+		shares[i] = limit / len(sorted)
+		busy = append(busy, i)
+	}
+	if len(busy) == 0 {
+		return shares
+	}
+	// Every prefix of the bit-reversed order is spread evenly.
+	slices.SortFunc(busy, func(a, b int) int { return cmp.Compare(bits.Reverse(uint(a)), bits.Reverse(uint(b))) })
+	for _, i := range busy[:limit%len(busy)] {
+		shares[i]++
+	}
+	return shares
+}
+
+// takes reports whether element i is one of some that are spread evenly over all.
+func takes(i, some, all int) bool { return ((i+1)*some+all/2)/all > (i*some+all/2)/all }
