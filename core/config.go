@@ -25,15 +25,15 @@ type Config struct {
 
 	Learner bool `yaml:"learner" help:"replicate without a vote"`
 
-	Shards  uint32 `yaml:"shards" help:"of a new cluster: number of room shards. barrage placement set adds more later"`
-	Survive string `yaml:"survive" help:"of a new cluster: goal for the default placement, region or zone. barrage placement set changes it later"`
-	Home    string `yaml:"home" help:"of a new cluster: region where the leaders should be; empty: any region. barrage placement set changes it later"`
+	Shards  uint32 `yaml:"shards" help:"only for a new cluster: number of room shards. barrage placement set adds more later"`
+	Survive string `yaml:"survive" help:"only for a new cluster: goal for the default placement, region or zone. barrage placement set changes it later"`
+	Home    string `yaml:"home" help:"only for a new cluster: region where the leaders should be; empty: any region. barrage placement set changes it later"`
 
 	TLS       string        `yaml:"tls" value:"DIR" help:"directory with ca.crt, tls.crt and tls.key of role core"`
 	Heartbeat time.Duration `yaml:"heartbeat" help:"a leader is replaced after about this long without contact"`
 	Drain     time.Duration `yaml:"drain" help:"time to transfer leadership when stopping"`
 
-	LevelAfter time.Duration `yaml:"level_after" help:"how long all core nodes must have run a new version before it writes formats that the previous version cannot read; until then you can go back"`
+	LevelAfter time.Duration `yaml:"level_after" help:"how long all core nodes must have run a new version before it writes formats that the previous version cannot read; until then you can roll back"`
 	LevelHold  string        `yaml:"level_hold" help:"file with the reason why the new formats must not be used yet, for example a rollout; empty or missing: they may"`
 
 	Storage Storage       `yaml:"storage"`

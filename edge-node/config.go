@@ -64,7 +64,7 @@ type Limits struct {
 	session.Config `yaml:",inline"`
 	rooms.Limits   `yaml:",inline"`
 
-	TrackCache int `yaml:"track_cache" help:"bytes of compressed answers that this edge caches for the HTTP routes of tracks"`
+	TrackCache int `yaml:"track_cache" help:"bytes of compressed responses that this edge caches for the HTTP routes of tracks"`
 }
 
 // Listen has the addresses on which clients connect. An empty address means no listener.

@@ -24,7 +24,7 @@ type Config struct {
 	Listen      string `yaml:"listen" value:"HOST:PORT" help:"address of the admin API and the console"`
 	Cert        string `yaml:"cert" value:"FILE" help:"certificate file for listen; empty: plain HTTP, only on loopback or behind a proxy"`
 	Key         string `yaml:"key" value:"FILE" help:"key file of cert"`
-	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS; without proxy.trusted, the last address in X-Forwarded-For is believed from any peer"`
+	BehindProxy bool   `yaml:"behind_proxy" help:"requests come through a proxy that terminates TLS; without proxy.trusted, the last address in X-Forwarded-For is trusted from any peer"`
 
 	Predictors []string `yaml:"predictors" value:"HOST:PORT,..." help:"ops listeners of the predictors whose forecasts this process passes on to all consoles; a name may resolve to several replicas"`
 	Cluster    string   `yaml:"cluster" value:"NAME" help:"name of those predictors' Kubernetes cluster; needed if a region has several"`

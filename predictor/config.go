@@ -38,7 +38,7 @@ type Config struct {
 
 	Step    time.Duration `yaml:"step" help:"time between two samples of the forecast series"`
 	Tick    time.Duration `yaml:"tick" help:"time between two readings of the demand; step must be a multiple of it"`
-	Horizon time.Duration `yaml:"horizon" help:"how far ahead is forecast"`
+	Horizon time.Duration `yaml:"horizon" help:"how far ahead to forecast"`
 	History time.Duration `yaml:"history" help:"length of the history that is kept, and learnt from at the start"`
 
 	State      string        `yaml:"state" value:"FILE" help:"file that stores the history for a restart; empty: the history is read from Prometheus again"`

@@ -113,7 +113,7 @@ barrage core restore --from backups/,old/c2 --data data/c1 --node c1`,
 			},
 			{
 				Name: "renew", Summary: "Create a new cluster from the data of a stopped node",
-				About:    "This is \"barrage core restore\" from directories, without a question. The new cluster's first\nnode is that of the first directory.",
+				About:    "This is \"barrage core restore\" from directories, without confirmation. The new cluster's first\nnode is that of the first directory.",
 				Examples: "barrage core renew --data data/c1 --to data/c1-new",
 				Action:   cli.Do(nil, renew),
 			},

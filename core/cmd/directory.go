@@ -26,7 +26,7 @@ func (o *renewOptions) Validate() error {
 	return nil
 }
 
-// renew is "barrage core renew": a restore from directories, without a question.
+// renew is "barrage core renew": a restore from directories, without confirmation.
 func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
 	restore := &restoreOptions{From: []string{o.Data}, Data: o.To, Yes: true}
 	if _, err := os.Stat(o.Data); err != nil { // the name of one directory may have a comma

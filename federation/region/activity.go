@@ -188,7 +188,7 @@ func (a *RegionActivity) evaluate(r *Region, edges []*rpc.Edge, nodes map[string
 		a.Health = Degraded
 	}
 	if old > 0 {
-		report("its figures are unknown until all edges and core nodes are upgraded")
+		report("its metrics are unknown until all edges and core nodes are upgraded")
 	}
 }
 

@@ -74,7 +74,7 @@ func (s *set) against(ctx context.Context, c *cli.Call, f *filter.Filter, o *che
 		err = errors.Join(errors.New("it is not UTF-8, and its encoding cannot be told; "+saveAsUTF8), err)
 	}
 	if err == nil && tally.Messages == 0 {
-		err = errors.New("it has no messages with text; if it is JSON or a table, name the member or column of the text with --field")
+		err = errors.New("it has no messages with text; if it is JSON or a table, name the field or column of the text with --field")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

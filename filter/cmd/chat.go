@@ -236,7 +236,7 @@ func (c *chatReader) readJSON() error {
 		_, syntax := errors.AsType[*json.SyntaxError](err)
 		switch {
 		case errors.Is(err, io.EOF) && member == "" && c.field != "":
-			return fmt.Errorf("its JSON has no member %q with text; check --field", c.field)
+			return fmt.Errorf("its JSON has no field %q with text; check --field", c.field)
 		case errors.Is(err, io.EOF):
 			return nil
 		case syntax || errors.Is(err, io.ErrUnexpectedEOF):

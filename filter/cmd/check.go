@@ -22,7 +22,7 @@ type checkOptions struct {
 	Pub     string  `yaml:"pub" value:"FILE" help:"file with the public keys, to check a bundle's signature"`
 	MaxHits float64 `yaml:"max-hits" help:"maximum share of ordinary messages with a match, in percent"`
 	Against string  `yaml:"against" value:"FILE" help:"your own chat to try the lists on: one message per line, JSON, or a table with a header; -: standard input"`
-	Field   string  `yaml:"field" value:"NAME" help:"column or JSON member with the text in --against; empty: text, message or a similar name"`
+	Field   string  `yaml:"field" value:"NAME" help:"column or JSON field with the text in --against; empty: text, message or a similar name"`
 	Top     int     `yaml:"top" help:"number of entries to show for --against, those with the most hits first"`
 }
 

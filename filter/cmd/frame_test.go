@@ -77,8 +77,8 @@ func TestFrameLookalikeKeepsMeaning(t *testing.T) {
 func TestIneffectiveListIsReported(t *testing.T) {
 	for body, want := range map[string]string{
 		"[\n\"zounds\",\n\"egad\",\n]\n":                      "the list is JSON, but cannot be read",
-		`[{"id":"a","match":"zounds|z0unds"}]`:                `which member has the words: "id, match"`,
-		`{"bad":["zounds"],"whitelist":["hello"]}`:            "which member has the words",
+		`[{"id":"a","match":"zounds|z0unds"}]`:                `which field has the words: "id, match"`,
+		`{"bad":["zounds"],"whitelist":["hello"]}`:            "which field has the words",
 		strings.Repeat("[", 99) + `"a"`:                       "nested more than",
 		"id,word,level\n":                                     "no entries",
 		"id,level\n1,2\n2,2\n":                                "no column has the words",

@@ -141,14 +141,14 @@ func (w *jsonWords) object(n *node, record bool) error {
 	case len(arrays) > 0 && (len(texts) == 0 || len(texts) >= len(arrays) && len(arrays) <= maxGroups):
 		members = arrays // words by language or category
 	case len(arrays) == 0 && !slices.ContainsFunc(kinds['{'], nested) && (len(kinds['"']) == 0 || len(texts) < len(kinds['"']) || masks == all):
-		w.from("the names of the members") // the values are severities, categories or replacements
+		w.from("the names of the fields") // the values are severities, categories or replacements
 		for _, c := range n.children {
 			w.word(c.name, c.line)
 		}
 		return nil
 	}
 	if len(members) == 0 || slices.ContainsFunc(members, func(c *node) bool { return allowNames.MatchString(c.name) }) {
-		return fmt.Errorf(`line %d: the list is JSON, but it is not clear which member has the words: %q; name that member "word" or "words", or write one word per line`,
+		return fmt.Errorf(`line %d: the list is JSON, but it is not clear which field has the words: %q; name that field "word" or "words", or write one word per line`,
 			n.line+1, clip(strings.Join(names[:min(all, maxReported)], ", "), 200))
 	}
 	for _, c := range members {

@@ -51,7 +51,7 @@ type Config struct {
 	Restore  []string `yaml:"restore" value:"SOURCE" help:"first start: restore these backups or core directories"`
 	Identity string   `yaml:"restore_identity" value:"FILE" help:"file of age-keygen with the secret key of encrypted backups"`
 
-	CertificateLife time.Duration `yaml:"certificate_life" help:"of the certificates between machines; they are renewed after a third of it"`
+	CertificateLife time.Duration `yaml:"certificate_life" help:"lifetime of the certificates between machines; they are renewed after a third of it"`
 
 	ACME    acme.Config   `yaml:"acme"`
 	Backup  BackupConfig  `yaml:"backup"`
@@ -89,7 +89,7 @@ type CoreConfig struct {
 	Advertise  string        `yaml:"advertise" value:"HOST:PORT" help:"address at which other machines reach this one; empty: core.listen, with the domain if that has no host"`
 	Learner    bool          `yaml:"learner" help:"replicate without a vote"`
 	Heartbeat  time.Duration `yaml:"heartbeat" help:"a leader is replaced after about this long without contact"`
-	LevelAfter time.Duration `yaml:"level_after" help:"how long all machines must have run a new version before it writes new formats; until then you can go back"`
+	LevelAfter time.Duration `yaml:"level_after" help:"how long all machines must have run a new version before it writes new formats; until then you can roll back"`
 }
 
 // ConsoleConfig has the listener of the console and the admin API.

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Prometheus string `yaml:"prometheus" help:"URL of a Prometheus, such as http://prometheus:9090; empty: read the edges"`
 	Query      string `yaml:"query" help:"PromQL for the load of this region; the result must be one series"`
-	Complete   string `yaml:"complete" help:"PromQL that gives 1 or more while every edge is scraped, such as min(up{job=\"edge\"}); with a lower or no result the sample is not used; empty: no check"`
+	Complete   string `yaml:"complete" help:"PromQL that gives 1 or more while every edge is scraped, such as min(up{job=\"edge\"}); with a lower or no result, the load is only a lower bound; empty: no check"`
 
 	Edges []string `yaml:"edges" help:"metrics pages of all edges, such as http://10.0.0.7:8090/metrics"`
 	DNS   string   `yaml:"dns" help:"instead of edges: name:port of the ops listeners of all edges, such as a headless Service"`

@@ -234,7 +234,7 @@ func remove(ctx context.Context, c operator.Call, _ *operator.Options) error {
 type splitOptions struct {
 	waitOptions `yaml:",inline"`
 
-	Cancel bool `yaml:"cancel" help:"take back a split that is not done yet"`
+	Cancel bool `yaml:"cancel" help:"cancel a split that has not finished"`
 }
 
 func split(ctx context.Context, c operator.Call, o *splitOptions) error {

@@ -44,7 +44,7 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "export", Args: "ROOM", Summary: "Print a room's messages of a span of time, as JSON Lines or CSV",
-				About:    "Retracted and withheld messages are left out. A time without a zone is local. --timeout\napplies to each page. If the export is cut, its last line says so, and the command fails.",
+				About:    "Retracted and withheld messages are left out. A time without a zone is local. --timeout\napplies to each page. If the export ends early, its last line says so, and the command fails.",
 				Examples: "barrage room export lobby --from 2h > lobby.jsonl\nbarrage room export lobby --from '2026-05-01 20:00' --to 2026-05-02 --format csv > lobby.csv",
 				Action:   cli.Do(func() exportOptions { return exportOptions{Options: plain, Format: export.JSONLines} }, exportRoom),
 			},

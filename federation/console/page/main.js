@@ -70,13 +70,13 @@ function explain(error) {
 async function send(path3, init = {}, token = session.token) {
   const headers = { "Content-Type": "application/json", ...token && { Authorization: `Bearer ${token}` } };
   const response = await fetch(path3, { cache: "no-store", headers, ...init }).catch((error) => {
-    const cause = error.name === "TimeoutError" ? "the server did not answer in time" : "the server cannot be reached";
+    const cause = error.name === "TimeoutError" ? "the server did not respond in time" : "the server cannot be reached";
     throw new ApiError(0, "unreachable", cause, init.method && token && "check whether the change was made before you try again");
   });
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
   if (response.status === 401 && token && token === session.token) session.onExpired();
-  throw new ApiError(response.status, problem.code, problem.message ?? `the server answered ${response.status}`, problem.hint);
+  throw new ApiError(response.status, problem.code, problem.message ?? `the server returned ${response.status}`, problem.hint);
 }
 function withQuery(path3, query) {
   const given = Object.entries(query).flatMap(([name, value]) => [value].flat().flatMap((v) => v ? [[name, String(v)]] : []));
@@ -308,7 +308,7 @@ var Source = class {
   }
   /** Why the data is stale; empty if it is not. */
   get problem() {
-    return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to answer." : "");
+    return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to respond." : "");
   }
 };
 function frame({ title, sources: sources2, tools, kind = "" }, body, draw3 = () => {
@@ -596,7 +596,7 @@ function region({ name, state: state2, clients, edges, failover, obstacles, pred
         {},
         figure("Clients", number(down ? null : clients)),
         figure("Edges", number(down ? null : edges)),
-        figure("Room elsewhere", failover.unlimited_edges ? "no limit" : number(failover.free))
+        figure("Capacity elsewhere", failover.unlimited_edges ? "no limit" : number(failover.free))
       ),
       !down && el(
         "ul",
@@ -836,7 +836,7 @@ function controls(r) {
   const back = "Clients and leaders may use this region again.";
   return buttons(
     r.state === "active" ? button("Drain", () => confirm(r, "drain", "Drain", `Drain ${r.name}?`, drain)) : button("Return", () => confirm(r, "return", "Return", `Return ${r.name} to service?`, back)),
-    r.state !== "lost" && button("Lose", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
+    r.state !== "lost" && button("Mark as lost", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose))
   );
 }
 function card(r, now, drill) {
@@ -987,7 +987,7 @@ function nodesPanel(regions, replicas) {
     const now = replicas.data?.nodes?.find((n) => n.id === node.id);
     const problem = now?.problem ?? node.problem;
     const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
-    const state2 = !node.reachable ? tag("does not answer", "bad") : problem ? tag("has a problem", "warn") : tag("answers", "good");
+    const state2 = !node.reachable ? tag("unreachable", "bad") : problem ? tag("has a problem", "warn") : tag("up", "good");
     const cells = [
       el("b", {}, node.id),
       node.region,
@@ -1012,12 +1012,12 @@ function shards({ nodes: nodes3 }) {
     const others = own.filter((r) => r !== leader);
     const cells = [
       el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
-      leader?.node ?? tag("no leader answers", "bad"),
+      leader?.node ?? tag("no reachable leader", "bad"),
       others.length ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`)) : "–"
     ];
     return { key: `${shard}`, cells };
   });
-  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node answers.");
+  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node responds.");
 }
 function machinesPage(life, activity) {
   const regions = watchRegions(life);
@@ -1266,7 +1266,7 @@ function exportMessages(room) {
   async function run() {
     const response = await send(withQuery(roomPath(room, "export"), { from_ms: ms(from), to_ms: ms(to), format: format.value }));
     const file = await response.blob().catch(() => {
-      throw new Error("The export broke off, so nothing was saved. Try again");
+      throw new Error("The export was interrupted, so nothing was saved. Try again");
     });
     const href = URL.createObjectURL(file);
     el("a", { href, download: `${room.replace(/[^\p{L}\p{N}.-]/gu, "_")}.${format.value}` }).click();

@@ -26,13 +26,13 @@ export function explain(error: unknown): string {
 export async function send(path: string, init: RequestInit = {}, token = session.token): Promise<Response> {
   const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(path, { cache: "no-store", headers, ...init }).catch((error: Error) => {
-    const cause = error.name === "TimeoutError" ? "the server did not answer in time" : "the server cannot be reached";
+    const cause = error.name === "TimeoutError" ? "the server did not respond in time" : "the server cannot be reached";
     throw new ApiError(0, "unreachable", cause, init.method && token && "check whether the change was made before you try again");
   });
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
   if (response.status === 401 && token && token === session.token) session.onExpired();
-  throw new ApiError(response.status, problem.code, problem.message ?? `the server answered ${response.status}`, problem.hint);
+  throw new ApiError(response.status, problem.code, problem.message ?? `the server returned ${response.status}`, problem.hint);
 }
 
 type Query = Record<string, string | string[] | number | undefined>;

@@ -40,7 +40,7 @@ function region({ name, state, clients, edges, failover, obstacles, predictors }
         {},
         figure("Clients", number(down ? null : clients)),
         figure("Edges", number(down ? null : edges)),
-        figure("Room elsewhere", failover.unlimited_edges ? "no limit" : number(failover.free)),
+        figure("Capacity elsewhere", failover.unlimited_edges ? "no limit" : number(failover.free)),
       ),
       !down &&
         el(

@@ -46,11 +46,7 @@ function nodesPanel(regions: Regions, replicas: Source<Replicas>) {
     const now = replicas.data?.nodes?.find((n) => n.id === node.id);
     const problem = now?.problem ?? node.problem;
     const worst = now?.replicas.toSorted((a, b) => (b.lag_ms ?? Number.MAX_VALUE) - (a.lag_ms ?? Number.MAX_VALUE))[0];
-    const state = !node.reachable
-      ? tag("does not answer", "bad")
-      : problem
-        ? tag("has a problem", "warn")
-        : tag("answers", "good");
+    const state = !node.reachable ? tag("unreachable", "bad") : problem ? tag("has a problem", "warn") : tag("up", "good");
     const cells = [
       el("b", {}, node.id),
       node.region,
@@ -78,14 +74,14 @@ function shards({ nodes }: Replicas) {
       const others = own.filter((r) => r !== leader);
       const cells = [
         el("b", {}, shard === 0 ? "0 (control)" : `${shard}`),
-        leader?.node ?? tag("no leader answers", "bad"),
+        leader?.node ?? tag("no reachable leader", "bad"),
         others.length
           ? others.map((r) => el("span", { class: "replica" }, `${r.node}: `, lag(r), r.problem && ` (${r.problem})`))
           : "–",
       ];
       return { key: `${shard}`, cells };
     });
-  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node answers.");
+  return table(["Shard", "Leader", "Lag of the other replicas"], rows, "No core node responds.");
 }
 
 export function machinesPage(life: AbortSignal, activity: Activity) {

@@ -65,7 +65,7 @@ function controls(r: Region) {
     r.state === "active"
       ? button("Drain", () => confirm(r, "drain", "Drain", `Drain ${r.name}?`, drain))
       : button("Return", () => confirm(r, "return", "Return", `Return ${r.name} to service?`, back)),
-    r.state !== "lost" && button("Lose", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose)),
+    r.state !== "lost" && button("Mark as lost", () => confirm(r, "lose", "Mark as lost", `Mark ${r.name} as lost?`, lose)),
   );
 }
 

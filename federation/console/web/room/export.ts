@@ -13,7 +13,7 @@ export function exportMessages(room: string) {
     // A link cannot carry the token, so the browser collects the file first.
     const response = await send(withQuery(roomPath(room, "export"), { from_ms: ms(from), to_ms: ms(to), format: format.value }));
     const file = await response.blob().catch(() => {
-      throw new Error("The export broke off, so nothing was saved. Try again");
+      throw new Error("The export was interrupted, so nothing was saved. Try again");
     });
     const href = URL.createObjectURL(file);
     el("a", { href, download: `${room.replace(/[^\p{L}\p{N}.-]/gu, "_")}.${format.value}` }).click();

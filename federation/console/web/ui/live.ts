@@ -85,7 +85,7 @@ export class Source<T> {
 
   /** Why the data is stale; empty if it is not. */
   get problem(): string {
-    return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to answer." : "");
+    return this.failure || (Date.now() - this.at > this.every + GRACE ? "Waiting for the server to respond." : "");
   }
 }
 

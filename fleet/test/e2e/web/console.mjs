@@ -255,7 +255,7 @@ await run(async () => {
     assert.equal(await region(page, "eu").getByText("drill").count(), 0);
     await clients(page, /^2$/);
     assert.equal(await region(page, "ap").locator("dd").first().textContent(), "–");
-    await button(region(page, "ap"), "Lose").click();
+    await button(region(page, "ap"), "Mark as lost").click();
     await page.getByLabel("Reason").fill("no power");
     await confirm(page, "Mark as lost");
     await region(page, "ap", "[data-state=lost]").waitFor();
