@@ -46,6 +46,6 @@ func TestFleetPageIsCurrent(t *testing.T) {
 	table("The fleet", "`[]` stands for each item of a list.", config.SchemaOf(new(spec.Defaults())))
 	table("Tokens", "Under `edge` for clients and back ends, and under `federation` for operators.", tokens)
 	table("Every process", "Under `core`, `edge`, `federation` and `predictor`, and under the same names in a cluster's `processes`.", process)
-	table("Services, patches and objects", "At the top of the description, and in each cluster.", custom)
+	table("Services, patches and objects", "At the top of the fleet file, and in each cluster.", custom)
 	generated(t, "reference/fleet.md", b.String())
 }

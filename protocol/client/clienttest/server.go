@@ -1,7 +1,7 @@
 // Package clienttest is an in-memory service for tests of code that uses package client.
 // A Server is a client.Dialer whose endpoints are edges with the same rooms. It follows
 // the rules of the protocol and of rooms, and breaks connections on demand. It starts no
-// goroutines, so it works inside a testing/synctest bubble. docs/guide/go.md lists the
+// goroutines, so it works inside a testing/synctest bubble. docs/reference/go.md lists the
 // rules that it does not enforce.
 package clienttest
 
