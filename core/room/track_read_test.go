@@ -126,3 +126,16 @@ func TestErasedCommentsFreeTheQuota(t *testing.T) {
 	erase(&rpc.Moderate{Action: protocol.Purge, User: "eve"})
 	fill("ann", 2) // the purge itself counts
 }
+
+func TestShortLastSegmentIsThinnedLikeTheRest(t *testing.T) {
+	const end = 130_000
+	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
+	s.importAll(2600, func(i int) uint32 { return uint32(i) * 50 }, "text")
+	for _, to := range []uint32{end, 360_000} {
+		all := s.track(&rpc.TrackRequest{ToMs: to, Max: 260}).Comments
+		last := len(all) - slices.IndexFunc(all, func(m *wire.Message) bool { return m.Danmaku.AtMs >= end-10_000 })
+		if len(all) != 260 || last < 15 || last > 25 {
+			t.Errorf("to_ms %d: the last ten seconds have %d of %d comments, want about 20 of 260", to, last, len(all))
+		}
+	}
+}

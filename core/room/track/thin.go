@@ -9,6 +9,8 @@ import (
 const (
 	// perStretch is the average number of comments that are chosen from a stretch: a part of a segment that is thinned out by itself.
 	perStretch = 2
+	// shareStepMS is the resolution at which a response is divided among the segments, if the video's end is known.
+	shareStepMS = 5000
 	// proportionalPercent is the part of a response that is divided in proportion to the segments' comments, if the video's end is unknown.
 	proportionalPercent = 90
 	// From the seq firstRun on, the seqs that agree in their leading runBits form a run. A run is less than 1 % of its track.
@@ -37,34 +39,63 @@ func mix(x uint64) uint64 {
 }
 
 // thin chooses up to limit visible comments.
-//
-// If the video's end is unknown, a quiet segment may lie beyond it, where no player shows anything. So such segments get
-// little more than their proportion of the comments.
 func thin(parts []part, limit int, endKnown bool) []entry {
-	total := countVisible(parts)
-	reserved, others, left := make([]int, len(parts)), make([]int, len(parts)), limit
-	for i, p := range parts {
-		if !endKnown && total > limit {
-			reserved[i] = int(int64(len(p.visible)) * int64(limit) * proportionalPercent / 100 / int64(total))
-		}
-		others[i] = len(p.visible) - reserved[i]
-		left -= reserved[i]
+	divide := sharesByCount
+	if endKnown {
+		divide = sharesByTime
 	}
-	chosen := make([]entry, 0, min(limit, total))
-	for i, share := range shareOut(others, left) {
-		chosen = parts[i].appendThinned(chosen, reserved[i]+share)
+	chosen := make([]entry, 0, min(limit, countVisible(parts)))
+	for i, share := range divide(parts, limit) {
+		chosen = parts[i].appendThinned(chosen, share)
 	}
 	return chosen
+}
+
+// sharesByTime divides limit so that all busy seconds get the same, also in a part that is short or mostly empty.
+func sharesByTime(parts []part, limit int) []int {
+	var sizes, owners []int
+	for i, p := range parts {
+		for _, size := range p.sizes(shareStepMS) {
+			sizes, owners = append(sizes, size), append(owners, i)
+		}
+	}
+	shares := make([]int, len(parts))
+	for i, share := range shareOut(sizes, limit) {
+		shares[owners[i]] += share
+	}
+	return shares
+}
+
+// sharesByCount divides limit if the video's end is unknown. A quiet segment may lie beyond it, where no player shows
+// anything. So such segments get little more than their proportion of the comments.
+func sharesByCount(parts []part, limit int) []int {
+	total := countVisible(parts)
+	shares, others, left := make([]int, len(parts)), make([]int, len(parts)), limit
+	for i, p := range parts {
+		if total > limit {
+			shares[i] = int(int64(len(p.visible)) * int64(limit) * proportionalPercent / 100 / int64(total))
+		}
+		others[i] = len(p.visible) - shares[i]
+		left -= shares[i]
+	}
+	for i, share := range shareOut(others, left) {
+		shares[i] += share
+	}
+	return shares
+}
+
+// sizes returns the number of visible comments in each widthMS of a part.
+func (p part) sizes(widthMS uint32) (sizes []int) {
+	for at := p.from; at < p.to; at += widthMS {
+		sizes = append(sizes, len(p.visible.between(at, at+widthMS)))
+	}
+	return sizes
 }
 
 // appendThinned appends limit visible comments. The stretches do not depend on the comments, which keeps the choice stable.
 func (p part) appendThinned(dst []entry, limit int) []entry {
 	width := (p.to-p.from-1)/uint32(max(limit/perStretch, 1)) + 1
-	var sizes []int
-	for at := p.from; at < p.to; at += width {
-		sizes = append(sizes, len(p.visible.between(at, at+width)))
-	}
-	rest := p.visible
+	sizes, rest := p.sizes(width), p.visible
 	for i, share := range shareOut(sizes, limit) {
 		dst, rest = appendBest(dst, rest[:sizes[i]], share), rest[sizes[i]:]
 	}
