@@ -13,16 +13,21 @@ var (
 	errArchive = errors.New("unsupported format: the file is from mongodump --archive; run mongodump without that flag, and import dans.bson")
 )
 
-// foreignFormats are recognised only to name them in the error.
-var foreignFormats = []struct{ mark, name string }{
-	{`"replayChatItemAction"`, "YouTube's chat from yt-dlp"},
-	{`"content_offset_seconds"`, "Twitch's chat"},
-	{`"vposMs"`, "niconico's JSON"},
-	{` vpos="`, "niconico's XML"},
-	{"[Script Info]", "ASS subtitles"},
+// foreignFormats are recognised only to name them in the error. No mark matches a comment's text in JSON.
+var foreignFormats = []struct {
+	mark *regexp.Regexp
+	name string
+}{
+	{regexp.MustCompile(`"replayChatItemAction"\s*:`), "YouTube's chat from yt-dlp"},
+	{regexp.MustCompile(`"content_offset_seconds"\s*:`), "Twitch's chat"},
+	{regexp.MustCompile(`"vposMs"\s*:`), "niconico's JSON"},
+	{regexp.MustCompile(` vpos="-?\d`), "niconico's XML"},
+	{regexp.MustCompile(`(?m)^\[Script Info]`), "ASS subtitles"},
 }
 
 var (
+	// positionName matches the name of the member that JSON Lines must have.
+	positionName = regexp.MustCompile(positionMember + `\s*:`)
 	// dplayerResponse matches a response up to the first character in its list.
 	dplayerResponse = regexp.MustCompile(`^\s*\{[^\[{]*"(?:data|danmaku|danmuku)"\s*:\s*\[\s*[\[\]{]`)
 	// dplayerList matches such a list without the response around it.
@@ -37,13 +42,13 @@ func detect(sample []byte) (format, error) {
 		first = sample[at]
 	}
 	switch {
-	case len(bytes.TrimSpace(sample)) == 0, first == '{' && has(positionMember):
+	case len(bytes.TrimSpace(sample)) == 0, first == '{' && positionName.Match(sample):
 		return &linesFormat{}, nil
 	case first == '<' && has(beginComment):
 		return &xmlFormat{}, nil
 	}
 	for _, f := range foreignFormats {
-		if has(f.mark) {
+		if f.mark.Match(sample) {
 			return nil, fmt.Errorf("unsupported format: the file has %s; convert it to JSON Lines with at_ms and text in each line", f.name)
 		}
 	}
