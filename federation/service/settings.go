@@ -50,6 +50,9 @@ func Configure(ctx context.Context, core rpc.OperatorClient, room string, change
 	if err != nil {
 		return nil, &ops.UsageError{Err: err}
 	}
+	if err := checkDurationLevel(ctx, core, m); err != nil {
+		return nil, err
+	}
 	res, err := sendModerate(ctx, core, m)
 	if err != nil {
 		return nil, err
@@ -58,6 +61,21 @@ func Configure(ctx context.Context, core rpc.OperatorClient, room string, change
 		return nil, protocol.Errorf(protocol.Unsupported, "the settings were saved, but not locked, because that needs level %d of the cluster: upgrade all core nodes, then see barrage core level", rpc.LevelModeration)
 	}
 	return roomjson.SettingsOf(res.GetSettings().Whole(res.GetSlowModeMs())), nil
+}
+
+// checkDurationLevel keeps duration_ms away from older core nodes. They would store a change that newer replicas refuse.
+func checkDurationLevel(ctx context.Context, core rpc.OperatorClient, m *rpc.Moderate) error {
+	if !rpc.ChangesDuration(m) {
+		return nil
+	}
+	st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	if st.GetState().GetLevel() < rpc.LevelDuration {
+		return protocol.Errorf(protocol.Unsupported, "duration_ms needs level %d of the cluster: upgrade all core nodes and edges, then see barrage core level", rpc.LevelDuration)
+	}
+	return nil
 }
 
 // ReadReview reads a page of a room's review queue. A limit of 0 or above protocol.MaxReviewPage
