@@ -44,8 +44,7 @@ func TestGuidesEndWithNextStep(t *testing.T) {
 func TestPagesDescribeCurrentRelease(t *testing.T) {
 	exceptions := []string{
 		"guide/upgrading.md",
-		"reference/fleet.md",  // a fleet file can name the image of an older release
-		"reference/tracks.md", // tracks keep the comments that older releases have copied
+		"reference/fleet.md", // a fleet file can name the image of an older release
 	}
 	version := regexp.MustCompile(`(?i)\blevel(?:\]\([^)]*\))?\s\d\b|\b(?:release|version|than|of|in)\s0\.[1-9]\d*\.\d+\b`)
 	for _, page := range pagesIn(t, "guide", "reference", "runbooks") {

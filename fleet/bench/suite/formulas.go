@@ -16,6 +16,11 @@ const (
 	storeOverhead = 30   // bytes of a compressed message in the store, besides its text
 	storeMean     = 1.25 // for trimmed messages that wait for a compaction
 	storePeak     = 1.5
+
+	// New files wait for their first compaction, and are not compressed.
+	newFileAge      = 3 * time.Minute
+	newFileOverhead = 100
+	newFileBytes    = 100e6
 )
 
 // predictCPUs returns the CPUs that three nodes need for the load of the table long.
@@ -27,8 +32,9 @@ func predictCPUs() float64 {
 func predictDisk(sent int, elapsed time.Duration) diskUse {
 	perSecond := float64(sent) / elapsed.Seconds() // below longRate on an overloaded machine
 	logged := perSecond * min(elapsed, logAge).Seconds() * (textBytes + logOverhead)
+	newFiles := min(perSecond*min(elapsed, newFileAge).Seconds()*(textBytes+newFileOverhead), newFileBytes)
 	return diskUse{
 		log:   min(logged, logLimitBytes) + 2*logFileBytes,
-		store: min(float64(sent), longRooms*defaultRetain*storeMean) * (textBytes + storeOverhead),
+		store: min(float64(sent), longRooms*defaultRetain*storeMean)*(textBytes+storeOverhead) + newFiles,
 	}
 }
