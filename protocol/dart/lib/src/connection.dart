@@ -1,0 +1,187 @@
+import 'dart:async';
+
+import 'client_state.dart';
+import 'clock.dart';
+import 'codes.dart';
+import 'dialer.dart';
+import 'endpoints.dart';
+import 'errors.dart';
+import 'heartbeat.dart';
+import 'json.dart';
+import 'probe.dart';
+import 'session.dart';
+import 'socket.dart';
+import 'stall.dart';
+import 'tokens.dart';
+
+const _stableAfter = 10000;
+const _retireTimeout = 5000;
+const _maxWakeDelay = 200;
+
+/// Keeps one current session, and replaces it when it ends, stalls or is asked
+/// to move.
+class Connection {
+  Connection(this._endpoints, this._opener, this.tokens,
+      {required this.onState, required this.onFrame});
+
+  final Endpoints _endpoints;
+  final SocketOpener _opener;
+  final Tokens tokens;
+  final void Function(ClientState) onState;
+  final void Function(Json) onFrame;
+  late final heartbeat = Heartbeat(Probe(_opener, tokens));
+  late final Dialer _dialer = Dialer(_endpoints, tokens, _open, _report);
+  late final StallDetector _stall =
+      StallDetector(_onStall, () => heartbeat.background);
+
+  Session? session;
+  ClientState state = Connecting();
+  NetworkType network = NetworkType.other;
+  var _resume = '';
+  var _stalled = false;
+  var _askedToMove = false;
+
+  /// Whether one of this client's own attempts may have replaced [session].
+  var _contested = false;
+
+  /// The end of a wait that the server has asked for.
+  var _notBefore = 0;
+
+  /// Why there is no connection, as the end of an error message.
+  String get cause => switch (state) {
+        Connecting(:final error?) => ': ${error.message}',
+        _ => '',
+      };
+
+  /// Skips the backoff, if there is no session.
+  void wake() {
+    if (session != null || state is Closed || now() < _notBefore) return;
+    _dialer
+      ..failures = 0
+      ..start(between(0, _maxWakeDelay));
+  }
+
+  /// Replaces the session and all attempts.
+  void restart() {
+    if (state is Closed) return;
+    _dialer.stop();
+    _detach()?.drop();
+    _setState(Connecting());
+    _dialer
+      ..failures = 0
+      ..start(_notBefore - now());
+  }
+
+  void close(BarrageException error) {
+    if (state is Closed) return;
+    _dialer.close();
+    final last = _detach();
+    _setState(Closed(error));
+    last?.drop();
+  }
+
+  void _setState(ClientState next) => onState(state = next);
+
+  void _report(BarrageException error) {
+    if (session == null) _setState(Connecting(error));
+  }
+
+  Session _open(Uri endpoint, String token) {
+    final attempt = Session(endpoint, onFrame: _onFrame, onEnd: _onEnd);
+    var saidBackground = false;
+    Json connect() {
+      _contested = true;
+      saidBackground = heartbeat.background;
+      return {
+        'token': token,
+        'resume': _resume,
+        'heartbeat': heartbeat.hello(),
+        if (network != NetworkType.other && network != NetworkType.none)
+          'network': network.name,
+      };
+    }
+
+// The dialer must know the attempt before it can fail.
+    scheduleMicrotask(() {
+      if (!attempt.ended)
+        attempt.open(_opener, connect, () => _adopt(attempt, saidBackground));
+    });
+    return attempt;
+  }
+
+  void _adopt(Session next, bool saidBackground) {
+    final hello = next.hello;
+    final connected = Connected(next.endpoint, hello.string('region'),
+        hello.string('edge'), hello.string('user'));
+    _resume = hello.string('resume');
+    _endpoints.learn(next.endpoint, hello.list('endpoints'));
+    _contested = _dialer.attempts.length > 1;
+    _dialer.succeeded(next, connected.region);
+    final timeout = _stalled ? 0 : _retireTimeout;
+    _detach()?.retire(timeout);
+    session = next;
+    next.onSend = (command) {
+      if (next == session && command != 'ping' && next.awaitsReply)
+        _stall.sent(next);
+    };
+    tokens.attach(next);
+    heartbeat.attach(next, saidBackground: saidBackground);
+    _setState(connected);
+  }
+
+  Session? _detach() {
+    final old = session;
+    if (old == null) return null;
+    session = null;
+    _stalled = _askedToMove = false;
+    if (now() - old.startedAt >= _stableAfter) _dialer.failures = 0;
+    _stall.stop();
+    tokens.attach(null);
+    heartbeat.detach(old);
+    return old;
+  }
+
+  void _onFrame(Session from, Json frame) {
+    if (from != session) return;
+    if (_stalled && !_askedToMove) _dialer.stop();
+    _stalled = false;
+    _stall.received(from, batch: frame['batch'] != null);
+    heartbeat.receive(from, frame);
+    if (frame.parse('reconnect', Redirect.fromJson) case final redirect?) {
+      _endpoints
+        ..tryLast(from.endpoint)
+        ..prefer(redirect.endpoints);
+      if (!_askedToMove) _dialer.start(redirect.delay ?? 0);
+      _askedToMove = true;
+    }
+    onFrame(frame);
+  }
+
+  void _onStall(Session stalled) {
+    if (_stalled) return;
+    _stalled = true;
+    _endpoints
+      ..prefer(stalled.hello.list('endpoints'))
+      ..tryLast(stalled.endpoint);
+    _dialer.start();
+  }
+
+  void _onEnd(Session ended, BarrageException error) {
+    final wasCurrent = ended == session;
+    if (!wasCurrent && !_dialer.attempts.remove(ended)) return;
+    if (wasCurrent) _detach();
+    final range = error.status ~/ 100;
+    final replacedItself = error.code == ErrorCode.replaced && _contested;
+    if (range == 43 && session == null && !replacedItself) return close(error);
+    if (range == 42) {
+      tokens.forget();
+    } else if (!wasCurrent || !ended.broke || _dialer.failures > 0) {
+      _endpoints.tryLast(ended.endpoint);
+    }
+    if (session != null && !_dialer.active) return; // a failback has failed
+    _endpoints.prefer(ended.redirect?.endpoints ?? []);
+    _notBefore = now() + (ended.redirect?.delay ?? 0);
+    _dialer.retry(ended.redirect?.delay);
+    _report(error);
+  }
+}

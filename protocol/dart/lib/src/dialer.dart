@@ -1,0 +1,109 @@
+import 'dart:math';
+
+import 'clock.dart';
+import 'endpoints.dart';
+import 'errors.dart';
+import 'session.dart';
+import 'tokens.dart';
+
+const _maxAttempts = 3;
+const _attemptDelay = 1500;
+const _minBackoff = 100;
+const _maxBackoff = 30000;
+const _failbackAfter = 300000;
+
+/// Decides when and where to connect (protocol section 9).
+class Dialer {
+  Dialer(this._endpoints, this._tokens, this._open, this._onError);
+
+  final Endpoints _endpoints;
+  final Tokens _tokens;
+  final Session Function(Uri, String token) _open;
+  final void Function(BarrageException) _onError;
+  final _next = Alarm();
+  final _failback = Alarm();
+  Uri? _home;
+  String? _homeRegion;
+
+  /// Grows to abandon an attempt that still waits for discovery or a token.
+  var _generation = 0;
+  var _sinceDiscovery = 0;
+
+  /// The sessions that wait for `connected`.
+  final attempts = <Session>{};
+
+  /// Failures since the last stable connection.
+  var failures = 0;
+
+  /// Whether the dialer keeps trying until it has a new session.
+  var active = false;
+
+  void start([int delay = 0]) {
+    active = true;
+    _next.set(delay, _attempt);
+  }
+
+  /// Tries again, after the server's [delay] or a backoff that doubles with each
+  /// round through the endpoints.
+  void retry([int? delay]) {
+    final round = failures++ ~/ max(1, _endpoints.all.length);
+    start(delay ?? between(0, backoff(_minBackoff, _maxBackoff, round)));
+  }
+
+  void succeeded(Session session, String region) {
+    attempts.remove(session);
+    stop();
+    _sinceDiscovery = 0;
+    if (session.endpoint == _home) _homeRegion = region;
+    region == _homeRegion ? _failback.cancel() : _scheduleFailback();
+  }
+
+  void stop() {
+    active = false;
+    _generation++;
+    _next.cancel();
+    for (final attempt in attempts.toList()) {
+      attempts.remove(attempt);
+      attempt.drop();
+    }
+  }
+
+  void close() {
+    stop();
+    _failback.cancel();
+    _endpoints.close();
+  }
+
+  void _scheduleFailback() =>
+      _failback.set(between(_failbackAfter, 2 * _failbackAfter), () {
+        _scheduleFailback();
+        if (!active) _attempt(_home);
+      });
+
+  Future<void> _attempt([Uri? only]) async {
+    final generation = ++_generation;
+    try {
+      if (_home == null || _sinceDiscovery > _endpoints.all.length) {
+        _sinceDiscovery = 0;
+        await _endpoints.discover();
+        if (generation != _generation) return;
+      }
+      _home ??= _endpoints.all.first;
+      final token = await _tokens.current;
+      if (generation != _generation || attempts.length >= _maxAttempts) return;
+      final url = only ??
+          _endpoints.all
+              .where((url) => attempts.every((a) => a.endpoint != url))
+              .firstOrNull;
+      if (url == null) return;
+      _sinceDiscovery++;
+      attempts.add(_open(url, token));
+      if (active) start(_attemptDelay);
+    } on BarrageException catch (error) {
+      if (generation != _generation) return;
+      _tokens.forget();
+      _onError(error);
+      if (active) retry();
+    }
+  }
+}
