@@ -23,8 +23,8 @@ ACTIONLINT := $(TOOLS)/actionlint@v1.7.12
 GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
 export GOTESTSUM
 
-# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm and SeaweedFS into TOOLS.
-export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin
+# Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS and Dart into TOOLS.
+export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin
 
 ##@ Every day
 .PHONY: run test check lint gen help
@@ -59,9 +59,9 @@ help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
 
 ##@ What CI runs (PKG=./core/... limits one tier to some packages)
-.PHONY: test-all test-slow test-long test-race test-upgrade
+.PHONY: test-all test-slow test-long test-race test-upgrade test-dart
 
-test-all: test lint test-slow test-long test-race test-upgrade .faults ## test, lint, the four below, and two seeds of test-faults
+test-all: test lint test-slow test-long test-race test-upgrade test-dart .faults ## test, lint, the five below, and two seeds of test-faults
 
 test-slow: .all-tools ## tests that take seconds, or need root or more programs
 	.ci/test slow -count=1 -p 4 -parallel 3 -timeout 30m
@@ -79,6 +79,10 @@ test-race: .race-system .all-tools ## the quick and slow tests, shuffled, under 
 
 test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under load, and roll them back
 	PKG= .ci/test upgrade -count=1 -parallel 3 -timeout 20m
+
+test-dart: export DASH__SUPPRESS_ANALYTICS := true
+test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vectors
+	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
 
 ##@ Longer proofs
 .PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts fuzz bench
@@ -214,7 +218,7 @@ endif
 	go build -o /dev/null ./fleet/image # the lab's network has no module proxy
 
 # What the targets need. The programs are phony, because go build knows when they are up to date.
-SYSTEM       := .test-system .all-system .faults-system .lint-system .race-system .helm-system .lab-system
+SYSTEM       := .test-system .all-system .faults-system .lint-system .race-system .helm-system .dart-system .lab-system
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
 .PHONY: $(SYSTEM) .npm .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab bin/barrage-suite
 
