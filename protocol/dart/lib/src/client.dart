@@ -30,8 +30,9 @@ class BarrageClient {
     NetworkType network = NetworkType.other,
     SocketOpener openSocket = IoSocket.new,
   }) : _timeout = timeout {
-    if (endpoints.isEmpty && discover == null)
+    if (endpoints.isEmpty && discover == null) {
       throw ArgumentError('No server is configured: set endpoints or discover');
+    }
     for (final url in endpoints) {
       _checkUrl(url, 'endpoints', 'ws');
     }
@@ -104,12 +105,14 @@ class BarrageClient {
     RangeError.checkValueInInterval(recent, 0, maxRecent, 'recent');
     RangeError.checkNotNegative(deliverRate ?? 0, 'deliverRate');
     if (state case Closed(:final error)) throw error;
-    if (utf8.encode(name).length > maxRoomName)
+    if (utf8.encode(name).length > maxRoomName) {
       throw BarrageException(
           ErrorCode.badRoom, 'a room name has at most $maxRoomName bytes');
-    if (_rooms.containsKey(name))
+    }
+    if (_rooms.containsKey(name)) {
       throw BarrageException(ErrorCode.alreadyJoined,
           '$name is already joined; share its Room, or leave it first');
+    }
     final membership = _rooms[name] = Membership(
       name,
       _connection,

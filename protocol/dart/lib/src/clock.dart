@@ -10,8 +10,9 @@ var _slept = 0;
 /// A time that never goes back and, unlike a [Stopwatch], includes the
 /// device's sleep. Tests replace it through the zone value `#barrageClock`.
 int now() {
-  if (Zone.current[#barrageClock] case final int Function() clock)
+  if (Zone.current[#barrageClock] case final int Function() clock) {
     return clock();
+  }
   final awake = _awake.elapsedMilliseconds;
   _slept =
       max(_slept, DateTime.now().difference(_started).inMilliseconds - awake);

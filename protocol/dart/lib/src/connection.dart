@@ -35,6 +35,9 @@ class Connection {
       StallDetector(_onStall, () => heartbeat.background);
 
   Session? session;
+
+  /// The previous session, while it waits for its last replies.
+  Session? _retiring;
   ClientState state = Connecting();
   NetworkType network = NetworkType.other;
   var _resume = '';
@@ -66,6 +69,7 @@ class Connection {
     if (state is Closed) return;
     _dialer.stop();
     _detach()?.drop();
+    _retiring?.drop();
     _setState(Connecting());
     _dialer
       ..failures = 0
@@ -78,6 +82,7 @@ class Connection {
     final last = _detach();
     _setState(Closed(error));
     last?.drop();
+    _retiring?.drop();
   }
 
   void _setState(ClientState next) => onState(state = next);
@@ -103,8 +108,9 @@ class Connection {
 
 // The dialer must know the attempt before it can fail.
     scheduleMicrotask(() {
-      if (!attempt.ended)
+      if (!attempt.ended) {
         attempt.open(_opener, connect, () => _adopt(attempt, saidBackground));
+      }
     });
     return attempt;
   }
@@ -118,11 +124,13 @@ class Connection {
     _contested = _dialer.attempts.length > 1;
     _dialer.succeeded(next, connected.region);
     final timeout = _stalled ? 0 : _retireTimeout;
-    _detach()?.retire(timeout);
+    _retiring?.drop();
+    _retiring = _detach()?..retire(timeout);
     session = next;
     next.onSend = (command) {
-      if (next == session && command != 'ping' && next.awaitsReply)
+      if (next == session && command != 'ping' && next.awaitsReply) {
         _stall.sent(next);
+      }
     };
     tokens.attach(next);
     heartbeat.attach(next, saidBackground: saidBackground);

@@ -42,17 +42,19 @@ class Endpoints {
     } finally {
       http.close(force: true);
     }
-    if (all.isEmpty)
+    if (all.isEmpty) {
       throw BarrageException(ErrorCode.unreachable,
           "discovery at $url: $problem; it must be federation's /v1/endpoints");
+    }
   }
 
   void close() => _http?.close(force: true);
 
   Future<List<String>> _fetch(HttpClient http, Uri url) async {
     final response = await (await http.getUrl(url)).close();
-    if (response.statusCode != HttpStatus.ok)
+    if (response.statusCode != HttpStatus.ok) {
       throw HttpException('status ${response.statusCode}');
+    }
     final body = jsonDecode(await utf8.decodeStream(response));
     return checked<Json>(body, 'the response').list('endpoints');
   }

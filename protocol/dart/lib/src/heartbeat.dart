@@ -110,8 +110,9 @@ class Heartbeat {
     _policy.addAll(policy);
     _arm(session);
     final trial = policy.integer('trial_ms');
-    if (trial > 0)
+    if (trial > 0) {
       _probe.start(session, trial, _policy.integer('cut_ms', trial));
+    }
   }
 
   int _due(Session session) => _adaptive
@@ -126,10 +127,7 @@ class Heartbeat {
       _disturbed |= overslept(_due(session));
       _pingDeadline = now() + _timeout;
       session.send('ping', {});
-      _watchdog.set(_timeout, () {
-        _pingDeadline = min(_pingDeadline ?? now(), now());
-        session.drop('no answer to a ping');
-      });
+      _watchdog.set(_timeout, () => session.drop('no answer to a ping'));
     });
   }
 

@@ -89,10 +89,11 @@ class JoinedRoom implements Room {
   Future<T> _request<T>(
       String command, Json body, int timeout, T Function(Json) parse) {
     final session = _membership.session;
-    if (session == null)
+    if (session == null) {
       throw _membership.refusal ??
           BarrageException(ErrorCode.unreachable,
               '$command needs a connection; try again later');
+    }
     final result = Completer<T>();
     session.send(command, {'room': name, ...body},
         onReply: (frame) => result.complete(parse(frame)),

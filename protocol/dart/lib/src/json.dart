@@ -1,3 +1,6 @@
+/// The limit of [DateTime], in milliseconds.
+const _maxTime = 8640000000000000;
+
 /// A decoded JSON object.
 typedef Json = Map<String, Object?>;
 
@@ -10,8 +13,13 @@ extension Fields on Json {
       checked(this[key] ?? absent, key);
   bool flag(String key) => checked(this[key] ?? false, key);
   Json? object(String key) => checked(this[key], key);
-  DateTime time(String key) =>
-      DateTime.fromMillisecondsSinceEpoch(integer(key));
+
+  DateTime time(String key) {
+    final value = integer(key);
+    if (value.abs() > _maxTime) throw FormatException('$key is not a time');
+    return DateTime.fromMillisecondsSinceEpoch(value);
+  }
+
   List<T> list<T>(String key) => [
         for (final item in checked<List<Object?>?>(this[key], key) ?? [])
           checked<T>(item, key)

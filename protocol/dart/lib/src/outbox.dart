@@ -151,8 +151,9 @@ class Outbox {
       _inFlight--;
       if (error != null && error.temporary) {
         publish.maybeStored |= _inconclusive.contains(error.code);
-        if (session == _connection.session)
+        if (session == _connection.session) {
           _rewind(lane, order, publish, error);
+        }
       } else {
         lane
           ..window += 1
@@ -185,9 +186,10 @@ class Outbox {
       ..draining = true;
     publish.lastError = ': ${error.message}';
     final wait =
-        error.retryAfter?.inMilliseconds ?? backoff(100, 2000, lane.refusals++);
-    if (error.retryAfter != null && now() + wait >= publish.deadline)
+        error.retryAfter?.inMilliseconds ?? backoff(100, 1000, lane.refusals++);
+    if (error.retryAfter != null && now() + wait >= publish.deadline) {
       return _fail(publish, error, PublishOutcome.refused);
+    }
     lane.pause.set(wait + between(0, min(wait, 500)), _flush);
   }
 

@@ -49,8 +49,9 @@ class Reader {
       final next = (seq ?? 0) + 1;
       if (message.seq < next) continue;
       if (message.seq > next) {
-        if (!sampled)
+        if (!sampled) {
           throw FormatException('expected seq $next, got ${message.seq}');
+        }
         _emit(GapEvent(epoch, next, message.seq - 1, GapReason.sampled));
       }
       seq = message.seq;

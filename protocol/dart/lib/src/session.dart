@@ -125,8 +125,9 @@ class Session {
   void _receive(Object? message) {
     try {
       for (final line in checked<String>(message, 'a message').split('\n')) {
-        if (!ended && line.isNotEmpty)
+        if (!ended && line.isNotEmpty) {
           _dispatch(checked(jsonDecode(line), 'a frame'));
+        }
       }
     } on FormatException catch (error) {
       end(BarrageException(ErrorCode.badFrame,

@@ -48,8 +48,9 @@ class StallDetector {
     _batches = (newer, now());
     if (now() - newer >= _minSilence) _flowSince = now();
     if (now() - _flowSince >= _steadyFlow) _allowedAt = min(_allowedAt, now());
-    if (now() - older <= _busyWindow)
+    if (now() - older <= _busyWindow) {
       _checkQuiet(session, between(_minSilence, _maxSilence));
+    }
   }
 
   void stop() {

@@ -1,0 +1,179 @@
+import 'package:barrage/barrage.dart';
+import 'package:barrage/src/json.dart';
+
+import 'expect.dart';
+import 'player.dart';
+import 'vectors.dart';
+
+void Function() _inLobby(void Function(Player, Room) body) => scenario((p) {
+      p.script('{"play":"lobby"}');
+      body(p, p.app.rooms['lobby']!);
+    });
+
+ErrorCode _code(Object? error) => (error as BarrageException).code;
+
+final Tests apiTests = {
+  'reactions are watched after each join, and totals only grow': scenario((p) {
+    final joined = p.start(() => p.app.client.join('r', reactions: true));
+    for (final (epoch, total, want) in [
+      ('a', 9, 9),
+      ('a', 5, 9),
+      ('b', 2, 2)
+    ]) {
+      p.script('''
+{"play":"connect"}
+{"client":{"join":{}}}
+{"reply":{"joined":{"epoch":"$epoch"}}}
+{"client":{"watch_reactions":{"room":"r"}}}
+{"reply":{"reactions":{"room":"r","epoch":"$epoch","totals":[{"kind":"heart","total":$total}]}}}
+{"cut":true}''');
+      expect((joined() as Room).reactions, {'heart': want});
+    }
+  }),
+  'a reaction is not repeated': _inLobby((p, room) {
+    final result = p.start(() => room.react('heart', count: 3));
+    p.script(
+        '{"client":{"react":{"kind":"heart","count":3}}}\n{"cut":true}\n{"play":"resumed"}\n{"wait":5000}');
+    expect(_code(result()), ErrorCode.unreachable);
+  }),
+  'history is retried on the next connection': _inLobby((p, room) {
+    final result = p.start(() => room.history(from: 40, limit: 2));
+    p.script('''
+{"client":{"history":{}}}
+{"cut":true}
+{"play":"resumed"}
+{"client":{"history":{"from":40,"limit":2,"reverse":true,"epoch":"2s"}},"within":[0,1000]}
+{"reply":{"messages":{"more":true,"messages":[{"seq":39,"gone":"retracted"},{"seq":40,"data":"AQI="}]}}}''');
+    final page = result() as HistoryPage;
+    expect([page.more, page.messages.first.visible, page.messages.last.data],
+        '[true, false, [1, 2]]');
+  }),
+  'settings are replaced by each push': _inLobby((p, room) {
+    p.script(
+        '{"server":{"room":{"room":"lobby","settings":{"writers":"tags","data":"AQ==","pinned":{"seq":41}}}}}');
+    expect([room.state.writers, room.state.data, room.state.pinned?.seq],
+        '[tags, [1], 41]');
+    p.script('{"server":{"room":{"room":"lobby"}}}');
+    expect([room.state.writers, room.state.pinned], '[everybody, null]');
+  }),
+  for (final (user, want) in [('bob', '(true, false)'), ('*', '(true, true)')])
+    'a purge of $user removes earlier messages': _inLobby((p, room) {
+      p.script(
+          '{"server":{"batch":{"room":"lobby","messages":[{"seq":43,"retracts":43,"purge":"$user"}]}}}');
+      final purge = p.app.events.last as RetractionEvent;
+      expect(
+          p.app.events
+              .whereType<MessageEvent>()
+              .map((e) => purge.removes(e.message)),
+          want);
+    }),
+  'retries under a rate limit grow linearly': _inLobby((p, room) {
+    final results = [
+      for (var i = 1; i <= 200; i++) p.start(() => room.publish('$i'))
+    ];
+    var stored = 0, sent = 0, allowedAt = 0;
+    while (p.time.pass(1000, until: () => p.steps.isNotEmpty)) {
+      final step = p.steps.removeAt(0);
+      if (step.kind != 'publish') continue;
+      sent++;
+      if (step.value.object('publish')!['order'] != stored + 1) {
+        p.reply(step, {
+          'error': {'code': 202, 'name': 'out_of_order'}
+        });
+      } else if (p.time.now < allowedAt) {
+        p.reply(step, {
+          'error': {'code': 200, 'name': 'rate_limited', 'retry_after_ms': 50}
+        });
+      } else {
+        allowedAt = p.time.now + 50;
+        p.reply(step, {
+          'published': {'seq': ++stored}
+        });
+      }
+    }
+    for (final (i, result) in results.indexed) {
+      expect((result() as Published).seq, i + 1);
+    }
+    if (sent > 4 * results.length) fail('$sent frames for 200 messages');
+  }),
+  'the next publish takes the order of an abandoned one':
+      _inLobby((p, room) => p.script('''
+{"app":"publish","room":"lobby","text":"a"}
+{"client":{"publish":{"order":1}}}
+{"reply":{"error":{"code":201,"name":"slow_mode","retry_after_ms":90000}}}
+{"sees":"refused","code":"slow_mode","outcome":"refused"}
+{"app":"publish","room":"lobby","text":"b"}
+{"client":{"publish":{"text":"b","order":1}}}''')),
+  for (final frame in <Object>[
+    '{',
+    '[]',
+    [1],
+    '{"id":"x"}',
+    '{"heartbeat":{"timeout_ms":"x"}}',
+    for (final field in [
+      '"data":"!"',
+      '"text":1',
+      '"time_ms":9000000000000000'
+    ])
+      '{"batch":{"room":"lobby","messages":[{"seq":43,$field}]}}',
+  ])
+    'the client resumes after the bad frame $frame': _inLobby((p, room) {
+      p.sockets.last.incoming.add(frame);
+      p.script('{"closes":true}');
+      expect(
+          _code((p.app.client.state as Connecting).error), ErrorCode.badFrame);
+      p.script('{"play":"resumed"}');
+    }),
+  'bad arguments send nothing': _inLobby((p, room) {
+    final client = p.app.client;
+    for (final call in <Future<Object?> Function()>[
+      () async => BarrageClient(),
+      () async => BarrageClient(endpoints: [Uri.parse('tcp://127.0.0.1:1')]),
+      () => client.join('a', recent: 201),
+      () => client.join('a', deliverRate: -1),
+      () => room.history(limit: 0),
+      () => room.history(from: 0),
+      () => room.react('heart', count: 21),
+    ]) {
+      expect(p.start(call)() is ArgumentError, true);
+    }
+    expect(
+        _code(p.start(() => client.join('lobby'))()), ErrorCode.alreadyJoined);
+    expect(_code(p.start(() => client.join('a' * 70000))()), ErrorCode.badRoom);
+    expect(
+        _code(p.start(() => room.publish('a' * 70000))()), ErrorCode.tooLarge);
+    p.script('{"wait":1000}');
+  }),
+  'a failing token callback is reported and retried': scenario((p) {
+    p.tokenFails = true;
+    final joined = p.start(() => p.app.client.join('r'));
+    p.script('{"wait":30000}');
+    expect('${joined()}'.contains('no back end'), true);
+    p.tokenFails = false;
+    p.script('{"play":"connect","within":[0,30000]}\n{"wait":1000}');
+  }),
+  'TLS is never downgraded': scenario(head: {
+    'endpoints': ['wss://a/v1/ws']
+  }, (p) => p.script('''
+{"play":"lobby"}
+{"server":{"close":{"code":4100,"reconnect":{"endpoints":["ws://b/v1/ws"]}}}}
+{"dial":"wss://a/v1/ws"}''')),
+  'events without a listener are bounded': scenario((p) {
+    final joined = p.start(() => p.app.client.join('r'));
+    p.script('{"play":"connect"}\n{"client":{"join":{}}}');
+    p.play({
+      'reply': {
+        'joined': {
+          'messages': [
+            for (var seq = 1; seq <= 10000; seq++) {'seq': seq}
+          ]
+        }
+      }
+    });
+    final events = <RoomEvent>[];
+    (joined() as Room).events.listen(events.add);
+    p.time.settle();
+    expect(events.map((e) => e.runtimeType),
+        '(ResetEvent, MessageEvent, MessageEvent)');
+  }),
+};

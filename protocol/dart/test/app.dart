@@ -1,0 +1,124 @@
+import 'package:barrage/barrage.dart';
+import 'package:barrage/src/json.dart';
+
+import 'expect.dart';
+
+/// The application of the vectors. It acts on `app` lines, and describes what
+/// it is told in the terms of `sees` lines.
+class App {
+  App(this.client, this._see) {
+    client.states.listen((state) {
+      if (state is Connected) _user = state.user;
+      if (state is Closed) _see('closed', {'code': state.error.code.wireName});
+    });
+  }
+
+  final BarrageClient client;
+  final void Function(String, Json) _see;
+  final rooms = <String, Room>{};
+  final events = <RoomEvent>[];
+  var _user = '';
+
+  void act(Json line) {
+    switch (line['app']) {
+      case 'join':
+        _join(line);
+      case 'publish':
+        _publish(line);
+      case 'leave':
+        rooms[line['room']]!.leave();
+      case 'background':
+        client.foreground = !line.flag('on');
+      case 'reconnect':
+        client.reconnect();
+      default:
+        fail('unknown action');
+    }
+  }
+
+  Future<void> _join(Json line) async {
+    final name = line.string('room');
+    try {
+      final room = rooms[name] = await client.join(name,
+          recent: line.integer('recent'),
+          deliverRate: line['deliver_rate'] as int?);
+      room.events.listen((event) => _describe(name, event));
+    } on BarrageException catch (error) {
+      if (client.state is! Closed) _describe(name, LostEvent(error));
+    }
+  }
+
+  Future<void> _publish(Json line) async {
+    try {
+      final ack = await rooms[line['room']]!.publish(line.string('text'),
+          traceparent: line['traceparent'] as String?);
+      _see('accepted', {
+        'publish': line['as'],
+        'seq': ack.seq,
+        'duplicate': ack.duplicate,
+        'text': ack.maskedText
+      });
+    } on PublishException catch (error) {
+      _see('refused', {
+        'publish': line['as'],
+        'code': error.code.wireName,
+        'seq': error.seq,
+        'outcome': error.outcome == PublishOutcome.notSent
+            ? 'not_sent'
+            : error.outcome.name
+      });
+    }
+  }
+
+  void _describe(String room, RoomEvent event) {
+    events.add(event);
+    switch (event) {
+      case MessageEvent(message: final m):
+        _see('message', {
+          'seq': m.seq,
+          'text': m.text,
+          'sender': m.sender,
+          'epoch': m.epoch,
+          'live': event.live
+        });
+      case GapEvent():
+        _see('gap', {
+          'first': event.first,
+          'last': event.last,
+          'epoch': event.epoch,
+          'reason':
+              event.reason == GapReason.sampled ? 'merged' : event.reason.name
+        });
+      case RetractionEvent():
+        _see('retract', {'seq': event.entry.retracts});
+      case SanctionEvent():
+        _see('sanction', _sanction(event.sanction));
+      case PresenceEvent():
+        _see('presence', {'members': event.members});
+      case LostEvent(:final error):
+        _see('lost', {
+          'room': room,
+          'code': error.code.wireName,
+          'sanction': _sanction(error.sanction)
+        });
+      case StateEvent(:final state):
+        _see('rules', {
+          'user': _user,
+          'slow_mode_ms': state.slowMode.inMilliseconds,
+          'message_bytes': state.messageBytes,
+          'role': state.mute == null ? state.role : 'muted',
+          'can': {for (final right in state.can) right: true},
+          'sanction': _sanction(state.mute)
+        });
+      case ResetEvent() || ReactionsEvent() || DeniedEvent():
+        break;
+    }
+  }
+
+  Json _sanction(Sanction? s) => {
+        'action': s?.action,
+        'reason': s?.reason,
+        'until_ms': s?.until?.millisecondsSinceEpoch,
+        'by_rights': s?.byRights
+      };
+}

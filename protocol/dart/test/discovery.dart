@@ -1,0 +1,42 @@
+import 'dart:async';
+import 'dart:io';
+
+import 'package:barrage/barrage.dart';
+
+import 'expect.dart';
+import 'fake_socket.dart';
+
+final Tests discoveryTests = {
+  'discovery is repeated after a bad response, and when all edges fail':
+      () async {
+    final responses = [
+      '<html>',
+      '{"endpoints":["tcp://a:1","ws://a/v1/ws"]}',
+      '{"endpoints":["ws://b/v1/ws"]}'
+    ];
+    final server = await HttpServer.bind(InternetAddress.loopbackIPv4, 0);
+    server.listen((request) => request.response
+      ..write(responses.removeAt(0))
+      ..close());
+    final dials = StreamController<Uri>();
+    final client = BarrageClient(
+      discover: Uri.parse('http://127.0.0.1:${server.port}/v1/endpoints'),
+      openSocket: (url) {
+        dials.add(url);
+        return FakeSocket((_, __) {}, (_) {})..refuse();
+      },
+    );
+    try {
+      expect('${await client.states.first}'.contains('discovery at'), true);
+      final tried = await dials.stream
+          .distinct()
+          .take(2)
+          .toList()
+          .timeout(const Duration(seconds: 30));
+      expect(tried, '[ws://a/v1/ws, ws://b/v1/ws]');
+    } finally {
+      await client.close();
+      await server.close(force: true);
+    }
+  },
+};
