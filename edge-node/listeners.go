@@ -44,13 +44,14 @@ type listeners struct {
 	api       net.Listener // for applications' servers; nil: none
 	apiServer *http.Server
 
-	server   *http.Server
-	ws       *transport.WebSocket
-	streams  *transport.EventStreams
-	cancel   context.CancelFunc
-	serving  sync.WaitGroup
-	failed   chan error // holds one error: why a listener stopped by itself
-	shutOnce sync.Once
+	server    *http.Server
+	ws        *transport.WebSocket
+	wsOrigins []string
+	streams   *transport.EventStreams
+	cancel    context.CancelFunc
+	serving   sync.WaitGroup
+	failed    chan error // holds one error: why a listener stopped by itself
+	shutOnce  sync.Once
 }
 
 // responseGrace is how long requests of applications' servers may take to end after a drain.
@@ -116,7 +117,7 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 	if err != nil {
 		return nil, err
 	}
-	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m}
+	l := &listeners{failed: make(chan error, 1), cancel: func() {}, overload: m, wsOrigins: cfg.webSocketOrigins()}
 	pending := cfg.poolSize(handshake.MaxBytes, handshakesDivisor)
 	l.gate = handshake.NewGate(handshake.Options{
 		Scheduler: m, Class: overload.Arrival, MaxBytes: pending, Full: l.full,
@@ -129,8 +130,9 @@ func openListeners(ctx context.Context, cfg Config, m *overload.Manager, log *sl
 	}
 	l.options = transport.Options{
 		WriteStall: cfg.WriteStall, Compress: cfg.Compress, Origins: cfg.Listen.Origins, RequireOrigin: cfg.Listen.RequireOrigin,
-		Refused: func(reason string) { l.refused.WithLabelValues(reason).Inc() },
-		Close:   l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
+		Refused:  func(reason string) { l.refused.WithLabelValues(reason).Inc() },
+		Rejected: logRejected(log, proxies.Client),
+		Close:    l.closeFrame(false), Listen: proxies.Listen, Client: proxies.Client, Meter: new(transport.Meter),
 	}
 	defer func() {
 		if err != nil {
@@ -224,7 +226,9 @@ func (l *listeners) open(e *Edge, opts Options) error {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
-	l.ws = transport.NewWebSocket(l.options, e.sessions.Accept)
+	wsOptions := l.options
+	wsOptions.Origins = l.wsOrigins
+	l.ws = transport.NewWebSocket(wsOptions, e.sessions.Accept)
 	l.streams = transport.NewEventStreams(l.options)
 	mux := http.NewServeMux()
 	mux.Handle(transport.WebSocketPath, l.ws)

@@ -31,7 +31,7 @@ func forAllowedOrigins(o transport.Options, next http.HandlerFunc) http.Handler 
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Vary", "Origin")
 		if !allowed(r) {
-			o.Refused("origin")
+			o.Reject("origin", r)
 			refuseRequest(w, protocol.Errorf(protocol.Forbidden, "this origin may not connect; the operator can add it to the allowed origins"))
 			return
 		}

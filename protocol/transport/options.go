@@ -51,6 +51,9 @@ type Options struct {
 	// argument is a metric label: "tls", "origin", "subprotocol", "handshake", "closed",
 	// and with CountRefused "request".
 	Refused func(reason string)
+	// Rejected is called after Refused, if set, with the HTTP request that was refused. The reason
+	// is "origin", "subprotocol" or "handshake".
+	Rejected func(reason string, r *http.Request)
 	// Listen opens the port of ListenTCP, if set. Its connections should be Proxied.
 	Listen func(ctx context.Context, address string) (net.Listener, error)
 	// Client returns the client of a request that may have passed a proxy. Default: the peer.
@@ -69,6 +72,16 @@ const Loopback = "loopback"
 
 // ControlWindow is the period to which Options.MaxControl applies.
 const ControlWindow = 10 * time.Second
+
+// Reject reports a refused request to Refused and Rejected.
+func (o Options) Reject(reason string, r *http.Request) {
+	if o.Refused != nil {
+		o.Refused(reason)
+	}
+	if o.Rejected != nil {
+		o.Rejected(reason, r)
+	}
+}
 
 // maxMessage bounds a WebSocket message: the largest frame with its length.
 func (o *Options) maxMessage() int { return o.MaxFrame + 3 }

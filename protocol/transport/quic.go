@@ -173,13 +173,13 @@ func (q *QUIC) visit(ctx context.Context, conn *quic.Conn) context.Context {
 func (q *QUIC) upgrade(rw http.ResponseWriter, r *http.Request) {
 	begin := time.Now()
 	if !q.origins.allow(r, withoutPort) {
-		q.set.opts.Refused("origin")
+		q.set.opts.Reject("origin", r)
 		http.Error(rw, "this origin may not connect; the operator can add it to the allowed origins", http.StatusForbidden)
 		return
 	}
 	session, err := q.web.Upgrade(rw, r)
 	if err != nil {
-		q.set.opts.Refused("handshake")
+		q.set.opts.Reject("handshake", r)
 		http.Error(rw, err.Error(), http.StatusBadRequest)
 		return
 	}

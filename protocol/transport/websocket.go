@@ -38,8 +38,8 @@ func NewWebSocket(o Options, accept Accept) *WebSocket {
 		WriteBufferPool:  new(sync.Pool),
 		Subprotocols:     []string{SubprotocolProto, SubprotocolJSON},
 		CheckOrigin:      func(*http.Request) bool { return true }, // checked in ServeHTTP
-		Error: func(rw http.ResponseWriter, _ *http.Request, status int, reason error) {
-			w.set.opts.Refused("handshake")
+		Error: func(rw http.ResponseWriter, r *http.Request, status int, reason error) {
+			w.set.opts.Reject("handshake", r)
 			http.Error(rw, reason.Error(), status)
 		},
 	}
@@ -51,13 +51,13 @@ func NewWebSocket(o Options, accept Accept) *WebSocket {
 func (w *WebSocket) ServeHTTP(rw http.ResponseWriter, r *http.Request) {
 	begin := time.Now()
 	if !w.origins.allow(r, withPort) {
-		w.set.opts.Refused("origin")
+		w.set.opts.Reject("origin", r)
 		http.Error(rw, "this origin may not connect; the operator can add it to the allowed origins", http.StatusForbidden)
 		return
 	}
 	rw.Header().Set("Sec-WebSocket-Version", "13") // for refusals: RFC 6455, section 4.4
 	if websocket.IsWebSocketUpgrade(r) && !offersSubprotocol(r) {
-		w.set.opts.Refused("subprotocol")
+		w.set.opts.Reject("subprotocol", r)
 		http.Error(rw, "ask for the WebSocket subprotocol "+SubprotocolProto+" or "+SubprotocolJSON, http.StatusBadRequest)
 		return
 	}
