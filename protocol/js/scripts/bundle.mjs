@@ -1,5 +1,5 @@
-// The bundle that edges serve to pages without npm: client, danmaku, follow, reactions and share in one file, committed as
-// barrage.js since Go programs are built without Node. With --check it is compared instead of written.
+// The bundle that edges serve to pages without npm: client, danmaku, follow, miniprogram, reactions and share in one file,
+// committed as barrage.js since Go programs are built without Node. With --check it is compared instead of written.
 import { readFile, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
@@ -32,6 +32,7 @@ export async function browserBundle() {
     export * from "./index.js";
     export * from "./danmaku.js";
     export { follow } from "./follow.js";
+    export * from "./miniprogram.js";
     export * from "./reactions.js";
     export { share } from "./share.js";
   `);

@@ -49,6 +49,7 @@ export const createClient = (options: ClientOptions = {}): Client => {
     room: (name, roomOptions) => openRoom(connection, name, roomOptions ?? {}),
     wake: page.wake,
     background: page.background,
+    networkChanged: () => connection.changeNetwork(),
     reconnect: () => connection.reconnect(),
     close() {
       unwatch();

@@ -5,6 +5,7 @@ import { type Due, now, Ticker } from "./clock.js";
 import { debugLog, describeState, type Log } from "./debug.js";
 import { Dialer } from "./dialer.js";
 import { type BarrageError, edgeAsksToMove, needsNewToken, refusal, temporary, warn } from "./errors.js";
+import { optionalWebSocket } from "./globals.js";
 import { Heartbeat } from "./heartbeat.js";
 import type { Link, OpenRoom } from "./link.js";
 import { Outbox } from "./publish.js";
@@ -82,6 +83,18 @@ export class Connection implements Link {
     this.stop({ phase: "idle" });
   }
 
+  /** Replaces the connection even if it still works, because it would keep learning about the previous network. */
+  changeNetwork(): void {
+    this.heartbeat.networkChanged();
+    if (this.endedBy || this.state.phase === "idle") return;
+    this.ticker.hold(() => {
+      this.dialer.endAttempts();
+      this.dialer.wake();
+      if (this.session) this.stop({ phase: "connecting" });
+    });
+    this.tick();
+  }
+
   reconnect(): void {
     if (this.endedBy?.code === "closed") return;
     this.endedBy = undefined;
@@ -147,7 +160,7 @@ export class Connection implements Link {
 
   private async open(session: Session, endpoint: string): Promise<void> {
     const token = await this.tokens.get();
-    session.open(this.options.WebSocket ?? (globalThis as ClientOptions).WebSocket, endpoint, {
+    session.open(this.options.WebSocket ?? optionalWebSocket(), endpoint, {
       token,
       client: `barrage-js/1.0 ${this.options.app ?? ""}`.trim(),
       resume: this.resume,

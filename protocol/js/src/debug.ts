@@ -1,5 +1,6 @@
 // The debug log. It names commands, replies and changes of state, and never contains tokens or the content of messages.
 import type { BarrageError } from "./errors.js";
+import { optionalConsole } from "./globals.js";
 import type { ClientOptions } from "./types.js";
 
 export type Log = (line: string) => void;
@@ -7,7 +8,7 @@ export type Log = (line: string) => void;
 /** Returns undefined if the log is off, so that `log?.(…)` does not even build its line. */
 export function debugLog(option: ClientOptions["debug"]): Log | undefined {
   if (!option) return undefined;
-  if (typeof option !== "function") return (line) => globalThis.console?.log("Barrage:", line);
+  if (typeof option !== "function") return (line) => optionalConsole()?.log("Barrage:", line);
   return (line) => {
     try {
       option(line);

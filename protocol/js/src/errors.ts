@@ -1,6 +1,7 @@
 // The SDK's errors: `message` says what happened, and `hint` says what a developer can do about it.
 import { type Code, codes } from "./codes.js";
 import type * as wire from "./frames.js";
+import { optionalConsole } from "./globals.js";
 import type { Read } from "./read.js";
 import { itemOf, type ReviewItem } from "./review.js";
 
@@ -32,7 +33,8 @@ export function sanctionOf({ action, until, reason = "", code }: Read<wire.Sanct
 }
 
 const hints: { [code in Code | LocalCode]?: string } = {
-  no_websocket: "Before Node 22, run node --experimental-websocket, or pass the ws package's class as the WebSocket option.",
+  no_websocket:
+    "Before Node 22, run node --experimental-websocket, or pass the ws package's class as the WebSocket option. In a mini program, pass miniProgramSocket(wx).",
   bad_endpoint: "Set the endpoints option to an edge's URL, such as wss://chat.example.com. HTTPS pages require wss.",
   unreachable:
     "Check that the server is running at this address, that any proxies forward WebSockets, and that the edge's listen.origins allows this page.",
@@ -111,7 +113,7 @@ export class TokenRefused extends Error {
 
 /** Logs to the console, for developers who do not watch `state`. */
 export const warn = (error: BarrageError) =>
-  globalThis.console?.warn("Barrage:", `${error.message.replace(/\.$/, "")}.`, error.hint);
+  optionalConsole()?.warn("Barrage:", `${error.message.replace(/\.$/, "")}.`, error.hint);
 
 /** Creates a retryable error. */
 export const temporary = (code: Code | LocalCode, message: string, more?: Partial<BarrageError>) =>

@@ -1,4 +1,5 @@
 // The page lifecycle: visible or hidden, frozen, in the back/forward cache, offline.
+import { globals } from "./globals.js";
 import type { Off } from "./types.js";
 
 /** The client's lifecycle callbacks. Each may be called twice, and in any order. */
@@ -32,9 +33,9 @@ export const watchPage = ({ wake, background, suspend, offline }: PageClient): O
   };
   // Document events pass through the window in the capture phase.
   const listen = (how: "addEventListener" | "removeEventListener") => {
-    for (const name in calls) globalThis[how]?.(name, calls[name]!, { capture: true });
+    for (const name in calls) globals()[how]?.(name, calls[name]!, { capture: true });
   };
   listen("addEventListener");
-  if (globalThis.document?.hidden) background(true);
+  if (globals().document?.hidden) background(true);
   return () => listen("removeEventListener");
 };

@@ -1,11 +1,12 @@
 // The list of edge endpoints, best first.
 import { maxRoutes } from "./bounds.js";
-import { BarrageError, temporary } from "./errors.js";
+import { BarrageError, temporary, warn } from "./errors.js";
+import { globals } from "./globals.js";
 import type { ClientOptions } from "./types.js";
 
 /** Expands a configured endpoint, which may be just a path or just an origin, to a WebSocket URL. */
 function address(endpoint: string): string {
-  const url = endpoint.startsWith("/") && globalThis.location ? location.origin + endpoint : endpoint;
+  const url = endpoint.startsWith("/") && globals().location ? location.origin + endpoint : endpoint;
   return url.replace(/^http/, "ws").replace(/^(\w+:\/\/[^/]+)\/?$/, "$1/v1/ws");
 }
 
@@ -36,7 +37,13 @@ export async function endpointsOf(
   known: readonly string[],
 ): Promise<readonly string[]> {
   let found = merge([], [...[endpoints].flat().map(address), ...known]);
-  if (discover) {
+  if (discover && typeof fetch !== "function") {
+    const error = new BarrageError("bad_endpoint", "The discover option needs fetch, which this runtime lacks", {
+      hint: "Use only the endpoints option. An edge tells its clients about the other edges.",
+    });
+    if (!found.length) throw error;
+    if (!known.length) warn(error);
+  } else if (discover) {
     try {
       found = merge(await discovered(discover), found);
     } catch (error) {

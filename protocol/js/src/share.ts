@@ -1,4 +1,5 @@
 // Shares one connection between browser tabs.
+import { globals } from "./globals.js";
 import { type Browser, type Channel, SharedSocket } from "./share/socket.js";
 import type { WebSocketLike } from "./types.js";
 
@@ -11,7 +12,7 @@ export type { Browser, Channel };
  * Tabs share if they have the same `name`, endpoint and `app`, and tokens for the same user and permissions. In browsers without
  * the required APIs, each tab opens its own connection.
  */
-export function share(name = "", browser: Browser = globalThis as never): WebSocketLike {
+export function share(name = "", browser: Browser = globals() as never): WebSocketLike {
   if (!browser.BroadcastChannel || !browser.navigator?.locks) return browser.WebSocket;
   const { WebSocket, BroadcastChannel, navigator } = browser;
   return class extends SharedSocket {

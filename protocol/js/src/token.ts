@@ -1,6 +1,7 @@
 // Fetches the user's token from the application, and renews it before it expires.
 import { after, backOff, never, now } from "./clock.js";
 import { BarrageError, temporary } from "./errors.js";
+import { globals } from "./globals.js";
 import type { Frame } from "./read.js";
 import type { Session } from "./session.js";
 import { maxRenewalBackoff, minRenewalBackoff, minRenewalDelay } from "./times.js";
@@ -86,8 +87,8 @@ export class Tokens {
   private async fetch(): Promise<string> {
     const { option, drops } = this;
     // Some runtimes lack AbortController.
-    this.controller = globalThis.AbortController && new AbortController();
-    const signal = this.controller?.signal;
+    this.controller = globals().AbortController && new AbortController();
+    const signal = this.controller?.signal as AbortSignal;
     try {
       await Promise.resolve(); // let `get` set `pending` first
       const token: unknown = typeof option === "function" ? await option({ signal, refused: this.refused }) : option;

@@ -70,6 +70,11 @@ export interface Client {
   /** Reports that the application has moved to the background (true) or the foreground (false). Automatic in browsers. */
   background(hidden: boolean): void;
   /**
+   * Reports that the device has moved to another network, such as from Wi-Fi to cellular. The client reconnects, and forgets what
+   * the heartbeat has learned about the previous network.
+   */
+  networkChanged(): void;
+  /**
    * Reconnects with a new token. Call it when the user signs in, or their name or permissions change. It also restarts a client
    * that an error has closed. If the token is another user's, the rooms' lists are loaded anew.
    */

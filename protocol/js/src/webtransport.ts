@@ -2,6 +2,7 @@
 // and the WebTransport URL follows from its choice. Advertised URLs cannot serve instead: an edge sends none to clients on TCP,
 // and its lists do not say which URLs belong to the same edge.
 import { now } from "./clock.js";
+import { globals, optionalWebSocket } from "./globals.js";
 import type { WebSocketLike } from "./types.js";
 import { RacingSocket } from "./webtransport-race.js";
 import { WebTransportSocket } from "./webtransport-socket.js";
@@ -36,7 +37,7 @@ const retryAfter = 300_000;
  * a TypeError if an option is invalid.
  */
 export function webTransport(options: TransportOptions = {}): WebSocketLike {
-  const { port, onConnect, WebSocket = globalThis.WebSocket as WebSocketLike } = options;
+  const { port, onConnect, WebSocket = optionalWebSocket() as WebSocketLike } = options;
   if (port !== undefined && !(Number.isInteger(port) && port >= 1 && port <= 65_535))
     throw new TypeError(`The port option must be a number from 1 to 65535, not ${JSON.stringify(port)}`);
   if (options.url !== undefined && (typeof options.url !== "function" || port))
@@ -49,13 +50,13 @@ export function webTransport(options: TransportOptions = {}): WebSocketLike {
   /** Says why WebTransport should not be tried now, if there is a reason. */
   const obstacle = (url: string | undefined) => {
     for (const [failed, { until }] of failures) if (until <= now()) failures.delete(failed);
-    if (!globalThis.WebTransport) return "this browser has no WebTransport, or the page is not a secure context";
+    if (!globals().WebTransport) return "this browser has no WebTransport, or the page is not a secure context";
     return url ? failures.get(url)?.reason : "this endpoint has no WebTransport URL";
   };
 
   return class extends RacingSocket {
     constructor(endpoint: string, protocol: string) {
-      const url = globalThis.WebTransport ? urlOf(endpoint, options) : undefined;
+      const url = globals().WebTransport ? urlOf(endpoint, options) : undefined;
       let reason = obstacle(url);
       super({
         openWebTransport: reason ? undefined : () => new WebTransportSocket(new WebTransport(url!, { serverCertificateHashes })),

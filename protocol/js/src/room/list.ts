@@ -1,6 +1,7 @@
 // The list behind `room.messages`. It turns messages, gaps, retractions and the user's own publishes into lines. The result does
 // not depend on the order in which they arrive.
 import { maxNewer } from "../bounds.js";
+import { globals } from "../globals.js";
 import { renderInterval } from "../times.js";
 import type { Ack, Arrival, BarrageError, Draft, Entry, Gap, Message } from "../types.js";
 import { compare, type Line, Lines, type Place } from "./lines.js";
@@ -28,7 +29,7 @@ function throttled(call: () => void): () => void {
   };
   return () => {
     // Animation frames do not fire while the page is hidden.
-    if (!scheduled) setTimeout(() => (globalThis.requestAnimationFrame ?? setTimeout)(run), renderInterval);
+    if (!scheduled) setTimeout(() => (globals().requestAnimationFrame ?? setTimeout)(run), renderInterval);
     scheduled = true;
   };
 }
