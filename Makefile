@@ -14,6 +14,7 @@ export GOFLAGS := $(strip -tags=grpcnotrace -gcflags=all=-dwarf=false $(GOFLAGS)
 # Paths are relative, because make cannot handle a space in the name of a target.
 SDK   := protocol/js
 WEB   := fleet/test/e2e/web
+APPS  := fleet/test/e2e/apps
 LAB   := fleet/test/lab
 TOOLS := bin/tools
 
@@ -66,7 +67,7 @@ test-all: test lint test-slow test-long test-race test-upgrade test-dart .faults
 test-slow: .all-tools ## tests that take seconds, or need root or more programs
 	.ci/test slow -count=1 -p 4 -parallel 3 -timeout 30m
 
-test-long: .all-tools ## tests that take minutes
+test-long: .all-tools .npm-apps ## tests that take minutes
 	.ci/test long -count=1 -parallel 3 -timeout 45m
 
 # The race detector makes code ten times slower, so it leaves out arithmetic, YAML and the schemas of others.
@@ -220,7 +221,8 @@ endif
 # What the targets need. The programs are phony, because go build knows when they are up to date.
 SYSTEM       := .test-system .all-system .faults-system .lint-system .race-system .helm-system .dart-system .lab-system
 NODE_MODULES := $(addsuffix /node_modules/.package-lock.json,$(WEB) $(SDK))
-.PHONY: $(SYSTEM) .npm .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab bin/barrage-suite
+APP_MODULES  := $(APPS)/node_modules/.package-lock.json
+.PHONY: $(SYSTEM) .npm .npm-apps .test-build .all-tools bin/barrage bin/barrage-dev bin/barrage-lab bin/barrage-suite
 
 .test-build: bin/barrage $(GOTESTSUM)
 .all-tools: .all-system .npm .test-build
@@ -231,7 +233,10 @@ $(SYSTEM): .%-system:
 .npm: .test-system
 	@! command -v npm >/dev/null || $(MAKE) --silent $(NODE_MODULES)
 
-$(NODE_MODULES): %/node_modules/.package-lock.json: %/package-lock.json
+.npm-apps: .npm
+	@! command -v npm >/dev/null || $(MAKE) --silent $(APP_MODULES)
+
+$(NODE_MODULES) $(APP_MODULES): %/node_modules/.package-lock.json: %/package-lock.json
 	npm --prefix $* ci --include=dev --no-audit --no-fund --ignore-scripts
 
 bin/barrage:

@@ -38,6 +38,6 @@ func Root(t testing.TB, reason string) {
 func NPM(t testing.TB, dir string) {
 	t.Helper()
 	if _, err := os.Stat(filepath.Join(dir, "node_modules", ".package-lock.json")); err != nil {
-		t.Skipf("needs the npm packages in %s; run make test, which installs them", dir)
+		t.Skipf("needs the npm packages in %s; run the test through make, which installs them", dir)
 	}
 }
