@@ -25,6 +25,7 @@ type class struct {
 	losses recentUsers
 	voted  recentUsers
 
+	pause    time.Duration // the longest Observation.Pause; it stands in until a prober has a result
 	ceiling  ceiling
 	outdated bool // sum gives an interval above the ceiling
 }
@@ -75,6 +76,10 @@ func (k *class) vote(o Observation, now time.Time) {
 	k.update(now)
 }
 
+// MaxPause is the longest interval that a class takes from the pauses between messages. It is short,
+// because it rests on one member.
+const MaxPause = shown
+
 // unsureShare is the part of an estimate that is used while there are few observations,
 // because the networks of a class differ a little.
 const unsureShare = 0.95
@@ -94,10 +99,17 @@ func (k *class) update(now time.Time) {
 	k.sum = k.total.Clone()
 	k.sum.Add(k.taken, now)
 	k.sum.Add(k.own, now)
+	if k.sum.Epoch != epoch {
+		k.pause = 0
+	}
 	known := k.sum.Known()
 	if !k.sure() {
 		known = time.Duration(float64(known) * unsureShare)
 	}
+	if known > 0 {
+		k.pause = 0
+	}
+	known = max(known, k.pause)
 	k.outdated = k.ceiling.exceeded(known)
 	if k.outdated {
 		known = k.ceiling.interval()

@@ -145,11 +145,12 @@ func (t *Classes) Estimate(c idle.Class, candidate bool, now time.Time) Estimate
 	return e
 }
 
-// Resign lets a class choose another prober at once, because the last one cannot probe.
-func (t *Classes) Resign(c idle.Class) {
+// Resign lets a class choose another prober at once, because the one that it chose at the time elected
+// cannot probe any more. It does nothing if the class has chosen another one since.
+func (t *Classes) Resign(c idle.Class, elected time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if k := t.known[c]; k != nil {
+	if k := t.known[c]; k != nil && k.elected == unix(elected) {
 		k.elected = 0
 	}
 }
@@ -168,6 +169,10 @@ func (t *Classes) Observe(c idle.Class, source uint64, o Observation, now time.T
 		return false
 	}
 	if k.ceiling.observe(source, o, now) {
+		k.update(now)
+	}
+	if pause := min(o.Pause, MaxPause); pause > k.interval {
+		k.pause = pause
 		k.update(now)
 	}
 	if o.Kept || o.Lost && k.losses.counts(source, now, lossEvery) {

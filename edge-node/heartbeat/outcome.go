@@ -14,6 +14,8 @@ type Observation struct {
 	// Lived is a silence that the connection has just survived. Limit is one after which
 	// a proxy closes it.
 	Lived, Limit time.Duration
+	// Pause is a silence between two messages that a prober has survived.
+	Pause time.Duration
 }
 
 // Sent records that a heartbeat is sent after this silence in both directions. Call it
@@ -72,10 +74,21 @@ func (t *Tracker) member() bool { return t.prober || t.dead == 0 }
 func (t *Tracker) Failed(r Rules, f Failure, now time.Time) (v Verdict, o Observation) {
 	v = f.Classify()
 	t.tried = 0
-	if v == Disconnected {
-		o = t.onDisconnect(r, f.Silence, now)
-	} else if v.Dead() {
+	switch {
+	case !v.Dead():
+		return v, o
+	case v != Disconnected:
 		o = t.dies(r, f.Silence, now)
+	case f.Unseen && f.Silence >= t.next(r, now, 0).Truncate(time.Millisecond):
+		return Suspended, o // a client that has slept past its heartbeat reports the whole interval
+	default:
+		if f.Unseen {
+			t.disconnects = 0 // such reports count only if they agree
+		}
+		o = t.onDisconnect(r, f.Silence, now)
+	}
+	if f.Doubtful {
+		t.prober, o = false, Observation{}
 	}
 	return v, o
 }

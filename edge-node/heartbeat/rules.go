@@ -63,8 +63,8 @@ const (
 // heartbeat is due.
 const shown = time.Minute
 
-// limit returns the longest interval in a mode.
-func (r Rules) limit(m Mode) time.Duration {
+// Limit returns the longest interval in a mode.
+func (r Rules) Limit(m Mode) time.Duration {
 	if m&(Foreground|Presence) != 0 {
 		return min(r.Cap, max(shown, r.Floor))
 	}

@@ -28,7 +28,7 @@ const margin = 250 * time.Millisecond
 
 // next returns the silence after which the next heartbeat is due.
 func (t *Tracker) next(r Rules, now time.Time, random float64) time.Duration {
-	limit := inMillis(r.limit(t.mode))
+	limit := inMillis(r.Limit(t.mode))
 	if silence, ok := t.probe(r, now); ok && r.probes(t.mode) {
 		return min(silence, limit).duration()
 	}

@@ -42,6 +42,9 @@ type Saved struct {
 	State  uint32        // progress of the search; opaque to the client
 }
 
+// Apart reports whether the client has a bracket of its own, which it must not report to its class.
+func (s Saved) Apart() bool { return s.Dead > 0 && s.State != 0 && s.State&stateProber == 0 }
+
 // Bits of Saved.State.
 const (
 	stateRetest        = 1<<2 - 1
@@ -166,6 +169,9 @@ func (t *Tracker) Repeat() time.Duration { return min(t.slack()/2, maxRepeat) }
 
 // Prober reports whether the connection searches for its class.
 func (t *Tracker) Prober() bool { return t.prober }
+
+// Reported reports whether the class has received the result of the search.
+func (t *Tracker) Reported() bool { return t.reported }
 
 // Candidate reports whether the connection could become a prober now.
 func (t *Tracker) Candidate(r Rules) bool { return r.CanProbe(t.mode) && !t.searches() }

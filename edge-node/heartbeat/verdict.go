@@ -21,6 +21,9 @@ type Failure struct {
 	Reconnect    time.Duration // from the client's first attempt to reconnect until it succeeded; 0: still on the old connection
 	OtherNetwork bool          // the client's network has changed, or was unavailable
 	OtherServer  bool          // the edge restarted, drained or closed the connection
+	Suspended    bool          // the application was not running, so it does not know when or why the connection ended
+	Unseen       bool          // this edge has only the client's word for it
+	Doubtful     bool          // the application may not have been running, so the class must not learn from it
 }
 
 // Verdict is the cause of a failure.
@@ -36,10 +39,11 @@ const (
 	Outage                      // the network was unavailable, which says nothing about its timeout
 	Moved                       // the client has changed its network, which says nothing about the timeout either
 	Closed                      // the server ended the connection
+	Suspended                   // the system had stopped the application, for example because the screen was locked
 	verdicts
 )
 
-var verdictNames = [verdicts]string{"alive", "revived", "refused", "expired", "cut", "outage", "moved", "closed"}
+var verdictNames = [verdicts]string{"alive", "revived", "refused", "expired", "cut", "outage", "moved", "closed", "suspended"}
 
 // String returns the verdict as a metric label.
 func (v Verdict) String() string {
@@ -65,6 +69,8 @@ func (f Failure) Classify() Verdict {
 		return Closed
 	case f.OtherNetwork:
 		return Moved
+	case f.Suspended:
+		return Suspended
 	case f.Silence <= 0:
 		return Alive
 	case f.Ping == Acked:

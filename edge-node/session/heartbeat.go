@@ -28,6 +28,15 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.He
 	return s.beat.Policy(s.srv.now())
 }
 
+// abandon ends a session whose client continues on another connection.
+func (s *Session) abandon(user string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.beat.Ended(monitor.Abandoned, user, s.id, s.srv.now())
+	s.beat.Close(s.srv.now())
+	s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "the client has lost this connection and continues on another one"))
+}
+
 // withBeat calls f, which uses s.beat, with mu held.
 func (s *Session) withBeat(f func()) {
 	s.mu.Lock()

@@ -174,8 +174,12 @@ func (s *Session) OnClose(err error) {
 	defer s.guard()
 	closed, hasCode := errors.AsType[*protocol.Error](err)
 	s.mu.Lock()
-	if s.phase == connected && err != nil && !hasCode {
-		s.beat.Broke(s.claims.User, s.id, s.srv.now())
+	if s.claims != nil {
+		end := monitor.Closed
+		if s.phase == connected && err != nil && !hasCode {
+			end = monitor.Broken
+		}
+		s.beat.Ended(end, s.claims.User, s.id, s.srv.now())
 	}
 	s.phase = ended
 	claims, seats, mark := s.claims, s.rooms, s.mark

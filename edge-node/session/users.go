@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/shrink"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
 )
@@ -81,7 +80,7 @@ func (u *users) closeLost(user, id string) {
 	u.mu.Unlock()
 	for _, other := range list {
 		if id != "" && other.name() == id {
-			other.end(protocol.Errorf(protocol.CloseHeartbeat, "the client has lost this connection and continues on another one"))
+			other.abandon(user)
 		}
 	}
 }

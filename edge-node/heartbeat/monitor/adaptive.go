@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,6 +27,8 @@ type adaptive struct {
 	foreground bool           // the application is in the foreground
 	measures   bool           // the silence before the last heartbeat was as long as planned, so its ack is a measurement
 	rests      bool           // the last heartbeat was acknowledged, and nothing has changed since
+
+	place *place // nil unless the class has chosen this connection as its prober
 
 	class   idle.Class
 	source  uint64              // hash of the user or address that the measurements come from
@@ -73,6 +74,7 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 	if a.early > 0 {
 		interval = min(interval, a.early)
 	}
+	watches := c.watchPause(silence, e)
 	rides := unheard >= c.mon.interval && now.Sub(steady.Time(sent)) < rideTime
 	if unheard >= interval || rides {
 		if silence >= watchdog {
@@ -86,6 +88,9 @@ func (c *Conn) visitAdaptive(now time.Time) (next time.Time) {
 	// This is not needed after a full silence: then the next one will probably be full too.
 	if silence < c.mon.interval && (!a.measures || unheard >= c.mon.interval) {
 		next = now.Add(min(interval-unheard, c.mon.interval-unheard%c.mon.interval))
+	}
+	if soon := now.Add(rideTime); watches && soon.Before(next) {
+		return soon
 	}
 	return next
 }
@@ -166,6 +171,7 @@ func (c *Conn) Acked(ack *wire.HeartbeatAck, now time.Time) {
 		c.retract(now)
 	}
 	c.mon.observe(a, a.tracker.Acked(*a.rules, fromMS(ack.GetLateMs()), now), now)
+	c.provePause(now)
 	// Over UDP the client's port may have changed. And a heartbeat that was sent before
 	// an alarm was planned from an estimate that is no longer valid.
 	a.rests = a.measures && !c.udp && c.mon.alarmed.Load() < steady.Nano(first)
@@ -214,7 +220,7 @@ func (c *Conn) failed(f heartbeat.Failure, now time.Time) {
 func (c *Conn) plan(e heartbeat.Estimate, now time.Time) {
 	a := c.adaptive
 	a.version = e.Version
-	interval := a.tracker.Plan(*a.rules, e, now, rand.Float64())
+	interval := a.tracker.Plan(*a.rules, e, now, c.mon.random())
 	c.longer.Store(int64(max(interval-c.mon.interval, 0)))
 	a.granted.Observe(interval.Seconds())
 }

@@ -285,11 +285,16 @@ func TestHeartbeatsComeWithMessages(t *testing.T) {
 // sent along with it.
 func TestPassiveClientGetsHeartbeat(t *testing.T) {
 	bubble(t, defaults(), func(t *testing.T, s *edge) {
+		prober := sleep(t, s, "ben", background, patient) // a prober's heartbeats would follow the messages
+		defer prober.h.OnClose(nil)
 		known := knows(2 * time.Minute)
 		z := sleep(t, s, "ann", known, patient)
 		z.join()
 		time.Sleep(s.cfg.Heartbeat - 5*time.Second)
-		z.hears(t, s.cfg.Heartbeat, 10*time.Minute)
+		for range 10 * time.Minute / s.cfg.Heartbeat {
+			together(t, s.cfg.Heartbeat, z, prober)
+			s.core.publish()
+		}
 		if z.beats < 4 {
 			t.Errorf("%d heartbeats in ten minutes, want one every two minutes", z.beats)
 		}

@@ -7,26 +7,48 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
+	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/wire"
 )
 
-// The SDKs of 0.2.0 report a disconnect only after half of the interval, and never say when a probe
-// connection was disconnected. The edge has seen those connections end, so it fills in the report. It cannot
-// tell a disconnect from a client that has left, until that client comes back and continues.
+// A client can only guess when its connection ended: a locked phone is told when it wakes up. So the edge
+// remembers how connections ended, and checks the reports of clients against that. It also fills in the
+// reports that the SDKs of 0.2.0 leave out. Nothing counts until the client comes back and continues.
 
 const (
-	// maxDisconnects is the number of users whose last disconnect is remembered. More are disconnected at once only when a
-	// proxy restarts, and there is nothing to learn from that.
+	// maxDisconnects is the number of users whose last disconnect is remembered. The reports of others are
+	// treated like those about another edge.
 	maxDisconnects = 4096
 	// maxDetours is how many connections to other edges a client may have lost in the meantime.
 	maxDetours = 16
+	// noticeTime is how soon a running client starts to reconnect after its connection was closed.
+	noticeTime = 5 * time.Second
+	// timerDelay is how late the watchdog of a running client may be. Hidden pages run timers once a minute.
+	timerDelay = time.Minute
 )
 
-// A disconnect is a connection that ended during a silence, although neither side had closed it.
+// An End is how a connection ended, as the edge saw it.
+type End uint8
+
+// The ends of a connection.
+const (
+	Closed    End = iota // one side has closed it
+	Broken               // it has ended without a close frame
+	Abandoned            // it is still open, but the client continues on another one
+)
+
+// A disconnect is what the edge saw of the end of a connection.
 type disconnect struct {
-	user    uint64 // hash
-	session uint64 // hash of its id; 0: a probe connection
+	user    uint64 // hash, or probeKey
+	session uint64 // hash of its id
+	network uint64 // see Monitor.networkOf
 	at      time.Time
-	silence time.Duration
+	silence time.Duration // in both directions
+	unheard time.Duration // since the client's last frame
+	end     End
+	state   uint32 // of the memory that the client was given
+	unacked bool   // a heartbeat was waiting for its ack
+	hidden  bool   // the application was in the background
 }
 
 // disconnects remembers the last disconnect of each user. A new one may replace that of another user.
@@ -52,45 +74,96 @@ func (c *disconnects) take(user uint64) (one disconnect, ok bool) {
 	return one, true
 }
 
-// Broke records that the connection has ended without a close frame from either side. Call it
-// before Close.
-func (c *Conn) Broke(user, session string, now time.Time) {
-	if c.adaptive == nil && c.probe == 0 || c.sentAt != 0 {
+// Ended records how the connection has ended. Call it before Close.
+func (c *Conn) Ended(end End, user, session string, now time.Time) {
+	one := disconnect{
+		at: now, end: end, unacked: c.sentAt != 0,
+		silence: now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load()))), unheard: now.Sub(steady.Time(c.seen.Load())),
+	}
+	switch a := c.adaptive; {
+	case a != nil:
+		one.user, one.session, one.network, one.hidden = c.mon.hash(user), c.mon.hash(session), c.mon.networkOf(a.class), !a.foreground
+		one.state = a.tracker.Saved(*a.rules, now).State
+	case c.probe > 0:
+		one.user = c.mon.probeKey(user)
+	default:
 		return
 	}
-	one := disconnect{user: c.mon.hash(user), at: now, silence: now.Sub(steady.Time(max(c.seen.Load(), c.Sent.Load())))}
-	if c.probe == 0 {
-		one.session = c.mon.hash(session)
-	}
-	if one.silence < c.mon.rules[0].MinDisconnectSilence() {
+	if one.broke() && one.silence < c.mon.rules[0].MinDisconnectSilence() {
 		c.mon.endedEarly(one.silence, now)
-		return
 	}
 	c.mon.disconnects.put(one)
 }
 
-// seenDisconnect returns the disconnect that this edge has seen of a client that connects again. resumes is the
-// id of its last session.
-func (m *Monitor) seenDisconnect(user, resumes string, now time.Time) (f heartbeat.Failure, ok bool) {
-	one, ok := m.disconnects.take(m.hash(user))
-	if !ok || one.session == 0 || resumes == "" {
+// broke reports whether the connection ended during a silence, although neither side had closed it.
+func (d disconnect) broke() bool { return d.end == Broken && !d.unacked }
+
+// lastFailure returns how the last connection of a client has failed, if it has. class is that of the new one.
+// If the client has changed networks without noticing, its memory of the old one is removed from hello.
+func (m *Monitor) lastFailure(hello *wire.HeartbeatHello, who Client, class idle.Class, now time.Time) (heartbeat.Failure, bool) {
+	f, reported := m.failureOf(hello.GetLost())
+	one, found := m.disconnects.take(m.hash(who.User))
+	since, visible := now.Sub(one.at), !hello.GetBackground()
+	seen := found && one.session == m.hash(who.Resumes)
+	cut := one.broke() && one.silence >= m.rules[0].MinDisconnectSilence() && who.Resumes != ""
+	// A phone that leaves a network cannot close its socket there. After a cut, the new address is that of another proxy.
+	moved := one.network != m.networkOf(class) && (!cut || since > noticeTime)
+	// A load balancer may have sent the client to other edges since, where it was cut in the same way.
+	detour := cut && one.hidden != visible && since >= one.silence*9/10 && since <= one.silence*maxDetours
+	if seen && moved && (reported && !f.OtherNetwork || hello.GetMemory().GetState() == one.state) {
+		hello.Memory = nil
+	}
+	switch {
+	case reported && seen:
+		f.OtherNetwork = f.OtherNetwork || moved
+		return m.correct(f, one, visible, since), true
+	case reported:
+		f.Unseen = !detour || (f.Silence-one.silence).Abs() > one.silence/20
+		// A phone is visible when it has just been unlocked. A client that was visible all along has no long silences.
+		f.Doubtful = f.Unseen && visible
+		f.Suspended = f.Doubtful && f.Silence > m.rules[0].Limit(heartbeat.Foreground)
+		return f, true
+	case hello.GetMemory() == nil: // a page that was reloaded resumes too, but has no memory
 		return f, false
+	case seen:
+		return heartbeat.Failure{Silence: one.silence, Reconnect: since}, cut
 	}
-	since := now.Sub(one.at)
-	if one.session == m.hash(resumes) {
-		return heartbeat.Failure{Silence: one.silence, Reconnect: since}, true
+	return heartbeat.Failure{Silence: one.silence}, detour
+}
+
+// correct checks a client's report against what this edge saw of the same connection, since ago.
+func (m *Monitor) correct(f heartbeat.Failure, one disconnect, visible bool, since time.Duration) heartbeat.Failure {
+	unnoticed := since - f.Reconnect
+	switch {
+	case one.hidden && visible: // the user has woken the application
+		f.Suspended = true
+	case one.end == Abandoned:
+		f.Unseen = true
+	case !one.unacked && one.unheard < m.rules[0].MinDisconnectSilence():
+		f.Suspended = true
+	case f.Ping != heartbeat.NoPing:
+		f.Doubtful = unnoticed > f.Silence+timerDelay
+	case unnoticed > noticeTime:
+		f.Suspended = true
+	case !one.unacked:
+		f.Silence = min(f.Silence, one.silence)
 	}
-	// A load balancer has sent the client to other edges since, where it was disconnected in the same way.
-	return heartbeat.Failure{Silence: one.silence}, since >= one.silence*9/10 && since <= one.silence*maxDetours
+	return f
 }
 
 // probeDisconnect returns the silence that ended the probe connection which a client reports as lost
 // after silence. It returns silence if this edge has not seen that.
-func (m *Monitor) probeDisconnect(user string, silence time.Duration, now time.Time) time.Duration {
-	if one, ok := m.disconnects.take(m.hash(user)); ok && one.session == 0 && now.Sub(one.at) < m.rules[0].MinDisconnectSilence() {
+func (m *Monitor) probeDisconnect(user string, silence time.Duration) time.Duration {
+	if one, ok := m.disconnects.take(m.probeKey(user)); ok && one.broke() {
 		return min(one.silence, silence)
 	}
 	return silence
 }
+
+// probeKey keeps a user's probe connection apart from the main one.
+func (m *Monitor) probeKey(user string) uint64 { return m.hash(user) + 1 }
+
+// networkOf identifies the network of a class, whatever the transport.
+func (m *Monitor) networkOf(c idle.Class) uint64 { return m.hash(c.Network) + uint64(c.Access) }
 
 func (m *Monitor) hash(s string) uint64 { return maphash.String(m.seed, s) }

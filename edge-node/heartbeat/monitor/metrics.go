@@ -28,7 +28,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		}, []string{"verdict"}),
 	}
 	// Prometheus does not count the first value of a series as an increase.
-	for v := heartbeat.Revived; v <= heartbeat.Closed; v++ {
+	for v := heartbeat.Revived; v <= heartbeat.Suspended; v++ {
 		m.losses.WithLabelValues(v.String())
 	}
 	m.losses.WithLabelValues("rebound")

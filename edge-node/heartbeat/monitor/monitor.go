@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"log/slog"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -40,6 +41,7 @@ type Options struct {
 	Core     Cluster
 	Log      *slog.Logger
 	Registry prometheus.Registerer // nil: no metrics
+	Random   func() float64        // returns numbers in [0, 1); nil: rand.Float64
 }
 
 // A Monitor has what the heartbeats of all connections share. Any goroutine may use it.
@@ -56,6 +58,7 @@ type Monitor struct {
 	rules     [idle.NumTransports]heartbeat.Rules // by transport
 	keptAlive [idle.NumTransports]heartbeat.Rules // the same for clients that send keep-alives
 	seed      maphash.Seed
+	random    func() float64
 
 	alarmed      atomic.Int64 // steady.Nano: when a class last discarded its estimate
 	alarmPending atomic.Bool  // TakeAlarm has not reported the last alarm yet
@@ -74,7 +77,10 @@ type Monitor struct {
 func Start(cfg Config, o Options) (_ *Monitor, err error) {
 	m := &Monitor{
 		fixed: cfg.Fixed, interval: o.Interval, timeout: o.Timeout, core: o.Core, log: o.Log,
-		classes: heartbeat.NewClasses(0), seed: maphash.MakeSeed(),
+		classes: heartbeat.NewClasses(0), seed: maphash.MakeSeed(), random: o.Random,
+	}
+	if m.random == nil {
+		m.random = rand.Float64
 	}
 	for kind := range m.rules {
 		m.rules[kind] = heartbeat.RulesFor(idle.Transport(kind), false, cfg.Floor, cfg.Cap)

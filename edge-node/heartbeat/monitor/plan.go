@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"math/rand/v2"
 	"time"
 	"unique"
 
@@ -33,22 +32,23 @@ func (c *Conn) Begin(connect *wire.Connect, who Client, connections int, now tim
 		path.LetIdle()
 	}
 	if silence := fromMS(hello.GetTrialMs()); silence > 0 {
+		c.mon.disconnects.take(c.mon.probeKey(who.User)) // forget the last probe
 		c.probe = min(silence, heartbeat.MaxCap)
 		c.owner.Schedule(now.Add(c.probe))
 		return
 	}
 	a := &adaptive{foreground: !hello.GetBackground(), probes: hello.GetTrials(), source: c.mon.hash(who.Source), at: c.remote()}
 	c.adaptive = a
+	access := accessOf(connect.GetNetwork())
+	f, failed := c.mon.lastFailure(hello, who, c.classOf(access), now)
 	known := hello.GetMemory()
-	e := c.enterNetwork(accessOf(connect.GetNetwork()), heartbeat.Saved{
+	e := c.enterNetwork(access, heartbeat.Saved{
 		Proven: fromMS(known.GetProvenMs()), Dead: fromMS(known.GetDeadMs()), State: known.GetState(),
 	}, now)
-	seen, disconnected := c.mon.seenDisconnect(who.User, who.Resumes, now)
-	if f, ok := c.mon.failureOf(hello.GetLost()); ok {
+	if failed {
 		c.failed(f, now)
-	} else if disconnected && known != nil { // a page that was reloaded resumes too, but has no memory
-		c.failed(seen, now)
 	}
+	c.resignIfUnable()
 	c.plan(e, now)
 	a.early = c.mon.phase(a.tracker.Interval(), connections, now)
 	c.owner.Schedule(now.Add(a.early))
@@ -62,25 +62,37 @@ func (c *Conn) enterNetwork(access idle.Access, saved heartbeat.Saved, now time.
 	if info.KeepsAlive || kind == idle.WebTransport && info.Origin != "" {
 		a.rules = &c.mon.keptAlive[kind]
 	}
-	a.class = c.mon.networks.class(kind, a.at.ip, access)
+	a.class = c.classOf(access)
 	a.class.Network = unique.Make(a.class.Network).Value() // all sessions share one string, which stays in the CPU cache
 	a.granted = c.mon.met.intervals.WithLabelValues(c.mon.networks.label(a.class)...)
 	a.mode = c.mode()
-	e, prober := c.mon.classes.Join(a.class, a.rules.CanProbe(a.mode), now, rand.Float64())
+	e, prober := c.mon.classes.Join(a.class, a.rules.CanProbe(a.mode) && !saved.Apart(), now, c.mon.random())
+	if prober {
+		a.place = &place{elected: now}
+	}
 	a.tracker = heartbeat.Begin(*a.rules, e, saved, prober, now)
 	a.tracker.SetMode(a.mode)
 	return e
 }
 
+func (c *Conn) classOf(access idle.Access) idle.Class {
+	return c.mon.networks.class(idle.TransportNamed(c.owner.Transport().Info().Kind().Class), c.adaptive.at.ip, access)
+}
+
 // estimate returns the class's estimate. Call plan if it asks the connection to probe.
 func (c *Conn) estimate(now time.Time) heartbeat.Estimate {
 	a := c.adaptive
-	return c.mon.classes.Estimate(a.class, a.tracker.Candidate(*a.rules), now)
+	e := c.mon.classes.Estimate(a.class, a.tracker.Candidate(*a.rules), now)
+	if e.Probe {
+		a.place = &place{elected: now}
+	}
+	return e
 }
 
 // Close removes the connection from its class.
 func (c *Conn) Close(now time.Time) {
 	if c.adaptive != nil {
+		c.vacate()
 		c.mon.classes.Leave(c.adaptive.class, now)
 		c.adaptive = nil
 	}
@@ -121,10 +133,7 @@ func (c *Conn) setMode() bool {
 	}
 	a.mode = mode
 	a.tracker.SetMode(mode)
-	// A client is chosen before it joins its rooms. One in the foreground will probe later.
-	if mode&heartbeat.Presence != 0 && a.tracker.Resign() {
-		c.mon.classes.Resign(a.class)
-	}
+	c.resignIfUnable()
 	return true
 }
 
@@ -152,6 +161,7 @@ func (c *Conn) applyChanges(now time.Time) heartbeat.Estimate {
 				c.mon.observe(a, o, now)
 			}
 		} else {
+			c.vacate()
 			c.mon.classes.Leave(a.class, now)
 			c.enterNetwork(a.class.Access, heartbeat.Saved{}, now)
 		}

@@ -36,7 +36,7 @@ func (c *Conn) Probed(t *wire.HeartbeatTrial, user string, now time.Time) {
 	if a := c.adaptive; a != nil {
 		silence := fromMS(t.GetSilenceMs())
 		if !t.GetOutlived() {
-			silence = c.mon.probeDisconnect(user, silence, now)
+			silence = c.mon.probeDisconnect(user, silence)
 		}
 		c.mon.observe(a, a.tracker.Probed(*a.rules, silence, t.GetOutlived(), now), now)
 		c.plan(c.estimate(now), now)

@@ -75,3 +75,18 @@ func TestLongPagesLearnTheLimitOfAProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestLongLockedPhoneIsNotTakenForAProxy(t *testing.T) {
+	need.Tier(t, need.Long)
+	t.Parallel()
+	node := need.Program(t, "node")
+	need.NPM(t, webDir)
+	c, _ := twoRegions(t, "--heartbeat-floor", "2s")
+	rig.Launch(t, c.Edges[0])
+	edge := c.Edges[0].Args[slices.Index(c.Edges[0].Args, "--listen-http")+1]
+	token, err := c.Token("ann")
+	if err != nil {
+		t.Fatal(err)
+	}
+	scriptWithin(t, 2*time.Minute, node, "heartbeat-locked.mjs", "../"+sdkDir+"/barrage.js", token, edge)
+}

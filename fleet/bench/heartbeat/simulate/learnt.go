@@ -40,7 +40,7 @@ const never = 1000 * 24 * time.Hour
 // connect starts a connection. f is the failure of the previous one, if it failed.
 func (l *learnt) connect(now time.Duration, f heartbeat.Failure) {
 	at := origin.Add(now)
-	e, prober := l.classes.Join(l.class, l.rules.CanProbe(l.mode), at, l.rand.Float64())
+	e, prober := l.classes.Join(l.class, l.rules.CanProbe(l.mode) && !l.saved.Apart(), at, l.rand.Float64())
 	l.tracker = heartbeat.Begin(l.rules, e, l.saved, prober, at)
 	l.tracker.SetMode(l.mode)
 	if f != (heartbeat.Failure{}) {

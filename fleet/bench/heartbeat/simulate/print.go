@@ -37,7 +37,7 @@ func (r *Report) Print(w io.Writer) error {
 			return err
 		}
 	}
-	return nil
+	return printAudiences(w, r.Audiences)
 }
 
 func (l Line) print(w io.Writer) {

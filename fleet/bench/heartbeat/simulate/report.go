@@ -20,9 +20,10 @@ type Line struct {
 
 // A Report has the results of a simulation.
 type Report struct {
-	TCP    []Line  `json:"tcp"`
-	QUIC   []Line  `json:"quic"`
-	Floors []Floor `json:"floors"`
+	TCP       []Line     `json:"tcp"`
+	QUIC      []Line     `json:"quic"`
+	Floors    []Floor    `json:"floors"`
+	Audiences []Audience `json:"audiences"`
 }
 
 // A Floor has the results for one shortest interval.
@@ -100,6 +101,14 @@ func (o *Options) Run(ctx context.Context, floors []time.Duration, progress func
 		}
 		f.Bars = o.bars(&r, &f)
 		r.Floors = append(r.Floors, f)
+	}
+	for _, rule := range append(others(), Rule{Floor: heartbeat.DefaultFloor, Cap: heartbeat.DefaultCap}) {
+		progress("simulating a mix of phones: %v", rule)
+		a, err := o.Audience(ctx, rule)
+		if err != nil {
+			return Report{}, err
+		}
+		r.Audiences = append(r.Audiences, a)
 	}
 	return r, nil
 }
