@@ -176,4 +176,18 @@ final Tests apiTests = {
     expect(events.map((e) => e.runtimeType),
         '(ResetEvent, MessageEvent, MessageEvent)');
   }),
+  'a message is not sent for the user after the next': _inLobby((p, room) {
+    p.app.client.reconnect();
+    final result = p.start(() => room.publish('by bob'));
+    p.app.client.reconnect();
+    p.script('{"play":"resumed","connected":{"user":"eve"}}');
+    expect(p.steps.where((step) => step.kind == 'publish'), '()');
+    expect(_code(result()), ErrorCode.userChanged);
+  }),
+  'a ban does not apply to the next user': _inLobby((p, room) => p.script('''
+{"server":{"sanction":{"room":"lobby","action":"ban"}}}
+{"app":"reconnect"}
+{"app":"publish","room":"lobby","text":"by bob"}
+{"play":"resumed","connected":{"user":"bob"}}
+{"client":{"publish":{"text":"by bob"}}}''')),
 };

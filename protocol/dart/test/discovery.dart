@@ -39,4 +39,35 @@ final Tests discoveryTests = {
       await server.close(force: true);
     }
   },
+  'a discovery URL that dart:io rejects is reported': () async {
+    final state = Completer<ClientState>();
+    final client = runZonedGuarded(
+        () => BarrageClient(discover: Uri.parse('http://127.0.0.1:80800')),
+        state.completeError)!;
+    client.states.take(1).listen((first) {
+      if (!state.isCompleted) state.complete(first);
+    });
+    expect(
+        '${await state.future.whenComplete(client.close)}'
+            .contains('discovery at'),
+        true);
+  },
+  'closing ends every discovery request': () async {
+    final server = await ServerSocket.bind(InternetAddress.loopbackIPv4, 0);
+    final requests = StreamIterator(server);
+    // Without timeouts, only the client can end the requests.
+    final zone = Zone.current.fork(
+        specification: ZoneSpecification(
+            createTimer: (_, parent, zone, delay, action) =>
+                parent.createTimer(zone, delay * 1000, action)));
+    final client = zone.run(() =>
+        BarrageClient(discover: Uri.parse('http://127.0.0.1:${server.port}')));
+    await requests.moveNext();
+    final firstEnded = requests.current.drain<void>();
+    client.networkChanged(NetworkType.wifi);
+    await requests.moveNext();
+    await client.close();
+    await requests.cancel();
+    await firstEnded.timeout(const Duration(seconds: 10));
+  },
 };

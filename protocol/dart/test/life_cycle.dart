@@ -1,4 +1,5 @@
 import 'package:barrage/barrage.dart';
+import 'package:barrage/src/clock.dart';
 
 import 'expect.dart';
 import 'player.dart';
@@ -79,4 +80,17 @@ $_lock
     p.script(
         '{"closes":true,"on":1}\n{"closes":true,"on":2}\n{"sees":"refused","code":"closed","outcome":"unknown"}');
   }),
+  'sleep still counts after the time of day was set back': () {
+    final clock = SleepClock();
+    expect(clock.read(awake: 10, wall: 10), 10);
+    expect(clock.read(awake: 20, wall: 20 - 3600000), 20);
+    expect(clock.read(awake: 30, wall: 300030 - 3600000), 300030);
+  },
+  'rounding does not add up to sleep': () {
+    final clock = SleepClock();
+    for (var i = 0; i < 100; i++) {
+      clock.read(awake: i, wall: i - i % 2);
+    }
+    expect(clock.read(awake: 100, wall: 100), 100);
+  },
 };

@@ -88,6 +88,9 @@ class BarrageClient {
   /// Connects again with a new token, for example after the user signs in.
   void reconnect() {
     _outbox.forgetUser();
+    for (final room in _rooms.values) {
+      room.refusal = null; // it may not apply to the new token
+    }
     _connection
       ..tokens.forget()
       ..restart();

@@ -5,7 +5,7 @@ import 'dart:math';
 final _random = Random();
 final _awake = Stopwatch()..start();
 final _started = DateTime.now();
-var _slept = 0;
+final _clock = SleepClock();
 
 /// A time that never goes back and, unlike a [Stopwatch], includes the
 /// device's sleep. Tests replace it through the zone value `#barrageClock`.
@@ -13,10 +13,27 @@ int now() {
   if (Zone.current[#barrageClock] case final int Function() clock) {
     return clock();
   }
-  final awake = _awake.elapsedMilliseconds;
-  _slept =
-      max(_slept, DateTime.now().difference(_started).inMilliseconds - awake);
-  return awake + _slept;
+  return _clock.read(
+      awake: _awake.elapsedMilliseconds,
+      wall: DateTime.now().difference(_started).inMilliseconds);
+}
+
+/// Adds the forward jumps of the wall clock to a clock that stops during sleep.
+class SleepClock {
+  /// Smaller differences between the clocks are rounding or drift.
+  static const _minJump = 100;
+
+  var _offset = 0;
+  var _slept = 0;
+
+  int read({required int awake, required int wall}) {
+    final jump = wall - awake - _offset;
+    if (jump.abs() >= _minJump) {
+      _offset += jump;
+      _slept += max(0, jump);
+    }
+    return awake + _slept;
+  }
 }
 
 /// Whether [due] is so long ago that the app must have been suspended.

@@ -106,7 +106,7 @@ class Connection {
       };
     }
 
-// The dialer must know the attempt before it can fail.
+    // The dialer must know the attempt before it can fail.
     scheduleMicrotask(() {
       if (!attempt.ended) {
         attempt.open(_opener, connect, () => _adopt(attempt, saidBackground));

@@ -33,11 +33,13 @@ class Endpoints {
   Future<void> discover() async {
     final url = _discover;
     if (url == null) return;
+    close(); // the dialer has abandoned any earlier request
     final http = _http = HttpClient();
     var problem = 'no usable WebSocket endpoint (HTTPS requires wss)';
     try {
       prefer(await _fetch(http, url).timeout(_discoveryTimeout));
-    } on Exception catch (error) {
+    } on Object catch (error) {
+      // A bad port or redirect is an ArgumentError.
       problem = '$error';
     } finally {
       http.close(force: true);
@@ -62,7 +64,7 @@ class Endpoints {
   void _keep(List<Uri> urls) =>
       all = {...urls.toSet().take(_maxLearned), ..._configured}.toList();
 
-// A client that is configured for TLS never sends its token without it.
+  // A client that is configured for TLS never sends its token without it.
   Iterable<Uri> _usable(List<String> urls) {
     final plain = _configured.isEmpty
         ? _discover?.scheme == 'http'

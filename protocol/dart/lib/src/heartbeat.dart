@@ -59,7 +59,7 @@ class Heartbeat {
 
   void receive(Session session, Json frame) {
     if (frame.object('heartbeat') case final beat?) {
-// After the watchdog's time, it was the app that was late.
+      // After the watchdog's time, it was the app that was late.
       final measured = _adaptive &&
           !_disturbed &&
           session.silence <= _policy.integer('watchdog_ms');
@@ -93,7 +93,7 @@ class Heartbeat {
     _policy.remove('memory');
   }
 
-// The reply also shows whether the connection has survived a suspension.
+  // The reply also shows whether the connection has survived a suspension.
   void _sendMode() => _adaptive
       ? _session?.send('heartbeat_mode', {'background': _background})
       : _session?.send('ping', {});
@@ -140,7 +140,7 @@ class Heartbeat {
       if (session.broke) return loss('reset', interval);
       return now() >= deadline ? loss('silent', interval) : null;
     }
-// The system closes the sockets of background apps, which looks like a cut.
+    // The system closes the sockets of background apps, which looks like a cut.
     if (!session.broke || _background || overslept(_due(session))) return null;
     final silence = now() - session.activeAt;
     if (silence < _policy.integer('cut_ms', interval ~/ 2)) return null;

@@ -139,7 +139,7 @@ class Membership {
     if (!firstJoin.isCompleted) return close(error);
     if (refusal == null) events.add(LostEvent(error));
     refusal = error;
-// No push announces that a ban was lifted.
+    // No push announces that a ban was lifted.
     var wait = backoff(1000, 15000, _failures++) * between(80, 100) ~/ 100;
     final left = (error.sanction?.until?.millisecondsSinceEpoch ?? 0) -
         session.serverTime;

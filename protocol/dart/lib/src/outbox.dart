@@ -90,7 +90,16 @@ class Outbox {
   }
 
   /// Messages that are added from now on belong to whoever connects next.
-  void forgetUser() => _user = null;
+  /// Earlier ones fail if their user never connected, and so is not known.
+  void forgetUser() {
+    _user = null;
+    for (final publish in _pending.where((p) => p.user == null).toList()) {
+      _fail(
+          publish,
+          BarrageException(ErrorCode.userChanged,
+              'reconnect was called again before the author had connected'));
+    }
+  }
 
   /// Continues on a new session. No message is sent in another user's name.
   void connected(Session session, String user) {
@@ -137,7 +146,7 @@ class Outbox {
   }
 
   void _send(Session session, _Lane lane, _Publish publish) {
-// Timers stop while a device sleeps, but the server still forgets the key.
+    // Timers stop while a device sleeps, but the server still forgets the key.
     final left = publish.deadline - now();
     if (left <= 0) return _expire(publish);
     final order = ++lane.order;

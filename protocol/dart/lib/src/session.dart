@@ -146,7 +146,7 @@ class Session {
     if (frame.parse('error', BarrageException.fromJson) case final error?) {
       _calls.remove(id)?.onError?.call(error);
     } else {
-// If the reply is invalid, the call stays and fails with the session.
+      // If the reply is invalid, the call stays and fails with the session.
       _calls[id]?.onReply?.call(frame);
       _calls.remove(id);
     }

@@ -50,8 +50,8 @@ class Tokens {
         max(500, left * between(65, 80) ~/ 100), () => _refresh(session, 0));
   }
 
-// If all attempts fail, the edge closes the connection, and the next attempt
-// to connect reports the cause.
+  // If all attempts fail, the edge closes the connection, and the next attempt
+  // to connect reports the cause.
   Future<void> _refresh(Session session, int failures) async {
     void retry(BarrageException _) {
       if (session != _session) return;
