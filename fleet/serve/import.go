@@ -89,19 +89,23 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 			return fmt.Errorf("sign the word lists %s: %w", set.GetName(), err)
 		}
 	}
-	switch core := rpc.NewOperatorClient(conn); {
+	core := rpc.NewOperatorClient(conn)
+	switch {
 	case x.cfg.Adopt != "":
 		return x.undoDevSettings(ctx, core, state)
 	case x.newKeys:
 		fmt.Fprintf(x.out, "Warning: %s was empty, so all keys are new. Earlier tokens and secrets of webhooks do not work.\n", x.m.path(keysDir))
-		return removeMachines(ctx, core, state)
 	}
-	return nil
+	return x.removeMachines(ctx, core, state)
 }
 
-// removeMachines frees the names of the machines that have joined.
-func removeMachines(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState) error {
+// removeMachines frees the names of the machines that must join again: the other core machines, and with new keys
+// the edges too.
+func (x importer) removeMachines(ctx context.Context, core rpc.OperatorClient, state *rpc.ControlState) error {
 	for _, m := range state.GetMachines() {
+		if !x.newKeys && (!m.GetCore() || m.GetRemovedMs() != 0 || m.GetName() == x.m.Name) {
+			continue
+		}
 		res, err := core.SetMachine(ctx, &rpc.ChangeMachine{Op: &rpc.ChangeMachine_Remove{Remove: m.GetName()}})
 		if err := cmp.Or(err, res.Err()); err != nil && protocol.Code(res.GetCode()) != protocol.NotFound {
 			return fmt.Errorf("remove the machine %s: %w", m.GetName(), err)

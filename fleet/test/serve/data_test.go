@@ -77,3 +77,19 @@ func TestAdoptBackUpAndRestore(t *testing.T) {
 	a.start("--restore", backups).publish(user, "same-keys", stored)
 	check(newHost(t, "b").start("--restore", backups))
 }
+
+// The backup has the record of b's join, whose token is still valid.
+func TestCoreMachineRejoinsAfterRestore(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	a, backup := newHost(t, "a").start(), filepath.Join(t.TempDir(), "all.backup")
+	b := newHost(t, "b").start("--join", a.run("serve", "invite"))
+	a.run("core", "backup", "--out", backup)
+	a.Kill()
+	b.Kill()
+	if err := os.RemoveAll(filepath.Join(a.dir, "core")); err != nil {
+		t.Fatal(err)
+	}
+	a.start("--restore", backup)
+	newHost(t, "b").start("--join", a.run("serve", "invite")).publish(a.userToken(), "back", stored)
+}
