@@ -191,7 +191,7 @@ export class Connection implements Link {
     this.dialer.succeeded(session, connected);
     this.clockOffset = (connected.time ?? Date.now()) - now();
     this.tokens.accepted(connected.expires);
-    this.heartbeat.policy = connected.heartbeat ?? {};
+    this.heartbeat.connected(session);
     this.resume = connected.resume;
     this.actingUser = user;
     this.outbox.setUser(user);

@@ -22,6 +22,12 @@ export class Heartbeat {
     };
   }
 
+  /** Takes the policy of a new session, and reports a change of visibility that happened during its handshake. */
+  connected(session: Session): void {
+    this.policy = session.hello?.heartbeat ?? {};
+    if (session.openedInBackground !== !!this.background) this.setBackground(session, this.background);
+  }
+
   /** Acknowledges a heartbeat and applies policy updates. */
   listen(session: Session, { heartbeat, heartbeatPolicy }: Frame): void {
     if (heartbeat) {
@@ -41,10 +47,10 @@ export class Heartbeat {
     this.policy.memory = undefined;
   }
 
-  private lossOf({ pingedAt, lastAt, endedAt }: Session): wire.HeartbeatLoss | undefined {
+  private lossOf({ pingedAt, lastAt, receivedAt, endedAt }: Session): wire.HeartbeatLoss | undefined {
     const { interval = 0, timeout = 0, server, cut } = this.policy;
     const quiet = (endedAt || now()) - lastAt;
-    const common = { server, away_ms: endedAt ? now() - endedAt : 0, moved: this.networkChangedAt > lastAt };
+    const common = { server, away_ms: endedAt ? now() - endedAt : 0, moved: this.networkChangedAt > receivedAt };
     if (pingedAt) return { ...common, how: endedAt && quiet < timeout ? "reset" : "silent", interval_ms: interval };
     if (endedAt && quiet >= (cut || interval / 2)) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
     return undefined;

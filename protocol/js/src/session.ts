@@ -34,6 +34,8 @@ export class Session {
   endpoint = "";
   /** The edge's reply to `connect`, once it has arrived. */
   hello?: Frame["connected"];
+  /** What `connect` has told the edge. */
+  openedInBackground = false;
   /** When the handshake completed or, until then, when the socket was opened. */
   startedAt = now();
   /** When the last frame was sent or received, and the idle time before the last one received. */
@@ -64,6 +66,7 @@ export class Session {
     if (this.endedAt) return;
     if (!Socket) throw new BarrageError("no_websocket", "This runtime has no WebSocket");
     this.endpoint = endpoint;
+    this.openedInBackground = !!connect.heartbeat?.background;
     this.startedAt = now();
     this.owner.log?.(`connecting to ${endpoint}`);
     const socket = new Socket(endpoint, "barrage.v1.json");

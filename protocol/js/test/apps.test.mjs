@@ -79,3 +79,35 @@ test("a change of network drops the heartbeat's memory, and blames no path", asy
   assert.ok(!newNetwork.lost || newNetwork.lost.moved);
   assert.equal(ada.state.phase, "online");
 });
+
+test("the edge learns of a move to the foreground during the handshake", async (t) => {
+  const { server, client, pass } = setup(t, { heartbeat: 25_000 });
+  class WebSocket extends server.WebSocket {
+    send(data) {
+      super.send(data);
+      if (JSON.parse(data).connect) ada.background(false);
+    }
+  }
+  const ada = client("ada", { WebSocket });
+  ada.background(true);
+  ada.room("lobby");
+  await pass(100);
+  const modes = server.sent.filter((s) => s.command === "heartbeat_mode");
+  assert.deepEqual(
+    modes.map((s) => s.body.background),
+    [false],
+  );
+});
+
+test("a connection that is lost after the browser went offline is reported as moved", async (t) => {
+  const page = new EventTarget();
+  globalThis.addEventListener = page.addEventListener.bind(page);
+  t.after(() => delete globalThis.addEventListener);
+  const { server, client, pass } = setup(t, { heartbeat: 25_000 });
+  client().room("lobby");
+  await pass(1000);
+  server.freeze();
+  page.dispatchEvent(new Event("offline"));
+  await pass(20_000);
+  assert.equal(server.sent.findLast((s) => s.command === "connect").body.heartbeat.lost.moved, true);
+});
