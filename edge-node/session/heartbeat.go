@@ -13,8 +13,10 @@ import (
 // id of the session that it continues.
 func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.HeartbeatPolicy {
 	adapts := s.srv.Heartbeats.Adapts(c)
-	if adapts && c.GetHeartbeat().GetLost() != nil {
-		s.srv.users.closeLost(user, resumes)
+	if hello := c.GetHeartbeat(); adapts && hello.GetTrialMs() == 0 {
+		if old := s.srv.users.sessionOf(user, resumes); old != nil && old != s {
+			old.abandon(user, hello.GetLost() != nil)
+		}
 	}
 	who := monitor.Client{User: user, Source: user, Resumes: resumes}
 	if _, ok := s.srv.Verifier.(GuestVerifier); ok && s.address != "" {
@@ -28,11 +30,15 @@ func (s *Session) beginHeartbeat(c *wire.Connect, user, resumes string) *wire.He
 	return s.beat.Policy(s.srv.now())
 }
 
-// abandon ends a session whose client continues on another connection.
-func (s *Session) abandon(user string) {
+// abandon records that the client continues on another connection. If it has lost this one, the session
+// ends now instead of at its next heartbeat. Otherwise the client may still be waiting for replies here.
+func (s *Session) abandon(user string, lost bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.beat.Ended(monitor.Abandoned, user, s.id, s.srv.now())
+	if !lost {
+		return
+	}
 	s.beat.Close(s.srv.now())
 	s.endLocked(protocol.Errorf(protocol.CloseHeartbeat, "the client has lost this connection and continues on another one"))
 }

@@ -71,18 +71,17 @@ func (u *users) leave(user string, s *Session) {
 	}
 }
 
-// closeLost closes a user's old connection when the client reports that it has lost it and
-// continues on a new one. Otherwise the old session would stay in its rooms until its
-// next heartbeat.
-func (u *users) closeLost(user, id string) {
+// sessionOf returns the user's session with this id, or nil.
+func (u *users) sessionOf(user, id string) *Session {
 	u.mu.Lock()
 	list := slices.Clone(u.of[user])
 	u.mu.Unlock()
 	for _, other := range list {
 		if id != "" && other.name() == id {
-			other.abandon(user)
+			return other
 		}
 	}
+	return nil
 }
 
 func (s *Session) name() string {

@@ -16,7 +16,7 @@ import (
 // reports that the SDKs of 0.2.0 leave out. Nothing counts until the client comes back and continues.
 
 const (
-	// maxDisconnects is the number of users whose last disconnect is remembered. The reports of others are
+	// maxDisconnects is the number of disconnects that are remembered. Reports about older ones are
 	// treated like those about another edge.
 	maxDisconnects = 4096
 	// maxDetours is how many connections to other edges a client may have lost in the meantime.
@@ -51,27 +51,36 @@ type disconnect struct {
 	hidden  bool   // the application was in the background
 }
 
-// disconnects remembers the last disconnect of each user. A new one may replace that of another user.
+// disconnects remembers the last disconnect of each user. A new one replaces the oldest.
 type disconnects struct {
-	mu   sync.Mutex // guards last
-	last [maxDisconnects]disconnect
+	mu    sync.Mutex // guards the fields below
+	ring  [maxDisconnects]disconnect
+	next  int            // the oldest entry of ring
+	index map[uint64]int // in ring, by user
 }
 
 func (c *disconnects) put(one disconnect) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last[one.user%maxDisconnects] = one
+	if c.index == nil {
+		c.index = make(map[uint64]int)
+	}
+	if oldest := c.ring[c.next].user; c.index[oldest] == c.next {
+		delete(c.index, oldest)
+	}
+	c.ring[c.next], c.index[one.user] = one, c.next
+	c.next = (c.next + 1) % maxDisconnects
 }
 
 func (c *disconnects) take(user uint64) (one disconnect, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one = c.last[user%maxDisconnects]
-	if one.user != user {
+	i, ok := c.index[user]
+	if !ok {
 		return disconnect{}, false
 	}
-	c.last[user%maxDisconnects] = disconnect{}
-	return one, true
+	delete(c.index, user)
+	return c.ring[i], true
 }
 
 // Ended records how the connection has ended. Call it before Close.
@@ -84,6 +93,7 @@ func (c *Conn) Ended(end End, user, session string, now time.Time) {
 	case a != nil:
 		one.user, one.session, one.network, one.hidden = c.mon.hash(user), c.mon.hash(session), c.mon.networkOf(a.class), !a.foreground
 		one.state = a.tracker.Saved(*a.rules, now).State
+		c.vacate()
 	case c.probe > 0:
 		one.user = c.mon.probeKey(user)
 	default:

@@ -105,3 +105,28 @@ func TestClassLearnsFromPausesBetweenMessages(t *testing.T) {
 		})
 	}
 }
+
+// A phone that leaves a network soon after a frame reports no loss, and its old connection stays open.
+func TestMoveWithoutReportIsNoticed(t *testing.T) {
+	bubble(t, defaults(), func(t *testing.T, s *edge) {
+		ann := sleep(t, s, "ann", background, patient)
+		ann.live(t, 310*time.Second)
+		old, memory := ann.h, ann.policy.GetMemory()
+		ann.c = &conn{}
+		ann.h = s.Accept(ann.c)
+		ann.say(&wire.ClientFrame{Id: 1, Command: &wire.ClientFrame_Connect{Connect: &wire.Connect{
+			Token: "ann", Network: "cellular", Resume: ann.resume, Heartbeat: &wire.HeartbeatHello{Background: true, Memory: memory},
+		}}})
+		ann.look(t)
+		if got := ann.policy.GetMemory(); got.GetProvenMs() >= memory.GetProvenMs() {
+			t.Errorf("the memory of the new network is %v, and that of the old one was %v", got, memory)
+		}
+		ben := sleep(t, s, "ben", background, patient)
+		if ben.interval <= s.cfg.adaptive.Floor {
+			t.Errorf("the old network has no new prober: the interval is %v", ben.interval)
+		}
+		old.OnClose(nil)
+		ann.h.OnClose(nil)
+		ben.h.OnClose(nil)
+	})
+}
