@@ -45,6 +45,11 @@ type Saved struct {
 // Apart reports whether the client has a bracket of its own, which it must not report to its class.
 func (s Saved) Apart() bool { return s.Dead > 0 && s.State != 0 && s.State&stateProber == 0 }
 
+// Guessed reports whether Dead is only the next silence to test, and no connection was lost after it.
+func (s Saved) Guessed() bool {
+	return s.State&stateGuess != 0 && s.State>>stateConfirmations&3 != unconfirmedDisconnect
+}
+
 // Bits of Saved.State.
 const (
 	stateRetest        = 1<<2 - 1

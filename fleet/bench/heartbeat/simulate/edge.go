@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/edge-node/heartbeat/monitor"
 	"github.com/barrage-im/barrage/edge-node/session"
 	"github.com/barrage-im/barrage/edge-node/upstream"
@@ -47,7 +48,8 @@ func (k *edgeKeeper) connect() {
 	s.beat.Init(k.edge, s, false, steady.Nano(k.time()))
 	s.beat.Begin(&wire.Connect{Heartbeat: hello}, monitor.Client{User: k.user, Source: k.user, Resumes: k.id}, neighbours, k.time())
 	k.session, k.id, k.policy, k.lost = s, strconv.Itoa(k.connections), s.beat.Policy(k.time()), ""
-	if dead := fromMS(k.policy.GetMemory().GetDeadMs()); dead > 0 && dead < k.networks[k.on].timeout*9/10 {
+	saved := heartbeat.Saved{Dead: fromMS(k.policy.GetMemory().GetDeadMs()), State: k.policy.GetMemory().GetState()}
+	if saved.Dead > 0 && !saved.Guessed() && saved.Dead < k.networks[k.on].timeout*9/10 {
 		k.result.FalseLimits++
 	}
 }

@@ -58,14 +58,13 @@ func TestNetworksAreDeterministic(t *testing.T) {
 
 func TestPhonesLearnNoFalseLimit(t *testing.T) {
 	o := simulate.Defaults()
-	o.Clients, o.Span = 60, 4*time.Hour
+	o.Clients, o.Span = 120, 12*time.Hour
 	o.TCP = simulate.Timeouts{{Share: 100, From: time.Hour, To: time.Hour}}
 	a, err := o.Audience(t.Context(), simulate.Rule{Floor: 25 * time.Second, Cap: 1500 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The edge may forget a connection, because two users can share a place in its table.
-	if a.Connections < 300 || a.FalseLimits > a.Connections/50 {
+	if a.Connections < 300 || a.FalseLimits > 0 {
 		t.Errorf("%d of %d connections began with a false limit", a.FalseLimits, a.Connections)
 	}
 }
