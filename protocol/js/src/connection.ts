@@ -90,7 +90,10 @@ export class Connection implements Link {
     this.ticker.hold(() => {
       this.dialer.endAttempts();
       this.dialer.wake();
-      if (this.session) this.stop({ phase: "connecting" });
+      const { session } = this;
+      if (!session) return;
+      this.stop({ phase: "connecting" });
+      this.heartbeat.broken = session; // the close frame may not reach the edge any more
     });
     this.tick();
   }

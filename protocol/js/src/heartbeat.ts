@@ -50,9 +50,10 @@ export class Heartbeat {
   private lossOf({ pingedAt, lastAt, receivedAt, endedAt }: Session): wire.HeartbeatLoss | undefined {
     const { interval = 0, timeout = 0, server, cut } = this.policy;
     const quiet = (endedAt || now()) - lastAt;
-    const common = { server, away_ms: endedAt ? now() - endedAt : 0, moved: this.networkChangedAt > receivedAt };
+    const common = { server, away_ms: endedAt ? now() - endedAt : 0, moved: this.networkChangedAt >= receivedAt };
     if (pingedAt) return { ...common, how: endedAt && quiet < timeout ? "reset" : "silent", interval_ms: interval };
-    if (endedAt && quiet >= (cut || interval / 2)) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
+    const matters = common.moved || quiet >= (cut || interval / 2);
+    if (endedAt && matters) return { ...common, how: "closed", interval_ms: Math.min(quiet, interval) };
     return undefined;
   }
 }

@@ -76,7 +76,7 @@ test("a change of network drops the heartbeat's memory, and blames no path", asy
   const [, sameNetwork, newNetwork] = hellos();
   assert.equal(sameNetwork.memory.proven_ms, 240_000);
   assert.equal(newNetwork.memory, undefined);
-  assert.ok(!newNetwork.lost || newNetwork.lost.moved);
+  assert.equal(newNetwork.lost?.moved, true); // so that the edge closes the old connection
   assert.equal(ada.state.phase, "online");
 });
 
