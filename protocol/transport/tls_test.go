@@ -153,6 +153,10 @@ func TestKeysAreUpdatedWhileTheSocketIsFull(t *testing.T) {
 	}
 	defer near.Close()
 	far := dialTCP(t, r.address())
+	// Otherwise the kernel grows this buffer until it takes all that fill has sent.
+	if err := tcpOf(far).SetReadBuffer(128 << 10); err != nil {
+		t.Fatal(err)
+	}
 	go func() { _, _ = io.Copy(far, near) }()
 	gate := make(chan struct{}, 1) // full: the relay does not go on
 	go func() {
