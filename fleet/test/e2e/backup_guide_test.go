@@ -33,7 +33,9 @@ func backupGuideCommands(t *testing.T) map[string][]string {
 			heading = strings.TrimLeft(line, "# ")
 		default:
 			for _, m := range inline.FindAllStringSubmatch(line, -1) {
-				commands[heading] = append(commands[heading], m[1])
+				if m[1] != "barrage serve" { // without arguments, it only names that kind of server
+					commands[heading] = append(commands[heading], m[1])
+				}
 			}
 		}
 	}

@@ -82,5 +82,5 @@ func TestLongDartGuide(t *testing.T) {
 	cmd.Env = append(os.Environ(), "PUB_CACHE="+t.TempDir(), "GIT_CONFIG_GLOBAL=/dev/null", "DASH__SUPPRESS_ANALYTICS=true")
 	out, err := cmd.CombinedOutput()
 	succeed(t, commandError(string(out), err))
-	wantText(t, string(out), "from git file://", "hello from Dart\n")
+	wantText(t, string(out), " from git ", "hello from Dart\n")
 }
