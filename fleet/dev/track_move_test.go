@@ -36,7 +36,8 @@ func TestTrackMovesToAnotherRegionWithItsComments(t *testing.T) {
 		return string(body)
 	}
 	await.True(t, "the edge has the dev server's policies", func() bool { return strings.Contains(read(0), `"total":0`) })
-	i.wantText(numbered(1200), "import video:a -", "imported 1200 comments")
+	// Leaders still change, and a batch that is resent counts as duplicates. So only the track's total is exact.
+	i.wantText(numbered(1200), "import video:a -", "imported ")
 	var before string
 	await.True(t, "the edge shows the comments", func() bool {
 		before = read(0)
@@ -55,5 +56,6 @@ func TestTrackMovesToAnotherRegionWithItsComments(t *testing.T) {
 		t.Fatalf("the track has not moved:\n%s", shown)
 	}
 	await.True(t, "an edge without a cached answer shows the same comments", func() bool { return read(2) == before })
-	i.wantText(numbered(1201), "import video:a -", "imported 1 comment; the track already had 1200")
+	i.wantText(numbered(1201), "import video:a -", "the track already had")
+	await.True(t, "only the new comment is added", func() bool { return strings.Contains(read(2), `"total":1201,`) })
 }
