@@ -11,10 +11,6 @@ import (
 	"testing"
 )
 
-// frozen is a package that only keeps the names of the first release. It is not meant for
-// other programs, so its new names are not promised.
-const frozen = "protocol/rpc"
-
 // goAPI lists the exported names of the packages in go.txt, from the compiler's export data.
 func goAPI(t *testing.T) (lines []string) {
 	var public, args []string
@@ -100,6 +96,9 @@ func (w goWriter) text(t types.Type) string {
 func (w goWriter) describe(o types.Object) []string {
 	switch o := o.(type) {
 	case *types.Const:
+		if o.Pkg().Path() == rpcPath && o.Name() == "Level" { // its value rises with new formats
+			return []string{"const Level " + w.text(o.Type())}
+		}
 		return []string{fmt.Sprintf("const %s %s = %s", o.Name(), w.text(o.Type()), o.Val().ExactString())}
 	case *types.Func:
 		return []string{"func " + o.Name() + strings.TrimPrefix(w.text(o.Type()), "func")}

@@ -10,6 +10,8 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+const rpcPath = module + "/protocol/rpc"
+
 // levels lists the description of each cluster level, and the constants that assign features
 // to it. Unlike the other lists, a level that is released must not grow: its nodes would be
 // sent formats that they cannot read.
@@ -19,7 +21,6 @@ func levels(t *testing.T) (lines []string) {
 			lines = append(lines, fmt.Sprintf("level %d: %s", level, feature))
 		}
 	}
-	const rpcPath = module + "/protocol/rpc"
 	pkg, err := compile(t, rpcPath).Import(rpcPath)
 	check(t, err)
 	for _, name := range pkg.Scope().Names() {

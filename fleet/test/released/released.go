@@ -52,9 +52,7 @@ func Check(t *testing.T, p Program, write bool) {
 			for _, problem := range compare(name, promised, present, read(t, corrections)) {
 				t.Error(problem)
 			}
-			written[name] = slices.DeleteFunc(present, func(line string) bool {
-				return strings.HasPrefix(line, frozen+" ") && !slices.Contains(promised, line)
-			})
+			written[name] = present
 		})
 	}
 	t.Run("word lists", func(t *testing.T) { p.must(t, "filter", "check", filepath.Join(folder, "words.list")) })
