@@ -34,6 +34,11 @@ func NewestReshard(state *ControlState) uint64 {
 	return reshards[len(reshards)-1].GetId()
 }
 
+// NewestCut is the former name of NewestReshard.
+//
+// Deprecated: Use NewestReshard.
+func NewestCut(state *ControlState) uint64 { return NewestReshard(state) }
+
 // Moves reports whether a name of the shard From goes to the shard To. A moderation feed goes where its room goes.
 func (c *Cut) Moves(room string) bool {
 	room = subject(room)
