@@ -114,10 +114,7 @@ func Compile(ctx context.Context, s Source, platform v1.Platform, stderr io.Writ
 	if err != nil {
 		return Program{}, err
 	}
-	if s.Version == "" && info.Main.Version != "(devel)" {
-		s.Version = info.Main.Version
-	}
-	self.version = cmp.Or(s.Version, ops.Unreleased)
+	self.version = cmp.Or(s.Version, ops.BuildOf(info).Version)
 	return Program{platform, self.version, content, info, self, components}, nil
 }
 
