@@ -39,7 +39,7 @@ func (m *Mismatch) ExitCode() int { return 4 }
 // directory away after exit code 3, and that one may be whole.
 func classify(err error) error {
 	switch {
-	case errors.Is(err, replica.ErrNewerSchema), errors.Is(err, machine.ErrNewer), errors.Is(err, replica.ErrOtherCluster):
+	case machine.IsNewer(err), errors.Is(err, replica.ErrOtherCluster):
 		return &Mismatch{err}
 	case errors.Is(err, replica.ErrCorrupt), errors.Is(err, machine.ErrCorrupt):
 		return &Fault{err}

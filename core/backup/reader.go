@@ -12,6 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
@@ -55,8 +56,9 @@ func NewReader(from io.Reader) (*Reader, error) {
 	err = json.Unmarshal(r.content, h)
 	switch {
 	case h.Format > format || h.Level > rpc.Level:
-		return nil, fmt.Errorf("this backup has format %d and level %d, and this program reads up to format %d and level %d: use version %q, which wrote it, or a newer one",
-			h.Format, h.Level, format, rpc.Level, h.Version)
+		return nil, machine.NewerError(fmt.Sprintf(
+			"this backup has format %d and level %d, and this program reads up to format %d and level %d: use version %q, which wrote it, or a newer one",
+			h.Format, h.Level, format, rpc.Level, h.Version))
 	case err != nil || r.kind != kindHeader || len(h.Shards) < 2 || h.Shards[0].ID != 0 || h.Content != All && h.Content != Settings:
 		return nil, r.damage("the header is invalid")
 	}

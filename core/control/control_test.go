@@ -26,7 +26,7 @@ func newReplica() *replica { return &replica{Control: control.New()} }
 
 func (r *replica) applyEntry(entry []byte) (*control.Effects, error) {
 	r.index++
-	effects, err := r.Apply(r.index, entry, &r.store)
+	effects, err := r.Apply(r.index, entry, checkedBatch{&r.store})
 	if err != nil {
 		return nil, err
 	}

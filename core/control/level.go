@@ -53,14 +53,29 @@ func (c *Control) checkLevel(n *rpc.Node) *protocol.Error {
 	return nil
 }
 
+// readLevel loads the level, and nothing else.
+func (c *Control) readLevel(r machine.Reader) error {
+	value, found, err := r.Get([]byte(levelKey))
+	if err != nil || !found {
+		return err
+	}
+
+	content, err := machine.OpenValue([]byte(levelKey), value)
+	if err != nil {
+		return err
+	}
+	return c.loadLevel(content)
+}
+
 func (c *Control) loadLevel(content []byte) error {
 	level, n := binary.Uvarint(content)
-	switch {
-	case n <= 0:
+	if n <= 0 {
 		return fmt.Errorf("stored level: %w", machine.ErrCorrupt)
-	case level > uint64(rpc.Level):
-		return fmt.Errorf("the stored state has level %d, this version supports up to %d: %w", level, rpc.Level, machine.ErrNewer)
 	}
+	if err := machine.CheckLevel(level); err != nil {
+		return err
+	}
+
 	c.level = uint32(level)
 	return nil
 }

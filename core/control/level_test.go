@@ -201,3 +201,14 @@ func TestFlushWindowIsCheckedFromLevel3(t *testing.T) {
 	set("long", "bad_argument")
 	set("short", "ok")
 }
+
+func TestLevelIsReadFirst(t *testing.T) {
+	r := newReplica()
+	for _, key := range [][]byte{[]byte("A new kind"), []byte(levelKey)} {
+		r.store.Set(key, machine.EndValue(key, append(machine.BeginValue(nil), byte(rpc.Level+1))))
+	}
+
+	if err := control.New().Load(&r.store); !errors.Is(err, machine.ErrNewer) {
+		t.Errorf("got %v, want %v", err, machine.ErrNewer)
+	}
+}

@@ -38,6 +38,9 @@ import (
 //	b digest       a bundle: its size, received bytes, time of the last chunk (uvarints)
 //	c digest offset a bundle's chunk; big endian, so that the chunks are in order. Load
 //	               does not read them
+//
+// Release 0.4.0 reads the keys in order, and calls unknown ones corrupt. So new keys must sort after levelKey: begin
+// them with z and a letter. The records before it may only gain protobuf fields.
 const (
 	keyMeta     = 'm'
 	keyInit     = 'i'
@@ -92,9 +95,13 @@ func (c *Control) storeEdge(e *edge) {
 	c.put(edgeKey(e.Incarnation), encode(binary.AppendUvarint(nil, uint64(e.until)), e.Edge))
 }
 
-// Load replaces the state with the content of r. The error is r's own, or machine.ErrCorrupt.
+// Load replaces the state with the content of r. The error is r's own, machine.ErrNewer or machine.ErrCorrupt.
 func (c *Control) Load(r machine.Reader) error {
 	c.reset()
+	if err := c.readLevel(r); err != nil {
+		return fmt.Errorf("load control: %w", err)
+	}
+
 	var bad error
 	visit := func(key, value []byte) bool {
 		var content []byte

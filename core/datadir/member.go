@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
@@ -45,6 +46,10 @@ func ReadMember(dir string) (*Member, error) {
 	}
 	m := &Member{}
 	if err := json.Unmarshal(b, m); err != nil || m.Node == "" || m.Cluster == "" || len(m.Shards) == 0 && !m.Placed {
+		// Unmarshal sets the level even if another field has a new type.
+		if err := machine.CheckLevel(uint64(m.Level)); err != nil {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
 		return nil, fmt.Errorf("%s is %w", path, ErrDamaged)
 	}
 	return m, nil

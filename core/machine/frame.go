@@ -7,10 +7,21 @@ import (
 	"hash/crc32"
 )
 
+// A NewerError means that data is intact, but that only a newer version can read it.
+type NewerError string
+
+func (e NewerError) Error() string { return string(e) }
+
+// ExitCode returns 4, whichever command has met the data.
+func (NewerError) ExitCode() int { return 4 }
+
+// IsNewer reports whether err wraps a NewerError.
+func IsNewer(err error) bool { return errors.As(err, new(NewerError)) }
+
 // Errors of Apply and Load, to be tested with errors.Is.
 var (
-	// ErrNewer: this version does not support the schema of the entry.
-	ErrNewer = errors.New("log entry of a newer schema: start a newer version")
+	// ErrNewer: this version does not support the schema of the entry, or the level of the state.
+	ErrNewer error = NewerError("log entry of a newer schema: start a newer version")
 	// ErrCorrupt: the bytes differ from those that were written.
 	ErrCorrupt = errors.New("corrupt: wrong checksum or structure")
 )

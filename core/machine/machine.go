@@ -4,6 +4,7 @@ package machine
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -16,6 +17,7 @@ import (
 type Machine interface {
 	// Load replaces the state with the content of r: at the start, and after a snapshot from a peer was installed.
 	// r stays valid until the next Load, and shows the writes once they are stored. Apply may read from it.
+	// Load reads the level first, and returns ErrNewer if it is too high: the other records may then look damaged.
 	Load(r Reader) error
 
 	// Apply applies one committed entry, and writes the changes to b. The replica stores b and the entry's index
@@ -38,6 +40,14 @@ type Leveled interface {
 	Level() uint32
 }
 
+// CheckLevel returns ErrNewer if this version does not support the level of stored data.
+func CheckLevel(level uint64) error {
+	if level > uint64(rpc.Level) {
+		return fmt.Errorf("the stored state has level %d, this version supports up to %d: %w", level, rpc.Level, ErrNewer)
+	}
+	return nil
+}
+
 // Deferring is a Machine that can leave writes for later, and so combine those of many entries.
 type Deferring interface {
 	// ApplyDeferred is Apply, but the key space is complete only after WriteDeferred. It must then be the same as after
@@ -54,6 +64,7 @@ type Deferring interface {
 // Verifying is a Machine whose Load does not read the whole key space.
 type Verifying interface {
 	// Verify checks the rest of r, which does not change meanwhile. It uses no state, so it may overlap with everything.
+	// Like Load, it reads the level first.
 	Verify(r Reader) error
 }
 

@@ -199,6 +199,9 @@ func (f fsm) Restore(src io.ReadCloser) error {
 	if err != nil {
 		f.snaps.abandon()
 		f.log.Error("could not install a snapshot", "shard", f.id, "error", err)
+		if machine.IsNewer(err) { // the leader would send it again forever
+			f.node.fatal(fmt.Errorf("shard %d: %w", f.id, err))
+		}
 		return err
 	}
 	if report := f.node.cfg.Restored; report != nil {

@@ -19,10 +19,10 @@ func storeClock(tx *txn.Tx, b machine.Batch) {
 	b.Set(key, machine.EndValue(key, tx.Clock.Append(value)))
 }
 
-// loadClock loads the time or the level. key lacks its first byte.
+// loadClock loads the time. key lacks its first byte.
 func loadClock(tx *txn.Tx, key, content []byte) error {
 	if len(key) > 0 {
-		return loadLevel(tx, key)
+		return nil // see readLevel
 	}
 	f := keyspace.Fields{Rest: content}
 	tx.Time = int64(f.Uvarint())
@@ -62,15 +62,23 @@ func checkRaise(body []byte) error {
 // and refuses one without a time, so it stops. It would ignore a record with an unknown kind of key.
 func levelKey(level uint32) []byte { return []byte{keyspace.Clock, byte(level)} }
 
-// loadLevel reads the level from the key of its record.
-func loadLevel(tx *txn.Tx, key []byte) error {
-	switch level := uint32(key[0]); {
-	case len(key) != 1:
-		return fmt.Errorf("stored level %x: %w", key, ErrCorrupt)
-	case level > rpc.Level:
-		return fmt.Errorf("the stored state has level %d, this version supports up to %d: %w", level, rpc.Level, machine.ErrNewer)
-	default:
-		tx.Level = rpc.AsLevel(level)
-	}
-	return nil
+// readLevel returns the level of a store, from the key of its record. The error is ErrNewer if this version does not
+// support it.
+func readLevel(store machine.Reader) (uint32, error) {
+	level := uint32(1)
+	err := keyspace.Scan(store, keyspace.Clock, func(key, value []byte) error {
+		if len(key) == 1 {
+			return nil // the clock
+		}
+		if _, err := machine.OpenValue(key, value); err != nil {
+			return err
+		}
+		if len(key) != 2 {
+			return fmt.Errorf("stored level %x: %w", key[1:], ErrCorrupt)
+		}
+
+		level = rpc.AsLevel(uint32(key[1]))
+		return machine.CheckLevel(uint64(level))
+	})
+	return level, err
 }

@@ -2,6 +2,7 @@ package room_test
 
 import (
 	"errors"
+	"maps"
 	"testing"
 
 	"github.com/barrage-im/barrage/core/machine"
@@ -48,5 +49,41 @@ func TestUnknownLevelStopsReplica(t *testing.T) {
 	r.store.Set(key, machine.EndValue(key, machine.BeginValue(nil)))
 	if err := room.New(1).Load(&r.store); !errors.Is(err, machine.ErrNewer) {
 		t.Errorf("loading a state of a newer level returned %v", err)
+	}
+}
+
+func TestLevelIsReadFirst(t *testing.T) {
+	r := newReplica()
+	for _, key := range [][]byte{[]byte("block"), {'m'}, {'m', byte(rpc.Level + 1)}} {
+		r.store.Set(key, machine.EndValue(key, append(machine.BeginValue(nil), "a new format"...)))
+	}
+
+	if err := room.New(1).Load(&r.store); !errors.Is(err, machine.ErrNewer) {
+		t.Errorf("Load returned %v, want %v", err, machine.ErrNewer)
+	}
+	// A snapshot is verified before it is loaded.
+	if err := room.New(1).Verify(&r.store); !errors.Is(err, machine.ErrNewer) {
+		t.Errorf("Verify returned %v, want %v", err, machine.ErrNewer)
+	}
+}
+
+// Release 0.4.0 reads the clock and then the level. It calls any other form of them corrupt.
+func TestClockAndLevelKeepTheirForm(t *testing.T) {
+	r := newReplica()
+	r.must(1000, section(0, 0, 1, raiseLevel(rpc.Level)))
+
+	got := map[string]string{}
+	err := machine.Each(&r.store, 'm', 'n', func(key, value []byte) error {
+		content, err := machine.OpenValue(key, value)
+		got[string(key)] = string(content)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := map[string]string{"m": "\xe8\x07", string([]byte{'m', byte(rpc.Level)}): ""}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -14,11 +14,14 @@ import (
 )
 
 // Load replaces the state with the content of r, and keeps r to read cold blocks. It reads only the blocks of the key
-// window; Verify checks the others. The error is r's own, or ErrCorrupt.
+// window; Verify checks the others. The error is r's own, ErrNewer or ErrCorrupt.
 func (s *Shard) Load(r machine.Reader) error { return loader{s: s}.run(r) }
 
 // Verify checks what Load does not read: see msglog.Verify.
 func (*Shard) Verify(r machine.Reader) error {
+	if _, err := readLevel(r); err != nil {
+		return err
+	}
 	return msglog.Verify(r, track.EntryOf, derived.prefixes())
 }
 
@@ -34,6 +37,13 @@ type loader struct {
 func (l loader) run(store machine.Reader) error {
 	s := l.s
 	s.reset(s.tx.Shard, store)
+
+	level, err := readLevel(store)
+	if err != nil {
+		return fmt.Errorf("load shard %d: %w", s.tx.Shard, err)
+	}
+	s.tx.Level = level
+
 	for _, k := range kinds {
 		if err := k.load(l, k.prefix); err != nil {
 			return fmt.Errorf("load shard %d: %w", s.tx.Shard, err)

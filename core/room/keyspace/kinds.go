@@ -75,6 +75,8 @@ package keyspace
 //	g                          by how much the numbers of events were shifted
 //	q                          by how much all restores together have shifted the epochs (uvarint)
 //
+// Release 0.4.0 reads only the clock before the level. So new kinds may have any letter, but the records of m must not change.
+//
 // Every value has a checksum (machine.EndValue).
 const (
 	Clock     = 'm'
