@@ -11,11 +11,12 @@ import (
 
 var shardNumber = regexp.MustCompile(`shard-\d+`)
 
-// disk lists the files that "barrage dev", "cert" and "filter key" write, each into a folder
+// disk lists the files that "barrage dev", "serve", "cert" and "filter key" write, each into a folder
 // with the command's name.
 func (p Program) disk(t *testing.T) (lines []string) {
 	dir := t.TempDir()
 	p.dev(t, filepath.Join(dir, "dev"))
+	p.serve(t, filepath.Join(dir, "serve"))
 	p.certificates(t, filepath.Join(dir, "cert"), "core")
 	p.must(t, "filter", "key", "--out", filepath.Join(dir, "filter"))
 	check(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {

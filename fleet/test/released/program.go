@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/barrage-im/barrage/fleet/test/rig"
 )
 
 // anyPort lets the system choose a free port.
@@ -64,6 +66,14 @@ var (
 func (p Program) dev(t *testing.T, data string) string {
 	t.Helper()
 	return p.start(t, regexp.MustCompile("Ctrl-C"), "dev", "--data", data, "--http", anyPort, "--tcp", anyPort, "--quic", anyPort)
+}
+
+// serve starts "barrage serve" as the first machine of a cluster.
+func (p Program) serve(t *testing.T, data string) {
+	t.Helper()
+	p.start(t, regexp.MustCompile("Barrage serves"), "serve", "--data", data, "--domain", "localhost", "--tls", "proxy",
+		"--core-listen", rig.FreeAddress(t), "--core-heartbeat", "200ms", "--storage-ballast", "0",
+		"--listen-http", anyPort, "--console-listen", anyPort, "--ops-listen", anyPort)
 }
 
 // request sends a request without a body. It copies the response to a buffer, if there is one.

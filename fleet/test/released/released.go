@@ -34,6 +34,7 @@ func Check(t *testing.T, p Program, write bool) {
 		"chart":         chartValues,
 		"commands":      p.commands,
 		"configuration": func(t *testing.T) []string { return inYAML.shapes(read(t, "configuration"), candidates) },
+		"dart":          dartAPI,
 		"disk":          p.disk,
 		"go":            goAPI,
 		"http":          p.routes,

@@ -6,10 +6,13 @@ import 'expect.dart';
 
 /// Compares with the JavaScript SDK's tables, which are generated from Go's.
 final Tests tableTests = {
-  'error codes match the server': () {
-    final want = _find('js/src/codes.ts', r'(?<=\d: ")\w+');
-    expect(ErrorCode.values.take(ErrorCode.unreachable.index).join(' '),
-        want.join(' '));
+  // A new case would break apps' switches, so later codes are `unknown`.
+  'the server has all error codes': () {
+    final ours = {
+      for (final code in ErrorCode.values.take(ErrorCode.unreachable.index))
+        '$code'
+    };
+    expect(ours.difference(_find('js/src/codes.ts', r'(?<=\d: ")\w+')), '{}');
   },
   'limits match the server': () {
     Set<String> limits(String path) => {
