@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	lastRelease    = "8ff0775b33f4ed45df21f73f73944e739902db0c"
-	earlierRelease = "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6" // the one before it
+	lastRelease    = "b5b3e2de744fe320058ed266004f30c2573f3b1d"
+	earlierRelease = "8ff0775b33f4ed45df21f73f73944e739902db0c" // the one before it
 	bunFolder      = "fleet/bench/peers/uwebsockets"
 )
 

@@ -42,6 +42,7 @@ var releases = []release{
 	},
 	{name: "0.2.0", commit: "c876a6e24781c83f2d4d335f094c1a7aa25d4aa6", level: 2, sdk: "protocol/js/barrage.js", main: "./federation/dev/trial"},
 	{name: "0.3.0", commit: "8ff0775b33f4ed45df21f73f73944e739902db0c", level: 3, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
+	{name: "0.4.0", commit: "b5b3e2de744fe320058ed266004f30c2573f3b1d", level: 4, sdk: "protocol/js/barrage.js", main: ".", tags: "devonly"},
 }
 
 func (r release) String() string { return r.name }

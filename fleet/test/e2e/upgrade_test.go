@@ -23,27 +23,22 @@ import (
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A cluster of a release is upgraded to the working tree process by process, rolled back
+// A cluster of the last release is upgraded to the working tree process by process, rolled back
 // and upgraded again, while clients of both versions publish.
 func TestUpgradeUnderLoad(t *testing.T) {
 	need.Tier(t, need.Upgrade)
 	t.Parallel()
-	rollReleases(t, 1)
+	newUpgrade(t, releases[len(releases)-1]).roll(t, 1)
 }
 
-// The same test with several rollbacks.
+// The same test with several rollbacks. If the last release has the level of the working tree,
+// it also rolls earlier ones, until one upgrade raises the level.
 func TestFullUpgradesAndRollbacks(t *testing.T) {
 	need.Tier(t, need.Full)
-	rollReleases(t, 3)
-}
-
-// rollReleases rolls the last release. If it has the level of the working tree, it also rolls
-// earlier ones, until one upgrade raises the level.
-func rollReleases(t *testing.T, rollbacks int) {
 	for _, r := range slices.Backward(releases) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
-			newUpgrade(t, r).roll(t, rollbacks)
+			newUpgrade(t, r).roll(t, 3)
 		})
 		if r.level < rpc.Level {
 			return
@@ -392,6 +387,9 @@ func (u *upgrade) release(t *testing.T, l *rig.Load) {
 		t.Fatalf("%s runs the release on data that it does not understand:\n%s", p.Name, p.Tail(10))
 	}
 	wantText(t, p.Tail(3), "start a newer version")
+	if code := p.State().ExitCode(); u.from.level >= 4 && code != 4 {
+		t.Errorf("the release exits with code %d on newer data, want 4", code)
+	}
 	p.Program = u.new
 	rig.Launch(t, p)
 	l.Progress(t, 100)

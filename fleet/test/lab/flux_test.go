@@ -56,7 +56,7 @@ func supplies(t *testing.T) (s supply) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.planted, s.released = filepath.Join(bin, "planted", "barrage"), buildRelease(t, bin)
+	s.planted, s.released = filepath.Join(bin, "planted", "barrage"), buildRelease(t, bin, lastRelease)
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../../..", "-trimpath", "-tags", "grpcnotrace,plantedbugs", "-ldflags=-w", "-o", s.planted, ".")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {

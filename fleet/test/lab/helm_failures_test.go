@@ -21,7 +21,7 @@ func TestHelmFailures(t *testing.T) {
 			_, _ = c.try(inRelease + "get pods,configmaps; " + inRelease + "get events --field-selector type=Warning | tail -20") // try logs the output
 		}
 	}()
-	c.step("the last release upgrades with its volumes and all edges", c.upgradesRelease)
+	c.step("an earlier release upgrades with its volumes and all edges", c.upgradesRelease)
 	c.step("old pods survive a typo, and its automatic rollback", c.survivesTypos)
 	c.step("no voter restarts while another is down", c.keepsQuorum)
 	c.step("more nodes restart nothing, and a rollback leaves them", c.growsSafely)
@@ -34,8 +34,13 @@ const (
 	coreSetPath = "/apis/apps/v1/namespaces/barrage/statefulsets/barrage-core"
 )
 
+// upgradesRelease starts with the last chart whose edges had a fixed number of replicas.
 func (c chartUser) upgradesRelease() {
-	c.pack(buildRelease(c.t, c.root+"/bin"), lastVersion)
+	const (
+		oldVersion = "0.3.0"
+		oldCommit  = "8ff0775b33f4ed45df21f73f73944e739902db0c"
+	)
+	c.pack(buildRelease(c.t, c.root+"/bin", oldCommit), oldVersion)
 	c.pack(c.root+"/bin/barrage", "1.0.0")
 	c.sh(fmt.Sprintf(`mkdir old; git -C %s archive %s fleet/{chart,manifests} | tar -x -C old
 cat > values.yaml <<EOF
@@ -44,7 +49,7 @@ core: {resources: {requests: {cpu: 50m}}}
 edge: {autoscaling: false, beforeDrainSeconds: 1, drainSeconds: 1, resources: {requests: {cpu: 50m}}}
 federation: {replicas: 0}
 EOF
-helm install barrage old/fleet/chart -n barrage -f values.yaml --set image.tag=%s --wait`, c.root, lastRelease, lastVersion))
+helm install barrage old/fleet/chart -n barrage -f values.yaml --set image.tag=%s --wait`, c.root, oldCommit, oldVersion))
 	c.follow("3. Send a message")
 	const identities = "{.items[*].metadata.uid} {.items[*].spec.volumeName}"
 	volumes := c.list("persistentvolumeclaims", identities)

@@ -12,30 +12,31 @@ import (
 
 // The last release and its commit.
 const (
-	lastVersion = "0.3.0"
-	lastRelease = "8ff0775b33f4ed45df21f73f73944e739902db0c"
+	lastVersion = "0.4.0"
+	lastRelease = "b5b3e2de744fe320058ed266004f30c2573f3b1d"
 )
 
-// buildRelease builds the last release from the project's history, once.
-func buildRelease(t *testing.T, bin string) string {
+// buildRelease builds a release from the project's history, once.
+func buildRelease(t *testing.T, bin, commit string) string {
 	t.Helper()
-	program := filepath.Join(bin, "releases", "fleet-"+lastRelease[:12], "barrage")
+	program := filepath.Join(bin, "releases", "fleet-"+commit[:12], "barrage")
 	if isFile(program) {
 		return program
 	}
 	build := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", `git -C ../../.. archive "$0" | tar -x -C "$1"
 CGO_ENABLED=0 go build -C "$1" -trimpath -tags grpcnotrace -ldflags=-w -o "$2.part" .
-mv "$2.part" "$2"`, lastRelease, t.TempDir(), program)
+mv "$2.part" "$2"`, commit, t.TempDir(), program)
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build the last release (in a shallow clone, run git fetch --unshallow): %v: %s", err, out)
+		t.Fatalf("build the release (in a shallow clone, run git fetch --unshallow): %v: %s", err, out)
 	}
 	return program
 }
 
 // describeRelease describes a fleet of one cluster, starting from the last release's template.
+// Its certificates are issued by hand, so that upgrades can turn their renewal on.
 func (f *fleet) describeRelease(url, digest string) {
 	f.t.Helper()
-	f.sh("mkdir fleet && " + f.released + " fleet init --name live | sed '/^regions:/,$d' > fleet/fleet.yaml")
+	f.sh("mkdir fleet && " + f.released + " fleet init --name live | sed '/^  certificates: auto/d; /^regions:/,$d' > fleet/fleet.yaml")
 	f.changes = []string{small, version(lastVersion, digest), fmt.Sprintf(`
 git: {url: %q, signers: fleet-signers}
 flux: {timeout: 2m}

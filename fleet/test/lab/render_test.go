@@ -43,7 +43,7 @@ func TestRenderedPredictorMayReachPrometheus(t *testing.T) {
 
 func TestRenderedReleaseServesExternalMetrics(t *testing.T) {
 	f := withKeys(t)
-	f.released = buildRelease(t, filepath.Join(f.root, "bin"))
+	f.released = buildRelease(t, filepath.Join(f.root, "bin"), lastRelease)
 	f.describeRelease("https://git.example.com/released.git", someDigest)
 	for _, program := range []string{f.released, "barrage"} {
 		dir := t.TempDir()
