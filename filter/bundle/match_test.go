@@ -89,7 +89,7 @@ func TestOlderEdgesRefuseOnlyExactEntries(t *testing.T) {
 	}
 }
 
-// Release 0.3.0 compiled the file from this list.
+// Releases 0.3.0 and 0.4.0 compiled the files from this list.
 func TestOnlyNewBundlesRespectAlphabets(t *testing.T) {
 	const source = "%language vi\ncặc\nsik\tlanguage=tr match=exact\n자지\tlanguage=ko\npis\tlanguage=es\n"
 	open := func(data []byte, err error) *bundle.Bundle {
@@ -105,8 +105,9 @@ func TestOnlyNewBundlesRespectAlphabets(t *testing.T) {
 	}
 	old := open(os.ReadFile("testdata/0.3.0-alphabets.bundle"))
 	remade := open(bundle.Make(manifest, old.Lists, nil))
+	released := open(os.ReadFile("testdata/0.4.0-alphabets.bundle"))
 	fresh := open(bundle.Make(manifest, []*filter.List{parse(t, "l", source)}, nil))
-	for b, want := range map[*bundle.Bundle]filter.Action{old: filter.Mask, remade: filter.Mask, fresh: filter.Pass} {
+	for b, want := range map[*bundle.Bundle]filter.Action{old: filter.Mask, remade: filter.Mask, released: filter.Pass, fresh: filter.Pass} {
 		checkActions(t, b, map[string]filter.Action{"cặc": filter.Mask, "các": want, "sık": want, "혼자 지내요": want, "pls": want, "p i s t a": want})
 	}
 	old.Lists[0].Entries[1].IgnoreAlphabet = false
