@@ -1,7 +1,6 @@
 package frozen
 
 import (
-	"bytes"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -14,20 +13,10 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
-	corecmd "github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/replica"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/federation"
-	"github.com/barrage-im/barrage/federation/cmd/event"
-	"github.com/barrage-im/barrage/federation/cmd/placement"
-	"github.com/barrage-im/barrage/federation/cmd/room"
-	"github.com/barrage-im/barrage/federation/cmd/webhook"
-	filtercmd "github.com/barrage-im/barrage/filter/cmd"
-	"github.com/barrage-im/barrage/protocol/cmd/cert"
-	"github.com/barrage-im/barrage/protocol/cmd/token"
-	"github.com/barrage-im/barrage/protocol/cmd/track"
 	"github.com/barrage-im/barrage/protocol/ops"
-	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 )
 
@@ -35,19 +24,6 @@ const (
 	anyPort  = "127.0.0.1:0"
 	nodeName = "core-local" // as the dev server names it
 )
-
-// workingTree returns a client that runs commands in this process.
-func workingTree(t *testing.T) client {
-	root := &cli.Command{Name: cli.Program, Commands: []*cli.Command{
-		cert.Command(), corecmd.Command(), event.Command(), filtercmd.Command(), placement.Command(),
-		room.Command(), token.Command(), track.Command(), webhook.Command(),
-	}}
-	return client{t: t, barrage: func(args ...string) ([]byte, error) {
-		var stdout bytes.Buffer
-		err := root.Run(t.Context(), args, &stdout, t.Output())
-		return stdout.Bytes(), err
-	}}
-}
 
 // A cluster is a core node, an edge and a federation process that run until the test ends.
 // Their ports, certificates and token key are new, so the frozen data depends on none of them.
@@ -62,7 +38,7 @@ type cluster struct {
 // back by age, because messages, sanctions and review items would otherwise have expired.
 func startCluster(t *testing.T, data, filterKey string, age time.Duration) client {
 	s := &cluster{t: t, keys: t.TempDir(), log: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))}
-	c := workingTree(t)
+	c := inProcess(t).client(t)
 	c.run("cert init --cluster dev --dir", s.keys)
 	for _, role := range []string{"core", "edge", "federation", "operator"} {
 		c.run("cert issue --role "+role+" --name "+role+"-local --dir", s.keys, "--out", s.file(role))

@@ -37,10 +37,31 @@ func populate(c client, operatorDir string) {
 	c.run("placement show archive --wait")
 }
 
+// populateLevel4 adds the features of 0.4.0 to the store.
+func populateLevel4(c client) {
+	c.as("--room *=owner --user host").publish("staff:1", "a moderator cannot remove this")
+	c.member("ann").publish("staff:1", "but this")
+	c.run("room settings staff:1 --slow 3s") // which locks it
+	c.run("placement add staff --home local --survive zone --voters all --rooms staff:*")
+	c.run("placement show staff --wait")
+
+	c.run("room settings video:moved --duration 24m")
+	c.run("room retract trimmed 1") // it has left the history
+	c.send("POST /v1/users/spammer/ban", `{"reason": "by the back end"}`)
+	populateDeleted(c, "deleted:stored")
+}
+
+func populateDeleted(c client, room string) {
+	c.publish(room, "before the deletion")
+	c.run("room delete " + room + " --yes --reason removed")
+	c.publish(room, "after the deletion")
+}
+
 // populateTail writes what the node must replay from its log: it is killed afterwards.
 func populateTail(c client) {
 	populateChat(c, "live:tail")
 	populateTrack(c, "video:tail")
+	populateDeleted(c, "deleted:tail")
 }
 
 func populateChat(c client, room string) {
@@ -74,6 +95,9 @@ func queries() []string {
 	all := []string{
 		"room list", "room policy show", "room audit", "room sanctions live:*", "room history trimmed",
 		"placement list", "filter status", "webhook list", "event list",
+		"room policy history", "room policy diff", "room sanctions *",
+		"room history deleted:stored", "room history deleted:tail", "room history staff:1",
+		"room settings staff:1", "room settings video:moved",
 	}
 	for _, room := range chats {
 		all = append(all, "room audit --room "+room)

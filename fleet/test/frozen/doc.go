@@ -7,6 +7,7 @@
 //	all.backup   a backup that was taken just before
 //	report.json  queries, and the release's responses to them
 //	filter.pub   the public key of the word list in the data
+//	serve.zip    from 0.4.0 on: a core and an edge machine of "barrage serve", with keys made for this test
 //
 // To add a release, extend populate and queries with its new features, and run:
 //

@@ -26,6 +26,7 @@ func freeze(t *testing.T, binary, out string) {
 
 	c, server := startRelease(t, binary, dir)
 	populate(c, operator)
+	populateLevel4(c)
 	check(t, server.Process.Signal(os.Interrupt))
 	check(t, server.Wait())
 
@@ -40,19 +41,39 @@ func freeze(t *testing.T, binary, out string) {
 	_ = server.Wait() // reports the signal
 	r.Time = time.Now().UTC()
 
-	// This file identifies the boot of this machine, and means nothing on another one.
-	check(t, os.RemoveAll(filepath.Join(data, "CLOCK")))
-	var archive bytes.Buffer
-	w := zip.NewWriter(&archive)
-	check(t, w.AddFS(os.DirFS(data)))
-	check(t, w.Close())
+	removeClock(t, data)
+	writeZip(t, data, filepath.Join(out, "data.zip"))
 	key, err := os.ReadFile(filepath.Join(operator, "filter.pub"))
 	check(t, err)
 	text, err := json.MarshalIndent(r, "", "\t")
 	check(t, err)
-	for name, content := range map[string][]byte{"data.zip": archive.Bytes(), "filter.pub": key, "report.json": append(text, '\n')} {
+	for name, content := range map[string][]byte{"filter.pub": key, "report.json": append(text, '\n')} {
 		check(t, os.WriteFile(filepath.Join(out, name), content, 0o644))
 	}
+}
+
+// removeClock removes the file that identifies the boot of this machine. It means nothing on another one.
+func removeClock(t *testing.T, data string) {
+	check(t, os.RemoveAll(filepath.Join(data, "CLOCK")))
+}
+
+func writeZip(t *testing.T, dir, path string) {
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	check(t, w.AddFS(os.DirFS(dir)))
+	check(t, w.Close())
+	check(t, os.WriteFile(path, archive.Bytes(), 0o644))
+}
+
+// unzip returns a new folder with the files of an archive.
+func unzip(t *testing.T, path string) string {
+	archive, err := zip.OpenReader(path)
+	check(t, err)
+	defer archive.Close()
+
+	dir := t.TempDir()
+	check(t, os.CopyFS(dir, archive))
+	return dir
 }
 
 // startRelease starts "barrage dev" on dir, and returns a back end's client that uses the same binary.
@@ -66,12 +87,8 @@ func startRelease(t *testing.T, binary, dir string) (client, *exec.Cmd) {
 	var greeting struct{ URL, Server, TLS string }
 	check(t, json.NewDecoder(stdout).Decode(&greeting))
 
-	c := client{t: t, edge: strings.TrimSuffix(greeting.URL, "/"), tokenKey: filepath.Join(dir, "visitors", "token.key")}
-	c.barrage = func(args ...string) ([]byte, error) {
-		command := exec.CommandContext(t.Context(), binary, args...)
-		command.Env = []string{"BARRAGE_CORE_SERVER=" + greeting.Server, "BARRAGE_OPERATOR_TLS=" + greeting.TLS}
-		command.Stderr = t.Output()
-		return command.Output()
-	}
+	c := executable(t, binary, "BARRAGE_CORE_SERVER="+greeting.Server, "BARRAGE_OPERATOR_TLS="+greeting.TLS).client(t)
+	c.edge = strings.TrimSuffix(greeting.URL, "/")
+	c.tokenKey = filepath.Join(dir, "visitors", "token.key")
 	return c.backEnd(), server
 }

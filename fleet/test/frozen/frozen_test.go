@@ -1,7 +1,7 @@
 package frozen
 
 import (
-	"archive/zip"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 var (
@@ -22,35 +23,53 @@ var (
 		`^event list \.\d+\.next`,              // depends on today's date
 		`^room list \S+\.(created|active) = `,  // shifted by the downtime, which a shard has not counted yet
 		`^room list \S+\.recovery_point_ms = `, // the age of the last backup
+		`^room list \S+\.recovery_source = `,   // the backup was taken after the report
 		`^room audit [^=]*\.summary = `,        // worded by the command
 	}, "|"))
 	// renewed matches what a restore changes on purpose.
 	renewed = regexp.MustCompile(`\.epoch = `)
 )
 
-func TestFrozenReleases(t *testing.T) {
+func TestFrozenLastRelease(t *testing.T) {
 	if *freezeVersion != "" {
-		freeze(t, *freezeBinary, filepath.Join("testdata", *freezeVersion))
+		out := filepath.Join("testdata", *freezeVersion)
+		freeze(t, *freezeBinary, out)
+		t.Run("freeze machines", func(t *testing.T) { freezeMachines(t, executable(t, *freezeBinary), out) })
 	}
-	releases, err := filepath.Glob("testdata/*.*.*")
-	if len(releases) == 0 {
-		t.Fatalf("testdata has no releases: %v", err)
+
+	releases := releasesWith(t, "data.zip")
+	verifyRelease(t, releases[len(releases)-1])
+}
+
+func TestFrozenEarlierReleases(t *testing.T) {
+	need.Tier(t, need.Slow)
+	releases := releasesWith(t, "data.zip")
+	for _, release := range releases[:len(releases)-1] {
+		verifyRelease(t, release)
 	}
-	for _, release := range releases {
-		t.Run(filepath.Base(release)+"/directory", func(t *testing.T) {
-			archive, err := zip.OpenReader(filepath.Join(release, "data.zip"))
-			check(t, err)
-			defer archive.Close()
-			data := t.TempDir()
-			check(t, os.CopyFS(data, archive))
-			verify(t, release, data, volatile)
-		})
-		t.Run(filepath.Base(release)+"/backup", func(t *testing.T) {
-			data := t.TempDir()
-			workingTree(t).run("core restore --yes --node "+nodeName, "--from", filepath.Join(release, "all.backup"), "--data", data)
-			verify(t, release, data, volatile, renewed)
-		})
+}
+
+// releasesWith returns the folders of the releases that have a file, sorted by name.
+func releasesWith(t *testing.T, file string) (folders []string) {
+	paths, err := filepath.Glob(filepath.Join("testdata", "*", file))
+	if len(paths) == 0 {
+		t.Fatalf("testdata has no release with %s: %v", file, err)
 	}
+	for _, path := range paths {
+		folders = append(folders, filepath.Dir(path))
+	}
+	return folders
+}
+
+func verifyRelease(t *testing.T, release string) {
+	t.Run(filepath.Base(release)+"/directory", func(t *testing.T) {
+		verify(t, release, unzip(t, filepath.Join(release, "data.zip")), volatile)
+	})
+	t.Run(filepath.Base(release)+"/backup", func(t *testing.T) {
+		data := t.TempDir()
+		inProcess(t).client(t).run("core restore --yes --node "+nodeName, "--from", filepath.Join(release, "all.backup"), "--data", data)
+		verify(t, release, data, volatile, renewed)
+	})
 }
 
 // verify serves a data directory, compares it with the release's report, and writes to it.
@@ -73,10 +92,10 @@ func verify(t *testing.T, release, data string, ignored ...*regexp.Regexp) {
 		}
 	}
 
-	await.True(t, "the edge applies the stored word list", func() bool {
-		_, response := c.try("POST /v1/rooms/filtered/messages", `{"text": "zounds"}`)
-		return decode[struct{ Name string }](t, response).Name == "blocked"
-	})
+	awaitWordList(c)
+	if filepath.Base(release) != "0.3.0" {
+		continueLevel4(c)
+	}
 	for _, room := range chats {
 		continueChat(c, room)
 	}
@@ -86,6 +105,13 @@ func verify(t *testing.T, release, data string, ignored ...*regexp.Regexp) {
 	if seq := c.publish("new", "hello"); seq != 1 {
 		t.Errorf("the first message of a new room has seq %d", seq)
 	}
+}
+
+func awaitWordList(c client) {
+	await.True(c.t, "the edge applies the stored word list", func() bool {
+		_, response := c.try("POST /v1/rooms/filtered/messages", `{"text": "zounds"}`)
+		return decode[struct{ Name string }](c.t, response).Name == "blocked"
+	})
 }
 
 type history struct {
@@ -127,4 +153,21 @@ func continueTrack(c client, track string) {
 	if want := []message{{Seq: 2, Text: "Here it comes"}, {Seq: 6, Text: "years later"}}; !slices.Equal(got, want) {
 		t.Errorf("%s begins with %v, want %v", track, got, want)
 	}
+}
+
+// continueLevel4 checks that the stored locks and ranks still bind a moderator.
+func continueLevel4(c client) {
+	moderator := c.as("--room *=moderator --user mo")
+	for request, body := range map[string]string{
+		"PATCH /v1/rooms/staff:1/settings":  `{"slow_mode_ms": 1}`,
+		"POST /v1/rooms/staff:1/moderation": `{"action": "retract", "seq": 1}`,
+	} {
+		if status, response := moderator.try(request, body); status != http.StatusForbidden {
+			c.t.Errorf("%s by a moderator: got status %d, want 403: %s", request, status, response)
+		}
+	}
+
+	// The same requests succeed where no lock or rank applies.
+	moderator.send("PATCH /v1/rooms/staff:2/settings", `{"slow_mode_ms": 1}`)
+	moderator.send("POST /v1/rooms/staff:1/moderation", `{"action": "retract", "seq": 2}`)
 }
