@@ -46,3 +46,5 @@ export const maxRecheckDelay = 2000;
 export const renderInterval = 50;
 /** The longest that `follow` delays a live message. A player that is further behind is treated as playing a recording. */
 export const maxLiveDelay = 60_000;
+/** The longest that a flying message may wait. After that, it would be about another scene. */
+export const maxSceneDelay = 2000;

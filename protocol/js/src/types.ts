@@ -387,6 +387,8 @@ export interface Message<T = undefined> {
    * shows after their time.
    */
   readonly live?: boolean;
+  /** Set in `message` and `replay` events: whether this user wrote it. */
+  readonly own?: boolean;
 }
 
 /** An item in `room.messages`. */

@@ -99,6 +99,21 @@ test("live: a message is delayed until playback reaches its time", async (t) => 
   assert.equal(room.messages[0].seq, 1);
 });
 
+test("messages that the player skips are delivered, but are not live", async (t) => {
+  const { far, room, player, pass } = await watch(t);
+  const liveByText = {};
+  room.on("message", ({ text, live }) => Object.assign(liveByText, { [text]: live }));
+  far.publish("skipped");
+  await pass(6 * second, second);
+  far.publish("current");
+  await pass(13 * second, second);
+
+  player.delay -= 8 * second;
+  await pass(200);
+
+  assert.deepEqual(liveByText, { skipped: false, current: true });
+});
+
 test("the user's own messages and retractions are not delayed", async (t) => {
   const { far, room, events, pass, shown } = await watch(t);
   const bad = far.publish("spoiler");

@@ -1,6 +1,7 @@
 // The adapter for ArtPlayer's plugin artplayer-plugin-danmuku. The plugin keeps each comment that it is given, shows it again
 // after a seek, and cannot remove one. So it gets each comment once, and asks before it shows one.
 import { type BarrageError, warn } from "../errors.js";
+import { maxSceneDelay } from "../times.js";
 import type { Off } from "../types.js";
 import { oneLine, scaleOf } from "./appearance.js";
 import { attachRenderer, modes, type VideoLike } from "./playback.js";
@@ -44,7 +45,7 @@ export interface ArtPlayerLike {
 const showWithin = 0.1;
 
 /** The plugin queues a comment for as long as it finds no lane. After this many seconds of video, it is left out. */
-const maxWait = 2;
+const maxWait = maxSceneDelay / 1000;
 
 /** The plugin's smallest font, in pixels. */
 const minFontSize = 12;

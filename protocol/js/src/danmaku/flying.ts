@@ -1,15 +1,13 @@
 // The flying layer: draws messages on a canvas, by the clock or by the position of a video.
 import type { Off } from "../types.js";
-import { type Flight, freeLane } from "./lanes.js";
+import { blockers, type Flight, freeLane } from "./lanes.js";
 import { attachRenderer, type VideoLike } from "./playback.js";
 import { type FlyingMessage, paint } from "./sprite.js";
 import type { Track } from "./types.js";
+import { type Waiting, WaitingList } from "./waiting.js";
 
-/** How many messages may wait for a lane. Beyond this, the oldest are dropped. */
-const maxQueued = 150;
-
-/** For how many seconds a comment on a video may wait for a lane. Later, it would be about another scene. */
-const maxVideoWait = 2;
+/** For how many seconds the viewer's own message waits for a free lane, before it displaces the messages of others. */
+const maxOwnWait = 0.5;
 
 /** For how many seconds a message stays in place, and for how many of these it fades. */
 const stayTime = 6;
@@ -27,7 +25,7 @@ export interface FlyingOptions {
 }
 
 export interface FlyingLayer {
-  /** Shows a message as soon as a lane is free. */
+  /** Shows a message as soon as a lane is free, or not at all if that takes over two seconds. The viewer's own goes first. */
   add(message: FlyingMessage): void;
   /** Removes a message, whether it is waiting or flying. */
   remove(seq: number): void;
@@ -62,14 +60,9 @@ export function attachCanvas(
 export const createFlyingLayer = (canvas: HTMLCanvasElement, options: FlyingOptions = {}): FlyingLayer =>
   new Layer(canvas, options);
 
-interface Queued {
-  readonly message: FlyingMessage;
-  readonly since: number;
-  sprite?: HTMLCanvasElement;
-}
-
 interface Airborne extends Flight {
   readonly seq: number;
+  readonly own: boolean;
   readonly mode: FlyingMessage["mode"];
   readonly sprite: HTMLCanvasElement;
   readonly height: number;
@@ -78,7 +71,7 @@ interface Airborne extends Flight {
 class Layer implements FlyingLayer {
   private readonly context: CanvasRenderingContext2D;
   private readonly reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");
-  private queue: Queued[] = [];
+  private queue = new WaitingList();
   private air: Airborne[] = [];
   private frame = 0;
   private width = 0;
@@ -95,18 +88,17 @@ class Layer implements FlyingLayer {
   }
 
   add(message: FlyingMessage): void {
-    this.queue.push({ message, since: this.now() });
-    if (this.queue.length > maxQueued) this.queue.shift();
+    this.queue.add(message, this.now());
     this.frame ||= requestAnimationFrame(this.step);
   }
 
   remove(seq: number): void {
-    this.queue = this.queue.filter(({ message }) => message.seq !== seq);
+    this.queue.remove(({ message }) => message.seq === seq);
     this.air = this.air.filter((flight) => flight.seq !== seq);
   }
 
   clear(): void {
-    this.queue = [];
+    this.queue = new WaitingList();
     this.air = [];
   }
 
@@ -153,24 +145,42 @@ class Layer implements FlyingLayer {
   }
 
   private launch(now: number): void {
-    const { fontSize, flightTime, area } = this.layout;
-    const lanes = Math.max(2, Math.floor(((this.height - this.top) * area) / this.laneHeight));
+    // No message overtakes an earlier one of its mode.
     const full = new Set<FlyingMessage["mode"]>();
-    this.queue = this.queue.filter((queued) => {
-      if (this.options.video && now - queued.since > maxVideoWait) return false;
-      const { seq, mode: wanted = "scroll" } = queued.message;
+
+    this.queue.offer(now, (waiting) => {
+      const { mode: wanted = "scroll" } = waiting.message;
       const mode = wanted === "scroll" && this.reducedMotion.matches ? "top" : wanted;
-      if (full.has(mode)) return true;
-      queued.sprite ??= paint(queued.message, fontSize, this.ratio);
-      const { sprite } = queued;
-      const width = sprite.width / this.ratio;
-      const speed = mode === "scroll" ? (this.width + width) / flightTime : 0;
-      const others = this.air.filter((flight) => flight.mode === mode);
-      const lane = freeLane(others, lanes, speed, this.width, now);
-      if (lane < 0) full.add(mode);
-      else this.air.push({ seq, mode, sprite, width, height: sprite.height / this.ratio, speed, lane, startedAt: now });
-      return lane < 0;
+
+      const launched = !full.has(mode) && this.enterLane(waiting, mode, now);
+      if (!launched) full.add(mode);
+      return launched;
     });
+  }
+
+  /** Returns false if the message finds no lane. */
+  private enterLane(waiting: Waiting, mode: FlyingMessage["mode"], now: number): boolean {
+    const { fontSize, flightTime, area } = this.layout;
+    const { seq, own = false } = waiting.message;
+    waiting.sprite ??= paint(waiting.message, fontSize, this.ratio);
+    const { sprite } = waiting;
+    const width = sprite.width / this.ratio;
+    const speed = mode === "scroll" ? (this.width + width) / flightTime : 0;
+
+    const lanes = Math.max(2, Math.floor(((this.height - this.top) * area) / this.laneHeight));
+    const inTheWay = blockers(this.air, speed, this.width, now).filter((flight) => flight.mode === mode);
+    let lane = freeLane(inTheWay, lanes);
+
+    // On a small screen, all lanes can stay taken for longer than a message may wait.
+    if (lane < 0 && own && now - waiting.since >= maxOwnWait) {
+      const ownInTheWay = inTheWay.filter((flight) => flight.own);
+      lane = freeLane(ownInTheWay, lanes);
+      this.air = this.air.filter((flight) => flight.lane !== lane || !inTheWay.includes(flight));
+    }
+    if (lane < 0) return false;
+
+    this.air.push({ seq, own, mode, sprite, width, height: sprite.height / this.ratio, speed, lane, startedAt: now });
+    return true;
   }
 
   private draw(now: number): void {

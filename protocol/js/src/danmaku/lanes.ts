@@ -14,14 +14,18 @@ export interface Flight {
   readonly startedAt: number;
 }
 
-/** The first of `count` lanes in which a message of this speed meets none of `flights`, or -1. */
-export function freeLane(flights: readonly Flight[], count: number, speed: number, stageWidth: number, now: number): number {
-  const blocks = (before: Flight) => {
+/** The flights that a new message of this speed would meet in their lanes. */
+export function blockers<F extends Flight>(flights: readonly F[], speed: number, stageWidth: number, now: number): F[] {
+  return flights.filter((before) => {
     if (!before.speed) return true;
     const tail = stageWidth - (now - before.startedAt) * before.speed + before.width + gap;
     return tail > stageWidth || (speed > before.speed && stageWidth / speed < tail / before.speed);
-  };
-  const taken = new Set(flights.filter(blocks).map(({ lane }) => lane));
+  });
+}
+
+/** The first of `count` lanes that has none of `flights`, or -1. */
+export function freeLane(flights: readonly Flight[], count: number): number {
+  const taken = new Set(flights.map(({ lane }) => lane));
   for (let lane = 0; lane < count; lane++) if (!taken.has(lane)) return lane;
   return -1;
 }

@@ -17,7 +17,9 @@ export interface FlyingMessage {
   readonly mode?: "scroll" | "top" | "bottom";
   /** Relative to the default, 25. The layer scales fonts to its width. */
   readonly size?: number;
-  /** Draws a frame around it. */
+  /** When it was written, in Unix milliseconds. It stops waiting once a message that is over two seconds newer is added. */
+  readonly time?: number;
+  /** The viewer wrote it. It goes first, and has a frame. */
   readonly own?: boolean;
 }
 

@@ -2,7 +2,7 @@
 // receives. After a seek, and while the queue is behind the room, it is fed from history.
 import type { Delayer, Delivery, Screen } from "../delay.js";
 import { afterRetraction } from "../room/message.js";
-import { maxLiveDelay } from "../times.js";
+import { maxLiveDelay, maxSceneDelay } from "../times.js";
 import type { BarrageError, Message, Page, Room } from "../types.js";
 import { noDate, notStarted, type Player } from "./player.js";
 import { pageAround, pageFrom } from "./search.js";
@@ -165,12 +165,20 @@ export class Follower<T> implements Delayer<T> {
     const leftLive = !this.recorded && this.moment < this.liveEdge();
     if (isFirstDate || jumpedBack || leftLive) this.queue = [...this.screen.withdraw(this.moment), ...this.queue];
     if (isFirstDate || jumpedForward) this.markLive();
+    else if (this.moment > previous + maxSceneDelay) this.markSkipped();
     if (jumpedBack || leftLive || (this.recorded && (jumpedForward || isFirstDate))) this.wantSeek();
   }
 
   /** Only the messages that are still to come will be live. */
   private markLive(): void {
     this.queue = this.queue.map((waiting) => ({ ...waiting, live: !!waiting.message && waiting.message.time > this.moment }));
+  }
+
+  /** After a short skip, or a late timer in a hidden tab, the messages about scenes that have passed are not live. */
+  private markSkipped(): void {
+    const sceneStart = this.moment - maxSceneDelay;
+    const isSkipped = ({ message }: Delivery<T>) => !!message && message.time < sceneStart;
+    this.queue = this.queue.map((waiting) => (isSkipped(waiting) ? { ...waiting, live: false } : waiting));
   }
 
   private wantSeek(): void {

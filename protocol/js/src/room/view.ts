@@ -176,8 +176,10 @@ export class View<T> {
     const isPassed = message.epoch === this.list.epoch && message.seq < this.list.lines.cursor;
     if (wasListed || !isPassed) this.list.arrive([{ message }]);
     if (this.list.retractions.apply(message).gone) return;
-    if (this.delivered.add(message)) this.options.emit("message", { ...message, live });
-    else if (live && !wasListed) this.options.emit("replay", { ...message, live });
+
+    const event = { ...message, live, own: message.sender === this.options.link.state.user };
+    if (this.delivered.add(message)) this.options.emit("message", event);
+    else if (live && !wasListed) this.options.emit("replay", event);
   }
 
   private retract(seq: number, retraction: Message<T>): void {
