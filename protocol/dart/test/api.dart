@@ -176,6 +176,23 @@ final Tests apiTests = {
     expect(events.map((e) => e.runtimeType),
         '(ResetEvent, MessageEvent, MessageEvent)');
   }),
+  'a message that waited long for a listener is not live': scenario((p) {
+    final joined = p.start(() => p.app.client.join('r'));
+    p.script('''
+{"play":"connect"}
+{"client":{"join":{}}}
+{"reply":{"joined":{"epoch":"a"}}}
+{"server":{"batch":{"room":"r","epoch":"a","messages":[{"seq":1}]}}}
+{"wait":3000}
+{"server":{"batch":{"room":"r","epoch":"a","messages":[{"seq":2}]}}}''');
+
+    final events = <RoomEvent>[];
+    p.start(() async => (joined() as Room).events.listen(events.add));
+    p.time.settle();
+
+    expect(
+        events.whereType<MessageEvent>().map((e) => e.live), '(false, true)');
+  }),
   'a message is not sent for the user after the next': _inLobby((p, room) {
     p.app.client.reconnect();
     final result = p.start(() => room.publish('by bob'));

@@ -1,12 +1,16 @@
 import 'dart:async';
 
+import 'clock.dart';
 import 'events.dart';
 
 const _maxBacklog = 10000;
 
+/// A message that has waited for more milliseconds is about another scene.
+const _maxSceneDelay = 2000;
+
 /// A broadcast stream that keeps events while it has no listener.
 class EventQueue {
-  final _backlog = <RoomEvent>[];
+  final _backlog = <({RoomEvent event, int since})>[];
   late final _controller =
       StreamController<RoomEvent>.broadcast(onListen: _drain);
 
@@ -18,16 +22,21 @@ class EventQueue {
     if (_backlog.length == _maxBacklog) {
       _backlog
         ..clear()
-        ..add(ResetEvent());
+        ..add((event: ResetEvent(), since: now()));
     }
-    _backlog.add(event);
+    _backlog.add((event: event, since: now()));
   }
 
   void close() => unawaited(_controller.close());
 
   void _drain() {
-    _backlog
-      ..forEach(_controller.add)
-      ..clear();
+    for (final (:event, :since) in _backlog) {
+      if (event is MessageEvent && now() - since > _maxSceneDelay) {
+        _controller.add(MessageEvent(event.message, live: false));
+      } else {
+        _controller.add(event);
+      }
+    }
+    _backlog.clear();
   }
 }

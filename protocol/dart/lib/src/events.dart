@@ -11,7 +11,8 @@ final class MessageEvent extends RoomEvent {
 
   final Message message;
 
-  /// False if it was published before the client joined or resumed.
+  /// False if it was published before the client joined or resumed, or has
+  /// waited over two seconds for a listener.
   final bool live;
 }
 
