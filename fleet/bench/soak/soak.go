@@ -42,6 +42,8 @@ type Report struct {
 	Sent         int64   `json:"sent"`
 	Acknowledged int64   `json:"acknowledged"`
 	Delivered    int64   `json:"delivered"`
+	// Lost counts the acknowledged messages that are not in the log. It is nil if a log could not be read.
+	Lost *int `json:"lost,omitempty"`
 	// Errors are what an application would have noticed: refused publishes, publishes
 	// without a known outcome, and rooms and clients that were lost permanently.
 	Errors []string `json:"errors"`
@@ -267,6 +269,9 @@ func (r *run) report(elapsed time.Duration) *Report {
 		rep.Errors = append(rep.Errors, fmt.Sprintf("and %d more", r.omitted))
 	}
 	r.mu.Unlock()
+	if len(verdict.NoLog) == 0 {
+		rep.Lost = new(verdict.Counts[history.C4Lost])
+	}
 	if !verdict.OK() {
 		rep.Broken = append(rep.Broken, verdict.String())
 	}
