@@ -68,7 +68,8 @@ func (f *federation) startConsole(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.console, err = stack.SignInLink("http://"+service.Addr().String(), "you", key, certificateLife); err != nil {
+	f.consoleURL = "http://" + service.Addr().String()
+	if f.console, err = stack.SignInLink(f.consoleURL, "you", key, certificateLife); err != nil {
 		return err
 	}
 	return os.WriteFile(filepath.Join(f.operatorDir(), stack.ConsoleLink), []byte(f.console+"\n"), 0o600)

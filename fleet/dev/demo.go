@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/dev/demo"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
+	"github.com/barrage-im/barrage/protocol/rpc/operator"
 )
 
 const (
@@ -51,6 +53,7 @@ type demoParts struct {
 	events            *ops.Ops            // the ops listener of the federation process
 	edges, predictors map[string]*ops.Ops // by region
 	opened            []*ops.Ops
+	samples           demo.Samples
 	running           atomic.Pointer[demo.Demo] // nil until all regions are running
 }
 
@@ -71,16 +74,29 @@ func (d *demoParts) listen(f *federation) error {
 	return nil
 }
 
+// openSamples must run before the edges start, because their pages name the sample rooms.
+func (d *demoParts) openSamples(ctx context.Context, f *federation) (err error) {
+	first := f.sites[0]
+	state, _ := first.core.State()
+	access := operator.Options{Server: first.address, TLS: f.operatorDir()}
+
+	d.samples, err = demo.OpenSamples(ctx, filepath.Join(f.cfg.Data, folderDemo), first.region, access, state)
+	return err
+}
+
 // start runs the demo until the dev server closes.
 func (d *demoParts) start(f *federation) {
 	cfg := demo.Config{
 		Dir: filepath.Join(f.cfg.Data, folderDemo), EventsURL: fmt.Sprintf("http://%s/events", d.events.Addr()),
 		Operator: f.operatorDir(), TokenKey: filepath.Join(f.gate.dir, fileTokenKey), Log: f.log,
-		Token: func(user string) (string, error) { return f.gate.sign(user, "", protocol.RoleMember, certificateLife) },
+		Samples: d.samples, Console: f.consoleURL,
+		Token: func(user, name string) (string, error) {
+			return f.gate.sign(user, name, protocol.RoleMember, certificateLife)
+		},
 	}
 	for _, s := range f.sites {
 		cfg.Regions = append(cfg.Regions, demo.Region{
-			Name: s.region, Core: s.address, Edge: "tcp://" + s.tcp, State: s.core.State,
+			Name: s.region, Core: s.address, Edge: "tcp://" + s.tcp, Capacity: s.capacity, State: s.core.State,
 			Metrics: fmt.Sprintf("http://%s/metrics", d.edges[s.region].Addr()), Predictor: d.predictors[s.region],
 		})
 	}

@@ -34,7 +34,8 @@ type federation struct {
 	demo  *demoParts                   // nil without --demo
 	ports atomic.Pointer[[]regionPort] // nil until all regions are running
 
-	console     string // link to the console
+	consoleURL  string // without a token
+	console     string // link that signs in to the console
 	serverToken string // for the API for applications' servers
 	fingerprint string // SHA-256 of the certificate of QUIC, in hexadecimal
 }
@@ -49,6 +50,7 @@ type site struct {
 	http     string
 	tcp      string
 	quic     string
+	capacity int // connections that the edge accepts
 }
 
 // start starts the regions, and returns when all of them accept clients.
@@ -103,6 +105,11 @@ func start(ctx context.Context, cfg Config, ca *pki.CA, log *slog.Logger) (_ *fe
 	}
 	if err := f.setPolicies(ctx); err != nil {
 		return nil, err
+	}
+	if f.demo != nil {
+		if err := f.demo.openSamples(ctx, f); err != nil {
+			return nil, fmt.Errorf("demo: %w", err)
+		}
 	}
 	for _, s := range f.sites {
 		if err := f.stack.Await(ctx, s.core.AtFirstLevel); err != nil {
@@ -225,6 +232,7 @@ func (f *federation) startEdge(ctx context.Context, s *site) error {
 	cfg.Drain = 3 * time.Second // a user who tries "barrage region drain" should not have to wait long
 	cfg.Limits.PerUser = 10_000 // all clients of "barrage bench" have the same user id
 	cfg.Limits.FrameRate, cfg.Limits.FrameBurst = 100_000, 100_000
+	s.capacity = cfg.Limits.MaxConnections
 	own := &page{region: s.region, ports: f.allPorts, state: s.core.State, gate: f.gate, demo: f.demo, words: newWords(f.operatorDir(), f.sites[0].address)}
 	opts := edgenode.Options{
 		Credentials: secure, Dial: f.wan.dialer(s.region), Page: own.handler(), Log: f.log.With("edge", name),

@@ -43,26 +43,28 @@ func greet(w io.Writer, cfg Config, f *federation, temporary bool) {
 			label = ""
 		}
 	}
+	room := "lobby" // the one that the page opens
 	if cfg.Demo {
+		room = f.demo.samples.Room
 		line("try", "send a message, then press \"Take down\" and watch the viewers move; the console has forecasts and drills")
 	}
 	tcp, web := localAddress(first.tcp), localAddress(first.http)
 	if cfg.closed() {
-		line("chat", "%s chat --server tcp://%s --token-file %s lobby", program, tcp, ops.ShellWord(f.gate.ownToken()))
+		line("chat", "%s chat --server tcp://%s --token-file %s %s", program, tcp, ops.ShellWord(f.gate.ownToken()), room)
 		line("load test", "%s bench fanout --server ws://%s/v1/ws --token-key %s", program, web, ops.ShellWord(filepath.Join(f.gate.dir, fileTokenKey)))
 	} else {
-		line("chat", "%s chat --server tcp://%s lobby", program, tcp)
+		line("chat", "%s chat --server tcp://%s %s", program, tcp, room)
 		line("by hand", "npx wscat -s barrage.v1.json -c ws://%s/v1/ws", web)
 		line("", `{"id":1,"connect":{}}`)
-		line("", `{"id":2,"join":{"room":"lobby"}}`)
+		line("", `{"id":2,"join":{"room":%q}}`, room)
 		line("load test", "%s bench fanout --server ws://%s/v1/ws", program, web)
 	}
 	if first.quic != "" {
-		line("QUIC", "%s chat --ca %s --server quic://%s lobby", program, ops.ShellWord(filepath.Join(f.publicDir(), pki.FileCA)), first.quic)
+		line("QUIC", "%s chat --ca %s --server quic://%s %s", program, ops.ShellWord(filepath.Join(f.publicDir(), pki.FileCA)), first.quic, room)
 		line("", "WebTransport https://%s/v1/wt, whose certificate has the SHA-256 %s", first.quic, f.fingerprint)
 	}
 	line("back end", "export TOKEN=%s", f.serverToken)
-	line("", `curl -H "Authorization: Bearer $TOKEN" -d '{"text":"hello"}' http://%s/v1/rooms/lobby/messages`, web)
+	line("", `curl -H "Authorization: Bearer $TOKEN" -d '{"text":"hello"}' http://%s/v1/rooms/%s/messages`, web, room)
 	line("console", "%s", f.console)
 	line("operate", "export BARRAGE_CORE_SERVER=%s BARRAGE_OPERATOR_TLS=%s; %s room list", first.address, ops.ShellWord(f.operatorDir()), program)
 	if temporary {

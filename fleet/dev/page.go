@@ -41,6 +41,8 @@ type info struct {
 	Closed  bool         `json:"closed"` // visitors need the access token
 	Words   bool         `json:"words"`  // visitors can have messages with certain words held
 	Demo    bool         `json:"demo,omitempty"`
+	Room    string       `json:"room,omitempty"`  // with the demo's chat
+	Video   string       `json:"video,omitempty"` // with the demo's comments
 }
 
 type regionLink struct {
@@ -97,6 +99,10 @@ func (p *page) serveInfo(w http.ResponseWriter, r *http.Request) {
 		host = strings.Trim(r.Host, "[]")
 	}
 	response := info{Region: p.region, Regions: []regionLink{}, Closed: p.gate.access != "", Words: p.words != nil, Demo: p.demo != nil}
+	if p.demo != nil {
+		response.Room = p.demo.samples.Room
+		response.Video = p.demo.samples.Video
+	}
 	for _, at := range p.ports() {
 		response.Regions = append(response.Regions, regionLink{at.name, "//" + net.JoinHostPort(host, at.port) + "/"})
 	}

@@ -2248,17 +2248,18 @@ function drawAccount() {
     button("Sign out", signOut)
   );
 }
+var isLocal = ["127.0.0.1", "localhost", "[::1]"].includes(location.hostname);
 function takeTokenFromLink() {
   const token = new URLSearchParams(location.hash.slice(1)).get("token");
   if (!token) return void 0;
   history.replaceState(null, "", location.pathname);
-  return ["127.0.0.1", "localhost", "[::1]"].includes(location.hostname) ? token : void 0;
+  return isLocal ? token : void 0;
 }
 async function start3() {
   try {
     const token = takeTokenFromLink() ?? await returned() ?? session.token;
     if (token) await enter(token);
-    else leave("first");
+    else leave("first", "", isLocal && note("On a dev server, open the console link in its terminal. That link signs you in."));
   } catch (error) {
     const status = error instanceof ApiError ? error.status : 0;
     if (status === 401) session.token = "";

@@ -77,19 +77,21 @@ function drawAccount() {
   );
 }
 
+const isLocal = ["127.0.0.1", "localhost", "[::1]"].includes(location.hostname);
+
 // The link of "barrage dev" has a token. On other hosts, a link could sign its reader in as somebody else.
 function takeTokenFromLink() {
   const token = new URLSearchParams(location.hash.slice(1)).get("token");
   if (!token) return undefined;
   history.replaceState(null, "", location.pathname);
-  return ["127.0.0.1", "localhost", "[::1]"].includes(location.hostname) ? token : undefined;
+  return isLocal ? token : undefined;
 }
 
 async function start() {
   try {
     const token = takeTokenFromLink() ?? (await returned()) ?? session.token;
     if (token) await enter(token);
-    else leave("first");
+    else leave("first", "", isLocal && note("On a dev server, open the console link in its terminal. That link signs you in."));
   } catch (error) {
     const status = error instanceof ApiError ? error.status : 0;
     if (status === 401) session.token = "";

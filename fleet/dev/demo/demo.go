@@ -1,6 +1,6 @@
-// Package demo is what "barrage dev --demo" adds to a dev server: sample viewers, a predictor for
-// each region, and drills that a visitor starts from the page. The viewers are real clients, and
-// only the predictors' history is made up.
+// Package demo is what "barrage dev --demo" adds to a dev server: sample viewers who chat, a word
+// list, comments on the video, a predictor for each region, and drills that a visitor starts from
+// the page. The viewers are real clients. Their lines and the predictors' history are made up.
 package demo
 
 import (
@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -24,6 +23,7 @@ type Region struct {
 	Name      string
 	Core      string   // host:port
 	Edge      string   // client URL
+	Capacity  int      // connections that the edge accepts
 	Metrics   string   // URL of the edge's metrics
 	Predictor *ops.Ops // the listener for its predictor
 	State     func() (*rpc.ControlState, <-chan struct{})
@@ -32,11 +32,13 @@ type Region struct {
 // Config connects a demo to its dev server.
 type Config struct {
 	Regions   []Region
-	Dir       string // for the sample histories
+	Dir       string // for the files of the samples
+	Samples   Samples
+	Console   string // URL without a token, because every visitor gets it
 	EventsURL string
 	Operator  string // directory with an operator's certificate
 	TokenKey  string // file with the key that signs clients' tokens
-	Token     func(user string) (string, error)
+	Token     func(user, name string) (string, error)
 	Log       *slog.Logger
 }
 
@@ -49,14 +51,15 @@ type Demo struct {
 
 // New makes a demo; Run starts it.
 func New(cfg Config) *Demo {
-	return &Demo{cfg, &audience{cfg: cfg, viewers: make([][]*client.Client, len(cfg.Regions))}, &outages{cfg: cfg, requests: make(chan int, 1)}}
+	return &Demo{cfg, &audience{cfg: cfg, viewers: make([][]*viewer, len(cfg.Regions))}, &outages{cfg: cfg, requests: make(chan int, 1)}}
 }
 
 // Run runs until ctx ends, or a predictor fails.
 func (d *Demo) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { d.outages.run(ctx); return nil })
-	group.Go(func() error { d.audience.runClock(ctx); return nil })
+	group.Go(func() error { d.audience.chat(ctx); return nil })
+	group.Go(func() error { addSamples(ctx, d.cfg); return nil })
 	for i := range d.cfg.Regions {
 		group.Go(func() error {
 			d.audience.adjust(ctx, i) // first, so that the predictor's readings continue its history
@@ -70,7 +73,9 @@ func (d *Demo) Run(ctx context.Context) error {
 
 // A board is what the page shows.
 type board struct {
-	Clock   string        `json:"clock"` // the room
+	Room    string        `json:"clock"`           // of the sample chat; the key is that of release 0.4.0
+	Words   []string      `json:"words,omitempty"` // texts that the filter matches there
+	Console string        `json:"console"`
 	Regions []boardRegion `json:"regions"`
 	Drill   drillState    `json:"drill"`
 }
@@ -83,10 +88,15 @@ type boardRegion struct {
 
 // ServeBoard responds with where the viewers are, and with the state of the visitors' last drill.
 func (d *Demo) ServeBoard(w http.ResponseWriter, _ *http.Request) {
-	b := board{Clock: clockRoom, Drill: d.outages.current()}
+	b := board{Room: d.cfg.Samples.Room, Words: wordsToTry(d.cfg), Console: d.cfg.Console, Drill: d.outages.current()}
 	for _, r := range d.cfg.Regions {
-		b.Regions = append(b.Regions, boardRegion{r.Name, r.downFor().Milliseconds(), d.audience.connectedTo(r.Name)})
+		region := boardRegion{Name: r.Name, DownMS: r.downFor().Milliseconds()}
+		for _, viewers := range d.audience.connectedTo(r.Name) {
+			region.Viewers = append(region.Viewers, len(viewers))
+		}
+		b.Regions = append(b.Regions, region)
 	}
+
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(b) // the browser may have disconnected
 }

@@ -14,12 +14,11 @@ import (
 
 // The sample is small, so that real clients can continue it, and fast, so that a visitor sees it change.
 const (
-	meanViewers    = 24
-	swing          = 12
-	noise          = 1.0
-	period         = 40 * time.Minute
-	sampleLength   = 6 * time.Hour // learning days would keep a small machine busy for many seconds
-	viewersPerEdge = 20            // what the predictors plan with
+	meanViewers  = 24
+	swing        = 12
+	noise        = 1.0
+	period       = 40 * time.Minute
+	sampleLength = 6 * time.Hour // learning days would keep a small machine busy for many seconds
 )
 
 // sampleViewers returns the size of a region's audience. It is the same throughout a minute.
@@ -43,7 +42,8 @@ func sampleHistory(region int, now time.Time) []byte {
 func runPredictor(ctx context.Context, demo Config, region int) error {
 	r, cfg := demo.Regions[region], predictor.Default()
 	cfg.Region, cfg.EventsURL, cfg.Demand.Edges = r.Name, demo.EventsURL, []string{r.Metrics}
-	cfg.History, cfg.Plan.PerPod = sampleLength, viewersPerEdge
+	cfg.History = sampleLength
+	cfg.Plan.PerPod = float64(r.Capacity)
 	cfg.Seed = filepath.Join(demo.Dir, "sample-"+r.Name+".csv")
 	if err := os.WriteFile(cfg.Seed, sampleHistory(region, time.Now()), 0o600); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"strings"
 	"sync"
 	"time"
 
@@ -56,18 +57,17 @@ func (o *outages) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case region := <-o.requests:
-			result, err := o.drill(ctx, region)
-			if err != nil {
-				result = err.Error()
-			}
+			report, err := o.drill(ctx, region)
+
 			o.mu.Lock()
-			o.state = drillState{Region: o.state.Region, Passed: err == nil, Result: result}
+			o.state = drillState{Region: o.state.Region, Passed: err == nil, Result: describeResult(report, err)}
 			o.mu.Unlock()
 		}
 	}
 }
 
-func (o *outages) drill(ctx context.Context, region int) (string, error) {
+// drill returns the JSON that the command has printed. A drill that fails prints it too.
+func (o *outages) drill(ctx context.Context, region int) ([]byte, error) {
 	survivor := o.cfg.Regions[(region+1)%len(o.cfg.Regions)]
 	var out bytes.Buffer
 	err := drill.Command().Run(ctx, []string{
@@ -75,14 +75,29 @@ func (o *outages) drill(ctx context.Context, region int) (string, error) {
 		"--server", survivor.Core, "--tls", o.cfg.Operator, "--token-key", o.cfg.TokenKey, "--json",
 		"--force", // the edges report no room in their first second, and while this machine is busy
 	}, &out, io.Discard)
-	if err != nil {
-		return "", err
-	}
+	return out.Bytes(), err
+}
+
+// describeResult says what a drill has measured, and why it has failed. Its report looks like this:
+//
+//	{"account": {"acknowledged": 420, "lost": 0, "viewer_silence_ms": 3100}}
+func describeResult(printed []byte, failure error) string {
 	var report struct {
-		Account soak.Report `json:"account"`
+		Account *soak.Report `json:"account"`
 	}
-	if err := json.Unmarshal(out.Bytes(), &report); err != nil {
-		return "", err
+
+	result := "There are no measurements."
+	if json.Unmarshal(printed, &report) == nil && report.Account != nil {
+		account := report.Account
+		lost := "unknown"
+		if account.Lost != nil {
+			lost = fmt.Sprintf("%d of %d", *account.Lost, account.Acknowledged)
+		}
+		result = fmt.Sprintf("Longest silence: %.1f s. Messages lost: %s.", account.ViewerSilence/1000, lost)
 	}
-	return fmt.Sprintf("None of %d test messages was lost, and the test viewers waited at most %.1f s.", report.Account.Sent, report.Account.ViewerSilence/1000), nil
+
+	if failure != nil {
+		result += "\nCause: " + strings.TrimPrefix(failure.Error(), drill.ErrMissed.Error()+": ")
+	}
+	return result
 }

@@ -97,6 +97,110 @@ async function token({ signal }) {
   return text;
 }
 
+// info.ts
+var info = await request("/dev/info").then((response) => response.json()).catch(() => ({}));
+
+// rooms.ts
+var KEPT = 8;
+var LOBBY = "lobby";
+var DEFAULT_ROOM = info.room ?? LOBBY;
+var roomInUrl = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || DEFAULT_ROOM;
+var visited = () => {
+  try {
+    const list = JSON.parse(memory.get("rooms") || "[]");
+    return Array.isArray(list) ? list.filter((name) => typeof name === "string") : [];
+  } catch {
+    return [];
+  }
+};
+function remember(room2) {
+  memory.set("rooms", JSON.stringify([room2, ...visited().filter((name) => name !== room2)].slice(0, KEPT)));
+}
+var suggested = [];
+function suggest(rooms) {
+  suggested.push(...rooms);
+}
+function roomDialog(enter2) {
+  const dialog = at("rooms");
+  const name = at("room-name");
+  const go = (room2) => {
+    dialog.close();
+    if (room2 === roomInUrl()) return;
+    const address = new URL(location.href);
+    address.searchParams.set("room", room2);
+    history.pushState(null, "", address);
+    enter2(room2);
+  };
+  at("room").addEventListener("click", () => {
+    name.value = "";
+    const rooms = [.../* @__PURE__ */ new Set([...visited(), DEFAULT_ROOM, LOBBY, ...suggested])];
+    at("visited").replaceChildren(
+      ...rooms.map((room2) => {
+        const choice = button(`#${room2}`, () => go(room2));
+        if (room2 === roomInUrl()) choice.setAttribute("aria-current", "true");
+        return make("li", "", choice);
+      })
+    );
+    dialog.showModal();
+  });
+  at("room-form").addEventListener("submit", (event) => {
+    event.preventDefault();
+    const room2 = name.value.trim().replace(/^#/, "").replace(/\s+/g, "-").normalize("NFC");
+    if (room2) go(room2);
+  });
+  dialog.addEventListener("click", (event) => {
+    if (event.target === dialog) dialog.close();
+  });
+  addEventListener("popstate", () => enter2(roomInUrl()));
+}
+
+// sample.ts
+var deliverRate = 50;
+var LINGER = 5e3;
+var timer;
+function showSample(room2) {
+  const note = at("sample");
+  let leftOut = 0;
+  const hide = () => {
+    leftOut = 0;
+    note.hidden = true;
+  };
+  hide();
+  room2.on("gap", ({ reason, first: first2, last = first2 }) => {
+    if (reason !== "merged") return;
+    leftOut += last - first2 + 1;
+    note.textContent = `This room is too fast to read. Showing ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
+    note.hidden = false;
+    clearTimeout(timer);
+    timer = setTimeout(hide, LINGER);
+  });
+}
+
+// video.ts
+import { attachCanvas, openTrack } from "/sdk/barrage.js";
+var SAMPLE_ROOM = info.video ?? "video:sample";
+var isTrack = (room2) => room2.startsWith("video:");
+var video = at("video");
+var position = () => video.currentTime * 1e3;
+function seek(to) {
+  video.currentTime = to / 1e3;
+}
+function play(room2, client2) {
+  const track = openTrack(room2, { url: "/", client: client2, token, roomOptions: { deliverRate } });
+  track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
+  const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
+  video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  video.src = "sample.webm";
+  at("stage").classList.add("recorded");
+  notice("Send a comment. It stays at its position in the video.");
+  return () => {
+    detach();
+    track.close();
+    video.pause();
+    at("stage").classList.remove("recorded");
+  };
+}
+
 // demo.ts
 var POLL_EVERY = 500;
 async function takeDown(region) {
@@ -141,20 +245,38 @@ function describe({ regions: regions2, drill }, wasDown) {
   if (down) return `Drill: ${down.name} is off the network. Its viewers notice the silence and move. Keep chatting!`;
   if (drill.running && wasDown) return `${drill.region} is back, and new viewers join it. Checking every test message …`;
   if (drill.running) return `Starting test clients. ${drill.region} goes down in a few seconds …`;
-  if (drill.region) return `The drill of ${drill.region} ${drill.passed ? "passed." : "did not pass:"} ${drill.result}`;
-  return "Each dot is a sample viewer with a real connection. Take a region down, and watch them move.";
+  if (drill.region) return `The drill of ${drill.region} ${drill.passed ? "passed." : "did not pass."} ${drill.result}`;
+  return "Each dot is a sample viewer: a real client with scripted lines.";
 }
-async function showDemo(client2) {
+function showWords({ clock: room2, words = [] }, say2) {
+  const row = at("demo-words");
+  row.hidden = words.length === 0 || roomInUrl() !== room2;
+  if (!row.querySelector("button")) row.append(...words.map((word) => button(word, () => say2(`I like ${word}`))));
+}
+function showStatus(board, wasDown) {
+  const { regions: regions2, drill } = board;
+  const hasResult = drill.result !== "" && regions2.every((region) => region.down_ms === 0);
+  const status = at("demo-status");
+  status.classList.toggle("result", hasResult);
+  status.classList.toggle("failed", hasResult && !drill.passed);
+  setText(status, describe(board, wasDown));
+}
+async function showDemo(client2, say2) {
   let cards;
   let wasDown = false;
   async function refresh() {
     const board = await (await request("/dev/demo")).json();
-    if (!cards) client2.room(board.clock);
-    cards ??= board.regions.map(addCard);
+    if (!cards) {
+      client2.room(board.clock, { deliverRate });
+      cards = board.regions.map(addCard);
+      at("demo-video").href = `?${new URLSearchParams({ room: SAMPLE_ROOM })}`;
+      at("demo-console").href = board.console;
+    }
     const down = board.regions.some((r) => r.down_ms > 0);
     wasDown = board.drill.running && (wasDown || down);
     for (const [i, region] of board.regions.entries()) cards[i]?.(region, down || board.drill.running, client2.state.region);
-    setText(at("demo-status"), describe(board, wasDown));
+    showStatus(board, wasDown);
+    showWords(board, say2);
     at("demo").hidden = false;
   }
   for (; ; ) {
@@ -321,6 +443,11 @@ var Lines = class {
       this.list.scrollTop = this.list.scrollHeight;
       this.list.focus({ preventScroll: true });
     });
+    let previousHeight = 0;
+    new ResizeObserver(() => {
+      this.list.scrollTop += Math.max(0, previousHeight - this.list.clientHeight);
+      previousHeight = this.list.clientHeight;
+    }).observe(this.list);
   }
   actions;
   list = at("lines");
@@ -513,81 +640,6 @@ function rise(from, symbol, delay) {
   const end = `translate(${Math.random() * 110 - 70}px, ${-height}px) scale(${1 + Math.random() * 0.7})`;
   const frames = { opacity: [1, 1, 0], transform: ["scale(.6)", end] };
   element.animate(frames, { duration: 2e3, delay, easing: "ease-out" }).onfinish = () => element.remove();
-}
-
-// rooms.ts
-var KEPT = 8;
-var DEFAULT_ROOM = "lobby";
-var roomInUrl = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || DEFAULT_ROOM;
-var visited = () => {
-  try {
-    const list = JSON.parse(memory.get("rooms") || "[]");
-    return Array.isArray(list) ? list.filter((name) => typeof name === "string") : [];
-  } catch {
-    return [];
-  }
-};
-function remember(room2) {
-  memory.set("rooms", JSON.stringify([room2, ...visited().filter((name) => name !== room2)].slice(0, KEPT)));
-}
-var suggested = [];
-function suggest(rooms) {
-  suggested.push(...rooms);
-}
-function roomDialog(enter2) {
-  const dialog = at("rooms");
-  const name = at("room-name");
-  const go = (room2) => {
-    dialog.close();
-    if (room2 === roomInUrl()) return;
-    const address = new URL(location.href);
-    address.searchParams.set("room", room2);
-    history.pushState(null, "", address);
-    enter2(room2);
-  };
-  at("room").addEventListener("click", () => {
-    name.value = "";
-    const rooms = [.../* @__PURE__ */ new Set([...visited(), DEFAULT_ROOM, ...suggested])];
-    at("visited").replaceChildren(
-      ...rooms.map((room2) => {
-        const choice = button(`#${room2}`, () => go(room2));
-        if (room2 === roomInUrl()) choice.setAttribute("aria-current", "true");
-        return make("li", "", choice);
-      })
-    );
-    dialog.showModal();
-  });
-  at("room-form").addEventListener("submit", (event) => {
-    event.preventDefault();
-    const room2 = name.value.trim().replace(/^#/, "").replace(/\s+/g, "-").normalize("NFC");
-    if (room2) go(room2);
-  });
-  dialog.addEventListener("click", (event) => {
-    if (event.target === dialog) dialog.close();
-  });
-  addEventListener("popstate", () => enter2(roomInUrl()));
-}
-
-// sample.ts
-var deliverRate = 50;
-var LINGER = 5e3;
-var timer;
-function showSample(room2) {
-  const note = at("sample");
-  let leftOut = 0;
-  const hide = () => {
-    leftOut = 0;
-    note.hidden = true;
-  };
-  hide();
-  room2.on("gap", ({ reason, first: first2, last = first2 }) => {
-    if (reason !== "merged") return;
-    leftOut += last - first2 + 1;
-    note.textContent = `This room is too fast to read. Showing ${deliverRate} messages a second; ${leftOut.toLocaleString("en")} left out.`;
-    note.hidden = false;
-    clearTimeout(timer);
-    timer = setTimeout(hide, LINGER);
-  });
 }
 
 // sanctions.ts
@@ -985,31 +1037,6 @@ function stage() {
   return createFlyingLayer(at("flying"), { top: () => at("bar").offsetHeight + 10 });
 }
 
-// video.ts
-import { attachCanvas, openTrack } from "/sdk/barrage.js";
-var SAMPLE_ROOM = "video:sample";
-var isTrack = (room2) => room2.startsWith("video:");
-var video = at("video");
-var position = () => video.currentTime * 1e3;
-function seek(to) {
-  video.currentTime = to / 1e3;
-}
-function play(room2, client2) {
-  const track = openTrack(room2, { url: "/", client: client2, token, roomOptions: { deliverRate } });
-  track.on("error", (error) => notice(`The comments cannot be loaded: ${error.message}`));
-  const detach = attachCanvas(track, at("flying"), video, { top: () => at("bar").offsetHeight + 10 });
-  video.autoplay = !matchMedia("(prefers-reduced-motion: reduce)").matches;
-  video.src = "sample.webm";
-  at("stage").classList.add("recorded");
-  notice("Send a comment. It stays at its position in the video.");
-  return () => {
-    detach();
-    track.close();
-    video.pause();
-    at("stage").classList.remove("recorded");
-  };
-}
-
 // main.ts
 var OWN_WINDOW = 12e3;
 var flying = stage();
@@ -1044,6 +1071,7 @@ function launch(message) {
   const name = message.name || message.sender;
   flying.add({
     seq: message.seq,
+    time: message.time,
     name,
     text: message.text,
     color: `hsl(${hueOf(message.sender)} 95% 78%)`,
@@ -1180,10 +1208,7 @@ async function showHome(name) {
   at("home").hidden = !home;
 }
 async function regions() {
-  const answer = await request("/dev/info");
-  const info = await answer.json();
-  const { region, regions: all } = info;
-  if (info.demo) showDemo(client);
+  const { region, regions: all = [] } = info;
   if (all.length < 2) return;
   for (const { name, url } of all) {
     const link = make("a", "", name);
@@ -1201,4 +1226,5 @@ client.on("state", connection);
 suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());
+if (info.demo) showDemo(client, say);
 regions().catch(ignore);

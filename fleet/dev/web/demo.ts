@@ -1,6 +1,9 @@
 // The demo's board: where the sample viewers are, and a button that takes a region down.
 import type { createClient } from "/sdk/barrage.js";
 import { at, button, make, notice } from "./page.js";
+import { roomInUrl } from "./rooms.js";
+import { deliverRate } from "./sample.js";
+import { SAMPLE_ROOM } from "./video.js";
 import { request } from "./visitor.js";
 
 const POLL_EVERY = 500; // ms
@@ -13,7 +16,11 @@ interface Region {
 }
 
 interface Board {
+  /** The room of the sample chat. */
   clock: string;
+  /** Texts that the filter matches in that room. */
+  words?: string[];
+  console: string;
   regions: Region[];
   drill: { region: string; running: boolean; passed: boolean; result: string };
 }
@@ -65,22 +72,46 @@ function describe({ regions, drill }: Board, wasDown: boolean): string {
   if (down) return `Drill: ${down.name} is off the network. Its viewers notice the silence and move. Keep chatting!`;
   if (drill.running && wasDown) return `${drill.region} is back, and new viewers join it. Checking every test message …`;
   if (drill.running) return `Starting test clients. ${drill.region} goes down in a few seconds …`;
-  if (drill.region) return `The drill of ${drill.region} ${drill.passed ? "passed." : "did not pass:"} ${drill.result}`;
-  return "Each dot is a sample viewer with a real connection. Take a region down, and watch them move.";
+  if (drill.region) return `The drill of ${drill.region} ${drill.passed ? "passed." : "did not pass."} ${drill.result}`;
+  return "Each dot is a sample viewer: a real client with scripted lines.";
 }
 
-export async function showDemo(client: ReturnType<typeof createClient>): Promise<never> {
+/** Offers the sample words in the room where they apply. */
+function showWords({ clock: room, words = [] }: Board, say: (text: string) => void): void {
+  const row = at("demo-words");
+  row.hidden = words.length === 0 || roomInUrl() !== room;
+  if (!row.querySelector("button")) row.append(...words.map((word) => button(word, () => say(`I like ${word}`))));
+}
+
+function showStatus(board: Board, wasDown: boolean): void {
+  const { regions, drill } = board;
+  const hasResult = drill.result !== "" && regions.every((region) => region.down_ms === 0);
+
+  const status = at("demo-status");
+  status.classList.toggle("result", hasResult);
+  status.classList.toggle("failed", hasResult && !drill.passed);
+  setText(status, describe(board, wasDown));
+}
+
+export async function showDemo(client: ReturnType<typeof createClient>, say: (text: string) => void): Promise<never> {
   let cards: ReturnType<typeof addCard>[] | undefined;
   let wasDown = false;
 
   async function refresh() {
     const board = (await (await request("/dev/demo")).json()) as Board;
-    if (!cards) client.room(board.clock); // in a busy room, this page also notices a silent edge within seconds
-    cards ??= board.regions.map(addCard);
+    if (!cards) {
+      // As a member of a busy room, the page notices a silent edge within seconds, whichever room it shows.
+      client.room(board.clock, { deliverRate });
+      cards = board.regions.map(addCard);
+      at<HTMLAnchorElement>("demo-video").href = `?${new URLSearchParams({ room: SAMPLE_ROOM })}`;
+      at<HTMLAnchorElement>("demo-console").href = board.console;
+    }
+
     const down = board.regions.some((r) => r.down_ms > 0);
     wasDown = board.drill.running && (wasDown || down);
     for (const [i, region] of board.regions.entries()) cards[i]?.(region, down || board.drill.running, client.state.region);
-    setText(at("demo-status"), describe(board, wasDown));
+    showStatus(board, wasDown);
+    showWords(board, say);
     at("demo").hidden = false;
   }
 

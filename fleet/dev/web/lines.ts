@@ -33,6 +33,13 @@ export class Lines {
       this.list.scrollTop = this.list.scrollHeight;
       this.list.focus({ preventScroll: true });
     });
+
+    // On a phone, the keyboard and the demo's board shrink the list. Its end must stay in view, or it would stop scrolling.
+    let previousHeight = 0;
+    new ResizeObserver(() => {
+      this.list.scrollTop += Math.max(0, previousHeight - this.list.clientHeight);
+      previousHeight = this.list.clientHeight;
+    }).observe(this.list);
   }
 
   /** Starts anew: in another room, or because the room's list was replaced. */

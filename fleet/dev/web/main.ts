@@ -3,6 +3,7 @@
 import { type Ack, type ConnectionState, createClient, type Message, type Room, type RoomState } from "/sdk/barrage.js";
 import { showDemo } from "./demo.js";
 import { Desk } from "./desk.js";
+import { info } from "./info.js";
 import { Lines } from "./lines.js";
 import { at, button, hueOf, make, memory, notice } from "./page.js";
 import { showReactions } from "./reactions.js";
@@ -45,7 +46,7 @@ const measure = (began: number) => () => {
 // A sample may omit the visitor's own message, so launch it on its ack or its arrival, whichever comes first.
 const ownFlown = new Set<number>();
 
-function launch(message: Pick<Message, "seq" | "sender" | "name" | "text">): void {
+function launch(message: Pick<Message, "seq" | "sender" | "name" | "text" | "time">): void {
   if (!message.text || stopVideo) return;
   if (message.sender === visitor.user) {
     if (ownFlown.has(message.seq)) return;
@@ -55,6 +56,7 @@ function launch(message: Pick<Message, "seq" | "sender" | "name" | "text">): voi
   const name = message.name || message.sender;
   flying.add({
     seq: message.seq,
+    time: message.time,
     name,
     text: message.text,
     color: `hsl(${hueOf(message.sender)} 95% 78%)`,
@@ -209,10 +211,7 @@ async function showHome(name: string): Promise<void> {
 
 // Links to the other simulated regions.
 async function regions(): Promise<void> {
-  const answer = await request("/dev/info");
-  const info = (await answer.json()) as { region: string; regions: { name: string; url: string }[]; demo?: boolean };
-  const { region, regions: all } = info;
-  if (info.demo) showDemo(client);
+  const { region, regions: all = [] } = info;
   if (all.length < 2) return;
   for (const { name, url } of all) {
     const link = make("a", "", name);
@@ -231,4 +230,5 @@ client.on("state", connection);
 suggest([SAMPLE_ROOM]);
 roomDialog(enter);
 enter(roomInUrl());
+if (info.demo) showDemo(client, say);
 regions().catch(ignore); // the page works without them

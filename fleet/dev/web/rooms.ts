@@ -1,8 +1,10 @@
 // Room selection: from the URL, from the list of visited rooms, or typed in.
+import { info } from "./info.js";
 import { at, button, make, memory } from "./page.js";
 
 const KEPT = 8; // number of visited rooms in the list
-const DEFAULT_ROOM = "lobby";
+const LOBBY = "lobby";
+const DEFAULT_ROOM = info.room ?? LOBBY;
 
 export const roomInUrl = () => new URLSearchParams(location.search).get("room")?.normalize("NFC") || DEFAULT_ROOM;
 
@@ -41,7 +43,7 @@ export function roomDialog(enter: (room: string) => void): void {
   };
   at("room").addEventListener("click", () => {
     name.value = "";
-    const rooms = [...new Set([...visited(), DEFAULT_ROOM, ...suggested])];
+    const rooms = [...new Set([...visited(), DEFAULT_ROOM, LOBBY, ...suggested])];
     at("visited").replaceChildren(
       ...rooms.map((room) => {
         const choice = button(`#${room}`, () => go(room));

@@ -1,10 +1,11 @@
 // In a track, the stage plays a video, and comments appear at their positions.
 import { attachCanvas, type Client, openTrack } from "/sdk/barrage.js";
+import { info } from "./info.js";
 import { at, notice } from "./page.js";
 import { deliverRate } from "./sample.js";
 import { token } from "./visitor.js";
 
-export const SAMPLE_ROOM = "video:sample";
+export const SAMPLE_ROOM = info.video ?? "video:sample";
 
 /** The dev server's policy makes these rooms tracks. */
 export const isTrack = (room: string) => room.startsWith("video:");

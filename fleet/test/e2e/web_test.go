@@ -84,8 +84,7 @@ func TestPageDeliversAMessage(t *testing.T) {
 	script(t, node, "page.mjs", "http://"+startDev(t).pages[0]+"/")
 }
 
-// TestBrowser drives the page with Chromium, and the SDK over WebTransport. With BARRAGE_SCREENSHOT it also
-// saves a screenshot in that file.
+// TestBrowser drives the page with Chromium, and the SDK over WebTransport.
 func TestBrowser(t *testing.T) {
 	need.Tier(t, need.Slow)
 	node := browser(t)
@@ -97,11 +96,7 @@ func TestBrowser(t *testing.T) {
 		t.Fatalf("the greeting says nothing of WebTransport:\n%s", d.Output(t))
 	}
 	script(t, node, "webtransport.mjs", "http://"+d.pages[0]+"/", web[1], web[2])
-	args := []string{"browser.mjs", "http://" + d.pages[0] + "/"}
-	if picture := os.Getenv("BARRAGE_SCREENSHOT"); picture != "" {
-		args = append(args, picture)
-	}
-	script(t, node, args...)
+	script(t, node, "browser.mjs", "http://"+d.pages[0]+"/")
 }
 
 // TestPlayers shows a track in the real DPlayer, ArtPlayer and danmaku, and in the SDK's flying layer, with the code of

@@ -1,13 +1,13 @@
 // Drives a real browser over the page of "barrage dev": people meet in a room, throw
 // messages in, and one of them moderates. Everything is done as a visitor does it.
 //
-//   node browser.mjs http://127.0.0.1:8080/ [screenshot.png]
+//   node browser.mjs http://127.0.0.1:8080/
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { confine, launch, passed, step } from "./harness.mjs";
 
-const [url, screenshot] = process.argv.slice(2);
-assert.ok(url, "usage: node browser.mjs URL [screenshot.png]");
+const [url] = process.argv.slice(2);
+assert.ok(url, "usage: node browser.mjs URL");
 const room = `browser-${Date.now()}`;
 
 const browser = await launch("--disable-quic");
@@ -267,46 +267,6 @@ try {
     await context.close();
     other.close();
   });
-  if (screenshot) {
-    await step("a picture for the README", async () => {
-      const show = await open("Mira", { ...animated, viewport: { width: 1440, height: 810 } }, "lobby");
-      const crowd = await Promise.all(
-        ["Neon Fox", "Paper Heron", "Koi", "Jun", "Silver Otter", "Comet Lynx"].map((n) =>
-          open(n, { viewport: { width: 320, height: 480 } }, "lobby"),
-        ),
-      );
-      const words = [
-        "hello from Berlin",
-        "good evening everyone",
-        "the bass line!!",
-        "encore encore encore",
-        "watching from the night train",
-        "that guitar solo",
-        "wooow",
-        "first time here, this is beautiful",
-        "who is the drummer?",
-        "goosebumps",
-        "bravo!",
-        "turn it up!",
-        "+1",
-        "did you see that?",
-        "hello from Osaka",
-        "best seat in the house",
-        "the lights …",
-        "again, again!",
-        "what a voice",
-        "São Paulo is here",
-        "so good",
-      ];
-      for (const [i, text] of words.entries()) {
-        if (i === 16) await say(show, "thank you for tonight");
-        await say(crowd[(i * 5) % crowd.length], text);
-        await show.waitForTimeout(330);
-      }
-      await show.waitForTimeout(2500);
-      await show.screenshot({ path: screenshot });
-    });
-  }
   assert.deepEqual(complaints, [], "the browser complained");
   console.log(`${passed.length} passed, 0 failed`);
 } catch (error) {

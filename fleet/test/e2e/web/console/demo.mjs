@@ -3,7 +3,7 @@
 //   node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU
 import assert from "node:assert/strict";
 import { step } from "../harness.mjs";
-import { button, eventually, go, looksRight, MARKUP, open, panel, run, says } from "./kit.mjs";
+import { button, eventually, go, looksRight, MARKUP, open, PHONE, panel, run, says } from "./kit.mjs";
 
 const [url, token, eu] = process.argv.slice(2);
 assert.ok(eu, "usage: node console/demo.mjs CONSOLE_URL OPERATOR_TOKEN EU");
@@ -18,6 +18,15 @@ const takeDown = async (region) => (await fetch(`http://${eu}/dev/demo/outage?re
 
 await run(async () => {
   const chat = await open(`http://${eu}/`);
+
+  await step("the page opens on sample chat, and links to the console without a token", async () => {
+    await chat
+      .locator("#lines li.sent b", { hasText: /^Sample \d+$/ })
+      .first()
+      .waitFor();
+    await chat.waitForFunction(() => Number(document.getElementById("flying").dataset.flying) > 0);
+    assert.match(await chat.getByRole("link", { name: "Console" }).getAttribute("href"), /^http:\/\/127\.0\.0\.1:\d+$/);
+  });
 
   await step("one click starts a drill, and a second one is refused", async () => {
     assert.equal(await takeDown("mars"), 400);
@@ -73,6 +82,7 @@ await run(async () => {
       const region = admin.getByRole("article", { name });
       await says(region, "sample history");
       await says(region, /Could we lose this region\? (Yes|No)/); // busy edges have no room
+      await says(region, "would ask for 1 edge,");
       await region.locator("path.interval").waitFor();
     }
     await says(panel(admin, "Announced events"), "5,000");
@@ -87,8 +97,22 @@ await run(async () => {
     await says(drill, "; 0 guarantees violated");
     // On a starved machine, the drill may miss its objective. Both pages must then say so.
     await says(chat, (await drill.getAttribute("data-verdict")) === "passed" ? "The drill of eu passed" : "did not pass");
+    await says(chat, /Longest silence: [\d.]+ s\. Messages lost: 0 of [1-9]/);
     await chat.locator("[data-region=eu] .dots i").first().waitFor();
     await looksRight(admin, "drills");
+  });
+
+  await step("the sample word list masks a disguised word", async () => {
+    await button(chat, "br0cc0li").click();
+    await says(chat, "I like ********");
+  });
+
+  await step("the chat keeps scrolling when its list shrinks", async () => {
+    await chat.setViewportSize(PHONE);
+    await chat.waitForFunction(() => {
+      const list = document.getElementById("lines");
+      return list.scrollTop > 0 && list.scrollHeight - list.scrollTop - list.clientHeight < 1;
+    });
   });
 
   // The button's outage can end before starved clients notice it. This one outlasts their heartbeats, and the test.
@@ -109,6 +133,8 @@ await run(async () => {
       { polling: 250 },
     );
     await chat.locator("[data-region]:not(.down) .here:visible").waitFor();
+    const encore = chat.locator("#lines li.own.sent", { hasText: "encore!" });
+    await encore.locator("~ li", { hasText: "Sample" }).nth(1).waitFor(); // the sample chat goes on
     await chat.locator(`[data-region=${name}].down`).waitFor(); // otherwise the checks above prove nothing
     await looksRight(chat, "demo");
     await says(admin.getByRole("article", { name: "Drill 2" }), MARKUP);

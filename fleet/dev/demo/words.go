@@ -1,0 +1,46 @@
+package demo
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+
+	filtercmd "github.com/barrage-im/barrage/filter/cmd"
+	"github.com/barrage-im/barrage/filter/remote"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const wordList = "%list 1\n%language en\n%license CC0-1.0\n" +
+	"broccoli\taction=mask\n" +
+	"anchovy\taction=block\n"
+
+// addWords puts the sample word list in force, in the sample room only.
+func addWords(ctx context.Context, cfg Config) error {
+	if filterSet(cfg) != nil {
+		return nil
+	}
+
+	path := filepath.Join(cfg.Dir, "sample-words.txt")
+	if err := os.WriteFile(path, []byte(wordList), 0o600); err != nil {
+		return err
+	}
+	return filtercmd.Command().Run(ctx, []string{
+		"push", path, "--set", cfg.Samples.Room, "--rooms", cfg.Samples.Room, "--wait", "0s",
+		"--server", cfg.Regions[0].Core, "--tls", cfg.Operator,
+	}, io.Discard, io.Discard)
+}
+
+// wordsToTry returns texts that the sample list matches, unless the user has removed or replaced it.
+func wordsToTry(cfg Config) []string {
+	stages := filterSet(cfg).GetStages()
+	if len(stages) != 1 || stages[0].GetVersion() != 1 {
+		return nil
+	}
+	return []string{"broccoli", "br0cc0li", "anchovy"}
+}
+
+func filterSet(cfg Config) *rpc.FilterSet {
+	state, _ := cfg.Regions[0].State()
+	return remote.SetOf(state, cfg.Samples.Room)
+}
