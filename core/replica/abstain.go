@@ -3,21 +3,21 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/election"
 )
 
 // A replica whose log may have lost confirmed entries abstains: its vote could elect a leader that lacks them
 // (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018). That ends when a leader has
 // refilled the log.
 //
-// After a loss of power, a quorum may abstain. But whatever was committed is still in some voter's log, unless a
-// majority of disks is damaged. So a replica that has heard where the logs of all other voters end votes for the most
-// complete one. Voters without a leader say that in every request for a pre-vote.
+// After a loss of power, a quorum may abstain. So a replica that has heard where the logs of all other voters end votes
+// for the most complete one: see election.Group.MayElect. Voters without a leader say that in every request for a pre-vote.
 
 const abstainFile = "no-vote"
 
@@ -28,7 +28,7 @@ type abstention struct {
 	upTo atomic.Uint64 // an earlier incarnation of this replica may have had the entries up to this index
 
 	heard sync.Mutex // guards the field below
-	ends  map[string]raftlog.EntryID
+	ends  map[string]election.LogEnd
 }
 
 // Abstains returns the reason why this replica gives no vote, or "".
@@ -73,24 +73,22 @@ func (s *Shard) endAbstention() {
 }
 
 // mayElect reports whether this replica may help to elect a candidate, which may be itself.
-func (s *Shard) mayElect(candidate []byte, end raftlog.EntryID) bool {
+func (s *Shard) mayElect(candidate []byte, end election.LogEnd) bool {
 	a := &s.abstention
 	if !a.isSet() {
 		return true
 	}
+
 	a.heard.Lock()
 	defer a.heard.Unlock()
-	peers := s.Peers()
-	complete := len(peers) > 0
-	for _, p := range peers {
-		if p.ID == string(candidate) {
-			a.ends[p.ID] = end
-		}
-		if other, heard := a.ends[p.ID]; p.Voter && p.ID != s.node.cfg.Node && (!heard || end.Before(other)) {
-			complete = false
-		}
+
+	// Only members are recorded, which bounds the map.
+	group := s.group(s.Term())
+	if slices.ContainsFunc(group.Members, hasID(string(candidate))) {
+		a.ends[string(candidate)] = end
 	}
-	return complete
+
+	return group.MayElect(end, a.ends)
 }
 
 // reachesEnd reports whether a request goes up to the end of the leader's log. Raft fills a request if there are more
@@ -118,12 +116,12 @@ func (s *Shard) watchRefill(to chan<- raft.RPCResponse) chan<- raft.RPCResponse 
 // RequestPreVote is sent even by a replica that abstains, because it tells the others where its log ends.
 func (t shardTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	err := t.Transport.RequestPreVote(id, target, args, resp)
-	resp.Granted = resp.Granted && t.shard.mayElect(args.ID, raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex})
+	resp.Granted = resp.Granted && t.shard.mayElect(args.ID, election.LogEnd{Term: args.LastLogTerm, Index: args.LastLogIndex})
 	return err
 }
 
 func (t shardTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if !t.shard.mayElect(args.ID, raftlog.EntryID{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
+	if !t.shard.mayElect(args.ID, election.LogEnd{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errAbstains
 	}
 	return t.Transport.RequestVote(id, target, args, resp)

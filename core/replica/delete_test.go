@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/election"
 )
 
 func TestReplicaIsDeletedAndComesBack(t *testing.T) {
@@ -46,7 +46,7 @@ func TestReplicaIsDeletedAndComesBack(t *testing.T) {
 	if s.AppliedIndex() != 0 || len(s.Peers()) != 0 || s.raft.CurrentTerm() < term {
 		t.Fatalf("it came back at %d in term %d with members %v; want it empty, in term %d", s.AppliedIndex(), s.raft.CurrentTerm(), s.Peers(), term)
 	}
-	if s.mayElect([]byte("stale"), raftlog.EntryID{Term: term + 1, Index: 1}) {
+	if s.mayElect([]byte("stale"), election.LogEnd{Term: term + 1, Index: 1}) {
 		t.Error("the empty replica would vote for a peer that has missed its removal")
 	}
 	c.addPeer(c.leader(1), self)

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/barrage-im/barrage/core/replica/raftlog"
+	"github.com/barrage-im/barrage/core/replica/election"
 )
 
 // The node may run on a copy of its directory from before it got the shard.
@@ -17,7 +17,7 @@ func TestEmptyReplicaDoesNotVote(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.mayElect([]byte("b"), raftlog.EntryID{Term: 2, Index: minStart}) {
+	if s.mayElect([]byte("b"), election.LogEnd{Term: 2, Index: minStart}) {
 		t.Error("a replica without a log would vote")
 	}
 }

@@ -7,8 +7,37 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/barrage-im/barrage/core/replica/raftnet"
+	"github.com/barrage-im/barrage/core/replica/election"
 )
+
+// group gathers what this replica knows about its members in a term, for the decisions of package election.
+func (s *Shard) group(term uint64) election.Group {
+	group := election.Group{Shard: s.id, Self: s.node.cfg.Node}
+	for _, p := range s.Peers() {
+		group.Members = append(group.Members, s.member(term, p))
+	}
+	return group
+}
+
+func (s *Shard) member(term uint64, p Peer) election.Member {
+	follower := s.followers.Get(term, p.ID)
+	return election.Member{
+		ID:          p.ID,
+		Address:     p.Address,
+		Voter:       p.Voter,
+		Connected:   s.trans.Responds(p.Address),
+		Unreachable: follower.Unreachable,
+		Unfit:       follower.Unfit,
+		Match:       follower.Match,
+		Confirmed:   follower.Confirmed,
+	}
+}
+
+func peerOf(m election.Member) Peer { return Peer{ID: m.ID, Address: m.Address, Voter: m.Voter} }
+
+func hasID(id string) func(election.Member) bool {
+	return func(m election.Member) bool { return m.ID == id }
+}
 
 // awaitFollowers waits until done returns true. It returns ErrNotLeader when this node no longer leads in the term.
 func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() bool) error {
@@ -33,16 +62,15 @@ func (s *Shard) awaitFollowers(ctx context.Context, term uint64, done func() boo
 
 // awaitCaughtUp returns a member that wanted accepts, that responds now, and that has all entries that were committed
 // before the call. If there is none soon, it returns ErrNotCaughtUp.
-func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(Peer, raftnet.Follower) bool) (found Peer, err error) {
+func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(election.Member) bool) (found Peer, err error) {
 	term, committed, began := s.raft.CurrentTerm(), s.raft.CommitIndex(), time.Now()
 	soon, cancel := context.WithTimeout(ctx, 2*s.node.unit())
 	defer cancel()
 	defer s.trans.HurryHeartbeats()()
 	err = s.awaitFollowers(soon, term, func() bool {
-		return slices.ContainsFunc(s.Peers(), func(p Peer) bool {
-			f := s.followers.Get(term, p.ID)
-			found = p
-			return wanted(p, f) && f.Match >= committed && f.Confirmed.After(began)
+		return slices.ContainsFunc(s.group(term).Members, func(m election.Member) bool {
+			found = peerOf(m)
+			return wanted(m) && m.CaughtUp(committed, began)
 		})
 	})
 	if err != nil && soon.Err() != nil && ctx.Err() == nil {
@@ -53,19 +81,7 @@ func (s *Shard) awaitCaughtUp(ctx context.Context, wanted func(Peer, raftnet.Fol
 
 // awaitQuorum waits until a quorum of the voters has accepted a request that was sent after a time.
 func (s *Shard) awaitQuorum(ctx context.Context, term uint64, since time.Time) error {
-	return s.awaitFollowers(ctx, term, func() bool {
-		voters, confirmed := 0, 0
-		for _, p := range s.Peers() {
-			if !p.Voter {
-				continue
-			}
-			voters++
-			if p.ID == s.node.cfg.Node || !s.followers.Get(term, p.ID).Confirmed.Before(since) {
-				confirmed++
-			}
-		}
-		return confirmed > voters/2
-	})
+	return s.awaitFollowers(ctx, term, func() bool { return s.group(term).ConfirmedSince(since) })
 }
 
 // awaitReturn waits until a follower responds to heartbeats, or is no longer a member.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/barrage-im/barrage/core/replica/election"
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 )
 
@@ -22,12 +23,12 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 		}
 		switch req := call.Command.(type) {
 		case *raft.RequestPreVoteRequest:
-			if !s.mayElect(req.ID, raftlog.EntryID{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
+			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
 				call.Respond(&raft.RequestPreVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
 		case *raft.RequestVoteRequest:
-			if !s.mayElect(req.ID, raftlog.EntryID{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
+			if !s.mayElect(req.ID, election.LogEnd{Term: req.LastLogTerm, Index: req.LastLogIndex}) {
 				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}

@@ -197,7 +197,7 @@ func (s *Shard) checkStuck(ctx context.Context) {
 		return
 	}
 	timeout := 2 * s.node.cfg.Heartbeat
-	if !s.quorumWithoutSelf() {
+	if !s.group(s.Term()).QuorumWithoutSelf() {
 		timeout = stuckAlone
 	}
 	if d := time.Since(steady.Time(since)); d > timeout {
@@ -205,21 +205,6 @@ func (s *Shard) checkStuck(ctx context.Context) {
 		return
 	}
 	s.transferSeen(s.proposeEmpty(ctx))
-}
-
-// quorumWithoutSelf reports whether the voters that respond are a quorum even without this node.
-func (s *Shard) quorumWithoutSelf() bool {
-	voters, response := 0, 0
-	for _, p := range s.Peers() {
-		if !p.Voter {
-			continue
-		}
-		voters++
-		if p.ID != s.node.cfg.Node && s.trans.Responds(p.Address) {
-			response++
-		}
-	}
-	return response > voters/2
 }
 
 // proposeEmpty proposes an empty entry, to check whether Raft accepts entries.

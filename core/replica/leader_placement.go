@@ -60,19 +60,14 @@ func (s *Shard) transferToPreferred(ctx context.Context) bool {
 
 // successor returns the voter with the highest leader priority above this node's. The voter must respond and must
 // have all committed entries, so that it can lead at once.
-func (s *Shard) successor() (to Peer, ok bool) {
-	peers, best := s.Peers(), s.priority(s.node.cfg.Node)
-	for i := range peers {
-		p := peers[(i+int(s.id))%len(peers)] // start at a different peer for each shard, to spread the leaders
-		priority := s.priority(p.ID)
-		if !p.Voter || priority <= best || !s.trans.Responds(p.Address) || s.followers.Get(s.raft.CurrentTerm(), p.ID).Unfit {
-			continue
-		}
-		if has, err := s.sendCommitIndex(p.server()); has && err == nil {
-			to, best, ok = p, priority, true
+func (s *Shard) successor() (Peer, bool) {
+	for _, m := range s.group(s.Term()).Successors(s.priority) {
+		peer := peerOf(m)
+		if has, err := s.sendCommitIndex(peer.server()); has && err == nil {
+			return peer, true
 		}
 	}
-	return to, ok
+	return Peer{}, false
 }
 
 // priority returns the priority of a node as the leader of this shard.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/barrage-im/barrage/core/replica/election"
 	"github.com/barrage-im/barrage/core/replica/raftlog"
 	"github.com/barrage-im/barrage/core/replica/store"
 )
@@ -40,7 +41,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	if s.codec.Frame == nil {
 		return nil, fmt.Errorf("shard %d has no codec", id)
 	}
-	s.abstention.ends = map[string]raftlog.EntryID{}
+	s.abstention.ends = map[string]election.LogEnd{}
 	if err := errors.Join(s.abstention.open(filepath.Join(dir, abstainFile)), s.differs.open(filepath.Join(dir, differsFile))); err != nil {
 		return nil, err
 	}

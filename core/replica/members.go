@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/barrage-im/barrage/core/replica/raftnet"
 )
 
 func (p Peer) server() raft.Server {
@@ -60,7 +58,7 @@ func (s *Shard) AddPeer(ctx context.Context, p Peer) error {
 	if votes || !p.Voter {
 		return nil
 	}
-	if _, err := s.awaitCaughtUp(ctx, func(have Peer, _ raftnet.Follower) bool { return have.ID == p.ID }); err != nil {
+	if _, err := s.awaitCaughtUp(ctx, hasID(p.ID)); err != nil {
 		return err
 	}
 	return s.change(ctx, s.raft.AddVoter(id, address, 0, rpcTimeout))
@@ -126,13 +124,11 @@ func (s *Shard) Transfer(ctx context.Context, id string) error {
 
 // transferTarget returns the voter with an ID, or any one, if it can take over at once.
 func (s *Shard) transferTarget(ctx context.Context, id string) (Peer, error) {
-	named := func(p Peer) bool { return p.Voter && p.ID != s.node.cfg.Node && (id == "" || p.ID == id) }
-	if !slices.ContainsFunc(s.Peers(), named) {
+	target, exists := s.group(s.Term()).Target(id, s.NearlyFull())
+	if !exists {
 		return Peer{}, errors.New("the shard has no such voter")
 	}
-	// If all disks are nearly full, no voter is fit. A shutdown or a removal must still be able to hand over.
-	anyone := s.NearlyFull() && !s.hasFitVoter()
-	return s.awaitCaughtUp(ctx, func(p Peer, f raftnet.Follower) bool { return named(p) && (anyone || !f.Unfit) })
+	return s.awaitCaughtUp(ctx, target.Accepts)
 }
 
 // Barrier waits until all earlier entries are committed. Leader only.
@@ -140,14 +136,13 @@ func (s *Shard) Barrier(ctx context.Context) error { return s.change(ctx, s.raft
 
 // Responds reports whether a member has answered this leader's latest heartbeat. This node always has.
 func (s *Shard) Responds(id string) bool {
-	f := s.followers.Get(s.raft.CurrentTerm(), id)
-	return id == s.node.cfg.Node || !f.Unreachable && !f.Confirmed.IsZero()
+	return id == s.node.cfg.Node || s.member(s.Term(), Peer{ID: id}).AnswersHeartbeats()
 }
 
 // AwaitCaughtUp waits a moment for a member to respond with all committed entries, or returns ErrNotCaughtUp. Leader only.
 func (s *Shard) AwaitCaughtUp(ctx context.Context, id string) (err error) {
 	if id != s.node.cfg.Node {
-		_, err = s.awaitCaughtUp(ctx, func(p Peer, _ raftnet.Follower) bool { return p.ID == id })
+		_, err = s.awaitCaughtUp(ctx, hasID(id))
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func (s *Shard) behind(now time.Time) bool {
 func (s *Shard) reportProblem(now time.Time) {
 	lag, _ := s.lag.at(s.AppliedIndex(), now)
 	s.metrics.lag.Set(lag.Seconds())
-	s.checkAddress()
+	s.checkAddress(s.group(s.Term()))
 	problem := s.Problem()
 	if errors.Is(problem, ErrNoLeader) {
 		s.lag.lostLeader()

@@ -9,8 +9,8 @@
 //	store    the state of all shards, in one Pebble database
 //	raftnet  connections to peers, and what a leader knows of its followers
 //
-// This package has the rules that span them: proposing, applying, snapshots, splits, membership, and when a replica may
-// vote or lead.
+// This package has the rules that span them: proposing, applying, snapshots, splits and membership. Package election
+// decides when a replica may vote or lead.
 package replica
 
 import (

@@ -44,11 +44,6 @@ type progressRecord struct {
 // An EntryID identifies a log entry.
 type EntryID struct{ Term, Index uint64 }
 
-// Before reports whether a log that ends at e is less complete than another, by the rule of Raft's elections.
-func (e EntryID) Before(other EntryID) bool {
-	return e.Term < other.Term || e.Term == other.Term && e.Index < other.Index
-}
-
 // openProgress opens or creates the file. suspicion is the reason why the log may have lost entries that the file does not
 // know of, or "".
 func openProgress(path string) (_ *progress, suspicion string, err error) {

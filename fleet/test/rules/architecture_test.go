@@ -89,6 +89,9 @@ var light = map[string][]string{
 	"filter":             {"filter/alphabet", "filter/fold"},
 }
 
+// standalone are the packages of decisions that import nothing of ours, so that their tests need no cluster.
+var standalone = []string{"core/replica/election"}
+
 // allowedImporters are the only folders that import a large dependency, so that it can be replaced there.
 var allowedImporters = map[string][]string{
 	"filippo.io/age":                          {"core/backup/location", "core", "fleet/restore"}, // the last two only in tests
@@ -148,6 +151,9 @@ func TestPartsImportOnlyWhatIsBelowThem(t *testing.T) {
 		for _, path := range p.Imports {
 			if may, ok := light[p.folder()]; ok && ours(path) && !slices.Contains(may, folderOf(path)) {
 				t.Errorf("%s imports %s, so every application that uses it would too", p.folder(), folderOf(path))
+			}
+			if slices.Contains(standalone, p.folder()) && ours(path) {
+				t.Errorf("%s imports %s; it must get its facts as arguments", p.folder(), folderOf(path))
 			}
 			if folderOf(path) == coretest || folderOf(path) == acmetest {
 				t.Errorf("%s imports %s, which is only for tests", p.folder(), folderOf(path))

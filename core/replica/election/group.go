@@ -1,0 +1,70 @@
+// Package election makes the decisions about votes and leaders that Barrage adds to Raft: whom a replica with a doubtful
+// log may elect, what counts as a quorum, and when and to whom a leader hands over.
+//
+// All of it is pure. Package replica gathers the facts, and acts on the decisions.
+package election
+
+import "time"
+
+// A Group is a Raft group, as one of its replicas sees it at one moment.
+type Group struct {
+	Shard   uint32
+	Self    string   // the ID of the replica that decides
+	Members []Member // includes Self, unless it was removed or has not joined yet
+}
+
+// A Member is a voter or a learner. Only a leader knows the fields after Voter, and only about the other members.
+type Member struct {
+	ID      string
+	Address string
+	Voter   bool
+
+	Connected   bool      // its address has responded recently, to any request
+	Unreachable bool      // the latest heartbeat got no response
+	Unfit       bool      // it asks not to be made the leader
+	Match       uint64    // its log is the same as the leader's up to this index
+	Confirmed   time.Time // when the latest request was sent that it has accepted in this term
+}
+
+// AnswersHeartbeats reports whether the member has answered the leader's latest heartbeat.
+func (m Member) AnswersHeartbeats() bool {
+	return !m.Unreachable && !m.Confirmed.IsZero()
+}
+
+// CaughtUp reports whether the member has the entries up to committed, and has accepted a request sent after since.
+func (m Member) CaughtUp(committed uint64, since time.Time) bool {
+	return m.Match >= committed && m.Confirmed.After(since)
+}
+
+// ConfirmedSince reports whether a quorum has accepted Self as its leader at or after a time. If so, no other leader
+// can have committed anything before that time.
+func (g Group) ConfirmedSince(since time.Time) bool {
+	confirmed := g.voters(func(m Member) bool { return m.ID == g.Self || !m.Confirmed.Before(since) })
+	return g.isQuorum(len(confirmed))
+}
+
+// QuorumWithoutSelf reports whether the other voters could elect a leader if Self stopped.
+func (g Group) QuorumWithoutSelf() bool {
+	connected := g.otherVoters(func(m Member) bool { return m.Connected })
+	return g.isQuorum(len(connected))
+}
+
+func (g Group) isQuorum(votes int) bool { return votes > g.voterCount()/2 }
+
+func (g Group) voterCount() int { return len(g.voters(func(Member) bool { return true })) }
+
+// voters returns the voters that meet a condition.
+func (g Group) voters(meets func(Member) bool) []Member {
+	var found []Member
+	for _, m := range g.Members {
+		if m.Voter && meets(m) {
+			found = append(found, m)
+		}
+	}
+	return found
+}
+
+// otherVoters is voters without Self.
+func (g Group) otherVoters(meets func(Member) bool) []Member {
+	return g.voters(func(m Member) bool { return m.ID != g.Self && meets(m) })
+}
