@@ -3,12 +3,14 @@ package core_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -232,10 +234,7 @@ func (c *cluster) certificate(role pki.Role) string {
 // setPolicy sets the first policy of the cluster.
 func (c *cluster) setPolicy(p *rpc.Policy) {
 	c.t.Helper()
-	res, err := c.operator(c.nodes[0]).SetPolicies(c.t.Context(), &rpc.PutPolicies{Policies: []*rpc.Policy{p}})
-	if err != nil || res.GetCode() != 0 {
-		c.t.Fatalf("set the policy: %v, %v", res, err)
-	}
+	c.replacePolicies(0, p)
 }
 
 // leads waits until a node leads the shard and can respond as its leader.
@@ -251,17 +250,51 @@ func (c *cluster) leads(shard uint32) *node {
 	return c.nodes[i]
 }
 
+// roles returns the leader of a shard and another running node, as of one moment.
+func (c *cluster) roles(shard uint32) (leader, follower *node) {
+	c.t.Helper()
+	leader = c.leads(shard)
+	i := slices.IndexFunc(c.nodes, func(n *node) bool { return n != leader && n.Core != nil })
+	if i < 0 {
+		c.t.Fatal("no follower")
+	}
+	return leader, c.nodes[i]
+}
+
 // follows returns a running node that does not lead the shard.
 func (c *cluster) follows(shard uint32) *node {
 	c.t.Helper()
-	leader := c.leads(shard)
-	for _, n := range c.nodes {
-		if n != leader && n.Core != nil {
-			return n
+	_, follower := c.roles(shard)
+	return follower
+}
+
+// change makes an operator's change on the leader of control. If an election leaves the outcome unknown, the next
+// leader's state decides whether it is sent again. Every other refusal fails the test.
+func (c *cluster) change(what string, send func(rpc.OperatorClient) (*rpc.ControlResult, error), applied func(*rpc.ControlState) bool) {
+	c.t.Helper()
+	await.Success(c.t, what, func() error {
+		res, err := send(c.asOperator())
+
+		outcomeUnknown := strings.Contains(res.GetMessage(), replica.ErrUnknown.Error())
+		if !outcomeUnknown {
+			c.must(res, err)
+			return nil
 		}
+
+		if applied(c.newest()) {
+			return nil
+		}
+		return errors.New(res.GetMessage())
+	})
+}
+
+// replacePolicies replaces the given version of the policies.
+func (c *cluster) replacePolicies(version uint64, policies ...*rpc.Policy) {
+	c.t.Helper()
+	send := func(op rpc.OperatorClient) (*rpc.ControlResult, error) {
+		return op.SetPolicies(c.t.Context(), &rpc.PutPolicies{Expect: version, Policies: policies})
 	}
-	c.t.Fatal("no follower")
-	return nil
+	c.change("set the policies", send, func(state *rpc.ControlState) bool { return state.GetPolicies().GetVersion() > version })
 }
 
 // counted returns the value of a counter for a reason.

@@ -80,7 +80,7 @@ func TestPublishThroughAFollowerSurvivesTheLeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
-	leader, follower := c.leads(1), c.follows(1)
+	leader, follower := c.roles(1)
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 	f := c.feed(follower, 7)

@@ -157,7 +157,7 @@ func TestEventsSurviveLeaderLoss(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.setWebhook(&rpc.Webhook{Name: "app", Url: "https://example.com", Events: rpc.EventTypes()})
-	leader, follower := c.leads(1), c.follows(1)
+	leader, follower := c.roles(1)
 	e := c.attach(follower, 7, 1)
 	rooms := []string{roomOf(t, e.welcome.GetState(), 1, "lobby"), roomOf(t, e.welcome.GetState(), 1, "stage"), roomOf(t, e.welcome.GetState(), 1, "bar")}
 

@@ -253,8 +253,8 @@ func TestCommandsOfBarrageCore(t *testing.T) {
 	t.Parallel()
 	c := startSteadyCluster(t, 2)
 	run := func(args ...string) string { return c.command(c.nodes[0], args...) }
-	leader := c.leads(2)
-	to := c.follows(2).Node()
+	leader, follower := c.roles(2)
+	to := follower.Node()
 	if out := run("transfer", "2", to); !strings.Contains(out, "transferred the leadership") {
 		t.Fatal(out)
 	}

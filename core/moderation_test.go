@@ -63,7 +63,7 @@ func TestModerationHoldsAfterTheLeaderIsLost(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
-	leader, follower := c.leads(1), c.follows(1)
+	leader, follower := c.roles(1)
 	e := c.attach(follower, 7, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
 
@@ -250,7 +250,7 @@ func TestOperatorsModerationWaitsForLeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startCluster(t, 3)
-	leader, follower := c.leads(1), c.follows(1)
+	leader, follower := c.roles(1)
 	room := roomOf(t, c.attach(follower, 7, 1).welcome.GetState(), 1, "lobby")
 	m := &rpc.Moderate{Room: room, Actor: "op", Rank: 3, Action: "mute", User: "ann"}
 	res, err := rpc.NewPeerClient(c.dial(follower, pki.Core, "n9")).ModerateRoom(t.Context(), m)

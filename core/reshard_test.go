@@ -51,7 +51,11 @@ func (c *cluster) asOperator() rpc.OperatorClient { return c.operator(c.leads(sh
 func (c *cluster) place(change *rpc.ChangePlacement, patterns ...string) {
 	c.t.Helper()
 	change.Create = true
-	c.must(c.asOperator().SetPlacement(c.t.Context(), change))
+	send := func(op rpc.OperatorClient) (*rpc.ControlResult, error) {
+		return op.SetPlacement(c.t.Context(), change)
+	}
+	c.change("set the placement", send, func(*rpc.ControlState) bool { return false }) // it sets values, so it can be repeated
+
 	if len(patterns) == 0 {
 		return
 	}
@@ -60,12 +64,20 @@ func (c *cluster) place(change *rpc.ChangePlacement, patterns ...string) {
 	for _, pattern := range patterns {
 		policies = append(policies, &rpc.Policy{Pattern: pattern, Placement: change.GetName()})
 	}
-	c.must(c.asOperator().SetPolicies(c.t.Context(), &rpc.PutPolicies{Expect: table.GetVersion(), Policies: append(policies, table.GetPolicies()...)}))
+	c.replacePolicies(table.GetVersion(), append(policies, table.GetPolicies()...)...)
 }
 
 func (c *cluster) split(shard uint32) {
 	c.t.Helper()
-	c.must(c.asOperator().RequestSplit(c.t.Context(), &rpc.SplitShard{Shard: shard}))
+	reshardBefore := rpc.NewestReshard(c.newest())
+	isNewSplit := func(reshard *rpc.Cut) bool { return reshard.GetId() > reshardBefore && reshard.GetFrom() == shard }
+
+	send := func(op rpc.OperatorClient) (*rpc.ControlResult, error) {
+		return op.RequestSplit(c.t.Context(), &rpc.SplitShard{Shard: shard})
+	}
+	c.change("request the split", send, func(state *rpc.ControlState) bool {
+		return slices.Contains(state.GetLayout().GetSplits(), shard) || slices.ContainsFunc(state.GetRoutes().GetCuts(), isNewSplit)
+	})
 }
 
 // steps returns what remains to be done for all placements.

@@ -49,7 +49,7 @@ func TestTracedMessageIsFollowedThroughCluster(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := startSteadyCluster(t, 3)
-	leader, follower := c.leads(1), c.follows(1)
+	leader, follower := c.roles(1)
 	c.awaitLevel(rpc.Level)
 	e := c.attach(follower, 7, 1) // so that the proposal is relayed
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")

@@ -21,7 +21,7 @@ func TestLogStartsAtRandomIndex(t *testing.T) {
 		}
 		starts[first] = true
 		b := c.must(c.open("b", "", nil))
-		c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address, Voter: true})
+		c.addPeer(Peer{ID: "b", Address: b.cfg.Address, Voter: true})
 		c.put(1, "y")
 		c.equal(1)
 		c.stop("a")

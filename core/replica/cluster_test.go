@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/barrage-im/barrage/core/machine"
@@ -35,6 +36,8 @@ type tally struct {
 	due   int64
 	calls atomic.Int64 // calls of Apply since the start
 }
+
+var errPoison = errors.New("poison")
 
 type tallied struct {
 	first uint64 // count before the entry
@@ -57,7 +60,7 @@ func (t *tally) Load(r machine.Reader) error {
 func (t *tally) Apply(index uint64, payload []byte, b machine.Batch) (any, error) {
 	t.calls.Add(1)
 	if len(payload) < 8 {
-		return nil, errors.New("poison")
+		return nil, errPoison
 	}
 	out := tallied{first: t.count}
 	for rest := payload[8:]; len(rest) >= 4; {
@@ -78,10 +81,16 @@ func (t *tally) Apply(index uint64, payload []byte, b machine.Batch) (any, error
 	return out, nil
 }
 
-func (t *tally) Time() int64 { return t.time }
-func (t *tally) Due() int64  { return t.due }
+func (t *tally) Time() int64      { return t.time }
+func (t *tally) sections() uint64 { return t.count }
+func (t *tally) Due() int64       { return t.due }
 
-func tallyTime(payload []byte) int64 { return int64(binary.BigEndian.Uint64(payload)) }
+func tallyTime(payload []byte) int64 {
+	if len(payload) < 8 {
+		return 0
+	}
+	return int64(binary.BigEndian.Uint64(payload))
+}
 
 func tallyFrame(dst []byte, timeMS int64, sections []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(dst, uint64(timeMS)), sections...)
@@ -377,13 +386,18 @@ func one(t testing.TB, tune func(*Config)) (*cluster, *member) {
 
 var eventually = await.True
 
-// leader waits for a node that leads the shard and knows it.
+// leader waits for a node that leads the shard and knows it. On a busy machine that can change at any time, so changes
+// should go through onLeader.
 func (c *cluster) leader(shard uint32) *member {
 	c.t.Helper()
 	var found *member
-	eventually(c.t, "a leader", func() bool {
+	eventually(c.t, fmt.Sprint("a leader of shard ", shard), func() bool {
 		for id, m := range c.nodes {
-			if !c.isPartitioned(id) && m.Shard(shard).Verify(c.t.Context()) == nil {
+			s := m.Shard(shard)
+			if s == nil || c.isPartitioned(id) || m.fatalErr() != nil {
+				continue
+			}
+			if s.Verify(c.t.Context()) == nil {
 				found = m
 				return true
 			}
@@ -393,14 +407,38 @@ func (c *cluster) leader(shard uint32) *member {
 	return found
 }
 
-func (c *cluster) followers(shard uint32) (out []*member) {
-	leader := c.leader(shard)
+// roles returns the leader and all other nodes, as of one moment.
+func (c *cluster) roles(shard uint32) (leader *member, followers []*member) {
+	c.t.Helper()
+	leader = c.leader(shard)
 	for _, m := range c.nodes {
 		if m != leader {
-			out = append(out, m)
+			followers = append(followers, m)
 		}
 	}
-	return out
+	return leader, followers
+}
+
+func (c *cluster) followers(shard uint32) []*member {
+	c.t.Helper()
+	_, followers := c.roles(shard)
+	return followers
+}
+
+// onLeader makes a change on the current leader. It repeats the change if the leadership has moved, or if a member has
+// yet to catch up. Every other error fails the test. After raft.ErrLeadershipLost the change may have been made, so it
+// must be safe to repeat.
+func (c *cluster) onLeader(shard uint32, what string, change func(leader *member) error) {
+	c.t.Helper()
+	await.Success(c.t, what, func() error {
+		err := change(c.leader(shard))
+
+		moved := errors.Is(err, ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost)
+		if err != nil && !moved && !errors.Is(err, ErrNotCaughtUp) {
+			c.t.Fatalf("%s: %v", what, err)
+		}
+		return err
+	})
 }
 
 type response struct {
@@ -416,12 +454,37 @@ func submit(m *member, shard uint32, body string) response {
 	return <-got
 }
 
-// put commits a section on the current leader, and retries.
+// put commits a section exactly once, even if the leader changes meanwhile.
 func (c *cluster) put(shard uint32, body string) {
 	c.t.Helper()
-	eventually(c.t, "commit "+body, func() bool {
-		return submit(c.leader(shard), shard, body).err == nil
+	c.onLeader(shard, fmt.Sprintf("commit %.40q", body), func(leader *member) error {
+		countBefore := count(leader, shard)
+		err := submit(leader, shard, body).err
+
+		// The next leader has either applied the entry or dropped it for good.
+		if errors.Is(err, raft.ErrLeadershipLost) && c.appliedAfter(shard, countBefore, body) {
+			return nil
+		}
+		return err
 	})
+}
+
+// appliedAfter reports whether body is among the sections that follow the first skip ones.
+func (c *cluster) appliedAfter(shard uint32, skip uint64, body string) (found bool) {
+	c.t.Helper()
+	c.onLeader(shard, "apply all earlier entries", func(leader *member) error {
+		if err := leader.Shard(shard).Barrier(c.t.Context()); err != nil {
+			return err
+		}
+
+		state, closer := leader.Shard(shard).Reader()
+		defer closer.Close()
+		return state.Scan(binary.BigEndian.AppendUint64([]byte("s/"), skip+1), []byte("s0"), false, func(_, section []byte) bool {
+			found = string(section) == body
+			return !found
+		})
+	})
+	return found
 }
 
 // snapshot truncates the log of shard 1 on m.
@@ -433,15 +496,15 @@ func (c *cluster) snapshot(m *member) {
 }
 
 // addPeer adds a member to shard 1, or changes it.
-func (c *cluster) addPeer(leader *member, p Peer) {
+func (c *cluster) addPeer(p Peer) {
 	c.t.Helper()
-	eventually(c.t, p.ID+" to be a member", func() bool {
-		err := leader.Shard(1).AddPeer(c.t.Context(), p)
-		if err != nil && !errors.Is(err, ErrNotCaughtUp) {
-			c.t.Fatal(err)
-		}
-		return err == nil
-	})
+	c.onLeader(1, "add "+p.ID, func(leader *member) error { return leader.Shard(1).AddPeer(c.t.Context(), p) })
+}
+
+// removePeer removes a member from shard 1.
+func (c *cluster) removePeer(id string) {
+	c.t.Helper()
+	c.onLeader(1, "remove "+id, func(leader *member) error { return leader.Shard(1).RemovePeer(c.t.Context(), id) })
 }
 
 // equal waits until all nodes have the same machine and the same store.
@@ -478,7 +541,7 @@ func dump(m *member, shard uint32) []byte {
 }
 
 func count(m *member, shard uint32) (n uint64) {
-	m.Shard(shard).View(func(mm machine.Machine, _ machine.Reader) { n = mm.(*tally).count })
+	m.Shard(shard).View(func(mm machine.Machine, _ machine.Reader) { n = mm.(interface{ sections() uint64 }).sections() })
 	return n
 }
 
@@ -494,4 +557,32 @@ func setKey(m *member, shard uint32, key, value []byte) error {
 	b := m.store.NewBatch()
 	b.Writer(store.Space{Shard: shard}).Set(key, value)
 	return b.Commit()
+}
+
+// The leader is cut off while the followers store its entry. They commit it, but the leader cannot know that.
+func TestPutCommitsOnceAcrossAnElection(t *testing.T) {
+	t.Parallel()
+	var onWrite atomic.Pointer[func(node string)]
+	c := three(t, func(cfg *Config) {
+		cfg.hooks.store = func() error {
+			if hook := onWrite.Load(); hook != nil {
+				(*hook)(cfg.Node)
+			}
+			return nil
+		}
+	})
+	c.equal(1)
+	leader := c.leader(1).cfg.Node
+	cutOff := sync.OnceFunc(func() { c.setPartitioned(leader, true) })
+	onWrite.Store(new(func(node string) {
+		if node != leader {
+			cutOff()
+		}
+	}))
+
+	c.put(1, "only once")
+
+	if got := bytes.Count(dump(c.leader(1), 1), []byte("only once")); got != 1 {
+		t.Errorf("the section was applied %d times, want 1", got)
+	}
 }

@@ -96,7 +96,7 @@ func TestNodeThatMayHaveLostEntryGivesNoVote(t *testing.T) {
 			c := three(t, steadyLeader)
 			c.put(1, "early")
 			c.equal(1)
-			leader, followers := c.leader(1), c.followers(1)
+			leader, followers := c.roles(1)
 			amnesiac, offline := followers[0], followers[1]
 			c.stop(offline.cfg.Node)
 			older := filepath.Join(t.TempDir(), "older")

@@ -17,10 +17,11 @@ func TestReplicaIsDeletedAndComesBack(t *testing.T) {
 	c := three(t, nil)
 	c.put(1, "before")
 	c.equal(1)
-	leader, m := c.leader(1), c.followers(1)[0]
+	m := c.followers(1)[0]
 	old := m.Shard(1)
 	term, self := old.raft.CurrentTerm(), Peer{ID: m.cfg.Node, Address: m.cfg.Address, Voter: true}
-	if err := errors.Join(leader.Shard(1).RemovePeer(t.Context(), self.ID), m.DeleteShard(1)); err != nil {
+	c.removePeer(self.ID)
+	if err := m.DeleteShard(1); err != nil {
 		t.Fatal(err)
 	}
 	<-old.Done()
@@ -49,7 +50,7 @@ func TestReplicaIsDeletedAndComesBack(t *testing.T) {
 	if s.mayElect([]byte("stale"), election.LogEnd{Term: term + 1, Index: 1}) {
 		t.Error("the empty replica would vote for a peer that has missed its removal")
 	}
-	c.addPeer(c.leader(1), self)
+	c.addPeer(self)
 	c.put(1, "after")
 	c.equal(1)
 	eventually(t, "it to vote again", func() bool { return s.Abstains() == "" })
@@ -84,10 +85,10 @@ func TestReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
 	stale, back := followers[0], followers[1]
 	c.setPartitioned(stale.cfg.Node, true)
 	d := c.must(c.open("d", "", nil))
-	c.addPeer(c.leader(1), Peer{ID: "d", Address: d.cfg.Address})
-	c.addPeer(c.leader(1), Peer{ID: "d", Address: d.cfg.Address, Voter: true})
+	c.addPeer(Peer{ID: "d", Address: d.cfg.Address})
+	c.addPeer(Peer{ID: "d", Address: d.cfg.Address, Voter: true})
 	c.put(1, "acknowledged")
-	eventually(t, "the removal", func() bool { return c.leader(1).Shard(1).RemovePeer(t.Context(), back.cfg.Node) == nil })
+	c.removePeer(back.cfg.Node)
 	for id, m := range c.nodes {
 		c.setPartitioned(id, m != back)
 	}
@@ -106,7 +107,7 @@ func TestReplicaThatComesBackElectsNoStalePeer(t *testing.T) {
 	for id := range c.nodes {
 		c.setPartitioned(id, false)
 	}
-	c.addPeer(c.leader(1), Peer{ID: back.cfg.Node, Address: back.cfg.Address})
+	c.addPeer(Peer{ID: back.cfg.Node, Address: back.cfg.Address})
 	c.put(1, "after")
 	c.equal(1)
 }

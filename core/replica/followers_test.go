@@ -32,7 +32,7 @@ func TestNodeVotesOnlyAfterItHasCaughtUp(t *testing.T) {
 		t.Fatalf("the node that nobody reaches has taken the majority away: %v", got.err)
 	}
 	c.setPartitioned("b", false)
-	c.addPeer(a, peer)
+	c.addPeer(peer)
 	if !slices.Contains(a.Shard(1).Peers(), peer) {
 		t.Errorf("the members are %v", a.Shard(1).Peers())
 	}
@@ -42,7 +42,8 @@ func TestTransferToVoterThatDoesNotRespondIsRefused(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
-	leader, target := c.leader(1), c.followers(1)[0].cfg.Node
+	leader, followers := c.roles(1)
+	target := followers[0].cfg.Node
 	c.freeze(leader.cfg.Node, target, true)
 	defer c.freeze(leader.cfg.Node, target, false)
 	c.put(1, "the target lacks this")
@@ -55,9 +56,9 @@ func TestLearnersDoNotConfirmALeader(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
-	leader, voters := c.leader(1), c.followers(1)
+	leader, voters := c.roles(1)
 	learner := c.must(c.open("d", "", nil))
-	c.addPeer(leader, Peer{ID: "d", Address: learner.cfg.Address})
+	c.addPeer(Peer{ID: "d", Address: learner.cfg.Address})
 	c.equal(1)
 	if err := leader.Shard(1).Verify(t.Context()); err != nil {
 		t.Fatal(err)
@@ -75,7 +76,9 @@ func TestEntriesWaitForAFollowerThatIsAway(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
-	s, offline := c.leader(1).Shard(1), c.followers(1)[0]
+	leader, followers := c.roles(1)
+	s := leader.Shard(1)
+	offline := followers[0]
 	c.equal(1)
 	c.setPartitioned(offline.cfg.Node, true)
 	term := s.raft.CurrentTerm()
@@ -159,11 +162,11 @@ func TestFollowerCatchesUpFromLog(t *testing.T) {
 			var b *member
 			if k.isNew {
 				b = c.must(c.open("b", "", tune))
-				c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+				c.addPeer(Peer{ID: "b", Address: b.cfg.Address})
 				<-installing
 			} else {
 				b = c.must(c.open("b", "", nil))
-				c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+				c.addPeer(Peer{ID: "b", Address: b.cfg.Address})
 				c.put(1, "both have it")
 				c.equal(1)
 				eventually(t, "the leader to know that", func() bool {
@@ -197,7 +200,7 @@ func TestFollowerCatchesUpInSmallRequestsIfLargeOnesFail(t *testing.T) {
 	t.Parallel()
 	c, a := one(t, nil)
 	b := c.must(c.open("b", "", nil))
-	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+	c.addPeer(Peer{ID: "b", Address: b.cfg.Address})
 	c.equal(1)
 	c.stop("b")
 	for i := range 40 {
@@ -229,9 +232,9 @@ func TestLagIsTheAgeOfTheOldestMissingEntry(t *testing.T) {
 func TestFollowerThatGetsOnlyHeartbeatsIsBehind(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	c, a := one(t, nil)
+	c, _ := one(t, nil)
 	b := c.must(c.open("b", "", nil))
-	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+	c.addPeer(Peer{ID: "b", Address: b.cfg.Address})
 	s := b.Shard(1)
 	eventually(t, "b to serve", func() bool { return s.Problem() == nil })
 	s.view.RLock() // nothing is applied
@@ -270,7 +273,7 @@ func stuckDisks(t *testing.T) (*cluster, func(ids ...string)) {
 func TestLeaderWithSlowDiskHandsOver(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
-	slow, others := c.leader(1), c.followers(1)
+	slow, others := c.roles(1)
 	c.equal(1)
 	stop(slow.cfg.Node)
 	slow.Shard(1).Submit(tallySection("waits for the disk"), func(int, any, error) {})
@@ -285,7 +288,7 @@ func TestLeaderWithSlowDiskHandsOver(t *testing.T) {
 func TestLeaderWithStalledDiskHandsOverAcrossBridge(t *testing.T) {
 	t.Parallel()
 	c, stop := stuckDisks(t)
-	slow, others := c.leader(1), c.followers(1)
+	slow, others := c.roles(1)
 	c.equal(1)
 	c.freeze(slow.cfg.Node, others[0].cfg.Node, true)
 	defer c.freeze(slow.cfg.Node, others[0].cfg.Node, false)
@@ -299,7 +302,8 @@ func TestLeaderWithStalledDiskHandsOverAcrossBridge(t *testing.T) {
 func TestSnapshotForRemovedNodeDoesNotReachItsSuccessor(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
-	leader, successor := c.leader(1), c.followers(1)[0]
+	leader, followers := c.roles(1)
+	successor := followers[0]
 	c.snapshot(leader)
 	c.put(1, "after the snapshot")
 	c.equal(1)
@@ -380,9 +384,9 @@ func TestSlowDiskDetection(t *testing.T) {
 
 func TestHeartbeatDoesNotMakeLeaderlessReplicaHealthy(t *testing.T) {
 	t.Parallel()
-	c, a := one(t, nil)
+	c, _ := one(t, nil)
 	b := c.must(c.open("b", "", nil))
-	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address, Voter: true})
+	c.addPeer(Peer{ID: "b", Address: b.cfg.Address, Voter: true})
 	s := b.Shard(1)
 	leaderless := func() bool { return testutil.ToFloat64(s.metrics.problem.WithLabelValues("no_leader")) == 1 }
 	eventually(t, "b to serve", func() bool { return s.Problem() == nil && !leaderless() })

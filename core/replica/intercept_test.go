@@ -38,7 +38,7 @@ func joinedBySnapshot(t *testing.T) (c *cluster, leader, learner *member) {
 	c.put(1, "before")
 	c.snapshot(leader)
 	learner = c.must(c.open("b", t.TempDir(), nil))
-	c.addPeer(leader, Peer{ID: "b", Address: learner.cfg.Address})
+	c.addPeer(Peer{ID: "b", Address: learner.cfg.Address})
 	c.equal(1)
 	c.put(1, "after")
 	c.equal(1)

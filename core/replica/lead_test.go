@@ -186,8 +186,9 @@ func TestTransferToVoterThatFallsSilentIsGivenUp(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
-	leader := c.leader(1)
-	id, target := leader.cfg.Node, c.followers(1)[0].cfg.Node
+	leader, followers := c.roles(1)
+	id := leader.cfg.Node
+	target := followers[0].cfg.Node
 	c.put(1, "all have it")
 	c.equal(1)
 	c.freeze(id, target, true)
@@ -207,8 +208,9 @@ func TestTransfersToAHangingVoter(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, nil)
-	leader := c.leader(1)
-	id, target := leader.cfg.Node, c.followers(1)[0].cfg.Node
+	leader, followers := c.roles(1)
+	id := leader.cfg.Node
+	target := followers[0].cfg.Node
 	c.freeze(id, target, true)
 	defer c.freeze(id, target, false)
 	for i := range 3 {

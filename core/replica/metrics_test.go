@@ -24,7 +24,8 @@ func TestMetricsCountUnreachablePeers(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	c := three(t, steadyLeader)
-	leader, lost := c.leader(1), c.followers(1)[0]
+	leader, followers := c.roles(1)
+	lost := followers[0]
 	c.setPartitioned(lost.cfg.Node, true)
 	eventually(t, "the leader to report an unreachable peer", func() bool { return value(t, leader.Shard(1).metrics.unreachable) == 1 })
 	eventually(t, "the isolated node to know no leader", func() bool { return value(t, lost.Shard(1).metrics.known) == 0 })

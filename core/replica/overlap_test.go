@@ -79,7 +79,7 @@ func TestSoleVoterCommitsOnlyAfterWrite(t *testing.T) {
 	defer disks.free()
 	c, m := one(t, disks.tune)
 	learner := c.must(c.open("learner", "", disks.tune))
-	c.addPeer(m, Peer{ID: "learner", Address: learner.cfg.Address})
+	c.addPeer(Peer{ID: "learner", Address: learner.cfg.Address})
 	disks.node.Store(&m.cfg.Node)
 	responded := make(chan error, 1)
 	m.Shard(1).Submit(tallySection("slow"), func(_ int, _ any, err error) { responded <- err })

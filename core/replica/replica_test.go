@@ -165,7 +165,7 @@ func TestNewNodeCatchesUpBySnapshotAfterTruncation(t *testing.T) {
 	}
 	restored := make(chan uint32, 10)
 	d := c.must(c.open("d", "", func(cfg *Config) { cfg.Restored = func(shard uint32) { restored <- shard } }))
-	c.addPeer(leader, Peer{ID: "d", Address: d.cfg.Address})
+	c.addPeer(Peer{ID: "d", Address: d.cfg.Address})
 	c.put(1, "after")
 	c.equal(1)
 	if shard := <-restored; shard != 1 {
@@ -189,7 +189,7 @@ func TestMembership(t *testing.T) {
 	d := c.must(c.open("d", "", nil))
 	leader := c.leader(1)
 	ctx := t.Context()
-	c.addPeer(leader, Peer{ID: "d", Address: d.cfg.Address, Voter: true})
+	c.addPeer(Peer{ID: "d", Address: d.cfg.Address, Voter: true})
 	c.put(1, "with d")
 	c.equal(1)
 	if err := leader.Shard(1).Transfer(ctx, "d"); err != nil {
@@ -197,7 +197,7 @@ func TestMembership(t *testing.T) {
 	}
 	eventually(t, "d to lead", func() bool { return d.Shard(1).Verify(ctx) == nil })
 	c.put(1, "by d")
-	c.addPeer(d, Peer{ID: leader.cfg.Node, Address: leader.cfg.Address})
+	c.addPeer(Peer{ID: leader.cfg.Node, Address: leader.cfg.Address})
 	st := d.Shard(1).Status()
 	if len(st.Voters) != 3 || len(st.Nonvoters) != 1 || st.Nonvoters[0] != leader.cfg.Node {
 		t.Fatalf("after demotion: voters %v, others %v", st.Voters, st.Nonvoters)

@@ -41,7 +41,7 @@ func TestInstallingASnapshotSurvivesACrashAtEveryStep(t *testing.T) {
 					return nil
 				}
 			}))
-			c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+			c.addPeer(Peer{ID: "b", Address: b.cfg.Address})
 			<-hit
 			c.stop("b")
 			b = c.must(c.restart(b, nil))

@@ -73,27 +73,18 @@ func numbered(prefix string, from, to int) (names []string) {
 	return names
 }
 
-// leaderOf is leader for a shard that some nodes do not have.
-func (c *cluster) leaderOf(shard uint32) (found *Shard) {
+// leaderOf returns the leader's replica of a shard.
+func (c *cluster) leaderOf(shard uint32) *Shard {
 	c.t.Helper()
-	eventually(c.t, fmt.Sprint("a leader of shard ", shard), func() bool {
-		for _, m := range c.nodes {
-			found = m.Shard(shard)
-			if found != nil && m.fatalErr() == nil && found.Verify(c.t.Context()) == nil {
-				return true
-			}
-		}
-		return false
-	})
-	return found
+	return c.leader(shard).Shard(shard)
 }
 
+// commit may repeat a section after an election. The machine recognises repeated messages and splits.
 func (c *cluster) commit(shard uint32, section func() []byte) (res room.SectionResult) {
 	c.t.Helper()
-	eventually(c.t, "a commit", func() bool {
-		var err error
-		res, err = commit(c.leaderOf(shard), section())
-		return err == nil
+	c.onLeader(shard, "a commit", func(leader *member) (err error) {
+		res, err = commit(leader.Shard(shard), section())
+		return err
 	})
 	return res
 }

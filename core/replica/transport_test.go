@@ -122,8 +122,7 @@ func TestClosingDoesNotWaitForASilentPeer(t *testing.T) {
 func TestNodeRefusesConnectionsForOtherID(t *testing.T) {
 	t.Parallel()
 	c := three(t, nil)
-	leader := c.leader(1)
-	others := c.followers(1)
+	leader, others := c.roles(1)
 	c.setPartitioned(others[0].cfg.Node, true)
 	gone := others[1].cfg
 	c.stop(gone.Node)
@@ -155,7 +154,7 @@ func TestNodeStopsWhileHeartbeatRaisesItsTerm(t *testing.T) {
 			}
 		}
 	}))
-	c.addPeer(a, Peer{ID: "b", Address: b.cfg.Address})
+	c.addPeer(Peer{ID: "b", Address: b.cfg.Address})
 	c.equal(1)
 	beat := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("a"), Addr: []byte(a.cfg.Address)}, Term: term,
