@@ -14,18 +14,21 @@ type Rule struct {
 	Kind    problem.Kind
 	Metrics []string // the rule applies only if the first one exists
 
-	by    string        // a label; the rule is evaluated for each of its values, which replaces %s in cause
-	hold  time.Duration // for how long the condition must be true
-	keep  time.Duration // for how long the problem stays afterwards, because its events are rare
-	cause string
-	when  func(m []series) bool // gets a series for each of Metrics
+	by     string        // a label; the rule is evaluated for each of its values, which replaces %s in cause
+	except []string      // values of that label to which the rule does not apply
+	hold   time.Duration // for how long the condition must be true
+	keep   time.Duration // for how long the problem stays afterwards, because its events are rare
+	cause  string
+	when   func(m []series) bool // gets a series for each of Metrics
 }
 
 func (r Rule) causes(w window) (causes []string) {
 	first := series{window: w, name: r.Metrics[0]}
 	var groups []string
 	for _, m := range first.in(first.newest()) {
-		groups = append(groups, labelValue(m, r.by))
+		if group := labelValue(m, r.by); !slices.Contains(r.except, group) {
+			groups = append(groups, group)
+		}
 	}
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
@@ -85,8 +88,9 @@ var Rules = []Rule{
 	},
 	{
 		Kind: problem.ShardNearlyFull, Metrics: []string{"barrage_replica_apply_seconds"}, by: "shard", hold: 10 * time.Minute,
-		cause: "shard %s is busy more than 70%% of the time",
-		when:  func(m []series) bool { return m[0].increase() > 0.7*windowLength.Seconds() },
+		except: []string{"0"}, // the remedy is a split, and the control shard cannot be split
+		cause:  "shard %s is busy more than 70%% of the time",
+		when:   func(m []series) bool { return m[0].increase() > 0.7*windowLength.Seconds() },
 	},
 	{
 		Kind: problem.AcknowledgementsSlow, Metrics: []string{"barrage_edge_publish_seconds"}, hold: sustained,
