@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout"
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -35,14 +36,12 @@ func TestWatch(t *testing.T) {
 	}()
 	wait := func(what string) {
 		t.Helper()
-		select {
-		case got := <-heard:
-			if got != what {
-				t.Fatalf("heard %q, not %q", got, what)
-			}
-		case err := <-ended:
-			t.Fatalf("it ended: %v", err)
-		case <-t.Context().Done():
+		await.True(t, "the output "+what, func() bool { return len(heard) > 0 || len(ended) > 0 })
+		if len(ended) > 0 {
+			t.Fatalf("the command ended early: %v", <-ended)
+		}
+		if got := <-heard; got != what {
+			t.Fatalf("heard %q, want %q", got, what)
 		}
 	}
 	wait("every cluster's folder is as described already")

@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"log/slog"
 	"math/big"
 	"net"
@@ -127,19 +128,23 @@ func TestActivityIsStreamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, want := range []bool{false, true, false} {
+
+	for _, forecast := range []int64{0, 5000, 0} {
+		load.Store(forecast)
 		got, err := stream.Recv()
-		if err != nil || got.GetResult() != want {
-			t.Fatalf("%d: %v, %v; want %v", i, got, err, want)
+		if err != nil {
+			t.Fatal(err)
 		}
-		load.Store(map[bool]int64{false: 5000, true: 0}[want])
+		if want := forecast > 0; got.GetResult() != want {
+			t.Fatalf("with a forecast of %d: active is %t, want %t", forecast, got.GetResult(), want)
+		}
 	}
+
+	// A closed connection is Unavailable too, so the text must be compared.
 	stop()
-	if _, err := stream.Recv(); err == nil {
-		_, err = stream.Recv()
-		if status.Code(err) != codes.Unavailable {
-			t.Errorf("at the end: %v", err)
-		}
+	want := status.Error(codes.Unavailable, "the predictor is stopping")
+	if _, err := stream.Recv(); !errors.Is(err, want) {
+		t.Errorf("the stream ended with %v, want %v", err, want)
 	}
 }
 
