@@ -162,12 +162,10 @@ func (s *Service) readHeld(ctx context.Context, approval *rpc.Moderate) (*wire.M
 	room, seq := approval.GetRoom(), approval.GetSeq()
 	// Core sees an approval as a publish of the author, so it is asked here whether the moderator is banned.
 	members, err := s.core.ListMembers(ctx, &rpc.MembersRequest{Room: room, Limit: 1, User: approval.GetActor(), Rank: approval.GetRank()})
-	if err != nil {
-		return nil, nil, AsError(err)
+	if refusal := banRefusal(room, members, err); refusal != nil {
+		return nil, nil, refusal
 	}
-	if members.GetBan() != nil {
-		return nil, nil, hub.Refusal(room, members.GetBan())
-	}
+
 	moderationFeed := protocol.FeedRoom(room)
 	page, err := s.core.ReadHistory(ctx, &rpc.HistoryRequest{Room: moderationFeed, From: seq, Limit: 1, MaxBytes: pageBytes})
 	if err != nil {
