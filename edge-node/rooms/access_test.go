@@ -1,0 +1,366 @@
+package rooms
+
+import (
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/barrage-im/barrage/edge-node/admission"
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+// An operation is a request that needs a right.
+type operation struct {
+	caller func() *auth.Claims // the weakest one that may do it
+	method string              // of core; empty: the request goes through a lane
+	checks check
+	run    func(f *fixture, c *auth.Claims, room string) *protocol.Error
+}
+
+// A check is something besides the token that can refuse an operation.
+type check uint8
+
+const (
+	checksName check = 1 << iota
+	checksBan
+	checksAdmission
+	checksRate
+)
+
+var operations = map[string]operation{
+	"history": {
+		caller: member, method: "ReadHistory", checks: checksName | checksBan | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.History(f.t.Context(), c, &wire.History{Room: room}))
+		},
+	},
+	"members": {
+		caller: member, method: "ListMembers", checks: checksName | checksBan | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.Members(f.t.Context(), c, &wire.Members{Room: room}))
+		},
+	},
+	"look": {
+		caller: member, method: "LookAtRooms", checks: checksName | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			rooms, err := f.LookAtRooms(f.t.Context(), c, []string{room})
+			if err != nil || rooms[0].GetCode() == 0 {
+				return err
+			}
+			return &protocol.Error{Code: protocol.Code(rooms[0].GetCode())}
+		},
+	},
+	"read settings": {
+		caller: member, method: "ReadSettings", checks: checksName | checksBan | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.Configure(f.t.Context(), c, &wire.Configure{Room: room}))
+		},
+	},
+	"read track": {
+		caller: member, method: "ReadTrack", checks: checksName | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return f.MayReadTrack(f.t.Context(), c, room)
+		},
+	},
+	"own comments": {
+		caller: member, method: "ReadTrack", checks: checksName | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.ReadOwnComments(f.t.Context(), c, &rpc.TrackRequest{Room: room}))
+		},
+	},
+	"publish": {
+		caller: member, checks: checksName | checksBan | checksAdmission,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return f.send(c, Post{Room: room}).Err
+		},
+	},
+	"report": {
+		caller: member, method: "ModerateRoom", checks: checksName | checksBan | checksAdmission | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return f.moderate(c, &wire.Moderate{Room: room, Action: protocol.Report, Seq: 1})
+		},
+	},
+	"mute": {
+		caller: moderator, checks: checksName | checksBan | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return f.moderate(c, &wire.Moderate{Room: room, Action: protocol.Mute, User: "eve"})
+		},
+	},
+	"configure": {
+		caller: moderator, method: "ModerateRoom", checks: checksName | checksBan | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.Configure(f.t.Context(), c, &wire.Configure{Room: room, Clear: []string{"writers"}}))
+		},
+	},
+	"review": {
+		caller: moderator, method: "ReadReview", checks: checksName | checksBan | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.Review(f.t.Context(), c, &wire.Review{Room: room}))
+		},
+	},
+	"sanctions": {
+		caller: moderator, method: "ReadSanctions", checks: checksName | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.Sanctions(f.t.Context(), c, &wire.Sanctions{Room: room}))
+		},
+	},
+	"take out": {
+		caller: backEnd, checks: checksName | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.TakeOut(f.t.Context(), c, room, "eve", ""))
+		},
+	},
+	"delete": {
+		caller: backEnd, method: "DeleteRoom", checks: checksName | checksRate,
+		run: func(f *fixture, c *auth.Claims, room string) *protocol.Error {
+			return errorOf(f.DeleteRoom(f.t.Context(), c, room, ""))
+		},
+	},
+	"disconnect": {
+		caller: backEnd, method: "Disconnect", checks: checksRate,
+		run: func(f *fixture, c *auth.Claims, _ string) *protocol.Error {
+			return f.Disconnect(f.t.Context(), c, &Disconnect{User: "eve"})
+		},
+	},
+	"erase": {
+		caller: backEnd, method: "EraseUser", checks: checksRate,
+		run: func(f *fixture, c *auth.Claims, _ string) *protocol.Error {
+			scope, err := f.UserIn(c, "eve", "")
+			if err != nil {
+				return err
+			}
+			_, _, err = scope.Erase(f.t.Context(), "", "")
+			return err
+		},
+	},
+}
+
+// forOperations runs a test for each operation that makes the given checks. The operation would succeed.
+func forOperations(t *testing.T, checks check, test func(*fixture, operation)) {
+	for name, op := range operations {
+		if op.checks&checks != checks {
+			continue
+		}
+		withService(t, name, func(f *fixture) {
+			// coretest lacks these methods.
+			f.respond("ReadTrack", &rpc.TrackPage{})
+			f.respond("ReadSanctions", &rpc.SanctionsResponse{})
+			f.respond("DeleteRoom", &rpc.DeleteRoomResponse{})
+			f.respond("EraseUser", &rpc.EraseUserResponse{})
+			test(f, op)
+		})
+	}
+}
+
+func TestOperationsNeedTheirRight(t *testing.T) {
+	forOperations(t, 0, func(f *fixture, op operation) {
+		f.wantCode(op.run(f, annWith(), lobby), protocol.Forbidden)
+
+		otherIssuer := op.caller()
+		otherIssuer.Prefix = "other:"
+		f.wantCode(op.run(f, otherIssuer, lobby), protocol.Forbidden)
+
+		// Only the room's settings, which the edge has to load, show that a member is no moderator.
+		if op.caller().May(token.Moderate, lobby) {
+			f.wantCode(op.run(f, member(), lobby), protocol.Forbidden)
+		}
+
+		f.wantCode(op.run(f, op.caller(), lobby), protocol.OK)
+	})
+}
+
+func TestOperationsRefuseBadRoomNames(t *testing.T) {
+	forOperations(t, checksName, func(f *fixture, op operation) {
+		f.wantCode(op.run(f, op.caller(), "lobby\x00"), protocol.BadRoom)
+	})
+}
+
+func TestOperationsRefuseBannedUsers(t *testing.T) {
+	forOperations(t, checksBan, func(f *fixture, op operation) {
+		f.sanction(protocol.Ban, "ann")
+		f.wantCode(op.run(f, op.caller(), lobby), protocol.Banned)
+	})
+}
+
+func TestOperationsNeedAdmission(t *testing.T) {
+	forOperations(t, checksAdmission, func(f *fixture, op operation) {
+		f.setPolicy(func(p *rpc.Policy) { p.Admission = admission.Closed }) // and this edge has no check
+		f.wantCode(op.run(f, op.caller(), lobby), protocol.Unavailable)
+	})
+}
+
+func TestOperationsAreRateLimited(t *testing.T) {
+	forOperations(t, checksRate, func(f *fixture, op operation) {
+		f.svc.rates = newRates(Limits{ReadRate: 1, ReadBurst: 1, ServiceRate: 1, ServiceBurst: 1})
+		f.wantCode(op.run(f, op.caller(), lobby), protocol.OK)
+		f.wantCode(op.run(f, op.caller(), lobby), protocol.RateLimited)
+	})
+}
+
+// A missing response has the code 0, which means OK.
+func TestOperationsFailWithoutResponseFromCore(t *testing.T) {
+	forOperations(t, checksRate, func(f *fixture, op operation) {
+		if op.method == "" {
+			f.core.Silence(true)
+		} else {
+			f.respond(op.method, errCoreDown)
+		}
+
+		if err := op.run(f, op.caller(), lobby); err == nil || !err.Code.Temporary() {
+			f.t.Errorf("got %v, want a temporary error", err)
+		}
+	})
+}
+
+func TestOperationsPassOnRefusalsOfCore(t *testing.T) {
+	const diskFull = uint32(protocol.DiskFull)
+	ban := &rpc.Sanction{Action: protocol.Ban, Rank: uint32(rpc.Rank_OPERATOR)}
+
+	for _, tc := range []struct {
+		operation string
+		response  any
+		want      protocol.Code
+	}{
+		{"history", &rpc.HistoryPage{Records: []byte("x"), Crc: protocol.CRC([]byte("x"))}, protocol.Corrupt},
+		{"members", &rpc.MembersResponse{Code: uint32(protocol.Banned)}, protocol.Banned},
+		{"look", &rpc.LookAtRoomsResponse{Rooms: []*rpc.RoomGlance{{Ban: ban}}}, protocol.Banned},
+		{"read track", &rpc.TrackPage{Ban: ban}, protocol.Banned},
+		{"read track", &rpc.TrackPage{Code: uint32(protocol.Corrupt)}, protocol.Corrupt},
+		{"sanctions", &rpc.SanctionsResponse{Refusal: &rpc.Refusal{Ban: ban}}, protocol.Banned},
+		{"delete", &rpc.DeleteRoomResponse{Code: diskFull}, protocol.DiskFull},
+		{"disconnect", &rpc.ControlResult{Code: diskFull}, protocol.DiskFull},
+		{"erase", &rpc.EraseUserResponse{Code: diskFull}, protocol.DiskFull},
+
+		// An older core node does not know the method, or does not allow it to edges.
+		{"review", status.Error(codes.Unimplemented, ""), protocol.Unsupported},
+		{"review", status.Error(codes.PermissionDenied, ""), protocol.Unsupported},
+	} {
+		withService(t, tc.operation, func(f *fixture) {
+			op := operations[tc.operation]
+			f.respond(op.method, tc.response)
+			f.wantCode(op.run(f, op.caller(), lobby), tc.want)
+		})
+	}
+}
+
+// An older core node would ignore the fields that limit these requests.
+func TestOperationsWaitForTheirLevel(t *testing.T) {
+	for _, tc := range []struct {
+		operation string
+		level     uint32
+		want      protocol.Code
+	}{
+		{"configure", rpc.LevelSettings, protocol.Unsupported},
+		{"delete", rpc.LevelDeleteRoom, protocol.Unsupported},
+		{"erase", rpc.LevelModeration, protocol.Unsupported},
+		{"own comments", rpc.LevelOwnComments, protocol.NotFound},
+	} {
+		withService(t, tc.operation, func(f *fixture) {
+			op := operations[tc.operation]
+			f.setLevel(tc.level - 1)
+			f.wantCode(op.run(f, op.caller(), lobby), tc.want)
+		})
+	}
+}
+
+func TestModerationFeedIsOnlyForCurrentModerators(t *testing.T) {
+	feed := protocol.FeedRoom(lobby)
+	join := func(f *fixture, c *auth.Claims, _ string) *protocol.Error {
+		return (&FeedGuard{svc: f.svc, room: lobby}).check(f.t.Context(), c)
+	}
+
+	for name, op := range map[string]operation{"history": operations["history"], "look": operations["look"], "join": {run: join}} {
+		withService(t, name, func(f *fixture) {
+			f.core.Append(feed, "held text")
+			f.wantCode(op.run(f, member(), feed), protocol.Forbidden)
+
+			f.configure(&wire.Settings{Moderators: []string{"ann"}})
+			f.wantCode(op.run(f, member(), feed), protocol.OK)
+
+			f.sanction(protocol.Ban, "ann")
+			f.wantCode(op.run(f, member(), feed), protocol.Banned)
+
+			// Without core, neither a ban nor a dismissal can be ruled out.
+			for _, method := range []string{"ListMembers", "ReadSettings"} {
+				f.respond(method, errCoreDown)
+				f.wantCode(op.run(f, member(), feed), protocol.Unavailable)
+			}
+		})
+	}
+}
+
+// A feedReader reports the calls of its guard.
+type feedReader chan string
+
+func (r feedReader) Enter(*protocol.Error) { r <- "enter" }
+func (r feedReader) Expel(*protocol.Error) { r <- "expel" }
+func (r feedReader) Refresh()              { r <- "refresh" }
+func (feedReader) Present() bool           { return true }
+
+func TestFeedGuardNoticesLossOfAccess(t *testing.T) {
+	for want, revoke := range map[string]func(*fixture){
+		"expel":   func(f *fixture) { f.sanction(protocol.Ban, "ann") },
+		"refresh": func(f *fixture) { f.configure(&wire.Settings{Moderators: []string{"bob"}}) },
+	} {
+		withService(t, want, func(f *fixture) {
+			f.configure(&wire.Settings{Moderators: []string{"ann"}})
+			reader := make(feedReader, 10)
+			(&FeedGuard{svc: f.svc, room: lobby}).Start(request{member()}, reader)
+			<-reader
+
+			revoke(f)
+
+			select {
+			case got := <-reader:
+				if got != want {
+					f.t.Errorf("the guard called %s, want %s", got, want)
+				}
+			case <-time.After(2 * banCheckEvery):
+				f.t.Error("the reader stays in the feed")
+			}
+		})
+	}
+}
+
+func TestReadsWithholdPrivateData(t *testing.T) {
+	withService(t, "members, after the right was lost during the read", func(f *fixture) {
+		f.setPolicy(func(p *rpc.Policy) { p.Verbs = []string{token.Members} })
+		f.respond("ListMembers", func() any {
+			f.setPolicy(func(p *rpc.Policy) { p.Verbs = nil })
+			return &rpc.MembersResponse{}
+		})
+
+		f.wantCode(operations["members"].run(f, annWith(), lobby), protocol.Forbidden)
+	})
+
+	withService(t, "the settings that are for moderators", func(f *fixture) {
+		f.configure(&wire.Settings{Words: []string{"secret"}})
+
+		for claims, want := range map[*auth.Claims]int{member(): 0, moderator(): 1} {
+			reply, err := f.Configure(f.t.Context(), claims, &wire.Configure{Room: lobby})
+			f.wantCode(err, protocol.OK)
+			if got := reply.GetSettings().GetWords(); len(got) != want {
+				f.t.Errorf("%v sees the words %q, want %d of them", claims.Rooms, got, want)
+			}
+		}
+	})
+
+	withService(t, "a track that is not public", func(f *fixture) {
+		f.wantCode(errorOf(f.Track(lobby)), protocol.BadArgument)
+
+		for track, want := range map[string]bool{rpc.TrackOn: false, rpc.TrackPublic: true} {
+			f.setPolicy(func(p *rpc.Policy) { p.Track = track })
+			if got, _ := f.Track(lobby); got != want {
+				f.t.Errorf("track %s: public is %t, want %t", track, got, want)
+			}
+			f.wantCode(errorOf(f.Track(protocol.FeedRoom(lobby))), protocol.BadArgument)
+			f.wantCode(errorOf(f.Track("lobby\x00")), protocol.BadRoom)
+		}
+	})
+}

@@ -1,0 +1,211 @@
+package rooms
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"github.com/barrage-im/barrage/edge-node/admission"
+	"github.com/barrage-im/barrage/edge-node/auth"
+	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/edge-node/rules"
+	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/wire"
+)
+
+func TestMalformedMessagesAreNotStored(t *testing.T) {
+	for name, tc := range map[string]struct {
+		post  Post
+		track string
+		want  protocol.Code
+	}{
+		"no key":             {post: Post{Key: []byte{}}, want: protocol.BadKey},
+		"no content":         {post: Post{Text: []byte{}}, want: protocol.BadArgument},
+		"a bad kind":         {post: Post{Kind: []byte("no kind!")}, want: protocol.BadArgument},
+		"a bad author":       {post: Post{As: "eve\x00"}, want: protocol.BadArgument},
+		"a bad profile":      {post: Post{As: "eve", Profile: &wire.Profile{Avatar: "no URL"}}, want: protocol.BadArgument},
+		"too large":          {post: Post{Data: make([]byte, 5000)}, want: protocol.TooLarge},
+		"made in seconds":    {post: Post{Made: time.UnixMilli(1_700_000_000)}, want: protocol.BadArgument},
+		"made in the future": {post: Post{Made: time.Now().AddDate(1, 0, 0)}, want: protocol.BadArgument},
+		"a position in chat": {post: Post{Danmaku: &wire.Danmaku{AtMs: 1}}, want: protocol.BadArgument},
+
+		"a comment without a position":  {track: rpc.TrackOn, want: protocol.BadArgument},
+		"a comment without a text":      {Post{Text: []byte{}, Data: []byte("x"), Danmaku: &wire.Danmaku{}}, rpc.TrackOn, protocol.BadArgument},
+		"a comment with an import's id": {Post{Danmaku: &wire.Danmaku{Id: "1"}}, rpc.TrackOn, protocol.BadArgument},
+		"a comment with a bad mode":     {Post{Danmaku: &wire.Danmaku{Mode: "sideways"}}, rpc.TrackOn, protocol.BadArgument},
+		"a long comment":                {Post{Text: bytes.Repeat([]byte("x"), protocol.MaxComment+1), Danmaku: &wire.Danmaku{}}, rpc.TrackOn, protocol.TooLarge},
+	} {
+		withService(t, name, func(f *fixture) {
+			f.setPolicy(func(p *rpc.Policy) { p.Track = tc.track })
+			tc.post.NewKey = true // so nothing is looked up
+
+			f.wantCode(f.send(backEnd(), tc.post).Err, tc.want)
+
+			if sent := f.core.Publishes(); sent > 0 {
+				f.t.Errorf("core got %d publishes, want none", sent)
+			}
+		})
+	}
+}
+
+func TestOnlySpeakersPublishAsOthers(t *testing.T) {
+	withService(t, "a stored message is not confirmed either", func(f *fixture) {
+		f.wantCode(f.send(backEnd(), Post{As: "eve"}).Err, protocol.OK)
+		f.wantCode(f.send(member(), Post{As: "eve"}).Err, protocol.Forbidden)
+	})
+
+	withService(t, "imports", func(f *fixture) {
+		importAs := func(claims *auth.Claims, id string) *protocol.Error {
+			comment := Post{As: "eve", Text: []byte("old"), Danmaku: &wire.Danmaku{Id: id}}
+			return errorOf(f.Import(f.t.Context(), claims, lobby, []Post{comment}))
+		}
+		f.wantCode(importAs(backEnd(), "1"), protocol.BadArgument)
+
+		f.setPolicy(func(p *rpc.Policy) { p.Track = rpc.TrackOn })
+		f.wantCode(importAs(member(), "1"), protocol.Forbidden)
+		f.wantCode(importAs(backEnd(), ""), protocol.BadArgument)
+		f.wantPublished()
+
+		f.wantCode(importAs(backEnd(), "1"), protocol.OK)
+		f.wantPublished("old")
+	})
+}
+
+// Core has forgotten the key of an old message, so only the history can prevent a second copy.
+func TestLateRetryIsNotPublishedInDoubt(t *testing.T) {
+	lost := &rpc.FindKeysResponse{Keys: []*rpc.FoundKey{{Lost: true}}}
+
+	for name, tc := range map[string]struct {
+		claims *auth.Claims
+		found  any
+		want   protocol.Code
+	}{
+		"core does not respond":       {member(), errCoreDown, protocol.Unavailable},
+		"the response is incomplete":  {member(), &rpc.FindKeysResponse{}, protocol.Unavailable},
+		"the room is gone":            {member(), &rpc.FindKeysResponse{Code: uint32(protocol.NotFound)}, protocol.Expired},
+		"another message has the key": {member(), &rpc.FindKeysResponse{Keys: []*rpc.FoundKey{{Seq: 1}}}, protocol.KeyConflict},
+		"the history is too short":    {member(), lost, protocol.Expired},
+		"a stranger is not told that": {annWith(), lost, protocol.Forbidden},
+	} {
+		withService(t, name, func(f *fixture) {
+			f.setPolicy(func(p *rpc.Policy) { p.RetainAgeMs = 60_000 })
+			f.respond("FindKeys", tc.found)
+			message := Post{Room: lobby, Key: []byte("key"), Text: []byte("text"), Made: time.Now()}
+			fields := protocol.Publish{Room: []byte(lobby), Key: message.Key, Text: message.Text}
+
+			retry := &posts{request: request{tc.claims}, now: message.Made.Add(time.Hour)}
+			retry.sender = Sender{svc: f.svc, to: retry}
+			admitted, err := retry.sender.admit(&fields, author{})
+			f.wantCode(err, protocol.OK)
+			retry.list = []post{{Post: &message, draft: admitted}}
+
+			retry.findEarlier(f.t.Context())
+
+			if retry.list[0].decided == nil {
+				f.t.Fatal("the message would be published")
+			}
+			f.wantCode(retry.list[0].decided.Err, tc.want)
+		})
+	}
+}
+
+func TestRoomRulesApplyOnAnEdgeWithoutMembers(t *testing.T) {
+	const link = "see https://example.com"
+	onLinks := func(action string) *wire.Settings {
+		return &wire.Settings{Spam: []*wire.SpamRule{{Rule: protocol.RuleLinks, Action: action}}}
+	}
+
+	for name, tc := range map[string]struct {
+		settings *wire.Settings
+		want     protocol.Code
+	}{
+		"writers": {&wire.Settings{Writers: protocol.WritersModerators}, protocol.Muted},
+		"words":   {&wire.Settings{Words: []string{"see"}}, protocol.Blocked},
+		"spam":    {onLinks("block"), protocol.Blocked},
+		"hold":    {onLinks("hold"), protocol.Held},
+	} {
+		withService(t, name, func(f *fixture) {
+			f.configure(tc.settings)
+
+			f.wantCode(f.send(member(), Post{Text: []byte(link)}).Err, tc.want)
+			f.wantPublished()
+
+			f.wantCode(f.send(moderator(), Post{Key: []byte("other"), Text: []byte(link)}).Err, protocol.OK)
+		})
+	}
+
+	withService(t, "masks", func(f *fixture) {
+		settings := onLinks("mask")
+		settings.Words = []string{"rude"}
+		f.configure(settings)
+		claims := member()
+		claims.Name = "rude"
+
+		f.wantCode(f.send(claims, Post{Text: []byte(link)}).Err, protocol.OK)
+
+		stored := f.core.Messages(lobby)[1]
+		if stored.GetText() == link {
+			f.t.Error("the link is not masked")
+		}
+		if stored.GetName() == claims.Name {
+			f.t.Error("the name is not masked")
+		}
+	})
+
+	for decision, want := range map[string]protocol.Code{protocol.Approve: protocol.OK, protocol.Deny: protocol.Blocked} {
+		withService(t, "a retry after "+decision, func(f *fixture) {
+			f.configure(onLinks("hold"))
+			f.wantCode(f.send(member(), Post{Text: []byte(link)}).Err, protocol.Held)
+			f.wantCode(f.moderate(backEnd(), &wire.Moderate{Action: decision, Seq: 1}), protocol.OK)
+
+			f.wantCode(f.send(member(), Post{Text: []byte(link)}).Err, want)
+		})
+	}
+
+	withService(t, "a message that the queue refuses is not held", func(f *fixture) {
+		f.configure(onLinks("hold"))
+		f.core.RefuseModerate(func(*rpc.Moderate) protocol.Code { return protocol.QueueFull })
+
+		f.wantCode(f.send(member(), Post{Text: []byte(link)}).Err, protocol.QueueFull)
+	})
+}
+
+func TestUnansweredMessageIsNotAcknowledged(t *testing.T) {
+	withService(t, "the edge stops", func(f *fixture) {
+		f.core.Silence(true)
+		time.AfterFunc(time.Second, f.svc.Close)
+
+		f.wantCode(f.send(member(), Post{}).Err, protocol.Timeout)
+	})
+}
+
+func TestClosedChecksLetNothingPass(t *testing.T) {
+	withService(t, "no hook is configured", func(f *fixture) {
+		f.setPolicy(func(p *rpc.Policy) { p.Hook = hookClosed })
+
+		f.wantCode(f.send(member(), Post{}).Err, protocol.Unchecked)
+		f.wantPublished()
+	})
+
+	withService(t, "the hook is overloaded", func(f *fixture) {
+		queued := &queuedPublish{policy: &rpc.Policy{Hook: hookOpen}}
+		queued.onHookResponse(rules.HookResponse{}, backend.Overloaded)
+		f.wantCode(queued.err, protocol.Overloaded)
+	})
+
+	withService(t, "the edge stops before the admission check", func(f *fixture) {
+		f.svc.Close()
+		queued := &queuedPublish{from: &Sender{svc: f.svc}}
+		queued.checkAdmission()
+		f.wantCode(queued.err, protocol.Unavailable)
+	})
+
+	withService(t, "reactions", func(f *fixture) {
+		kind := rpc.ReactionKinds(f.svc.policies.of(lobby))[0]
+		f.setPolicy(func(p *rpc.Policy) { p.Admission = admission.Closed })
+
+		f.wantCode(errorOf(f.svc.React(request{annWith()}, lobby, kind, 1)), protocol.Forbidden)
+		f.wantCode(errorOf(f.svc.React(request{member()}, lobby, kind, 1)), protocol.Unavailable)
+	})
+}
