@@ -6,13 +6,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/replica/store"
 )
 
@@ -38,20 +39,26 @@ func rejectKey(r machine.Reader, key string) error {
 // An idleReplica has no members, so Raft leaves it alone. The test takes Raft's part, and waits for no election.
 type idleReplica struct {
 	*Shard
-	t       *testing.T
-	cluster *cluster
-	host    *member
+	t        *testing.T
+	cluster  *cluster
+	host     *member
+	diskUsed atomic.Uint64 // of idleDiskSize
 }
+
+const idleDiskSize = 100 << 30
 
 // withIdleReplica runs a subtest with a replica of shard 1 that has applied one entry.
 func withIdleReplica(t *testing.T, name string, test func(*idleReplica)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
-		c := newCluster(t, func(cfg *Config) {
+		r := &idleReplica{t: t}
+		r.cluster = newCluster(t, func(cfg *Config) {
+			cfg.Disk.Measure = func() (uint64, uint64) { return idleDiskSize - r.diskUsed.Load(), idleDiskSize }
 			cfg.Machine = func(uint32) machine.Machine { return &fallibleTally{tally{wide: true}} }
 		})
-		m := c.must(c.open("a", "", nil))
-		r := &idleReplica{Shard: m.Shard(1), t: t, cluster: c, host: m}
+		r.host = r.cluster.must(r.cluster.open("a", "", nil))
+		r.Shard = r.host.Shard(1)
+
 		eventually(t, "the first verification", r.verified.Load)
 		r.wantError(r.applyEntry(r.appendEntry(goodEntry)), nil)
 		test(r)
@@ -99,14 +106,22 @@ func (r *idleReplica) wantUnchanged() {
 	}
 }
 
+// singleKey is a state that can only be scanned as a whole.
+type singleKey struct {
+	machine.Reader
+	key string
+}
+
+func (s singleKey) Scan(_, _ []byte, _ bool, visit func(key, value []byte) bool) error {
+	visit([]byte(s.key), []byte("value"))
+	return nil
+}
+
 // snapshotWith returns the snapshot of a state with one key.
 func snapshotWith(t *testing.T, shard uint32, index uint64, key string) []byte {
 	t.Helper()
-	state := &machinetest.Memory{}
-	state.Set([]byte(key), []byte("value"))
-
 	var stream bytes.Buffer
-	if _, err := store.WriteStream(&stream, store.StreamHeader{Shard: shard, Marker: index, Applied: index, Term: 1}, state); err != nil {
+	if _, err := store.WriteStream(&stream, store.StreamHeader{Shard: shard, Marker: index, Applied: index, Term: 1}, singleKey{key: key}); err != nil {
 		t.Fatal(err)
 	}
 	return stream.Bytes()
@@ -342,5 +357,57 @@ func TestNewShardNeverReplacesData(t *testing.T) {
 		if empty, _ := r.node.store.Empty(store.ShardRange(2)); !empty {
 			r.t.Error("half of the shard is left")
 		}
+	})
+}
+
+// The last free bytes are needed to keep the existing data readable.
+func TestNothingIsAddedToAFullDisk(t *testing.T) {
+	t.Parallel()
+	withIdleReplica(t, "each kind of write", func(r *idleReplica) {
+		r.diskUsed.Store(idleDiskSize)
+		r.node.disk.check()
+
+		incoming := &sink{s: r.snaps}
+		_, err := incoming.Write([]byte("snapshot"))
+		r.wantError(err, ErrDiskFull)
+		r.wantError(incoming.Cancel(), nil)
+
+		r.wantError(r.install(snapshotWith(t, 1, 100, strings.Repeat("k", maxBatchBytes))), ErrDiskFull)
+		r.wantError(r.node.SeedShard(2, (*Draft).Commit), ErrDiskFull)
+		r.wantError(r.node.scrub(t.Context()), ErrDiskFull)
+		r.wantError(r.wipeState(t.Context()), ErrDiskFull)
+		r.wantError(submit(r.host, 1, "new").err, ErrDiskFull)
+
+		_, err = r.node.OpenShard(3)
+		r.wantError(err, ErrStopped)
+	})
+}
+
+// Writes to the open files would still succeed, but the next start would not find them.
+func TestReplacedDataDirectoryIsNoticed(t *testing.T) {
+	t.Parallel()
+	opened, err := os.Stat(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	guard := &diskGuard{node: &Node{cfg: Config{Dir: t.TempDir()}}, opened: opened}
+	if guard.checkDir() == nil {
+		t.Error("another directory is accepted")
+	}
+}
+
+func TestStartCompletesAnInterruptedSnapshot(t *testing.T) {
+	t.Parallel()
+	withIdleReplica(t, "before Raft has cleared the log", func(r *idleReplica) {
+		r.wantError(r.install(r.receive(100)), nil)
+		r.receive(200)
+		r.cluster.stop("a")
+
+		s := r.cluster.must(r.cluster.restart(r.host, nil)).Shard(1)
+
+		r.wantError(s.logs.StoreLog(&raft.Log{Index: 101, Term: 1, Type: raft.LogNoop}), nil)
+		_, err := os.Stat(filepath.Join(s.snaps.dir, receivedPrefix+"1-200"))
+		r.wantError(err, os.ErrNotExist)
 	})
 }
