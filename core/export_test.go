@@ -47,3 +47,8 @@ func (c *Core) DialRaft(ctx context.Context, address string) (net.Conn, error) {
 func (c *Core) ViewControl(f func(*rpc.ControlState)) {
 	c.node.Shard(shards.ControlID).View(func(m machine.Machine, _ machine.Reader) { f(m.(*control.Control).State()) })
 }
+
+// TryToJoin makes one attempt to join the node's cluster through some seeds.
+func (c *Core) TryToJoin(ctx context.Context, seeds ...string) error {
+	return c.server.Members().Join(ctx, c.member.Cluster, seeds)
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/core/members"
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -199,6 +200,39 @@ func TestDataOfAnotherClusterIsRefused(t *testing.T) {
 	}
 	if state, _ := other.nodes[0].State(); len(state.GetNodes()) != 1 {
 		t.Fatalf("the node has joined the wrong cluster: %v", state.GetNodes())
+	}
+}
+
+// ErrOtherCluster ends the process for good, so a wrong seed must not cause it while the right cluster only lacks a leader.
+func TestWrongSeedIsHarmlessWhileOwnClusterResponds(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 2)
+	other := startCluster(t, 0)
+	other.ca = c.ca
+	wrongSeed := other.add().cfg.Advertise
+
+	voter := c.nodes[0]
+	learner := &node{cfg: c.config(3)}
+	learner.cfg.Learner = true
+	c.nodes = append(c.nodes, learner)
+	c.start(learner)
+	c.ready(learner)
+
+	c.nodes[1].kill(t)
+	eventually(t, "the learner to know no leader", func() bool {
+		_, _, known := learner.Shard(shards.ControlID).Leader()
+		return !known && !voter.Shard(shards.ControlID).IsLeader()
+	})
+
+	err := learner.TryToJoin(t.Context(), wrongSeed, voter.cfg.Advertise)
+	if err == nil || errors.Is(err, replica.ErrOtherCluster) {
+		t.Errorf("with a peer that responds: got %v, want an error that is retried", err)
+	}
+
+	err = learner.TryToJoin(t.Context(), wrongSeed, learner.cfg.Advertise)
+	if !errors.Is(err, replica.ErrOtherCluster) {
+		t.Errorf("with only the node itself: got %v, want %v", err, replica.ErrOtherCluster)
 	}
 }
 

@@ -116,6 +116,8 @@ func (m *Manager) NotJoined() error {
 
 // Join makes this node a member of its cluster. It asks control's leader, and finds it through the seeds if this node
 // does not know it. cluster is the cluster to which this node's data belongs, or "" if it has none yet.
+//
+// The error is replica.ErrOtherCluster only if a seed belongs to another cluster, and no peer of this one has responded.
 func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err error) {
 	defer func() { m.notJoined.Store(&err) }()
 	shard := m.shards.Control()
@@ -126,9 +128,20 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	if _, leader, ok := shard.Leader(); ok && leader != m.shards.Self().GetAddress() {
 		addresses = slices.Insert(addresses, 0, leader)
 	}
+
 	var errs []error
+	peerResponded := false
 	for i := 0; i < len(addresses) && i < maxSeeds; i++ {
-		leader, err := m.joinAt(ctx, addresses[i], cluster)
+		id, err := m.identify(ctx, addresses[i], cluster)
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		if id != m.shards.Self().GetId() {
+			peerResponded = true
+		}
+
+		leader, err := m.joinAt(ctx, addresses[i])
 		if err == nil && leader == "" {
 			return nil
 		}
@@ -137,18 +150,23 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 		}
 		errs = append(errs, err)
 	}
+
+	// Then the data directory is right, and only a seed is wrong. Config.OtherCluster has reported that one.
+	if peerResponded {
+		errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, replica.ErrOtherCluster) })
+	}
 	return errors.Join(errs...)
 }
 
-// joinAt asks the node at address to add this node to the cluster. If that node does not lead control, joinAt may
-// return the address of the leader.
-func (m *Manager) joinAt(ctx context.Context, address, cluster string) (leader string, err error) {
+// identify returns the ID of the node at address, if it is a member of cluster. An empty cluster stands for any.
+func (m *Manager) identify(ctx context.Context, address, cluster string) (id string, err error) {
 	conn, err := m.peers.Conn(address)
 	if err != nil {
 		return "", err
 	}
 	ctx, cancel := context.WithTimeout(ctx, call.JoinTimeout)
 	defer cancel()
+
 	st, err := rpc.NewOperatorClient(conn).GetNode(ctx, &rpc.StatusRequest{})
 	switch {
 	case err != nil:
@@ -158,6 +176,19 @@ func (m *Manager) joinAt(ctx context.Context, address, cluster string) (leader s
 	case cluster != "" && st.GetCluster() != cluster:
 		return "", fmt.Errorf("%w: %w", replica.ErrOtherCluster, m.cfg.OtherCluster("the node at "+address, st.GetCluster()))
 	}
+	return st.GetNode().GetId(), nil
+}
+
+// joinAt asks the node at address to add this node to the cluster. If that node does not lead control, joinAt may
+// return the address of the leader.
+func (m *Manager) joinAt(ctx context.Context, address string) (leader string, err error) {
+	conn, err := m.peers.Conn(address)
+	if err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, call.JoinTimeout)
+	defer cancel()
+
 	res, err := rpc.NewPeerClient(conn).Join(ctx, &rpc.JoinRequest{Node: m.cfg.Record()})
 	switch {
 	case err != nil:
