@@ -15,7 +15,9 @@ import (
 	"filippo.io/age"
 
 	"github.com/barrage-im/barrage/core/cmd"
+	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -169,5 +171,22 @@ func TestBackupBelowLevelWritesNothingNew(t *testing.T) {
 	offline(t, "restore", "--from", dir, "--data", data, "--yes")
 	if output := offline(t, "inspect", data); !strings.Contains(output, "level 1") {
 		t.Errorf("the restore has changed the level:\n%s", output)
+	}
+}
+
+func TestReplicaThatDiffersGivesNoBackup(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 1)
+	if err := c.nodes[0].Shard(1).SetVerdict(replica.Differs, 1); err != nil {
+		t.Fatal(err)
+	}
+
+	stream, err := rpc.NewBackupsClient(c.dial(c.nodes[0], pki.Operator, "op")).Take(t.Context(), &rpc.BackupRequest{})
+	for err == nil {
+		_, err = stream.Recv()
+	}
+
+	if !strings.Contains(err.Error(), replica.ErrDiffers.Error()) {
+		t.Errorf("the backup ended with %v, want %v", err, replica.ErrDiffers)
 	}
 }

@@ -33,3 +33,24 @@ func TestIdsAreNeverUsedAgain(t *testing.T) {
 		t.Fatal(got)
 	}
 }
+
+func TestDropKeepsTheLastCopies(t *testing.T) {
+	onlyA := func(shard uint32, voters ...string) []*rpc.NodeStatus {
+		return []*rpc.NodeStatus{{Node: &rpc.Node{Id: "a"}, Shards: []*rpc.ShardStatus{{Shard: shard, AppliedIndex: 1, Voters: voters}}}}
+	}
+
+	if safeToDrop(nil, onlyA(1, "a", "b", "c"), &rpc.RemoveNode{Id: "a", Lost: true}, nil) == nil {
+		t.Error("the only node that responds can be dropped as lost")
+	}
+	if safeToDrop(nil, onlyA(0, "a", "b", "c"), &rpc.RemoveNode{Id: "b", Lost: true}, nil) == nil {
+		t.Error("a node can be dropped while control has no quorum")
+	}
+
+	state := &rpc.ControlState{
+		Placements: []*rpc.Placement{{Name: rpc.DefaultPlacement, Shards: []uint32{1}, Voters: 3}},
+		Layout:     &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 1}}},
+	}
+	if refilled(state, onlyA(1, "a", "b"), "a") == nil {
+		t.Error("a second voter can be dropped before the first one is replaced")
+	}
+}

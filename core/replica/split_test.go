@@ -127,6 +127,13 @@ func (c *cluster) prepare(m *member, reshard *rpc.Cut) {
 		}
 		return res.Waiting == ""
 	})
+
+	pending := &m.Shard(1).unstored
+	pending.mu.Lock()
+	defer pending.mu.Unlock()
+	if pending.copy != nil && !pending.copy.complete {
+		c.t.Fatal("the early copy is reported as ready, but is incomplete")
+	}
 }
 
 // wantSplit checks that both shards go on from the messages of filled, and that all replicas have the same KVs.
