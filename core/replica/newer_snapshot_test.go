@@ -29,7 +29,7 @@ func TestSnapshotOfNewerLevelStopsNode(t *testing.T) {
 	older := c.must(c.open("b", "", func(cfg *Config) {
 		cfg.Machine = func(uint32) machine.Machine { return &olderTally{} }
 	}))
-	c.addPeer(leader, Peer{ID: "b", Address: older.cfg.Address})
+	c.addPeer(Peer{ID: "b", Address: older.cfg.Address})
 
 	eventually(t, "the node to stop", func() bool { return len(older.fatal) > 0 })
 	if err := <-older.fatal; !errors.Is(err, machine.ErrNewer) {
