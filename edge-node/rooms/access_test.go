@@ -1,9 +1,16 @@
 package rooms
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -147,14 +154,7 @@ func forOperations(t *testing.T, checks check, test func(*fixture, operation)) {
 		if op.checks&checks != checks {
 			continue
 		}
-		withService(t, name, func(f *fixture) {
-			// coretest lacks these methods.
-			f.respond("ReadTrack", &rpc.TrackPage{})
-			f.respond("ReadSanctions", &rpc.SanctionsResponse{})
-			f.respond("DeleteRoom", &rpc.DeleteRoomResponse{})
-			f.respond("EraseUser", &rpc.EraseUserResponse{})
-			test(f, op)
-		})
+		withService(t, name, func(f *fixture) { test(f, op) })
 	}
 }
 
@@ -361,6 +361,86 @@ func TestReadsWithholdPrivateData(t *testing.T) {
 			}
 			f.wantCode(errorOf(f.Track(protocol.FeedRoom(lobby))), protocol.BadArgument)
 			f.wantCode(errorOf(f.Track("lobby\x00")), protocol.BadRoom)
+		}
+	})
+}
+
+// A request has no connection, so the check for connecting applies to each one.
+func TestRequestsNeedAdmissionToConnect(t *testing.T) {
+	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"allow":false}`)
+	}))
+	defer application.Close()
+
+	cfg := admission.Default()
+	cfg.Deadline = time.Minute
+	cfg.Address = application.URL
+	cfg.Secret = filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(cfg.Secret, []byte("whsec_"+strings.Repeat("abcd", 8)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	f := newFixture(t) // outside a bubble, because the check uses a socket
+	check, err := admission.New(cfg, "eu", nil, f.svc.log, prometheus.NewRegistry())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer check.Close()
+	f.svc.admission = check
+
+	for name, op := range operations {
+		want := protocol.Forbidden
+		if op.caller().Service { // it is the application itself
+			want = protocol.OK
+		}
+		t.Log(name)
+		f.wantCode(op.run(f, op.caller(), lobby), want)
+	}
+
+	// An empty list of rooms leaves no room to refuse.
+	f.wantCode(errorOf(f.LookAtRooms(t.Context(), member(), nil)), protocol.Forbidden)
+}
+
+func TestModeratorsDoNotLearnTheNamesOfOperators(t *testing.T) {
+	withService(t, "in the list of sanctions", func(f *fixture) {
+		for rank, want := range map[rpc.Rank]string{rpc.Rank_MODERATOR: "bob", rpc.Rank_OPERATOR: ""} {
+			sanctions := []*rpc.Sanction{{User: "eve", Actor: "bob", Rank: uint32(rank)}}
+			f.respond("ReadSanctions", &rpc.SanctionsResponse{Page: &rpc.Moderation{Sanctions: sanctions}})
+
+			page, err := f.Sanctions(f.t.Context(), moderator(), &wire.Sanctions{Room: lobby})
+
+			f.wantCode(err, protocol.OK)
+			if got := page.GetSanctions()[0].GetBy(); got != want {
+				f.t.Errorf("a sanction of rank %s is by %q, want %q", rank, got, want)
+			}
+		}
+	})
+}
+
+func TestWrongPagesAreNotUsed(t *testing.T) {
+	pageWith := func(seq uint64, text string) *rpc.HistoryPage {
+		record := protocol.AppendRecord(nil, seq, 1, protocol.AppendBody(nil, "eve", "", protocol.KindHeld, text, []byte(`{"room":"lobby","key":"k"}`)))
+		return &rpc.HistoryPage{Start: seq, Count: 1, Records: record, Crc: protocol.CRC(record)}
+	}
+
+	withService(t, "a message that cannot be decoded", func(f *fixture) {
+		f.respond("ReadHistory", pageWith(1, "\xff"))
+
+		f.wantCode(operations["history"].run(f, moderator(), lobby), protocol.Corrupt)
+		f.wantCode(errorOf(f.CommentTexts(f.t.Context(), lobby, []uint64{1})), protocol.Corrupt)
+	})
+
+	withService(t, "another message than the requested one", func(f *fixture) {
+		f.respond("ReadHistory", pageWith(2, "text"))
+
+		f.wantCode(f.moderate(moderator(), &wire.Moderate{Action: protocol.Approve, Seq: 1}), protocol.Corrupt)
+		f.wantCode(errorOf(f.CommentTexts(f.t.Context(), lobby, []uint64{1})), protocol.Unavailable)
+	})
+
+	withService(t, "a page of another epoch", func(f *fixture) {
+		for epoch, want := range map[string]protocol.Code{protocol.FormatEpoch(999): protocol.EpochChanged, "no epoch": protocol.BadArgument} {
+			f.wantCode(errorOf(f.History(f.t.Context(), member(), &wire.History{Room: lobby, Epoch: epoch})), want)
 		}
 	})
 }

@@ -22,13 +22,14 @@ import (
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/token"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 
 const lobby = "lobby"
 
-// A fixture is a Service with an in-memory core, in a synctest bubble. The room lobby has one message.
+// A fixture is a Service with an in-memory core. The room lobby has one message.
 type fixture struct {
 	Backend
 	t    *testing.T
@@ -37,7 +38,7 @@ type fixture struct {
 	scripted sync.Map // by the name of a method of core: the response or error that replaces its own
 }
 
-// withService runs a subtest with a new fixture.
+// withService runs a subtest with a new fixture, in a synctest bubble.
 func withService(t *testing.T, name string, test func(*fixture)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) {
@@ -75,7 +76,13 @@ func newFixture(t *testing.T) *fixture {
 	}
 	t.Cleanup(f.svc.Close)
 
-	synctest.Wait()
+	// coretest lacks these methods.
+	f.respond("ReadTrack", &rpc.TrackPage{})
+	f.respond("ReadSanctions", &rpc.SanctionsResponse{})
+	f.respond("DeleteRoom", &rpc.DeleteRoomResponse{})
+	f.respond("EraseUser", &rpc.EraseUserResponse{})
+
+	await.True(t, "the connection to core", client.Connected)
 	return f
 }
 

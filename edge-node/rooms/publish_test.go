@@ -2,13 +2,17 @@ package rooms
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/backend"
 	"github.com/barrage-im/barrage/edge-node/rules"
+	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
@@ -207,5 +211,138 @@ func TestClosedChecksLetNothingPass(t *testing.T) {
 
 		f.wantCode(errorOf(f.svc.React(request{annWith()}, lobby, kind, 1)), protocol.Forbidden)
 		f.wantCode(errorOf(f.svc.React(request{member()}, lobby, kind, 1)), protocol.Unavailable)
+	})
+}
+
+func TestBatchStaysInOrder(t *testing.T) {
+	withService(t, "behind a late retry", func(f *fixture) {
+		batch := []Post{
+			{Room: lobby, Key: []byte("1"), Text: []byte("first"), Made: time.Now()},
+			{Room: lobby, Key: []byte("2"), Text: []byte("second")},
+		}
+		time.Sleep(protocol.KeyWindow)
+
+		f.respond("FindKeys", &rpc.FindKeysResponse{})
+		f.wantCode(f.Post(f.t.Context(), member(), batch)[1].Err, protocol.OutOfOrder)
+		f.wantPublished()
+
+		f.respond("FindKeys", nil)
+		f.Post(f.t.Context(), member(), batch)
+		f.wantPublished("first", "second")
+	})
+
+	// To a back end, expired means that the message may be stored already.
+	withService(t, "a message that core got too late can be repeated", func(f *fixture) {
+		f.core.Refuse(func(*rpc.Publish) protocol.Code { return protocol.Expired })
+		f.wantCode(f.send(backEnd(), Post{}).Err, protocol.Unavailable)
+	})
+}
+
+func TestPublishLimitsCannotBeEvaded(t *testing.T) {
+	muted := member()
+	muted.Rooms[0].Role = protocol.RoleMuted
+
+	for name, claims := range map[string]*auth.Claims{"a stranger": annWith(), "a muted user": muted, "a back end": backEnd()} {
+		withService(t, name+" changes rooms", func(f *fixture) {
+			f.svc.rates = newRates(Limits{ServiceRate: 1, ServiceBurst: 1})
+			f.setPolicy(func(p *rpc.Policy) {
+				p.UserRate = 1
+				p.UserBurst = 1
+			})
+
+			f.send(claims, Post{Room: "first"})
+			f.wantCode(f.send(claims, Post{Room: "second"}).Err, protocol.RateLimited)
+		})
+	}
+
+	withService(t, "held messages in slow mode", func(f *fixture) {
+		f.setPolicy(func(p *rpc.Policy) { p.SlowModeMs = 60_000 })
+		f.configure(&wire.Settings{Spam: []*wire.SpamRule{{Rule: protocol.RuleLinks, Action: "hold"}}})
+		link := []byte("https://example.com")
+
+		f.wantCode(f.send(member(), Post{Key: []byte("1"), Text: link}).Err, protocol.Held)
+		f.wantCode(f.send(member(), Post{Key: []byte("2"), Text: link}).Err, protocol.SlowMode)
+	})
+
+	withService(t, "the memory for checks", func(f *fixture) {
+		sender := &Sender{svc: f.svc, maxWaiting: 1}
+		f.wantCode(sender.forward(&upstream.Publish{Room: lobby}, &draft{}, &verdict{}, true), protocol.Overloaded)
+	})
+
+	withService(t, "the moderation feed of a long name", func(f *fixture) {
+		feed := protocol.FeedRoom(strings.Repeat("r", protocol.MaxRoomName))
+		f.wantCode(f.send(backEnd(), Post{Room: feed}).Err, protocol.Forbidden)
+	})
+
+	withService(t, "the end of a video", func(f *fixture) {
+		f.setPolicy(func(p *rpc.Policy) { p.Track = rpc.TrackOn })
+		f.configure(&wire.Settings{DurationMs: 1000})
+		f.wantCode(f.send(member(), Post{Danmaku: &wire.Danmaku{AtMs: rpc.TrackEnd(1000)}}).Err, protocol.BadArgument)
+	})
+}
+
+func TestProfileIsStoredOrRefused(t *testing.T) {
+	withService(t, "but never dropped", func(f *fixture) {
+		message := Post{As: "eve", Profile: &wire.Profile{Avatar: "https://example.com/eve.png"}}
+		f.wantCode(f.send(backEnd(), message).Err, protocol.OK)
+		if got := f.core.Messages(lobby)[1].GetProfile(); !proto.Equal(got, message.Profile) {
+			f.t.Errorf("the stored profile is %v, want %v", got, message.Profile)
+		}
+
+		f.setLevel(rpc.LevelSettings - 1)
+		f.wantCode(f.send(backEnd(), message).Err, protocol.Unsupported)
+	})
+}
+
+func TestHoldDoesNotLiftOtherRules(t *testing.T) {
+	const text = "one\ntwo\nhttps://example.com"
+	holdAnd := func(action string) *wire.Settings {
+		return &wire.Settings{Spam: []*wire.SpamRule{
+			{Rule: protocol.RuleLines, Action: "hold", Limit: new(uint32(1))},
+			{Rule: protocol.RuleLinks, Action: action},
+		}}
+	}
+	wantHidden := func(f *fixture) {
+		f.t.Helper()
+		if stored := f.core.Messages(lobby)[1]; stored.GetText() == text && !stored.GetShadow() {
+			f.t.Errorf("everybody sees the link: %v", stored)
+		}
+	}
+
+	for _, action := range []string{"mask", "shadow"} {
+		withService(t, action, func(f *fixture) {
+			f.configure(holdAnd(action))
+			f.wantCode(f.send(member(), Post{Text: []byte(text)}).Err, protocol.Held)
+			f.wantCode(f.moderate(backEnd(), &wire.Moderate{Action: protocol.Approve, Seq: 1}), protocol.OK)
+			wantHidden(f)
+		})
+	}
+
+	withService(t, "an older core cannot approve a shadow message", func(f *fixture) {
+		f.configure(holdAnd("shadow"))
+		f.setLevel(rpc.LevelModeration - 1)
+		f.wantCode(f.send(member(), Post{Text: []byte(text)}).Err, protocol.OK)
+		wantHidden(f)
+	})
+
+	withService(t, "an older core has no review queue", func(f *fixture) {
+		f.configure(holdAnd("mask"))
+		f.send(member(), Post{Key: []byte("learn-settings")})
+		f.setLevel(rpc.LevelSettings - 1)
+
+		f.wantCode(f.send(member(), Post{Text: []byte(text)}).Err, protocol.Held)
+		if sent := f.core.Moderated(); len(sent) > 1 {
+			f.t.Errorf("core got %v, want only the settings", sent)
+		}
+
+		// If the feed refuses it, no moderator will see it.
+		f.core.Refuse(func(*rpc.Publish) protocol.Code { return protocol.TooLarge })
+		f.wantCode(f.send(member(), Post{Key: []byte("other"), Text: []byte(text)}).Err, protocol.Blocked)
+	})
+
+	withService(t, "one stopped message mutes nobody", func(f *fixture) {
+		f.configure(holdAnd("block"))
+		f.wantCode(f.send(member(), Post{Text: []byte(text)}).Err, protocol.Blocked)
+		f.wantCode(f.send(member(), Post{Key: []byte("other")}).Err, protocol.OK)
 	})
 }

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/token"
@@ -134,4 +136,63 @@ func TestApprovalFromTheFeedIsChecked(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestBadCommandsDoNotReachCore(t *testing.T) {
+	withService(t, "core would accept them", func(f *fixture) {
+		f.respond("ModerateRoom", &rpc.ModerateResponse{})
+		ctx := f.t.Context()
+		longReason := strings.Repeat("x", 10_000)
+
+		for name, err := range map[string]*protocol.Error{
+			"a deletion":      errorOf(f.DeleteRoom(ctx, backEnd(), lobby, longReason)),
+			"a disconnection": f.Disconnect(ctx, backEnd(), &Disconnect{User: "eve", Reason: longReason}),
+			"a report":        f.moderate(member(), &wire.Moderate{Action: protocol.Report, Seq: 1, Reason: longReason}),
+			"settings":        errorOf(f.Configure(ctx, backEnd(), &wire.Configure{Room: lobby, Set: &wire.Settings{Writers: "some"}})),
+		} {
+			if err == nil {
+				f.t.Errorf("%s was accepted", name)
+			}
+		}
+	})
+}
+
+func TestCommandCarriesTheLimitsOfItsSender(t *testing.T) {
+	withService(t, "a report of a user who cannot publish", func(f *fixture) {
+		reader := annWith(token.Join)
+		command, err := f.svc.Moderate(request{reader}, &wire.Moderate{Room: lobby, Action: protocol.Report, Seq: 1})
+		f.wantCode(err, protocol.OK)
+		f.wantCode(errorOf(command.Run(f.t.Context())), protocol.OK)
+
+		if !command.m.GetReadOnly() {
+			f.t.Error("it counts like that of a writer")
+		}
+	})
+
+	// Replicas of two versions would store different audit records.
+	withService(t, "the application, once all replicas know that field", func(f *fixture) {
+		for level, want := range map[uint32]string{rpc.LevelModeration - 1: "", rpc.LevelModeration: "app:"} {
+			f.setLevel(level)
+			if got := f.svc.application(&auth.Claims{Prefix: "app:"}); got != want {
+				f.t.Errorf("level %d: got %q, want %q", level, got, want)
+			}
+		}
+	})
+}
+
+func TestPurgeFailsIfItCannotReachTheFeed(t *testing.T) {
+	withService(t, "core is lost after the first half", func(f *fixture) {
+		command, err := f.svc.Moderate(request{moderator()}, &wire.Moderate{Room: lobby, Action: protocol.Purge, User: "eve"})
+		f.wantCode(err, protocol.OK)
+		f.svc.core.Close()
+		time.Sleep(2 * time.Second)
+
+		var result *rpc.Result
+		command.purgeFeed(&rpc.Result{}, func(r *rpc.Result) { result = r })
+
+		if result.GetCode() == 0 {
+			f.t.Errorf("got %v, want a failure", result)
+		}
+		f.wantCode(errorOf(command.Run(f.t.Context())), protocol.Unavailable)
+	})
 }

@@ -240,3 +240,121 @@ func TestBlocksMoveWithTheirRoom(t *testing.T) {
 		}
 	}
 }
+
+// Core refuses a proposal that does not fit into a log entry, so the lane would repeat it forever.
+func TestProposalsAreBounded(t *testing.T) {
+	l := opened(t)
+	for range 3 {
+		mustPush(t, l, "lobby", strings.Repeat("x", maxProposalBytes*2/3))
+	}
+
+	if p, _ := l.take(t0); len(p.GetCommands()) > maxProposalBytes {
+		t.Errorf("the proposal has %d bytes, want at most %d", len(p.GetCommands()), maxProposalBytes)
+	}
+}
+
+func TestPublishOfAnEarlierGenerationIsNeverReportedAsUnsent(t *testing.T) {
+	l := opened(t)
+	mustPush(t, l, "lobby", "maybe-stored")
+	l.take(t0)
+	l.restart([]byte("lease"), t0)
+	l.stop(time.Time{}, t0)
+
+	if got := l.expire(t0.Add(time.Minute), time.Second); len(got) > 0 {
+		t.Errorf("%d commands were answered, want none", len(got))
+	}
+}
+
+// It would overtake the retry of the one before it.
+func TestPublishThatWasGivenUpIsNotSent(t *testing.T) {
+	l := opened(t)
+	_ = pushFor(l, "ann", "first", t0)
+	l.take(t0)
+	_ = pushFor(l, "ann", "second", t0.Add(time.Hour))
+
+	later := t0.Add(time.Minute)
+	l.expire(later, time.Second)
+
+	want(t, sends(l, later), "-")
+}
+
+func TestReshardMovesOnlyItsRooms(t *testing.T) {
+	from := opened(t)
+	to := opened(t)
+	mustPush(t, from, "moves", "a")
+	mustPush(t, from, "stays", "b")
+
+	from.deal(to, func(room string) bool { return room != "stays" }, false)
+
+	want(t, sends(from, t0), "1/1: lease b")
+	want(t, sends(to, t0), "1/1: lease a")
+}
+
+func TestUnknownShardsAreIgnored(t *testing.T) {
+	c := &Client{lanes: map[uint32]*lane{}}
+
+	c.results(&rpc.ProposalResults{Shard: 9})
+	c.follow(&rpc.Cut{From: 9, To: 10, Split: true}, t0)
+
+	if len(c.lanes) > 0 {
+		t.Errorf("got the lanes %v, want none", c.lanes)
+	}
+}
+
+// Without that, the shard drops this edge's members.
+func TestLeasesAreRenewed(t *testing.T) {
+	l := opened(t)
+	c := &Client{lanes: map[uint32]*lane{1: l}}
+
+	c.renewLeases()
+
+	if len(l.queue) != 2 {
+		t.Errorf("the lane has %d commands, want the first lease and its renewal", len(l.queue))
+	}
+}
+
+func TestReadsFailWithoutALink(t *testing.T) {
+	c := &Client{}
+	if _, err := c.ListMembers(t.Context(), &rpc.MembersRequest{}); err == nil {
+		t.Error("members were read")
+	}
+	if _, err := c.FetchFilter(t.Context(), nil, 0); err == nil {
+		t.Error("a bundle was fetched")
+	}
+}
+
+// A lossyFeed is both ends of a feed in which core reports lost messages.
+type lossyFeed struct {
+	Feed
+	rpc.Core_FeedClient
+	frames   []*rpc.FeedResponse
+	reported []string
+}
+
+func (f *lossyFeed) Gap(*rpc.FeedGap)   { f.reported = append(f.reported, "gap") }
+func (f *lossyFeed) Gone(*rpc.RoomGone) { f.reported = append(f.reported, "gone") }
+
+func (f *lossyFeed) Recv() (*rpc.FeedResponse, error) {
+	if f.frames == nil {
+		return nil, io.EOF
+	}
+	pack := &rpc.FeedResponse{Pack: f.frames}
+	f.frames = nil
+	return pack, nil
+}
+
+func TestRoomLearnsOfLossesAndCanSubscribeAgain(t *testing.T) {
+	feed := &lossyFeed{frames: []*rpc.FeedResponse{
+		{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{Room: "lobby"}}},
+		{Frame: &rpc.FeedResponse_Gap{Gap: &rpc.FeedGap{Room: "other"}}},
+		{Frame: &rpc.FeedResponse_Gone{Gone: &rpc.RoomGone{Room: "lobby"}}},
+	}}
+	c := &Client{feeds: feeds{subs: map[string]Feed{"lobby": feed}, open: true}}
+
+	_ = c.feeds.receive(feed) // it ends with the stream
+	want(t, strings.Join(feed.reported, " "), "gap gone")
+
+	c.Resubscribe("lobby")
+	c.Resubscribe("other")
+	want(t, strings.Join(c.feeds.unsent, " "), "lobby")
+}
