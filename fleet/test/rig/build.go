@@ -40,7 +40,12 @@ func build(tags []string) (string, error) {
 	path := filepath.Join(root, "bin", "e2e", strings.Join(append([]string{"barrage"}, tags...), "-"))
 	// With the same tags as the test itself, the build reuses the packages that were compiled for it.
 	all := strings.Join(append(ownTags(), tags...), ",")
-	out, err = exec.Command("go", "build", "-C", root, "-ldflags=-w", "-tags="+all, "-o", path, ".").CombinedOutput() //nolint:noctx // shared by all callers
+	cmd := exec.Command("go", "build", "-C", root, "-ldflags=-w", "-tags="+all, "-o", path, ".") //nolint:noctx // shared by all callers
+
+	// The program ships without cgo. Under the race detector, the build would inherit it, and compile most packages again.
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
+
+	out, err = cmd.CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("build barrage: %w\n%s", err, out)
 	}
