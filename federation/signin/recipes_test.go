@@ -3,27 +3,26 @@ package signin_test
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/barrage-im/barrage/federation/signin"
 	"github.com/barrage-im/barrage/protocol/ops/config"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 )
 
 // The settings in the guide give a role to a user with the claims that each provider documents.
 func TestRecipesOfTheGuide(t *testing.T) {
-	ca, page := must(pki.NewCA("test", time.Now())), string(must(os.ReadFile("../../docs/guide/identity-providers.md")))
+	ca := must(pki.NewCA("test", time.Now()))
+	recipes := guide.Read(t, "../../docs/guide/identity-providers.md").In("yaml")
 	for heading, id := range map[string]object{
 		"Keycloak":           {"groups": []string{"/trust-and-safety"}, "azp": "console", "email_verified": true},
 		"Microsoft Entra ID": {"groups": nil, "email": nil, "roles": []string{"Chat.Moderator"}, "preferred_username": "mia@example.com"},
 		"Google":             {"groups": nil, "email_verified": true, "hd": "example.com"},
 		"Auth0":              {"groups": nil, "sub": "auth0|42", "https://example.com/roles": []string{"chat-moderator"}},
 	} {
-		_, section, _ := strings.Cut(page, "### "+heading)
-		_, recipe, _ := strings.Cut(section, "```yaml")
-		recipe, _, _ = strings.Cut(recipe, "```")
+		recipe := recipes.Under(heading).Code(t)
 		path := filepath.Join(t.TempDir(), "recipe.yaml")
 		if err := os.WriteFile(path, []byte(recipe), 0o600); err != nil {
 			t.Fatal(err)

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -16,6 +14,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/rollout/gittest"
 	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -115,10 +114,6 @@ func TestFleetFilesThatRarelyWorkGetAWarning(t *testing.T) {
 }
 
 func TestGuideExamplesFitSchema(t *testing.T) {
-	page, err := os.ReadFile("../../docs/guide/customising.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var all map[string]any
 	add := func(text string) {
 		var keys map[string]any
@@ -128,8 +123,8 @@ func TestGuideExamplesFitSchema(t *testing.T) {
 		all = spec.Merge(all, keys)
 	}
 	add(strings.ReplaceAll(must(t, "init", "--cloud", "eks,gke,ack"), "VSWITCH-", "vsw-"))
-	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		add(example[1])
+	for _, example := range guide.Read(t, "../../docs/guide/customising.md").In("yaml") {
+		add(example.Code)
 	}
 	text, err := json.Marshal(all)
 	if err != nil || all["patches"] == nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/barrage-im/barrage/federation"
 	"github.com/barrage-im/barrage/predictor"
 	"github.com/barrage-im/barrage/protocol/ops/config"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -135,8 +136,8 @@ func TestProcessesAcceptTheirConfigurations(t *testing.T) {
 		"predictor: {enabled: true, config: {demand: {dns: ''}}, env: [{name: BARRAGE_DEMAND_PROMETHEUS, value: 'http://prometheus:9090'}]}",
 		"predictor: {enabled: true, env: [{name: BARRAGE_PLAN_PER_POD, value: '0'}]}",
 	}
-	for _, example := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(read(t, "../../../docs/guide/helm.md"), -1) {
-		cases = append(cases, example[1])
+	for _, example := range guide.Read(t, "../../../docs/guide/helm.md").In("yaml") {
+		cases = append(cases, example.Code)
 	}
 	for _, values := range cases {
 		all, checked := objects(t, template(t, values)), 0

@@ -13,34 +13,9 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
-
-// backupGuideCommands returns the lines of the guide's code blocks, and the commands in its text, by heading.
-func backupGuideCommands(t *testing.T) map[string][]string {
-	t.Helper()
-	page, err := os.ReadFile("../../../docs/guide/backup.md")
-	succeed(t, err)
-	inline := regexp.MustCompile("`(barrage [^`]+)`")
-	commands, heading, code := map[string][]string{}, "", false
-	for line := range strings.Lines(string(page)) {
-		switch line = strings.TrimSpace(line); {
-		case strings.HasPrefix(line, "```"):
-			code = !code
-		case code:
-			commands[heading] = append(commands[heading], line)
-		case strings.HasPrefix(line, "#"):
-			heading = strings.TrimLeft(line, "# ")
-		default:
-			for _, m := range inline.FindAllStringSubmatch(line, -1) {
-				if m[1] != "barrage serve" { // without arguments, it only names that kind of server
-					commands[heading] = append(commands[heading], m[1])
-				}
-			}
-		}
-	}
-	return commands
-}
 
 func TestBackupGuide(t *testing.T) {
 	need.Tier(t, need.Long)
@@ -72,47 +47,54 @@ func TestBackupGuide(t *testing.T) {
 	shell := rig.CLI{Program: need.Program(t, "bash"), Env: append([]string{
 		"PATH=" + dir + ":" + os.Getenv("PATH"), "BARRAGE_CORE_SERVER=" + o.Server, "BARRAGE_OPERATOR_TLS=" + o.Dir,
 	}, s3.Env...)}
-	run := func(node string, lines ...string) string {
+	run := func(node, script string) string {
 		return shell.RunLocal(t, "-euc", `cd "$0"; `+strings.NewReplacer(
 			"10.0.0.2:7000", c.Addresses[1], "10.0.0.3:7000", c.Addresses[2], "DATA", fmt.Sprintf("%q", filepath.Join(c.Dir, node)), "SOURCE", "backups/",
 			"https://s3.example.com", s3.URL, "YOUR_KEY_ID", s3test.AccessKey, "YOUR_SECRET", s3test.SecretKey, "core restore", "core restore --yes",
-		).Replace(strings.Join(lines, "\n")), dir)
+		).Replace(script), dir)
 	}
-	guide := backupGuideCommands(t)
-	take := func(heading string) []string {
-		if len(guide[heading]) == 0 {
-			t.Fatalf("the guide has no commands under %q", heading)
-		}
-		defer delete(guide, heading)
-		return guide[heading]
+
+	blocks := guide.Read(t, "../../../docs/guide/backup.md")
+	followed := map[string]bool{}
+	follow := func(heading string) string {
+		followed[heading] = true
+		return run("", blocks.Under(heading).Code(t))
 	}
-	wantText(t, run("", take("Take a backup")...), "3 rooms", "1 sanction")
-	wantText(t, run("", take("Encrypt")...), "backup of everything")
-	wantText(t, run("", take("Back up to a bucket")...), "backup of everything", "backup of the settings")
+
+	wantText(t, follow("Take a backup"), "3 rooms", "1 sanction")
+	wantText(t, follow("Encrypt"), "backup of everything")
+	wantText(t, follow("Back up to a bucket"), "backup of everything", "backup of the settings")
 	if keys := s3.Keys(t, ""); len(keys) != 2 {
 		t.Errorf("the bucket has %q, want one backup of each content", keys)
 	}
-	wantText(t, run("", take("Rehearse a restore")...), "3 rooms", "the same as in the sources")
+	wantText(t, follow("Rehearse a restore"), "3 rooms", "the same as in the sources")
 
-	steps := take("Restore")
+	followed["Restore"] = true
+	steps := blocks.Under("Restore")
+	if len(steps) != 3 {
+		t.Fatalf("the restore has %d code blocks, want 3", len(steps))
+	}
 	for _, p := range c.Cores {
 		p.Kill()
 	}
 	for _, p := range c.Cores {
-		run(p.Name, steps[0])
+		run(p.Name, steps[0].Code)
 	}
-	run("c1", steps[1])
+	run("c1", steps[1].Code)
 	rig.Launch(t, c.Cores...)
 	rig.WaitReady(t, c.Edges...)
 	await.Success(t, "a healthy cluster", func() error {
 		_, err := o.Try(t, "core", "status")
 		return err
 	})
-	run("", steps[2:]...)
-	run("", take("With placements")...)
-	run("", take("Erasure")...)
-	if len(guide) > 0 {
-		t.Errorf("these commands were not run: %q", guide)
+	run("", steps[2].Code)
+
+	follow("With placements")
+	follow("Erasure")
+	for _, block := range blocks {
+		if !followed[block.Heading] {
+			t.Errorf("these commands were not run: %s", block.Code)
+		}
 	}
 
 	for _, room := range rooms {
@@ -125,5 +107,5 @@ func TestBackupGuide(t *testing.T) {
 	enter("troll", "lobby").refused(t, "hello", protocol.Muted)
 
 	c.Cores[1].Kill() // the first node in the guide's --server
-	wantText(t, run("", backupGuideCommands(t)["Back up to a bucket"]...), "another node was used")
+	wantText(t, follow("Back up to a bucket"), "another node was used")
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -53,19 +54,13 @@ func TestLongDartGuide(t *testing.T) {
 	t.Parallel()
 	need.Program(t, "dart")
 	need.Program(t, "git")
-	guide, err := os.ReadFile("../../../docs/guide/phones.md")
-	succeed(t, err)
-	block := func(language string) string {
-		_, rest, _ := strings.Cut(string(guide), "```"+language+"\n")
-		code, _, _ := strings.Cut(rest, "```")
-		return code
-	}
+	blocks := guide.Read(t, "../../../docs/guide/phones.md")
 	repository, project := t.TempDir(), t.TempDir()
 	succeed(t, os.CopyFS(filepath.Join(repository, "protocol", "dart"), os.DirFS(dartDir)))
 	succeed(t, os.Mkdir(filepath.Join(project, "bin"), 0o700))
 	for name, text := range map[string]string{
-		"pubspec.yaml":  "name: app\nenvironment:\n  sdk: ^3.0.0\n" + strings.Replace(block("yaml"), "URL", "file://"+repository, 1),
-		"bin/chat.dart": strings.Replace(block("dart"), "localhost:8080", startDev(t).pages[0], 1),
+		"pubspec.yaml":  "name: app\nenvironment:\n  sdk: ^3.0.0\n" + strings.Replace(blocks.In("yaml")[0].Code, "URL", "file://"+repository, 1),
+		"bin/chat.dart": strings.Replace(blocks.In("dart")[0].Code, "localhost:8080", startDev(t).pages[0], 1),
 	} {
 		succeed(t, os.WriteFile(filepath.Join(project, name), []byte(text), 0o600))
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"os"
 	"reflect"
 	"regexp"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -21,8 +21,7 @@ import (
 func TestPlacementsGuide(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/guide/placements.md")
-	succeed(t, err)
+	script := guide.Read(t, "../../../docs/guide/placements.md").Code(t)
 	c := rig.StartCluster(t, rig.ClusterOptions{Shards: 1, Regions: []string{"eu", "eu", "eu"}, NoEdges: true})
 	cli := c.CLI(t, 0)
 	cli.AwaitLevel(t, rpc.LevelPlacementRooms)
@@ -45,7 +44,7 @@ func TestPlacementsGuide(t *testing.T) {
 			succeed(t, err)
 		}
 	}
-	for i, match := range regexp.MustCompile(`(?m)^barrage ([^#\n]+)`).FindAllStringSubmatch(string(page), -1) {
+	for i, match := range regexp.MustCompile(`(?m)^barrage ([^#\n]+)`).FindAllStringSubmatch(script, -1) {
 		args := strings.Fields(match[1])
 		for j := range args {
 			args[j] = strings.Trim(args[j], "'")

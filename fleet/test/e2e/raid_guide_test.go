@@ -1,13 +1,13 @@
 package e2e
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -15,19 +15,15 @@ import (
 func TestRaidGuide(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
-	page, err := os.ReadFile("../../../docs/guide/streaming-site.md")
-	succeed(t, err)
-	_, section, _ := strings.Cut(string(page), "## Stop a raid")
-	section, _, _ = strings.Cut(section, "\n## ")
-	steps := strings.Split(section, "```sh")[1:]
+	steps := guide.Read(t, "../../../docs/guide/streaming-site.md").Under("Stop a raid").In("sh")
 	if len(steps) != 4 {
 		t.Fatalf("the guide has %d steps, want 4", len(steps))
 	}
 	d := startDev(t)
-	command := regexp.MustCompile(`(?m)^ +barrage ([^#\n]+)`)
-	follow := func(step string) string {
+	command := regexp.MustCompile(`(?m)^barrage ([^#\n]+)`)
+	follow := func(step guide.Block) string {
 		var out strings.Builder
-		for _, m := range command.FindAllStringSubmatch(step, -1) {
+		for _, m := range command.FindAllStringSubmatch(step.Code, -1) {
 			out.WriteString(d.operator.Run(t, strings.Fields(m[1])...))
 		}
 		return out.String()

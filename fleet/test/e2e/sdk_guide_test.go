@@ -6,13 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -61,15 +61,7 @@ var buildSDKOnce = sync.OnceValue(func() error {
 // guideFile is a file that a page of docs shows.
 func guideFile(t *testing.T, page, name string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/" + page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	block := regexp.MustCompile("(?ms)^```\\w+ " + regexp.QuoteMeta(name) + "\n(.*?)^```$").FindSubmatch(text)
-	if block == nil {
-		t.Fatalf("docs/%s has no file %s", page, name)
-	}
-	return string(block[1])
+	return guide.Read(t, "../../../docs/"+page).Named(t, name)
 }
 
 // exampleProgram copies a file of docs/examples next to the Node packages of the tests, and

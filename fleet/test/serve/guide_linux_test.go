@@ -16,6 +16,7 @@ import (
 
 	"github.com/barrage-im/barrage/fleet/test/rig"
 	"github.com/barrage-im/barrage/protocol/client"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/token"
 )
@@ -26,12 +27,12 @@ const (
 )
 
 func TestProductionGuideIsShort(t *testing.T) {
-	guide := read(t, guidePage)
-	if words := len(strings.Fields(guide)); words > 1200 {
+	blocks := guide.Read(t, guidePage)
+	if words := len(strings.Fields(read(t, guidePage))); words > 1200 {
 		t.Errorf("the guide has %d words, want at most 1200", words)
 	}
 	for section, limit := range map[string]int{"One machine": 3, "Three machines": 4} {
-		if n := len(guideCommands(guide, section)); n == 0 || n > limit {
+		if n := len(guideCommands(blocks, section)); n == 0 || n > limit {
 			t.Errorf("%q has %d commands, want 1 to %d", section, n, limit)
 		}
 	}
@@ -45,7 +46,7 @@ func TestProductionGuide(t *testing.T) {
 		need.Program(t, program)
 	}
 	needBrowser(t)
-	guide := read(t, guidePage)
+	blocks := guide.Read(t, guidePage)
 	if os.Getenv(isolatedProgram) == "" {
 		runIsolated(t)
 		return
@@ -53,12 +54,12 @@ func TestProductionGuide(t *testing.T) {
 	machines, pebble := startNetwork(t, "chat", "chat2", "chat3")
 	first, trust := machines["chat"], &tls.Config{RootCAs: pebble.Roots}
 
-	userToken := follow(t, guideCommands(guide, "One machine"), machines, trust)
-	chatInBrowser(t, strings.ReplaceAll(guideFile(t, guide, "index.html"), "TOKEN", userToken), pebble.RootsFile)
+	userToken := follow(t, guideCommands(blocks, "One machine"), machines, trust)
+	chatInBrowser(t, strings.ReplaceAll(blocks.Named(t, "index.html"), "TOKEN", userToken), pebble.RootsFile)
 	wantLittleMemory(t, first.server)
-	first.run(t, "barrage config check --for serve -f "+tempFile(t, "serve.yaml", guideFile(t, guide, "serve.yaml")))
+	first.run(t, "barrage config check --for serve -f "+tempFile(t, "serve.yaml", blocks.Named(t, "serve.yaml")))
 
-	follow(t, guideCommands(guide, "Three machines"), machines, trust)
+	follow(t, guideCommands(blocks, "Three machines"), machines, trust)
 	for _, m := range machines {
 		wantPrivatePorts(t, m)
 	}
@@ -68,23 +69,13 @@ func TestProductionGuide(t *testing.T) {
 type guideCommand struct{ machine, text string }
 
 // guideCommands returns the commands of a section. The word after "sh" names a block's machine.
-func guideCommands(guide, section string) (commands []guideCommand) {
-	_, text, _ := strings.Cut(guide, "\n## "+section+"\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	for _, block := range regexp.MustCompile("(?ms)^```sh ?(\\S*)\n(.*?)\n```$").FindAllStringSubmatch(text, -1) {
-		for _, command := range regexp.MustCompile(`\n|&&|;`).Split(block[2], -1) {
-			commands = append(commands, guideCommand{block[1], command})
+func guideCommands(blocks guide.Blocks, section string) (commands []guideCommand) {
+	for _, block := range blocks.Under(section).In("sh") {
+		for _, command := range regexp.MustCompile(`\n|&&|;`).Split(strings.TrimSpace(block.Code), -1) {
+			commands = append(commands, guideCommand{block.Name, command})
 		}
 	}
 	return commands
-}
-
-func guideFile(t *testing.T, guide, name string) string {
-	block := regexp.MustCompile("(?ms)^```\\w+ " + regexp.QuoteMeta(name) + "\n(.*?)^```$").FindStringSubmatch(guide)
-	if block == nil {
-		t.Fatalf("the guide has no block named %s", name)
-	}
-	return block[1]
 }
 
 // follow runs commands, with the latest output in place of TOKEN, and returns that output.

@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,6 +18,7 @@ import (
 	"github.com/barrage-im/barrage/protocol/cmd/cert"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
+	"github.com/barrage-im/barrage/protocol/testkit/guide"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
@@ -80,11 +80,7 @@ func connect(ctx context.Context, cfg *tls.Config, address string) error {
 func TestRunbookRotatesCAWithoutDowntime(t *testing.T) {
 	need.Tier(t, need.Slow)
 	need.Program(t, "sh")
-	page, err := os.ReadFile("../../../docs/runbooks/replace-authority.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	steps := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllSubmatch(page, -1)
+	steps := guide.Read(t, "../../../docs/runbooks/replace-authority.md").In("sh")
 	if len(steps) != 3 {
 		t.Fatalf("the runbook has %d steps", len(steps))
 	}
@@ -133,7 +129,7 @@ func TestRunbookRotatesCAWithoutDowntime(t *testing.T) {
 		}
 	})
 	for i, step := range steps {
-		shell(t, dir, string(step[1]))
+		shell(t, dir, step.Code)
 		before := rounds.Load()
 		await.True(t, fmt.Sprint("all have connected after step ", i+1), func() bool { return rounds.Load() > before+1 })
 	}
