@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
@@ -79,14 +80,43 @@ func checkNoVideoRooms(ctx context.Context, core rpc.OperatorClient) error {
 	}
 }
 
+// firstPolicies prepares a new cluster, and returns its policies. It may be called more than once.
+type firstPolicies func(rpc.OperatorClient) ([]*rpc.Policy, error)
+
 // setFirstPolicies sets the policies of a new cluster. A cluster that already has some keeps them.
-func setFirstPolicies(ctx context.Context, cluster operator.Options, first func(rpc.OperatorClient) ([]*rpc.Policy, error)) error {
+func setFirstPolicies(ctx context.Context, cluster operator.Options, first firstPolicies) error {
 	conn, err := cluster.Dial(io.Discard)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close() }()
-	core := rpc.NewOperatorClient(conn)
+
+	return ensurePolicies(ctx, rpc.NewOperatorClient(conn), first)
+}
+
+// ensurePolicies repeats tryFirstPolicies while control changes its leader, as it often does in a cluster's first seconds.
+func ensurePolicies(ctx context.Context, core rpc.OperatorClient, first firstPolicies) error {
+	const retryInterval = 100 * time.Millisecond
+
+	for {
+		err := tryFirstPolicies(ctx, core, first)
+
+		leaderChanged := errors.Is(err, &protocol.Error{Code: protocol.Unavailable})
+		// An attempt whose outcome was unknown can be committed before this node has applied it.
+		readTooEarly := errors.Is(err, &protocol.Error{Code: protocol.EpochChanged})
+		if !leaderChanged && !readTooEarly {
+			return err
+		}
+
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(retryInterval):
+		}
+	}
+}
+
+func tryFirstPolicies(ctx context.Context, core rpc.OperatorClient, first firstPolicies) error {
 	now, err := core.GetPolicies(ctx, &rpc.StatusRequest{})
 	if err != nil || now.GetVersion() > 0 {
 		return err
