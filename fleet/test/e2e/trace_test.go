@@ -230,9 +230,14 @@ func (k *speaker) isolate(t *testing.T, c *rig.Cluster, leader *rig.Process, the
 func TestTraceShowsLeaderChange(t *testing.T) {
 	need.Tier(t, need.Slow)
 	r, env := collector(t)
-	c := rig.StartCluster(t, rig.ClusterOptions{Env: env, EdgeFlags: []string{"--tracing-share", "1", "--tracing-rate", "100000"}})
+
+	// There is only one edge, because a long election would make the client move to another.
+	c := rig.StartCluster(t, rig.ClusterOptions{Env: env, NoEdges: true})
+	c.AddEdge(t, "--tracing-share", "1", "--tracing-rate", "100000")
+	rig.Launch(t, c.Edges...)
 	c.CLI(t, 0).AwaitLevel(t, 2)
-	leader := c.Cores[1] // the first edge's core node; only that edge can still propose
+
+	leader := coreOf(t, c, c.Edges[0]) // so that the edge can still propose when the others are frozen
 	c.MoveLeaders(t, leader)
 	k := startSpeaker(t, c, c.Endpoints[0])
 

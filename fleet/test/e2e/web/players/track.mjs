@@ -184,6 +184,7 @@ export async function checkPrivateTrack({ edge, openTrack, clientOf, tokenOf }) 
     const errors = [];
     track.on("error", ({ code }) => errors.push(code));
     await Promise.all([track.load(0), track.room.join()]);
+    await track.load(0); // the join has requested the viewer's own comments, and the ban would fail that request too
     await room.moderate({ action: "ban", user: "eve" });
     await becomes(() => errors, ["banned"]);
     await room.publish({ text: "meanwhile", danmaku: { at: 1 } });
