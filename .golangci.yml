@@ -4,6 +4,10 @@ version: "2"
 run:
   timeout: 30m # on a machine that has compiled nothing yet
 
+issues: # one run shows every finding
+  max-issues-per-linter: 0
+  max-same-issues: 0
+
 linters:
   default: none
   enable:

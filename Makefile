@@ -22,33 +22,32 @@ TOOLS := bin/tools
 LINT       := $(TOOLS)/golangci-lint@v2.15.0
 ACTIONLINT := $(TOOLS)/actionlint@v1.7.12
 GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
+VULNCHECK  := $(TOOLS)/govulncheck@v1.10.0
 export GOTESTSUM
 
 # Debian keeps haproxy outside the PATH of ordinary users. .ci/programs puts Helm, SeaweedFS and Dart into TOOLS.
 export PATH := $(PATH):/usr/sbin:/sbin:$(CURDIR)/$(TOOLS)/helm/bin:$(CURDIR)/$(TOOLS)/seaweedfs/bin:$(CURDIR)/$(TOOLS)/dart/bin
 
 ##@ Every day
-.PHONY: run test check lint gen help
+.PHONY: run test test-failed check lint gen help
 
 run: bin/barrage-dev ## build and start a dev server: three regions in one process
 	bin/barrage-dev dev --demo --data .data/dev
 
 test: ## the quick tests, the JavaScript tests, and smoke tests on real processes
 	@$(MAKE) -j2 .npm .test-build
-	@$(MAKE) .quick .smoke .js
+	@.ci/steps .quick .smoke .js .bundles
+
+test-failed: ## repeat only what failed in test, lint, test-all or .ci/run
+	@.ci/steps --failed
 
 check: .npm $(LINT) $(GOTESTSUM) ## formatters, linters on what has changed, and the quick tests that start no cluster
 	$(SDK)/node_modules/.bin/biome check
 	.ci/lint $(LINT) changed
 	.ci/test quick -short -p 4 -parallel 4
 
-lint: .lint-system .npm $(LINT) $(ACTIONLINT) $(GOTESTSUM) ## formatters, linters, type checkers, and whether generated code is current
-	.ci/lint $(LINT) all
-	PKG= .ci/test lint -count=1 -timeout 60m
-	.ci/protos --check
-	$(SDK)/node_modules/.bin/biome check
-	npm --prefix $(SDK) run typecheck
-	$(ACTIONLINT) .github/workflows/*.yml docs/examples/fleet-plan/plan.yml
+lint: ## formatters, linters, type checkers, and whether generated code is current
+	@.ci/steps .lint-go .lint-tier .lint-protos .lint-scripts .lint-types .lint-workflows
 
 gen: .lint-system .npm ## regenerate code from the schemas, and the bundles of the web pages
 	.ci/protos
@@ -59,24 +58,21 @@ gen: .lint-system .npm ## regenerate code from the schemas, and the bundles of t
 help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
 
-##@ What CI runs (PKG=./core/... limits one tier to some packages)
+##@ What CI runs (PKG=./core/... and TESTS=TestA,TestB limit one tier)
 .PHONY: test-all test-slow test-long test-race test-upgrade test-dart
 
-test-all: test lint test-slow test-long test-race test-upgrade test-dart .faults ## test, lint, the five below, and two seeds of test-faults
+test-all: ## test, lint, the five below, and two seeds of test-faults
+	@.ci/steps test lint test-slow test-long test-race test-upgrade test-dart .faults
 
-test-slow: .all-tools ## tests that take seconds, or need root or more programs
-	.ci/test slow -count=1 -p 4 -parallel 3 -timeout 30m
+test-slow: RACE ?= auto
+test-slow: .race-system .all-tools ## tests that take seconds, or need root or more programs; RACE=off omits the race detector
+	.ci/test -race $(RACE) slow -count=1 -shuffle=on -p 4 -parallel 3 -timeout 30m
 
 test-long: .all-tools .npm-apps ## tests that take minutes
 	.ci/test long -count=1 -parallel 3 -timeout 45m
 
-# The race detector makes code ten times slower, so it leaves out arithmetic, YAML and the schemas of others.
-UNINSTRUMENTED := $(addprefix ./predictor/,arima capacity emd forecast) \
-	gonum.org/... sigs.k8s.io/kustomize/... go.yaml.in/... k8s.io/api/... github.com/envoyproxy/...
-RACE_FLAGS := $(foreach p,$(UNINSTRUMENTED),'-gcflags=$(p)=-race=false -dwarf=false')
-
-test-race: .race-system .all-tools ## the quick and slow tests, shuffled, under the race detector
-	@.ci/test -race quick,slow $(RACE_FLAGS) -shuffle=on -timeout 20m
+test-race: .race-system .all-tools ## the quick tests, shuffled, under the race detector
+	.ci/test -race only quick -shuffle=on -timeout 20m
 
 test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under load, and roll them back
 	PKG= .ci/test upgrade -count=1 -parallel 3 -timeout 20m
@@ -86,7 +82,7 @@ test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vec
 	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
 
 ##@ Longer proofs
-.PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts fuzz bench
+.PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts vulncheck fuzz bench
 
 SEEDS    ?= 1-200
 PARALLEL ?= 1
@@ -131,6 +127,9 @@ test-series: $(GOTESTSUM) ## the predictor on public time series in the folder S
 test-texts: $(GOTESTSUM) ## the filter's false hits on public lists and chat in the folder TEXTS
 	@[ -d "$(TEXTS)/CONDA" ] || { echo "TEXTS must name the folder of the public texts: see docs/results/filter.md"; exit 2; }
 	BARRAGE_TEXTS="$$(cd "$(TEXTS)" && pwd)" .ci/test texts -count=1
+
+vulncheck: $(VULNCHECK) ## look for known vulnerabilities in the code that the program calls (needs the network)
+	$(VULNCHECK) $(ARGS) .
 
 fuzz: ## each fuzz test for TIME
 	.ci/fuzz $(TIME)
@@ -184,32 +183,54 @@ release: ## build the archives, image, chart and npm package of VERSION into bin
 	@go run ./fleet/release --version "$(VERSION)" --out bin/release --platforms "$(PLATFORMS)"
 
 # Steps of the targets above.
-.PHONY: .quick .smoke .js .faults .race-build .lab-lint .lab-programs
+.PHONY: .quick .smoke .js .bundles .faults .race-build .lab-lint .lab-programs
+.PHONY: .lint-go .lint-tier .lint-protos .lint-scripts .lint-types .lint-workflows
 
-.quick:
+.quick: $(GOTESTSUM)
 	.ci/test quick -p 4 -parallel 4
 
 # These start a binary whose changes go test cannot see, so their results are never reused.
-.smoke:
+.smoke: $(GOTESTSUM)
 	PKG= .ci/test smoke -count=1 -parallel 4
 
-.js:
 ifeq ($(shell command -v npm),)
+.js .bundles:
 	@echo "SKIP: the tests of the JavaScript SDK need the program npm"; [ -z "$(NO_SKIPS)" ]
 else
+.js:
 	npm --prefix $(SDK) test
+
+.bundles:
 	npm --prefix $(SDK) run bundle -- --check
 	fleet/dev/web/build.sh --check
 endif
 
+.lint-go: $(LINT)
+	.ci/lint $(LINT) all
+
+.lint-tier: $(GOTESTSUM)
+	PKG= .ci/test lint -count=1 -timeout 60m
+
+.lint-protos: .lint-system
+	.ci/protos --check
+
+.lint-scripts: .npm
+	$(SDK)/node_modules/.bin/biome check
+
+.lint-types: .npm
+	npm --prefix $(SDK) run typecheck
+
+.lint-workflows: $(ACTIONLINT)
+	$(ACTIONLINT) .github/workflows/*.yml docs/examples/fleet-plan/plan.yml
+
 # These two seeds have a damaged node that must not vote, a bridge, partitions and a wrong clock.
 .faults: .all-tools
 	rm -rf bin/faults-ci && mkdir bin/faults-ci
-	BARRAGE_SEEDS=17,20 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
+	BARRAGE_SEEDS=17,20 BARRAGE_PARALLEL=2 BARRAGE_RESULTS="$$PWD/bin/faults-ci" PKG= .ci/test faults -count=1 -timeout 25m
 
-# CI compiles for test-race while other tests wait.
+# CI compiles for the race detector while other tests wait.
 .race-build: .race-system
-	@CGO_ENABLED=1 GOGC=400 go build -race $(RACE_FLAGS) -o /dev/null .
+	GOGC=400 go run ./fleet/test/tiers -compile -race only quick,slow
 
 .lab-lint: $(LINT)
 	.ci/lint $(LINT) lab
@@ -255,6 +276,7 @@ bin/barrage-lab:
 $(LINT):       PACKAGE := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 $(ACTIONLINT): PACKAGE := github.com/rhysd/actionlint/cmd/actionlint
 $(GOTESTSUM):  PACKAGE := gotest.tools/gotestsum
-$(LINT) $(ACTIONLINT) $(GOTESTSUM):
+$(VULNCHECK):  PACKAGE := golang.org/x/vuln/cmd/govulncheck
+$(LINT) $(ACTIONLINT) $(GOTESTSUM) $(VULNCHECK):
 	GOGC=400 GOBIN="$$PWD/$(TOOLS)" go install $(PACKAGE)@$(lastword $(subst @, ,$@))
 	mv $(TOOLS)/$(notdir $(PACKAGE)) $@

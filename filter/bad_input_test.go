@@ -1,5 +1,7 @@
 package filter_test
 
+//tiers:quickrace the slow tests only have larger inputs
+
 import (
 	"bytes"
 	"fmt"

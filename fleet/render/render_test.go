@@ -1,5 +1,7 @@
 package render
 
+//tiers:quickrace the slow tests only render more fleets
+
 import (
 	"bufio"
 	"bytes"

@@ -1,6 +1,8 @@
 // Package rights_test checks rights and moderation on real processes, through their public routes.
 package rights_test
 
+//tiers:norace the code under test runs in other processes
+
 import (
 	"cmp"
 	"encoding/json"

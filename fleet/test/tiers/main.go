@@ -2,7 +2,7 @@
 //
 // Usage:
 //
-//	tiers [-list] [-race] [-packages PATTERNS] TIER[,TIER...] [flags of go test]
+//	tiers [flags] TIER[,TIER...] [flags of go test]
 //
 // A test declares its tier with need.Tier. That alone would make go test link every package,
 // repeat the quick tests and report all others as skipped. So this program reads the
@@ -29,13 +29,19 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, stdout io.Writer) error {
+	race := raceOff
 	flags := flag.NewFlagSet("tiers", flag.ContinueOnError)
-	list := flags.Bool("list", false, "print the tests with their tiers, and run nothing")
-	race := flags.Bool("race", false, "use the race detector, and only packages that have goroutines or locks")
+	flags.Func("race", "auto: use the race detector where it can find something; only: also leave out all other tests", race.set)
 	patterns := flags.String("packages", "./...", "package patterns, separated by spaces")
+	names := flags.String("tests", "", "names of tests, separated by commas (default all)")
+	list := flags.Bool("list", false, "print the tests with their tiers, and run nothing")
+	compile := flags.Bool("compile", false, "fill the build cache, and run nothing")
+	noSkips := flags.Bool("no-skips", false, "treat a skipped test as a failure")
+	failuresFile := flags.String("failures", "", "write the make variables that select the failed tests to this `file`")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+
 	tiers, err := need.ParseTiers(flags.Arg(0))
 	if err != nil {
 		return err
@@ -44,15 +50,29 @@ func run(ctx context.Context, args []string, stdout io.Writer) error {
 	if err != nil {
 		return err
 	}
-	p := newPlan(packages, tiers, *race)
-	if len(p.selected) == 0 {
-		return errors.New("no test in " + *patterns + " has the tier " + flags.Arg(0))
+
+	testNames := strings.FieldsFunc(*names, func(r rune) bool { return r == ',' })
+	p, err := newPlan(packages, selection{tiers: tiers, names: testNames, race: race})
+	if err != nil {
+		return fmt.Errorf("tier %s of %s: %w", flags.Arg(0), *patterns, err)
 	}
-	if *list {
-		for _, t := range p.selected {
-			fmt.Fprintln(stdout, t.tier, t.Package, t.Test)
-		}
+
+	switch {
+	case *list:
+		p.list(stdout)
 		return nil
+	case *compile:
+		return p.compile(ctx)
 	}
-	return p.run(ctx, flags.Args()[1:], stdout)
+
+	failed := newFailures(*noSkips)
+	err = p.run(ctx, flags.Args()[1:], stdout, failed)
+	if failed.hasSkips {
+		err = errors.Join(err, errors.New("tests were skipped, and NO_SKIPS is set"))
+	}
+
+	if *failuresFile != "" {
+		err = errors.Join(err, os.WriteFile(*failuresFile, []byte(failed.selectors(packages)), 0o600))
+	}
+	return err
 }

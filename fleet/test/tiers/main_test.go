@@ -2,14 +2,13 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 const samples = "./testdata/plain ./testdata/locks ./testdata/norace"
@@ -55,31 +54,70 @@ func TestQuickCompilesPackagesWithoutTests(t *testing.T) {
 }
 
 func TestRunRejectsEmptySelection(t *testing.T) {
-	for tier, want := range map[string]string{"slwo": `unknown tier "slwo"`, "": "unknown tier", "soak": "no test in"} {
+	for tier, want := range map[string]string{"slwo": `unknown tier "slwo"`, "": "unknown tier", "soak": "no test is selected"} {
 		if _, err := results(t, tier); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", tier, err, want)
 		}
 	}
 }
 
-func TestRaceSelectsConcurrentPackages(t *testing.T) {
-	var out strings.Builder
-	err := run(t.Context(), []string{"-list", "-race", "-packages", samples, "all"}, &out)
-	const want = "quick github.com/barrage-im/barrage/fleet/test/tiers/testdata/locks TestSameName\n"
-	if err != nil || out.String() != want {
-		t.Errorf("got %q, %v; want %q", out.String(), err, want)
+func TestPlanHasEachTestOnce(t *testing.T) {
+	for mode, want := range map[string][]string{
+		"only": {"quick locks TestSameName race"},
+		"auto": {
+			"quick plain TestLongNames",
+			"slow plain TestSameName",
+			"slow plain TestMissingProgram",
+			"full locks TestCountsAllocations", // the race detector's build lacks its file
+			"quick locks TestSameName race",
+			"long norace TestFails", // alone, after the others
+		},
+	} {
+		var out strings.Builder
+		args := []string{"-list", "-race", mode, "-packages", "./testdata/norace ./testdata/plain ./testdata/locks", "all"}
+		if err := run(t.Context(), args, &out); err != nil {
+			t.Fatal(err)
+		}
+
+		list := strings.ReplaceAll(out.String(), "github.com/barrage-im/barrage/fleet/test/tiers/testdata/", "")
+		if got := strings.Split(strings.TrimSpace(list), "\n"); !slices.Equal(got, want) {
+			t.Errorf("-race %s: got %q, want %q", mode, got, want)
+		}
 	}
 }
 
-func TestPackageRunsAloneAfterTheOthers(t *testing.T) {
-	packages, err := load(t.Context(), []string{"./testdata/norace", "./testdata/plain", "./testdata/locks"})
+func TestRunSelectsByName(t *testing.T) {
+	got, err := results(t, "-tests", "TestLongNames", "quick,slow")
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := newPlan(packages, []need.TierName{need.Quick, need.Long}, false).batches
-	want := [][]string{{packages[1].path, packages[2].path}, {packages[0].path}}
-	if !slices.EqualFunc(got, want, slices.Equal) {
+	if want := []string{"pass plain.TestLongNames"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+
+	_, err = results(t, "-tests", "TestLongNames,TestTypo", "quick")
+	if err == nil || !strings.Contains(err.Error(), "no test is named TestTypo") {
+		t.Errorf("got %v, want an error that names the unknown test", err)
+	}
+}
+
+func TestFailuresSelectWhatMustRunAgain(t *testing.T) {
+	for packages, want := range map[string]string{
+		"./testdata/norace":                   "PKG=norace TESTS=TestFails\n",
+		"./testdata/plain":                    "PKG=plain TESTS=TestMissingProgram\n",
+		"./testdata/crash":                    "PKG=crash\n",
+		"./testdata/norace ./testdata/broken": "",
+	} {
+		file := filepath.Join(t.TempDir(), "failures")
+		err := run(t.Context(), []string{"-no-skips", "-failures", file, "-packages", packages, "all"}, io.Discard)
+		if err == nil {
+			t.Errorf("%s passed, want a failure", packages)
+		}
+
+		got := strings.ReplaceAll(readFile(t, file), "./fleet/test/tiers/testdata/", "")
+		if got != want {
+			t.Errorf("%s: got %q, want %q", packages, got, want)
+		}
 	}
 }
 

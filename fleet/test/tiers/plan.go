@@ -1,119 +1,111 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 	"slices"
-	"strings"
 
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
-// A plan says which tests to run.
-type plan struct {
-	tiers    []need.TierName
-	race     bool
-	batches  [][]string      // the packages of each run of go test
-	selected []test          // in the order of their packages
-	skipped  map[testID]bool // tests of other tiers, which skip themselves
+// A selection says which tests were requested.
+type selection struct {
+	tiers []need.TierName
+	names []string // empty: all tests of the tiers
+	race  raceMode
 }
 
-func newPlan(packages []*pkg, tiers []need.TierName, race bool) *plan {
-	p := &plan{tiers: tiers, race: race, skipped: map[testID]bool{}}
-	compileAll := !race && slices.Contains(tiers, need.Quick) // so that make test finds every build error
-	var together []string
-	for _, pkg := range packages {
-		if race && (!pkg.concurrent || pkg.noRace) {
-			continue
+// tests returns the selected tests of a package that run with the race detector, or those that run without it.
+func (s selection) tests(p *pkg, race bool) []test {
+	if s.race == raceOnly && !race {
+		return nil
+	}
+
+	var selected []test
+	for _, t := range p.tests {
+		named := len(s.names) == 0 || slices.Contains(s.names, t.Test)
+		needsRace := s.race != raceOff && canFindRace(p, t)
+		if named && slices.Contains(s.tiers, t.tier) && needsRace == race {
+			selected = append(selected, t)
 		}
-		before := len(p.selected)
-		for _, t := range pkg.tests {
-			if slices.Contains(tiers, t.tier) {
-				p.selected = append(p.selected, t)
-			} else if t.tier != need.Quick {
-				p.skipped[t.testID] = true
+	}
+	return selected
+}
+
+// A plan is a sequence of runs of go test, in which each selected test occurs once.
+type plan []*batch
+
+func newPlan(packages []*pkg, s selection) (plan, error) {
+	// make test also compiles packages without tests, so that it finds every build error.
+	compileAll := s.race == raceOff && slices.Contains(s.tiers, need.Quick) && len(s.names) == 0
+
+	var shared, alone plan
+	for _, race := range []bool{false, true} {
+		together := &batch{selection: s, race: race}
+		for _, p := range packages {
+			tests := s.tests(p, race)
+
+			switch {
+			case len(tests) > 0 && p.alone:
+				alone = append(alone, &batch{selection: s, race: race, packages: []*pkg{p}, tests: tests})
+			case len(tests) > 0, compileAll && !race:
+				together.packages = append(together.packages, p)
+				together.tests = append(together.tests, tests...)
 			}
 		}
-		if hasTests := len(p.selected) > before; hasTests && pkg.alone {
-			p.batches = append(p.batches, []string{pkg.path})
-		} else if hasTests || compileAll {
-			together = append(together, pkg.path)
+
+		if len(together.packages) > 0 {
+			shared = append(shared, together)
 		}
 	}
-	if len(together) > 0 {
-		p.batches = slices.Insert(p.batches, 0, together)
-	}
-	return p
+
+	p := slices.Concat(shared, alone)
+	return p, p.check(s.names)
 }
 
-// command returns the go test command. The flags come last, so they override those of the plan.
-func (p *plan) command(ctx context.Context, packages, flags []string) *exec.Cmd {
-	var names, tiers []string
-	for _, t := range p.selected {
-		names = append(names, t.Test)
+// check rejects a selection that would pass because it runs nothing.
+func (p plan) check(names []string) error {
+	var selected []string
+	for _, b := range p {
+		selected = append(selected, b.testNames()...)
 	}
-	for _, tier := range p.tiers {
-		tiers = append(tiers, string(tier))
-	}
-	cmd := exec.CommandContext(ctx, "go", "test", "-json", "-vet=off")
-	cmd.Env = append(os.Environ(), need.TiersVariable+"="+strings.Join(tiers, ","))
-	if p.race {
-		cmd.Args = append(cmd.Args, "-race")
-		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
-	}
-	if !slices.Contains(p.tiers, need.Quick) { // quick tests never skip themselves
-		cmd.Args = append(cmd.Args, "-run", "^("+strings.Join(names, "|")+")$")
-	}
-	cmd.Args = slices.Concat(cmd.Args, packages, flags)
-	return cmd
-}
 
-// run runs all batches, even if one fails.
-func (p *plan) run(ctx context.Context, flags []string, stdout io.Writer) (err error) {
-	for _, packages := range p.batches {
-		err = errors.Join(err, p.runCommand(p.command(ctx, packages, flags), stdout))
+	for _, name := range names {
+		if !slices.Contains(selected, name) {
+			return fmt.Errorf("no test is named %s; \"go run ./fleet/test/tiers -list all\" prints the names and tiers", name)
+		}
 	}
-	return err
-}
-
-func (p *plan) runCommand(cmd *exec.Cmd, stdout io.Writer) error {
-	cmd.Stderr = os.Stderr
-	events, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	err = p.copyEvents(stdout, events)
-	_ = events.Close() // if the copy has failed, this ends go test
-	if err := errors.Join(err, cmd.Wait()); err != nil {
-		return fmt.Errorf("go test: %w", err)
+	if len(selected) == 0 {
+		return errors.New("no test is selected")
 	}
 	return nil
 }
 
-// copyEvents copies all events except those of skipped tiers.
-func (p *plan) copyEvents(to io.Writer, from io.Reader) error {
-	lines := bufio.NewScanner(from)
-	lines.Buffer(nil, maxEventBytes)
-	for lines.Scan() {
-		var id testID
-		if json.Unmarshal(lines.Bytes(), &id) == nil && p.skipped[id] {
-			continue
+func (p plan) list(stdout io.Writer) {
+	for _, b := range p {
+		suffix := ""
+		if b.race {
+			suffix = " race"
 		}
-		if _, err := fmt.Fprintln(to, lines.Text()); err != nil {
-			return err
+		for _, t := range b.tests {
+			fmt.Fprintln(stdout, t.tier, t.Package, t.Test+suffix)
 		}
 	}
-	return lines.Err()
 }
 
-// maxEventBytes is far above the 4 KiB at which go test splits a line of output.
-const maxEventBytes = 16 << 20
+func (p plan) compile(ctx context.Context) (err error) {
+	for _, b := range p {
+		err = errors.Join(err, b.compile(ctx))
+	}
+	return err
+}
+
+// run runs all batches, even if one fails.
+func (p plan) run(ctx context.Context, flags []string, stdout io.Writer, failed *failures) (err error) {
+	for _, b := range p {
+		err = errors.Join(err, b.run(ctx, flags, stdout, failed))
+	}
+	return err
+}

@@ -24,29 +24,33 @@ type testID struct{ Package, Test string }
 
 type test struct {
 	testID
-	tier need.TierName
+	tier        need.TierName
+	inRaceBuild bool
 }
 
 // A pkg is what the source of a package says about its tests.
 type pkg struct {
 	path       string
+	folder     string // relative to the module, such as ./core
 	tests      []test
 	concurrent bool // the package or its tests use goroutines, locks or atomics
 	noRace     bool // a file has noRaceDirective
+	quickRace  bool // a file has quickRaceDirective
 	alone      bool // a file has aloneDirective
 }
 
 // A directive begins a comment. The reason follows it.
 const (
-	noRaceDirective = "//tiers:norace " // keeps the package from the race detector
-	aloneDirective  = "//tiers:alone "  // runs the package by itself, after the others
+	noRaceDirective    = "//tiers:norace "    // keeps the package from the race detector
+	quickRaceDirective = "//tiers:quickrace " // keeps all but its quick tests from the race detector
+	aloneDirective     = "//tiers:alone "     // runs the package by itself, after the others
 )
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
 
 // load reads the packages that match the patterns.
 func load(ctx context.Context, patterns []string) ([]*pkg, error) {
-	args := append([]string{"list", "-find", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}, patterns...)
+	args := append([]string{"list", "-find", "-json=ImportPath,Module,Dir,GoFiles,TestGoFiles,XTestGoFiles"}, patterns...)
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
@@ -57,12 +61,13 @@ func load(ctx context.Context, patterns []string) ([]*pkg, error) {
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var listed struct {
 			ImportPath, Dir                    string
+			Module                             struct{ Path string }
 			GoFiles, TestGoFiles, XTestGoFiles []string
 		}
 		if err := d.Decode(&listed); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
 		}
-		p := &pkg{path: listed.ImportPath}
+		p := &pkg{path: listed.ImportPath, folder: "." + strings.TrimPrefix(listed.ImportPath, listed.Module.Path)}
 		for _, name := range slices.Concat(listed.GoFiles, listed.TestGoFiles, listed.XTestGoFiles) {
 			if err := p.readFile(filepath.Join(listed.Dir, name)); err != nil {
 				return nil, err
@@ -84,7 +89,13 @@ func (p *pkg) readFile(name string) error {
 		return err
 	}
 	p.noRace = p.noRace || bytes.Contains(text, []byte("\n"+noRaceDirective))
+	p.quickRace = p.quickRace || bytes.Contains(text, []byte("\n"+quickRaceDirective))
 	p.alone = p.alone || bytes.Contains(text, []byte("\n"+aloneDirective))
+
+	allowsRace, err := inRaceBuild(name)
+	if err != nil {
+		return err
+	}
 
 	declarations := map[ast.Node]bool{}
 	for _, decl := range file.Decls {
@@ -94,7 +105,7 @@ func (p *pkg) readFile(name string) error {
 		}
 		call, tier := declaredTier(f)
 		declarations[call] = true
-		p.tests = append(p.tests, test{testID{p.path, f.Name.Name}, tier})
+		p.tests = append(p.tests, test{testID{p.path, f.Name.Name}, tier, allowsRace})
 	}
 	for node := range ast.Preorder(file) {
 		p.concurrent = p.concurrent || isConcurrent(node)
