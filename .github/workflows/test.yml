@@ -29,11 +29,9 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade test builds earlier releases
           persist-credentials: false
-      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+      - uses: ./.github/actions/setup
         with:
-          node-version: 20 # the oldest that the SDK supports
-      - name: Let Git read the checkout, which belongs to the runner's user
-        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+          cache: ${{ matrix.target }}
       - run: make "$TARGET"
         env:
           TARGET: ${{ matrix.target }}

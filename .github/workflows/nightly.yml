@@ -1,0 +1,53 @@
+name: nightly
+
+# The tests of a commit use fixed seeds, so that it always gives the same result. These use new ones.
+on:
+  schedule:
+    - cron: "23 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  nightly:
+    name: make ${{ matrix.target }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { target: test, cache: test }
+          - { target: test-slow, cache: test-slow }
+          - { target: test-faults, cache: .faults }
+          - { target: test-model, cache: test-model }
+          - { target: vulncheck, cache: vulncheck }
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: # as in test.yml
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0 # the fault search builds earlier releases
+          persist-credentials: false
+      - uses: ./.github/actions/setup
+        with:
+          cache: ${{ matrix.cache }}
+      # A job that is run again keeps its number, and so its seeds. The log shows the command.
+      - name: Run with this night's seeds
+        run: |
+          first=$((100000 + GITHUB_RUN_NUMBER * 40))
+          set -x
+          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39))" PARALLEL=3
+        env:
+          TARGET: ${{ matrix.target }}
+          NO_SKIPS: "1"
+      - name: Keep the output of failed seeds
+        if: failure() && matrix.target == 'test-faults'
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: failed-seeds-${{ github.run_attempt }}
+          path: |
+            bin/faults/*.failed
+            bin/faults/**/*.log
