@@ -7,6 +7,7 @@ import (
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 	"github.com/barrage-im/barrage/protocol/rpc"
+	"github.com/barrage-im/barrage/protocol/token"
 )
 
 func TestBanAlsoEndsTheModerationFeed(t *testing.T) {
@@ -70,4 +71,20 @@ func TestEdgeNeedsItsOwnCertificate(t *testing.T) {
 			t.Errorf("%+v: got the error %v", tc, err)
 		}
 	}
+}
+
+// Core sees no tokens, so only the edge knows this rank.
+func TestModeratorCannotBanAnOwnerByToken(t *testing.T) {
+	t.Parallel()
+	api, sign := startAPI(t, startCore(t))
+	joinAs := func(name, role string) *peer {
+		client := dial(t, api.edge, "tcp")
+		client.call(connect(sign(name, time.Hour, token.Grant{Pattern: "*", Role: role})))
+		client.join("lobby")
+		return client
+	}
+	joinAs("olga", protocol.RoleOwner)
+	mia := joinAs("mia", protocol.RoleModerator)
+
+	refused(t, mia.call(moderate(protocol.Ban, user("olga"))), protocol.Forbidden)
 }

@@ -84,7 +84,8 @@ func TestAbstainingReplicaElectsOnlyTheMostCompleteLog(t *testing.T) {
 func TestOnlyTheEndOfTheLeadersLogEndsAnAbstention(t *testing.T) {
 	t.Parallel()
 	request := func(entries int) *raft.AppendEntriesRequest {
-		req := &raft.AppendEntriesRequest{Leader: []byte("a"), PrevLogEntry: 10, LeaderCommitIndex: 1000}
+		req := &raft.AppendEntriesRequest{PrevLogEntry: 10, LeaderCommitIndex: 1000}
+		req.Leader = []byte("a") //nolint:staticcheck // see reachesEnd
 		for i := range entries {
 			req.Entries = append(req.Entries, &raft.Log{Index: uint64(11 + i), Data: []byte("entry")})
 		}
@@ -128,5 +129,25 @@ func TestOnlyAReadyLeaderSpeaksForTheShard(t *testing.T) {
 	s.elected.Store(false)
 	if _, err := s.sendCommitIndex(s.Peers()[0].server()); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("a notice of a commit: got %v, want %v", err, ErrNotLeader)
+	}
+}
+
+// A split among the refilled entries may be applied later, and its child must abstain too.
+func TestAbstentionCoversTheRefilledEntries(t *testing.T) {
+	t.Parallel()
+	c, m := one(t, nil)
+	s := m.Shard(1)
+	c.put(1, "refilled")
+	if err := s.abstain("a loss of power"); err != nil {
+		t.Fatal(err)
+	}
+
+	s.endAbstention()
+
+	if !s.abstention.covers(s.LastIndex()) {
+		t.Error("the last refilled entry is not covered")
+	}
+	if s.abstention.covers(s.LastIndex() + 1) {
+		t.Error("a new entry is covered")
 	}
 }

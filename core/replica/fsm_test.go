@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -409,5 +410,46 @@ func TestStartCompletesAnInterruptedSnapshot(t *testing.T) {
 		r.wantError(s.logs.StoreLog(&raft.Log{Index: 101, Term: 1, Type: raft.LogNoop}), nil)
 		_, err := os.Stat(filepath.Join(s.snaps.dir, receivedPrefix+"1-200"))
 		r.wantError(err, os.ErrNotExist)
+	})
+}
+
+// After a crash, a state that is ahead of its log would look like a damaged log.
+func TestEntryIsNotAppliedBeforeItIsWritten(t *testing.T) {
+	t.Parallel()
+	disks := &slowDisks{release: make(chan struct{})}
+	defer disks.free()
+	c := newCluster(t, disks.tune)
+	s := c.must(c.open("a", "", func(cfg *Config) {
+		// With other voters, a leader's write goes on in the background.
+		cfg.Heartbeat = time.Hour
+		cfg.Bootstrap = []Peer{{"a", cfg.Address, true}, {"b", "127.0.0.1:1", true}, {"c", "127.0.0.1:2", true}}
+	})).Shard(1)
+	disks.node.Store(new("a"))
+	entry := &raft.Log{Index: s.LastIndex() + 1, Term: 1, Type: raft.LogCommand, Data: []byte(goodEntry)}
+	if err := s.logs.StoreLog(entry); err != nil {
+		t.Fatal(err)
+	}
+
+	applied := make(chan any, 1)
+	go func() { applied <- fsm{s}.Apply(entry) }()
+
+	select {
+	case <-applied:
+		t.Fatal("the entry was applied while its write hangs")
+	case <-time.After(100 * time.Millisecond):
+	}
+	disks.free()
+	<-applied
+}
+
+func TestIncompleteSnapshotFileIsNotKept(t *testing.T) {
+	t.Parallel()
+	withIdleReplica(t, "empty, or not synced", func(r *idleReplica) {
+		r.wantError((&sink{s: r.snaps}).Close(), ErrCorrupt)
+
+		unsynced := &sink{s: r.snaps}
+		_, err := unsynced.Write([]byte("snapshot"))
+		r.wantError(errors.Join(err, unsynced.f.Close()), nil)
+		r.wantError(unsynced.Close(), os.ErrClosed)
 	})
 }

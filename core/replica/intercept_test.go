@@ -91,3 +91,26 @@ func TestFirstEntriesAfterSnapshotCanBeRepeated(t *testing.T) {
 	c.put(1, "later")
 	c.equal(1)
 }
+
+// Raft must still compare every entry that the log has, even if a snapshot covers it.
+func TestOnlyTruncatedEntriesAreSkipped(t *testing.T) {
+	t.Parallel()
+	c, m := one(t, nil)
+	c.put(1, "in the log and in the snapshot")
+	c.snapshot(m)
+	s := m.Shard(1)
+	first, _ := s.logs.FirstIndex()
+
+	for previous, wantPrevious := range map[uint64]uint64{first - 1: 0, first: first} {
+		req := &raft.AppendEntriesRequest{PrevLogEntry: previous, PrevLogTerm: 1, Entries: []*raft.Log{{Index: previous + 1, Term: 1}}}
+
+		s.skipTruncated(req)
+
+		if req.PrevLogEntry != wantPrevious {
+			t.Errorf("after %d: Raft compares entry %d, want %d", previous, req.PrevLogEntry, wantPrevious)
+		}
+		if len(req.Entries) != 1 {
+			t.Errorf("after %d: an entry of the log was skipped", previous)
+		}
+	}
+}

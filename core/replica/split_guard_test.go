@@ -52,6 +52,8 @@ func idleRooms(t *testing.T, failing string) *idleReplica {
 	}))
 	r.Shard = r.host.Shard(1)
 
+	eventually(t, "the first verification", r.verified.Load)
+
 	raiseLevel := &rpc.Command{Op: &rpc.Command_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}}
 	r.wantError(r.applySection(commands(0, 0, raiseLevel)), nil)
 	r.wantError(r.applySection(publishes(1, "text", "away", "stay")), nil)
@@ -94,7 +96,11 @@ func TestSplitDoesNotReviveADeletedChild(t *testing.T) {
 	if empty, _ := r.node.store.Empty(store.ShardRange(2)); !empty {
 		t.Error("the split has written to the deleted shard")
 	}
+
+	// A child is opened in the background, with changing held.
 	eventually(t, "the node to finish its work", func() bool { return r.node.Scrub(t.Context()) == nil })
+	r.node.changing.Lock()
+	defer r.node.changing.Unlock()
 	if r.node.Shard(2) != nil {
 		t.Error("the deleted shard is open again")
 	}
@@ -141,5 +147,19 @@ func TestEarlyCopyRepeatsDeletionsOnBothSides(t *testing.T) {
 
 	if parent.Len() != 1 || child.Len() != 1 {
 		t.Errorf("the parent has %d keys and the child %d, want 1 each", parent.Len(), child.Len())
+	}
+}
+
+func TestEarlyCopyIsDroppedIfItMissesAWrite(t *testing.T) {
+	t.Parallel()
+	r := idleRooms(t, "Divide")
+	r.wantError(r.beginCopy(r.machine.(machine.Splitting), splitOff), nil)
+	r.unstored.copy.complete = true
+	r.wantError(r.applySection(publishes(1, "later", "away")), nil)
+
+	r.wantError(r.storeApplied(), nil)
+
+	if r.unstored.copy != nil {
+		t.Error("the copy is kept")
 	}
 }

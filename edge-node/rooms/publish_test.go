@@ -2,6 +2,8 @@ package rooms
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
 	"github.com/barrage-im/barrage/edge-node/backend"
+	"github.com/barrage-im/barrage/edge-node/overload"
 	"github.com/barrage-im/barrage/edge-node/rules"
 	"github.com/barrage-im/barrage/edge-node/upstream"
 	"github.com/barrage-im/barrage/protocol"
@@ -345,4 +348,89 @@ func TestHoldDoesNotLiftOtherRules(t *testing.T) {
 		f.wantCode(f.send(member(), Post{Text: []byte(text)}).Err, protocol.Blocked)
 		f.wantCode(f.send(member(), Post{Key: []byte("other")}).Err, protocol.OK)
 	})
+}
+
+// A connection is a Publisher that has joined every room, and records its outcomes.
+type connection struct {
+	request
+	outcomes chan Outcome
+}
+
+func newConnection(claims *auth.Claims) connection {
+	return connection{request{claims}, make(chan Outcome, 10)}
+}
+
+func (connection) InRoom(string) bool                                { return true }
+func (connection) Expect(string, uint64) *protocol.Error             { return nil }
+func (connection) Sent(string, uint64)                               {}
+func (c connection) Settled(_ uint64, _ string, _ uint64, o Outcome) { c.outcomes <- o }
+func (connection) Flush()                                            {}
+func (connection) Abort()                                            {}
+
+func TestSenderKeepsTheOrderOfItsMessages(t *testing.T) {
+	withService(t, "a timeout takes the later messages along", func(f *fixture) {
+		f.core.Silence(true)
+		conn := newConnection(member())
+		sender := f.svc.NewSender(conn)
+		for i, timeoutMS := range []uint32{1000, 10_000} {
+			message := &protocol.Publish{Room: []byte(lobby), Key: fmt.Append(nil, i), Text: []byte("text"), Order: uint64(i + 1), TimeoutMS: timeoutMS}
+			f.wantCode(sender.Publish(message, 0), protocol.OK)
+		}
+
+		time.Sleep(2 * time.Second)
+
+		if len(conn.outcomes) != 2 {
+			f.t.Errorf("%d messages were given up, want both", len(conn.outcomes))
+		}
+	})
+
+	withService(t, "priority does not overtake the sender's own chat", func(f *fixture) {
+		sender := f.svc.NewSender(newConnection(backEnd()))
+		sender.mu.Lock()
+		defer sender.mu.Unlock()
+
+		for _, reserved := range []bool{false, true} {
+			out := &upstream.Publish{Room: lobby, Owner: sender, Class: overload.Chat}
+			f.wantCode(sender.push(out, &upstream.Message{User: "ann", Reserved: reserved}), protocol.OK)
+			if out.Overtakes != 0 {
+				f.t.Errorf("the message overtakes with priority %d", out.Overtakes)
+			}
+		}
+	})
+
+	withService(t, "a check that ends late is ignored", func(f *fixture) {
+		removed := &queuedPublish{from: f.svc.NewSender(newConnection(member())), gone: true}
+		removed.resume(func() { f.t.Error("a message that was already refused goes on") })
+	})
+}
+
+func TestRetryReportsTheStoredText(t *testing.T) {
+	withService(t, "although a new rule would mask it", func(f *fixture) {
+		link := []byte("https://example.com")
+		f.wantCode(f.send(member(), Post{Text: link}).Err, protocol.OK)
+		f.configure(&wire.Settings{Spam: []*wire.SpamRule{{Rule: protocol.RuleLinks, Action: "mask"}}})
+		f.send(member(), Post{Key: []byte("learn-settings")})
+
+		if got := f.send(member(), Post{Text: link}); !got.Duplicate || got.Masked != "" {
+			f.t.Errorf("got %+v, want a duplicate without a mask", got)
+		}
+	})
+}
+
+func TestAdmittedMemberStaysWhileTheCheckIsDown(t *testing.T) {
+	withService(t, "in a closed room", func(f *fixture) {
+		f.setPolicy(func(p *rpc.Policy) { p.Admission = admission.Closed })
+		f.wantCode(f.svc.awaitAdmission(f.t.Context(), newConnection(member()), lobby), protocol.OK)
+	})
+}
+
+func TestHookGetsOnlyTheTagsOfTheAuthor(t *testing.T) {
+	sender := &Sender{caller: request{&auth.Claims{User: "ann", Tags: []string{"vip"}}}}
+
+	for user, want := range map[string][]string{"ann": {"vip"}, "eve": nil} {
+		queued := &queuedPublish{from: sender, message: upstream.Message{User: user}}
+		if got := queued.tags(); !slices.Equal(got, want) {
+			t.Errorf("a message of %s has the tags %q, want %q", user, got, want)
+		}
+	}
 }

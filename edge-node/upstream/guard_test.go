@@ -358,3 +358,21 @@ func TestRoomLearnsOfLossesAndCanSubscribeAgain(t *testing.T) {
 	c.Resubscribe("other")
 	want(t, strings.Join(c.feeds.unsent, " "), "lobby")
 }
+
+// The new shard has nothing of a room that is handed over.
+func TestMembersAreSentToTheRoomsNewShard(t *testing.T) {
+	withReshards := func(reshards ...*rpc.Cut) *rpc.ControlState {
+		return &rpc.ControlState{Cluster: "ours", Routes: &rpc.Routes{First: []uint32{1}, Cuts: reshards}}
+	}
+	c := &Client{lanes: map[uint32]*lane{1: opened(t)}}
+	c.roster.init()
+	c.learn(withReshards())
+	c.Enter("lobby", "ann", "", nil)
+	c.queueStatement(1)
+
+	c.learn(withReshards(&rpc.Cut{Id: 1, From: 1, To: 2, Rules: []*rpc.CutRule{{Pattern: "*", Moves: true}}}))
+
+	if got := c.roster.statement(2, c.roster.dirty[2]); len(got) != 1 {
+		t.Errorf("shard 2 is sent %v, want the members of the lobby", got)
+	}
+}
