@@ -21,6 +21,7 @@ import (
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/fleet/dev"
+	"github.com/barrage-im/barrage/fleet/dev/demo"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -89,8 +90,8 @@ func (x importer) adapt(ctx context.Context, conn *grpc.ClientConn, state *rpc.C
 		return err
 	}
 	for _, set := range state.GetFilters() {
-		if err := signAgain(ctx, conn, set, key); err != nil {
-			return fmt.Errorf("sign the word lists %s: %w", set.GetName(), err)
+		if err := x.importSet(ctx, conn, set, key); err != nil {
+			return fmt.Errorf("import the word lists %s: %w", set.GetName(), err)
 		}
 	}
 	core := rpc.NewOperatorClient(conn)
@@ -141,17 +142,32 @@ func (x importer) undoDevSettings(ctx context.Context, core rpc.OperatorClient, 
 	return inSection("close the dev server's public tracks", cmp.Or(err, res.Err()))
 }
 
-// signAgain replaces the bundles of a set by the same lists under a key of this cluster, unless they have that key.
-func signAgain(ctx context.Context, conn *grpc.ClientConn, set *rpc.FilterSet, key ed25519.PrivateKey) error {
+// importSet signs a filter set for this cluster, or removes it if it is the demo's sample.
+func (x importer) importSet(ctx context.Context, conn *grpc.ClientConn, set *rpc.FilterSet, key ed25519.PrivateKey) error {
 	var bundles []*bundle.Bundle
-	var version uint64
 	for _, stage := range set.GetStages() { // all are read first, because a stage replaces others
 		b, err := fetchBundle(ctx, rpc.NewCoreClient(conn), stage.GetDigest())
 		if err != nil {
 			return err
 		}
-		bundles, version = append(bundles, b), max(version, stage.GetVersion())
+		bundles = append(bundles, b)
 	}
+
+	if x.cfg.Adopt != "" && len(bundles) == 1 && demo.IsSampleList(bundles[0].Lists) {
+		fmt.Fprintf(x.out, "The demo's word list is left out. The sample messages in %s and on the sample video are copied.\n", set.GetRooms())
+		res, err := rpc.NewOperatorClient(conn).DropFilter(ctx, &rpc.RemoveFilter{Name: set.GetName()})
+		return cmp.Or(err, res.Err())
+	}
+	return signAgain(ctx, conn, set, bundles, key)
+}
+
+// signAgain replaces the bundles of a set's stages by the same lists under a key of this cluster, unless they have that key.
+func signAgain(ctx context.Context, conn *grpc.ClientConn, set *rpc.FilterSet, bundles []*bundle.Bundle, key ed25519.PrivateKey) error {
+	var version uint64
+	for _, stage := range set.GetStages() {
+		version = max(version, stage.GetVersion())
+	}
+
 	own := bundle.KeyID(key.Public().(ed25519.PublicKey))
 	if !slices.ContainsFunc(bundles, func(b *bundle.Bundle) bool { return b.KeyID != own }) {
 		return nil

@@ -1,15 +1,19 @@
 package demo
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"os"
 	"path/filepath"
 
+	"github.com/barrage-im/barrage/filter"
 	filtercmd "github.com/barrage-im/barrage/filter/cmd"
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
+
+const wordListName = "sample-words"
 
 const wordList = "%list 1\n%language en\n%license CC0-1.0\n" +
 	"broccoli\taction=mask\n" +
@@ -21,7 +25,7 @@ func addWords(ctx context.Context, cfg Config) error {
 		return nil
 	}
 
-	path := filepath.Join(cfg.Dir, "sample-words.txt")
+	path := filepath.Join(cfg.Dir, wordListName+".txt")
 	if err := os.WriteFile(path, []byte(wordList), 0o600); err != nil {
 		return err
 	}
@@ -29,6 +33,12 @@ func addWords(ctx context.Context, cfg Config) error {
 		"push", path, "--set", cfg.Samples.Room, "--rooms", cfg.Samples.Room, "--wait", "0s",
 		"--server", cfg.Regions[0].Core, "--tls", cfg.Operator,
 	}, io.Discard, io.Discard)
+}
+
+// IsSampleList reports whether lists are only the sample word list, without changes by the user.
+func IsSampleList(lists []*filter.List) bool {
+	sample, _ := filter.ParseList(wordListName, []byte(wordList)) // the constant is valid
+	return len(lists) == 1 && bytes.Equal(filter.AppendList(nil, lists[0]), filter.AppendList(nil, sample))
 }
 
 // wordsToTry returns texts that the sample list matches, unless the user has removed or replaced it.

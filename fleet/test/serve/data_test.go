@@ -20,7 +20,7 @@ func TestAdoptBackUpAndRestore(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
 	dev := newHost(t, "dev")
-	dev.Args = []string{"dev", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0", "--regions", "eu,us", "--delay", "0s"}
+	dev.Args = []string{"dev", "--http", "127.0.0.1:0", "--tcp", "127.0.0.1:0", "--demo", "--delay", "0s"}
 	dev.Start(t)
 	dev.await("Ctrl-C", dev.log)
 	printed := func(pattern string) string {
@@ -33,6 +33,7 @@ func TestAdoptBackUpAndRestore(t *testing.T) {
 	}
 	dev.run("filter", "push", list, "--server", printed(`CORE_SERVER=(\S+)`), "--tls", devOperator)
 	dev.publish(devToken, "adopted", stored)
+	dev.prints("demo", "filter", "status", "--server", printed(`CORE_SERVER=(\S+)`), "--tls", devOperator)
 
 	a, backups := newHost(t, "a"), filepath.Join(t.TempDir(), "backups")
 	a.refuses(2, "stop the dev server", "--adopt", dev.dir)
@@ -40,6 +41,9 @@ func TestAdoptBackUpAndRestore(t *testing.T) {
 	a.refuses(2, "--adopt", "--data", dev.dir)
 	a.killWhile([]string{"machine.json", "keys/ca.key"}, "--adopt", dev.dir)
 	a.start("--adopt", dev.dir, "--backup-to", backups)
+	if status := a.run("filter", "status"); strings.Contains(status, "\ndemo ") {
+		t.Errorf("the demo's word list is in production:\n%s", status)
+	}
 	a.publish(devToken, "no", unauthorized)
 	if _, err := a.try("room", "list", "--server", a.core, "--tls", devOperator, "--timeout", "2s"); err == nil {
 		t.Error("the dev server's certificate is accepted")
