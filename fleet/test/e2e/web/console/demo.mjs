@@ -115,6 +115,12 @@ await run(async () => {
     });
   });
 
+  await step("on a phone, the reactions do not cover the lanes", async () => {
+    const bar = await chat.locator("#bar").boundingBox();
+    const reactions = await chat.locator("#reactions").boundingBox();
+    assert.ok(reactions.y < bar.y + bar.height, `the reactions begin below the bar, at ${reactions.y} px`);
+  });
+
   // The button's outage can end before starved clients notice it. This one outlasts their heartbeats, and the test.
   await step("an outage moves the viewers and the visitor", async () => {
     const name = await chat.locator("[data-region]:has(.here:visible)").getAttribute("data-region");
