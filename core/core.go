@@ -125,9 +125,6 @@ const (
 	joinBackoff = 300 * time.Millisecond
 	// initTimeout bounds one attempt to initialise the cluster.
 	initTimeout = 10 * time.Second
-	// strayHeartbeats is for how many heartbeats a node that must join waits for a leader of its own cluster, while
-	// it finds another cluster. That is enough for several elections.
-	strayHeartbeats = 30
 )
 
 // Start starts a core node, and returns when it serves. The node then becomes a member of the cluster in the
@@ -248,17 +245,15 @@ func (c *Core) Failed() <-chan error { return c.fatal }
 // node's record there.
 func (c *Core) becomeMember(ctx context.Context) {
 	var logged time.Time
-	led := time.Now() // when control last had a leader
+	strayTimer := newStrayTimer(c.cfg.Heartbeat, time.Now())
 	for !c.server.Members().Joined() {
 		err := c.makeCluster(ctx)
 		if err == nil {
 			err = c.server.Members().Join(ctx, c.member.Cluster, c.seeds())
 		}
-		if _, _, ok := c.node.Shard(shards.ControlID).Leader(); ok {
-			led = time.Now()
-		}
-		// One seed of another cluster must not end a node whose own cluster is only starting.
-		stray := errors.Is(err, replica.ErrOtherCluster) && time.Since(led) > strayHeartbeats*c.cfg.Heartbeat
+
+		_, _, hasLeader := c.node.Shard(shards.ControlID).Leader()
+		stray := strayTimer.observe(err, hasLeader, time.Now())
 		switch {
 		case ctx.Err() != nil:
 			return

@@ -234,6 +234,23 @@ func TestWrongSeedIsHarmlessWhileOwnClusterResponds(t *testing.T) {
 	if !errors.Is(err, replica.ErrOtherCluster) {
 		t.Errorf("with only the node itself: got %v, want %v", err, replica.ErrOtherCluster)
 	}
+
+	// A seed is not wrong if its cluster has replaced this one.
+	restored := startCluster(t, 0)
+	restored.ca = c.ca
+	offline(t, "restore", "--from", c.nodes[1].cfg.Data, "--data", restored.config(1).Data, "--node", "n1", "--yes")
+	successor := restored.add().cfg.Advertise
+
+	err = learner.TryToJoin(t.Context(), successor, voter.cfg.Advertise)
+	if !errors.Is(err, replica.ErrOtherCluster) {
+		t.Errorf("with a restored cluster: got %v, want %v", err, replica.ErrOtherCluster)
+	}
+
+	select {
+	case err := <-learner.Failed():
+		t.Errorf("a single attempt has ended the node: %v", err)
+	default:
+	}
 }
 
 func TestTwoProcessesOnOneDirectoryAreRefused(t *testing.T) {

@@ -47,6 +47,8 @@ type Config struct {
 	Dial func(address string) (*grpc.ClientConn, error)
 	// OtherCluster reports that a process belongs to another cluster, and returns the refusal.
 	OtherCluster func(who, cluster string) error
+	// IsSuccessor reports whether the node at address belongs to a cluster that was restored from this one.
+	IsSuccessor func(ctx context.Context, address string) bool
 }
 
 // A Manager makes this node a member of its cluster, and adds and removes other nodes. It starts no goroutine that
@@ -117,7 +119,8 @@ func (m *Manager) NotJoined() error {
 // Join makes this node a member of its cluster. It asks control's leader, and finds it through the seeds if this node
 // does not know it. cluster is the cluster to which this node's data belongs, or "" if it has none yet.
 //
-// The error is replica.ErrOtherCluster only if a seed belongs to another cluster, and no peer of this one has responded.
+// The error is replica.ErrOtherCluster only if a seed belongs to another cluster, and either that cluster has replaced this
+// one, or no peer of this one has responded.
 func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err error) {
 	defer func() { m.notJoined.Store(&err) }()
 	shard := m.shards.Control()
@@ -131,8 +134,12 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 
 	var errs []error
 	peerResponded := false
+	replaced := false
 	for i := 0; i < len(addresses) && i < maxSeeds; i++ {
 		id, err := m.identify(ctx, addresses[i], cluster)
+		if errors.Is(err, replica.ErrOtherCluster) && m.cfg.IsSuccessor(ctx, addresses[i]) {
+			replaced = true
+		}
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -152,7 +159,8 @@ func (m *Manager) Join(ctx context.Context, cluster string, seeds []string) (err
 	}
 
 	// Then the data directory is right, and only a seed is wrong. Config.OtherCluster has reported that one.
-	if peerResponded {
+	// But the nodes that are left of a replaced cluster must not keep each other alive.
+	if peerResponded && !replaced {
 		errs = slices.DeleteFunc(errs, func(err error) bool { return errors.Is(err, replica.ErrOtherCluster) })
 	}
 	return errors.Join(errs...)

@@ -157,6 +157,24 @@ func (p *Port) Dial(ctx context.Context, address string) (net.Conn, error) {
 
 // DialRaft opens a Raft connection to a peer, for replica.Config.
 func (p *Port) DialRaft(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := p.dialRaft(ctx, address)
+	if errors.Is(err, ErrReplaced) { // only here: a restored copy elsewhere must not end the cluster that it came from
+		p.cfg.Replaced(err)
+	}
+	return conn, err
+}
+
+// IsSuccessor reports whether the node at address belongs to a cluster that was restored from this node's cluster.
+// Nodes name their earlier clusters in the handshake for Raft.
+func (p *Port) IsSuccessor(ctx context.Context, address string) bool {
+	conn, err := p.dialRaft(ctx, address)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return errors.Is(err, ErrReplaced)
+}
+
+func (p *Port) dialRaft(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, call.HandshakeTimeout)
 	defer cancel()
 	raw, err := p.dialer.Dial(ctx, address)
@@ -172,9 +190,6 @@ func (p *Port) DialRaft(ctx context.Context, address string) (net.Conn, error) {
 	}
 	if err := p.checkRaft(ctx, conn); err != nil {
 		_ = conn.Close()
-		if errors.Is(err, ErrReplaced) { // only here: a restored copy elsewhere must not end the cluster that it came from
-			p.cfg.Replaced(err)
-		}
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
 	return conn, nil

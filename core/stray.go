@@ -1,0 +1,31 @@
+package core
+
+import (
+	"errors"
+	"time"
+
+	"github.com/barrage-im/barrage/core/replica"
+)
+
+// strayHeartbeats is for how many heartbeats a node that must join waits for its own cluster, while it finds another
+// one. That is enough for several elections.
+const strayHeartbeats = 30
+
+// A strayTimer decides when a joining node gives up because its data belongs to another cluster than its seeds. That
+// ends the process for good, so it must not happen while the node's own peers are only starting or restarting.
+type strayTimer struct {
+	timeout time.Duration
+	since   time.Time // every later attempt has found another cluster, and no leader
+}
+
+func newStrayTimer(heartbeat time.Duration, now time.Time) *strayTimer {
+	return &strayTimer{timeout: strayHeartbeats * heartbeat, since: now}
+}
+
+// observe records the result of an attempt to join, and reports whether the node should give up.
+func (t *strayTimer) observe(joinErr error, hasLeader bool, now time.Time) bool {
+	if hasLeader || !errors.Is(joinErr, replica.ErrOtherCluster) {
+		t.since = now
+	}
+	return now.Sub(t.since) > t.timeout
+}
