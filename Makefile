@@ -36,7 +36,7 @@ run: bin/barrage-dev ## build and start a dev server: three regions in one proce
 
 test: ## the quick tests, the JavaScript tests, and smoke tests on real processes
 	@$(MAKE) -j2 .npm .test-build
-	@.ci/steps .quick .smoke .js .bundles
+	@.ci/steps .quick '.smoke TESTS=' .js .bundles
 
 test-failed: ## repeat only what failed in test, lint, test-all or .ci/run
 	@.ci/steps --failed
@@ -66,13 +66,13 @@ test-all: ## test, lint, the five below, and two seeds of test-faults
 
 test-slow: RACE ?= auto
 test-slow: .race-system .all-tools ## tests that take seconds, or need root or more programs; RACE=off omits the race detector
-	.ci/test -race $(RACE) slow -count=1 -shuffle=on -p 4 -parallel 3 -timeout 30m
+	.ci/test -race $(RACE) slow -count=1 -p 4 -parallel 3 -timeout 30m
 
 test-long: .all-tools .npm-apps ## tests that take minutes
 	.ci/test long -count=1 -parallel 3 -timeout 45m
 
 test-race: .race-system .all-tools ## the quick tests, shuffled, under the race detector
-	.ci/test -race only quick -shuffle=on -timeout 20m
+	.ci/test -race only quick -p 4 -timeout 20m
 
 test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under load, and roll them back
 	PKG= .ci/test upgrade -count=1 -parallel 3 -timeout 20m
@@ -82,7 +82,7 @@ test-dart: .dart-system ## the Dart SDK: formatter, analyzer, and the shared vec
 	cd protocol/dart && dart pub get --offline && dart format --output=none --set-exit-if-changed . && dart analyze --fatal-infos && dart run test/all.dart
 
 ##@ Longer proofs
-.PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts vulncheck fuzz bench
+.PHONY: test-faults test-model test-full test-soak test-final test-history test-series test-texts cover vulncheck fuzz bench
 
 SEEDS    ?= 1-200
 PARALLEL ?= 1
@@ -127,6 +127,11 @@ test-series: $(GOTESTSUM) ## the predictor on public time series in the folder S
 test-texts: $(GOTESTSUM) ## the filter's false hits on public lists and chat in the folder TEXTS
 	@[ -d "$(TEXTS)/CONDA" ] || { echo "TEXTS must name the folder of the public texts: see docs/results/filter.md"; exit 2; }
 	BARRAGE_TEXTS="$$(cd "$(TEXTS)" && pwd)" .ci/test texts -count=1
+
+cover: export PKG ?= ./core/... ./edge-node/...
+cover: .all-tools ## one coverage report of the quick and slow tests of PKG (core and edge-node), in bin/cover.html
+	BARRAGE_TIERS=quick,slow go test -vet=off -p 3 -parallel 4 -timeout 30m -coverpkg="$${PKG// /,}" -coverprofile=bin/cover.out $(PKG)
+	go tool cover -html=bin/cover.out -o bin/cover.html
 
 vulncheck: $(VULNCHECK) ## look for known vulnerabilities in the code that the program calls (needs the network)
 	$(VULNCHECK) $(ARGS) .

@@ -35,11 +35,12 @@ jobs:
         with:
           cache: ${{ matrix.cache }}
       # A job that is run again keeps its number, and so its seeds. The log shows the command.
+      # The race detector changes timing and the socket code, so here the slow tests run without it.
       - name: Run with this night's seeds
         run: |
           first=$((100000 + GITHUB_RUN_NUMBER * 40))
           set -x
-          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39))" PARALLEL=3
+          make "$TARGET" RAPID_SEED="${first}0000" SEEDS="$first-$((first + 39))" PARALLEL=3 RACE=off
         env:
           TARGET: ${{ matrix.target }}
           NO_SKIPS: "1"

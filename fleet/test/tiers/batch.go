@@ -54,6 +54,9 @@ func (b *batch) compile(ctx context.Context) error {
 // testCommand returns the go test command. The flags come last, so they override those of the batch.
 func (b *batch) testCommand(ctx context.Context, flags []string) *exec.Cmd {
 	cmd := b.goCommand(ctx, "test", "-json", "-vet=off")
+	if b.race {
+		cmd.Args = append(cmd.Args, "-shuffle=on") // another order lets other tests overlap
+	}
 
 	var tiers []string
 	for _, tier := range b.selection.tiers {

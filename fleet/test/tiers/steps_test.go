@@ -13,7 +13,7 @@ import (
 // Each target notes that it ran. Two of them fail until the file "fixed" exists.
 const stepsMakefile = `
 group:
-	@"$(STEPS)" tier good
+	@bash steps tier good
 tier:
 	@echo tier $(TESTS) >>ran
 	@test -e fixed || { echo PKG=./core TESTS=TestA >"$$FAILED_TESTS"; exit 1; }
@@ -26,20 +26,20 @@ good:
 
 func TestStepsRunAllAndRepeatOnlyFailures(t *testing.T) {
 	need.Program(t, "make")
-	script, err := filepath.Abs("../../../.ci/steps")
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	// The script is copied, because go test notices changes only in files that a test has read.
 	dir := t.TempDir()
+	script := filepath.Join(dir, "steps")
+	writeFile(t, script, readFile(t, "../../../.ci/steps"))
 	writeFile(t, filepath.Join(dir, "Makefile"), stepsMakefile)
 
 	wantSteps := func(wantRan string, wantFailure bool, args ...string) string {
 		t.Helper()
 		writeFile(t, filepath.Join(dir, "ran"), "")
 
-		cmd := exec.CommandContext(t.Context(), script, args...)
+		cmd := exec.CommandContext(t.Context(), "bash", append([]string{script}, args...)...)
 		cmd.Dir = dir
-		cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "STEPS=" + script}
+		cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 		output, err := cmd.CombinedOutput()
 
 		if (err != nil) != wantFailure {
@@ -51,19 +51,20 @@ func TestStepsRunAllAndRepeatOnlyFailures(t *testing.T) {
 		return string(output)
 	}
 
-	output := wantSteps("linter a b\ntier\ngood\n", true, "linter DIR='a b'", "group")
-	const wantList = "  make linter DIR='a b'\n  make tier PKG=./core TESTS=TestA\n"
+	output := wantSteps("linter a b\ntier\ngood\n", true, "linter DIR='a b'", "group NO_SKIPS=1")
+	const wantList = "  make linter DIR='a b'\n  make tier NO_SKIPS=1 PKG=./core TESTS=TestA\n"
 	if !strings.Contains(output, wantList) {
 		t.Errorf("got the output\n%s\nwant it to list\n%s", output, wantList)
 	}
 
 	// Other targets that run in between must not make it forget the failures.
 	wantSteps("good\n", false, "good")
+	wantSteps("linter a b\n", true, "linter DIR='a b'")
 	wantSteps("linter a b\ntier TestA\n", true, "--failed")
 
 	writeFile(t, filepath.Join(dir, "fixed"), "")
 	wantSteps("linter a b\ntier TestA\n", false, "--failed")
-	wantSteps("", false, "--failed")
+	wantSteps("", true, "--failed")
 }
 
 func writeFile(t *testing.T, path, text string) {
