@@ -34,7 +34,7 @@ func (c *electingCore) SetPolicies(context.Context, *rpc.PutPolicies, ...grpc.Ca
 }
 
 func TestFirstPoliciesSurviveElection(t *testing.T) {
-	first := func(rpc.OperatorClient) ([]*rpc.Policy, error) { return []*rpc.Policy{videoPolicy()}, nil }
+	var first firstPolicies = func(rpc.OperatorClient) ([]*rpc.Policy, error) { return []*rpc.Policy{videoPolicy()}, nil }
 
 	for name, c := range map[string]struct {
 		codes       []protocol.Code

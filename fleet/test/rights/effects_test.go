@@ -147,7 +147,7 @@ func TestStaffChooseLocks(t *testing.T) {
 			if out, ok := lock(r, "wirters"); ok || !strings.Contains(out, "wirters") || !strings.Contains(out, "writers") {
 				t.Errorf("want an error that names the typo and the right name, got: %s", out)
 			}
-			if res := r.send(backEnd, s.far.api, request{patchSettings, object{"locked": []string{}}}); res.outcome == "ok" {
+			if res := r.send(backEnd, s.far.api, request{patchSettings, object{"locked": []string{}, "slow_mode_ms": 1000}}); res.outcome == "ok" {
 				t.Errorf("a back end may set the locks: %s", res.text)
 			}
 			check("pinned", "writers")
