@@ -25,10 +25,10 @@ func startSpread(t *testing.T) (c *cluster, without *node) {
 	c = startRegions(t, "eu", "eu", "eu", "us")
 	c.place(&rpc.ChangePlacement{Name: rpc.DefaultPlacement, Survive: new(rpc.SurviveZone), Home: new("eu")})
 	c.settle()
+
+	// A node deletes its replica in the background, after it has learnt of the new placement.
 	without = c.nodes[3]
-	if without.Shard(1) != nil || without.Shard(2) != nil {
-		t.Fatalf("the shards are on %v and %v", c.holders(1), c.holders(2))
-	}
+	eventually(t, "the node in us has deleted its replicas", func() bool { return without.Shard(1) == nil && without.Shard(2) == nil })
 	return c, without
 }
 
