@@ -5,14 +5,13 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // inEveryMode runs a test for each way to plan.
 func inEveryMode(t *testing.T, test func(*testing.T, Config)) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("SKIPPED with -short: takes seconds")
-	}
 	for name, change := range map[string]func(*Config){
 		"quantile":  func(*Config) {},
 		"per pod":   func(c *Config) { c.Plan.PerPod = 2000 },
@@ -54,6 +53,7 @@ func follow(t *testing.T, cfg Config, start, from, until time.Time, load func(ti
 
 // The clocks have changed in the night before the eighth show.
 func TestNightlyShowIsPreparedFor(t *testing.T) {
+	need.Tier(t, need.Slow)
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
@@ -85,6 +85,7 @@ func TestNightlyShowIsPreparedFor(t *testing.T) {
 
 // One wrong scrape is read for a minute, either while the predictor runs or as part of its history.
 func TestSingleOutlierIsIgnored(t *testing.T) {
+	need.Tier(t, need.Slow)
 	wrong := time.Date(2026, 1, 8, 12, 0, 0, 0, time.UTC)
 	load := func(at time.Time) float64 {
 		if at.Truncate(time.Minute).Equal(wrong) {

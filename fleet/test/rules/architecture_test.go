@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -33,12 +34,17 @@ func folderOf(path string) string { return strings.TrimPrefix(strings.TrimPrefix
 
 func ours(path string) bool { return path == module || strings.HasPrefix(path, module+"/") }
 
-func listPackages(t *testing.T) []pkg {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Dir,Doc,GoFiles,Imports,TestImports,XTestImports", "./...")
+// goList runs once for all tests, because it takes seconds.
+var goList = sync.OnceValues(func() ([]byte, error) {
+	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,GoFiles,Imports,TestImports,XTestImports", "./...") //nolint:noctx // shared by all tests
 	cmd.Dir = "../../.."
 	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
+	return cmd.Output()
+})
+
+func listPackages(t *testing.T) []pkg {
+	t.Helper()
+	out, err := goList()
 	if err != nil {
 		t.Fatal("go list:", err)
 	}
