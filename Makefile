@@ -44,7 +44,7 @@ test-failed: ## repeat only what failed in test, lint, test-all or .ci/run
 check: .npm $(LINT) $(GOTESTSUM) ## formatters, linters on what has changed, and the quick tests that start no cluster
 	$(SDK)/node_modules/.bin/biome check
 	.ci/lint $(LINT) changed
-	.ci/test quick -short -p 4 -parallel 4
+	.ci/test quick -short -parallel 4
 
 lint: ## formatters, linters, type checkers, and whether generated code is current
 	@.ci/steps .lint-go .lint-tier .lint-protos .lint-scripts .lint-types .lint-workflows
@@ -66,13 +66,13 @@ test-all: ## test, lint, the five below, and two seeds of test-faults
 
 test-slow: RACE ?= auto
 test-slow: .race-system .all-tools ## tests that take seconds, or need root or more programs; RACE=off omits the race detector
-	.ci/test -race $(RACE) slow -count=1 -p 4 -parallel 3 -timeout 30m
+	.ci/test -race $(RACE) slow -count=1 -parallel 3 -timeout 30m
 
 test-long: .all-tools .npm-apps ## tests that take minutes
 	.ci/test long -count=1 -parallel 3 -timeout 45m
 
 test-race: .race-system .all-tools ## the quick tests, shuffled, under the race detector
-	.ci/test -race only quick -p 4 -timeout 20m
+	.ci/test -race only quick -timeout 20m
 
 test-upgrade: .npm .test-build ## upgrade clusters of earlier releases under load, and roll them back
 	PKG= .ci/test upgrade -count=1 -parallel 3 -timeout 20m
@@ -192,7 +192,7 @@ release: ## build the archives, image, chart and npm package of VERSION into bin
 .PHONY: .lint-go .lint-tier .lint-protos .lint-scripts .lint-types .lint-workflows
 
 .quick: $(GOTESTSUM)
-	.ci/test quick -p 4 -parallel 4
+	.ci/test quick -parallel 4
 
 # These start a binary whose changes go test cannot see, so their results are never reused.
 .smoke: $(GOTESTSUM)

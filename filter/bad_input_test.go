@@ -1,7 +1,5 @@
 package filter_test
 
-//tiers:quickrace the slow tests only have larger inputs
-
 import (
 	"bytes"
 	"fmt"

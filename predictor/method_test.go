@@ -1,7 +1,5 @@
 package predictor
 
-//tiers:quickrace the slow tests spend their time on the arithmetic of simulated days
-
 import (
 	"math"
 	"math/rand/v2"

@@ -1,7 +1,5 @@
 package render
 
-//tiers:quickrace the slow tests only render more fleets
-
 import (
 	"bufio"
 	"bytes"

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -56,6 +57,9 @@ func (b *batch) testCommand(ctx context.Context, flags []string) *exec.Cmd {
 	cmd := b.goCommand(ctx, "test", "-json", "-vet=off")
 	if b.race {
 		cmd.Args = append(cmd.Args, "-shuffle=on") // another order lets other tests overlap
+	} else {
+		// Most tests wait, so several packages can share a CPU. Under the race detector, that would starve their clusters.
+		cmd.Args = append(cmd.Args, fmt.Sprint("-p=", max(4, runtime.GOMAXPROCS(0))))
 	}
 
 	var tiers []string

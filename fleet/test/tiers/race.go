@@ -4,6 +4,8 @@ import (
 	"errors"
 	"go/build"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -25,12 +27,18 @@ func (m *raceMode) set(text string) error {
 	return nil
 }
 
+// serverParts are the top-level folders whose slow tests use the race detector too. Those of the
+// other parts mostly compute, render manifests, or run these servers once more.
+var serverParts = []string{"core", "edge-node", "federation", "protocol"}
+
 // canFindRace reports whether a test is worth running under the race detector.
 func canFindRace(p *pkg, t test) bool {
 	if !p.concurrent || p.noRace || !t.inRaceBuild {
 		return false
 	}
-	return t.tier == need.Quick || !p.quickRace
+
+	part, _, _ := strings.Cut(strings.TrimPrefix(p.folder, "./"), "/")
+	return t.tier == need.Quick || slices.Contains(serverParts, part)
 }
 
 // The race detector makes code ten times slower, so it leaves out arithmetic, YAML and the schemas of others.

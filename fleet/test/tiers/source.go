@@ -35,15 +35,13 @@ type pkg struct {
 	tests      []test
 	concurrent bool // the package or its tests use goroutines, locks or atomics
 	noRace     bool // a file has noRaceDirective
-	quickRace  bool // a file has quickRaceDirective
 	alone      bool // a file has aloneDirective
 }
 
 // A directive begins a comment. The reason follows it.
 const (
-	noRaceDirective    = "//tiers:norace "    // keeps the package from the race detector
-	quickRaceDirective = "//tiers:quickrace " // keeps all but its quick tests from the race detector
-	aloneDirective     = "//tiers:alone "     // runs the package by itself, after the others
+	noRaceDirective = "//tiers:norace " // keeps the package from the race detector
+	aloneDirective  = "//tiers:alone "  // runs the package by itself, after the others
 )
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)($|\P{Ll})`)
@@ -89,7 +87,6 @@ func (p *pkg) readFile(name string) error {
 		return err
 	}
 	p.noRace = p.noRace || bytes.Contains(text, []byte("\n"+noRaceDirective))
-	p.quickRace = p.quickRace || bytes.Contains(text, []byte("\n"+quickRaceDirective))
 	p.alone = p.alone || bytes.Contains(text, []byte("\n"+aloneDirective))
 
 	allowsRace, err := inRaceBuild(name)
