@@ -36,7 +36,7 @@ func ours(path string) bool { return path == module || strings.HasPrefix(path, m
 
 // goList runs once for all tests, because it takes seconds.
 var goList = sync.OnceValues(func() ([]byte, error) {
-	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,GoFiles,Imports,TestImports,XTestImports", "./...") //nolint:noctx // shared by all tests
+	cmd := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,GoFiles,Imports,TestImports,XTestImports", "./...")
 	cmd.Dir = "../../.."
 	cmd.Stderr = os.Stderr
 	return cmd.Output()
