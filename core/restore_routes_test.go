@@ -128,7 +128,9 @@ func TestRenewNeedsEveryShardFromSomeNode(t *testing.T) {
 	c.add()
 	c.add()
 	c.settle()
-	eventually(t, "each shard is on three nodes", func() bool { return len(c.holders(1)) == 3 && len(c.holders(2)) == 3 })
+	if len(c.holders(1)) != 3 || len(c.holders(2)) != 3 {
+		t.Errorf("the shards have spread to %v and %v", c.holders(1), c.holders(2))
+	}
 
 	c, n, output := restoreFrom(t, one, "--abandon", "2")
 	c.shows(n, rooms[1], "ann hello")
