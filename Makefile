@@ -19,7 +19,7 @@ LAB   := fleet/test/lab
 TOOLS := bin/tools
 
 # These are pinned here, so that their dependencies never enter our go.sum.
-LINT       := $(TOOLS)/golangci-lint@v2.15.0
+LINT       := $(TOOLS)/golangci-lint@v2.12.2
 ACTIONLINT := $(TOOLS)/actionlint@v1.7.12
 GOTESTSUM  := $(TOOLS)/gotestsum@v1.13.0
 VULNCHECK  := $(TOOLS)/govulncheck@v1.10.0
@@ -278,10 +278,14 @@ bin/barrage-suite:
 bin/barrage-lab:
 	GOGC=400 go build -C $(LAB) -o ../../../$@ .
 
-$(LINT):       PACKAGE := github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-$(ACTIONLINT): PACKAGE := github.com/rhysd/actionlint/cmd/actionlint
-$(GOTESTSUM):  PACKAGE := gotest.tools/gotestsum
-$(VULNCHECK):  PACKAGE := golang.org/x/vuln/cmd/govulncheck
-$(LINT) $(ACTIONLINT) $(GOTESTSUM) $(VULNCHECK):
-	GOGC=400 GOBIN="$$PWD/$(TOOLS)" go install $(PACKAGE)@$(lastword $(subst @, ,$@))
-	mv $(TOOLS)/$(notdir $(PACKAGE)) $@
+$(LINT):
+	.ci/tool $@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint golangci-lint
+
+$(ACTIONLINT):
+	.ci/tool $@ github.com/rhysd/actionlint/cmd/actionlint actionlint
+
+$(GOTESTSUM):
+	.ci/tool $@ gotest.tools/gotestsum
+
+$(VULNCHECK):
+	.ci/tool $@ golang.org/x/vuln/cmd/govulncheck
