@@ -25,6 +25,12 @@ func TestDamagedRemovalStopsReads(t *testing.T) {
 		if _, err := History(l.tx.Store, l.View(policy), 0, 0, 0, false); err == nil || err.Code != protocol.Corrupt {
 			t.Errorf("history with a damaged %s: got %v, want corrupt", name, err)
 		}
+
+		_, err := ReadHidden(l.tx.Store, l.View(policy))
+		wantCorrupt(t, "ReadHidden with a damaged "+name, err)
+
+		l.rewriteBlocks(1, l.head, eraseBytes)
+		wantCorrupt(t, "erasing with a damaged "+name, l.tx.Err())
 	}
 }
 

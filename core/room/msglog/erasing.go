@@ -84,7 +84,8 @@ func (l *Log) eraseTexts(cold uint64, budget int) int {
 // returns the seq to continue with, and the rest of the budget.
 func (l *Log) rewriteBlocks(from, to uint64, budget int) (uint64, int) {
 	view := View{Room: l.name, Epoch: l.epoch}
-	from, refusal := blockAt(l.tx.Store, view, from)
+	wanted := from
+	from, refusal := blockAt(l.tx.Store, view, wanted)
 	rules, unreadable := readPurged(l.tx.Store, view, l.path)
 	refusal = cmp.Or(refusal, unreadable)
 	if refusal != nil {
@@ -101,8 +102,8 @@ func (l *Log) rewriteBlocks(from, to uint64, budget int) (uint64, int) {
 		blocks, next, budget = append(blocks, b), b.last()+1, budget-len(b.head)-len(b.records)-trimOverhead
 		return budget > 0, nil
 	}))
-	if next == from {
-		l.tx.Fail(missingBlock(l.name, from))
+	if next <= wanted { // if its block is missing, blockAt has found the one before
+		l.tx.Fail(missingBlock(l.name, wanted))
 	}
 	retracted, refusal := readTombstones(l.tx.Store, view, l.path, &Page{Start: from, Count: uint32(next - from)})
 	if refusal != nil {
