@@ -3,10 +3,13 @@ package api
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room"
@@ -126,6 +129,98 @@ func TestIncompleteErasureIsReported(t *testing.T) {
 		req := &rpc.EraseNameRequest{Shard: 2, Erase: &rpc.EraseName{User: "ann", Rooms: "*"}}
 		if err := s.eraseNameIn(briefly(t), req); err == nil || err.Code != protocol.Unavailable {
 			t.Errorf("got %v, want unavailable", err)
+		}
+	})
+}
+
+// registerSelf adds the node to control, and waits until the cluster uses the newest level.
+func registerSelf(t *testing.T, s *Server) {
+	t.Helper()
+	propose(t, s, &rpc.ControlCommand{Op: &rpc.ControlCommand_PutNode{PutNode: &rpc.PutNode{Node: s.cfg.Self}}})
+	propose(t, s, &rpc.ControlCommand{Op: &rpc.ControlCommand_RaiseLevel{RaiseLevel: &rpc.RaiseLevel{Level: rpc.Level}}})
+	await.True(t, "the level has risen", func() bool { return s.shards.State().GetLevel() == rpc.Level })
+}
+
+func propose(t *testing.T, s *Server, cmd *rpc.ControlCommand) {
+	t.Helper()
+	if _, err := s.control.Propose(t.Context(), cmd); err != nil {
+		t.Fatalf("%v: %v", cmd, err)
+	}
+}
+
+// Without the record in control, a restore would bring the removed messages back.
+func TestUnrecordedRemovalIsReported(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	healthy, _ := startWithMessage(t)
+	registerSelf(t, healthy)
+
+	// This server has the same rooms, but proposes to a control shard that is not initialized and so refuses.
+	s := &Server{
+		cfg: healthy.cfg, log: healthy.log, metrics: healthy.metrics,
+		shards: healthy.shards, directory: healthy.directory, historyReads: healthy.historyReads,
+		control: startAlone(t, prometheus.NewRegistry()).control,
+	}
+
+	t.Run("erasure", func(t *testing.T) {
+		res := userEraser{s, "sam", rpc.Rank_OPERATOR}.run(t.Context(), &rpc.EraseUserRequest{User: "ann"})
+		if res.GetCode() == 0 || !strings.Contains(res.GetMessage(), "record the erasure") {
+			t.Errorf("got %v, want an error about the record", res)
+		}
+	})
+
+	t.Run("room deletion", func(t *testing.T) {
+		res := roomDeleter{s, &rpc.DeleteRoomRequest{Room: "lobby"}, "sam", rpc.Rank_OPERATOR}.respond(t.Context())
+		if res.GetCode() == 0 || !strings.Contains(res.GetMessage(), "may not be recorded") {
+			t.Errorf("got %v, want an error about the record", res)
+		}
+	})
+}
+
+func TestReadIsDiscardedIfRoutesChangeMeanwhile(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	s, _ := startWithMessage(t)
+	registerSelf(t, s)
+
+	split := func(t *testing.T, shard uint32) {
+		t.Helper()
+		before := rpc.NewestReshard(s.shards.State())
+		propose(t, s, &rpc.ControlCommand{Op: &rpc.ControlCommand_SplitShard{SplitShard: &rpc.SplitShard{Shard: shard}}})
+		await.True(t, "the routes have the split", func() bool { return rpc.NewestReshard(s.shards.State()) > before })
+	}
+
+	// The reads go to shard 1 while shard 2 is split, so only the routes show the change.
+	split(t, 1)
+	name := "lobby"
+	for s.shards.OfRoom(name) != s.shards.RoomShard(1) {
+		name += "x"
+	}
+
+	t.Run("on a replica", func(t *testing.T) {
+		reads := 0
+		res, err := s.route(t.Context(), rpc.Operator_ShowRoom_FullMethodName, &rpc.HeadRequest{Room: name}, func(context.Context, any) (any, error) {
+			reads++
+			if reads > 1 {
+				return "current", nil
+			}
+			split(t, 2)
+			return "outdated", nil
+		})
+
+		// After a slow split, no time is left to repeat the read.
+		if res != "current" && status.Code(err) != codes.Unavailable {
+			t.Errorf("got %v, %v; want the repeated read, or unavailable", res, err)
+		}
+	})
+
+	t.Run("on the leader", func(t *testing.T) {
+		code, err := s.asLeader(t.Context(), name, func(*replica.Shard) error {
+			split(t, 2)
+			return nil
+		})
+		if code != protocol.NotLeader {
+			t.Errorf("got %v, %v; want not_leader", code, err)
 		}
 	})
 }
