@@ -268,16 +268,27 @@ func (c *cluster) follows(shard uint32) *node {
 	return follower
 }
 
-// change makes an operator's change on the leader of control. If an election leaves the outcome unknown, the next
-// leader's state decides whether it is sent again. Every other refusal fails the test.
+// change makes an operator's change on the leader of control. A refusal fails the test.
 func (c *cluster) change(what string, send func(rpc.OperatorClient) (*rpc.ControlResult, error), applied func(*rpc.ControlState) bool) {
 	c.t.Helper()
+	sendToLeader := func() (*rpc.ControlResult, error) { return send(c.asOperator()) }
+	c.must(c.tryChange(what, sendToLeader, applied), nil)
+}
+
+// tryChange returns the result of an operator's change, which may be a refusal. If an election leaves the outcome
+// unknown, the next leader's state decides: the result is an empty success, or the change is sent again.
+func (c *cluster) tryChange(what string, send func() (*rpc.ControlResult, error), applied func(*rpc.ControlState) bool) *rpc.ControlResult {
+	c.t.Helper()
+	result := &rpc.ControlResult{}
 	await.Success(c.t, what, func() error {
-		res, err := send(c.asOperator())
+		res, err := send()
+		if err != nil {
+			c.t.Fatalf("%s: %v", what, err)
+		}
 
 		outcomeUnknown := strings.Contains(res.GetMessage(), replica.ErrUnknown.Error())
 		if !outcomeUnknown {
-			c.must(res, err)
+			result = res
 			return nil
 		}
 
@@ -286,6 +297,7 @@ func (c *cluster) change(what string, send func(rpc.OperatorClient) (*rpc.Contro
 		}
 		return errors.New(res.GetMessage())
 	})
+	return result
 }
 
 // replacePolicies replaces the given version of the policies.

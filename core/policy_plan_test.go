@@ -12,11 +12,11 @@ import (
 
 func (c *cluster) putPolicies(accept bool, policies ...*rpc.Policy) *rpc.ControlResult {
 	c.t.Helper()
-	res, err := c.asOperator().SetPolicies(c.t.Context(), &rpc.PutPolicies{Expect: c.newest().GetPolicies().GetVersion(), Policies: policies, AcceptLoss: accept})
-	if err != nil {
-		c.t.Fatal(err)
+	version := c.newest().GetPolicies().GetVersion()
+	send := func() (*rpc.ControlResult, error) {
+		return c.asOperator().SetPolicies(c.t.Context(), &rpc.PutPolicies{Expect: version, Policies: policies, AcceptLoss: accept})
 	}
-	return res
+	return c.tryChange("set the policies", send, func(state *rpc.ControlState) bool { return state.GetPolicies().GetVersion() > version })
 }
 
 func wantRejection(t *testing.T, res *rpc.ControlResult, reasons ...string) {

@@ -17,11 +17,16 @@ import (
 // setRegion changes the state of a region through a node.
 func (c *cluster) setRegion(n *node, name, state, expect string) *rpc.ControlResult {
 	c.t.Helper()
-	res, err := c.operator(n).SetRegion(c.t.Context(), &rpc.PutRegion{Region: &rpc.Region{Name: name, State: state}, Expect: expect})
-	if err != nil {
-		c.t.Fatal(err)
+	send := func() (*rpc.ControlResult, error) {
+		return c.operator(n).SetRegion(c.t.Context(), &rpc.PutRegion{Region: &rpc.Region{Name: name, State: state}, Expect: expect})
 	}
-	return res
+	hasState := func(control *rpc.ControlState) bool {
+		return slices.ContainsFunc(control.GetRegions(), func(r *rpc.Region) bool { return r.GetName() == name && r.GetState() == state })
+	}
+
+	// If the region has the state already, finding it later does not show that this change was applied.
+	hadState := hasState(c.newest())
+	return c.tryChange("set the region", send, func(control *rpc.ControlState) bool { return !hadState && hasState(control) })
 }
 
 // While a region is being drained, its leaders move to other regions, and publishes continue. They stay away until
