@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/barrage-im/barrage/core/control"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/machine/machinetest"
 	"github.com/barrage-im/barrage/core/replica"
 	"github.com/barrage-im/barrage/core/room/keyspace"
+	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
 func TestRestoredShardIsComparedWithItsSource(t *testing.T) {
@@ -60,6 +62,31 @@ func TestRestoreFailsIfTheSourceChangesAfterPlanning(t *testing.T) {
 	build := &Build{Plan: &Plan{}}
 	_, err = build.fillRooms(t.Context(), node, Choice{ID: 1, Counts: Counts{Rooms: 1}, history: emptied, settings: emptied})
 	if err == nil || !strings.Contains(err.Error(), "differs from its source") {
-		t.Errorf("got %v, want an error about the difference", err)
+		t.Errorf("room shard: got %v, want an error about the difference", err)
 	}
+
+	changed := &Part{source: &Source{}, read: controlOf(t, "after")}
+	if err := changed.count(controlOf(t, "before")); err != nil {
+		t.Fatal(err)
+	}
+	build.Plan.Shards = []Choice{{Counts: changed.Counts, settings: changed}}
+	err = build.fill(t.Context(), node, &datadir.Member{Node: "n1", Cluster: "c"})
+	if err == nil || !strings.Contains(err.Error(), "differs from its source") {
+		t.Errorf("control shard: got %v, want an error about the difference", err)
+	}
+}
+
+// controlOf returns a function that reads the control shard of a new cluster.
+func controlOf(t *testing.T, cluster string) func(visitor) error {
+	t.Helper()
+	placements := []*rpc.Placement{{Name: "default", Shards: []uint32{1}, Survive: "zone"}}
+	command := &rpc.ControlCommand{Op: &rpc.ControlCommand_Init{Init: &rpc.Init{Cluster: cluster, Placements: placements}}}
+	content := keyspace.Encode(&rpc.ControlEntry{TimeMs: 1, Commands: []*rpc.ControlCommand{command}})
+	entry := machine.EndEntry(append(machine.BeginEntry(nil), content...), 0)
+
+	store := &machinetest.Memory{}
+	if _, err := control.New().Apply(1, entry, store); err != nil {
+		t.Fatal(err)
+	}
+	return func(visit visitor) error { return machine.All(store, visit) }
 }
