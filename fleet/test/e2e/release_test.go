@@ -99,7 +99,7 @@ func (r release) build() (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	source, err := os.MkdirTemp(dir, "source-")
+	source, err := os.MkdirTemp(dir, "_source-") // go test ./... skips this name, if a killed run leaves it behind
 	if err != nil {
 		return "", err
 	}
