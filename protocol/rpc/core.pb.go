@@ -1647,7 +1647,8 @@ type AttachResponse struct {
 	//	*AttachResponse_Changes
 	//	*AttachResponse_Share
 	Frame         isAttachResponse_Frame `protobuf_oneof:"frame"`
-	DrainQuota    *DrainQuota            `protobuf:"bytes,73,opt,name=drain_quota,json=drainQuota,proto3" json:"drain_quota,omitempty"` // with the welcome, a share or the empty response; unset: a drain is not limited
+	DrainQuota    *DrainQuota            `protobuf:"bytes,73,opt,name=drain_quota,json=drainQuota,proto3" json:"drain_quota,omitempty"`             // with the welcome, a share or the empty response; unset: a drain is not limited
+	ControlTimeMs int64                  `protobuf:"varint,90,opt,name=control_time_ms,json=controlTimeMs,proto3" json:"control_time_ms,omitempty"` // as in ShardTime; with a state, changes, a share or the empty response; 0: the node is not sure of it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1766,6 +1767,13 @@ func (x *AttachResponse) GetDrainQuota() *DrainQuota {
 		return x.DrainQuota
 	}
 	return nil
+}
+
+func (x *AttachResponse) GetControlTimeMs() int64 {
+	if x != nil {
+		return x.ControlTimeMs
+	}
+	return 0
 }
 
 type isAttachResponse_Frame interface {
@@ -5253,7 +5261,7 @@ func (*ClockRequest) Descriptor() ([]byte, []int) {
 type ClockResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	DayUs         int64                  `protobuf:"varint,1,opt,name=day_us,json=dayUs,proto3" json:"day_us,omitempty"` // the node's time of day, Unix microseconds
-	Times         []*ShardTime           `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"`               // of the shards whose time this node is sure of
+	Times         []*ShardTime           `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"`               // of the shards whose time this node is sure of; for nodes up to 0.4.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6891,7 +6899,7 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\x05frameB\x10\n" +
 	"\x0e_most_problems\"\n" +
 	"\n" +
-	"\bHandOver\"\x8d\x04\n" +
+	"\bHandOver\"\xb5\x04\n" +
 	"\x0eAttachResponse\x123\n" +
 	"\awelcome\x18\x01 \x01(\v2\x17.barrage.rpc.v1.WelcomeH\x00R\awelcome\x12;\n" +
 	"\aresults\x18\x02 \x01(\v2\x1f.barrage.rpc.v1.ProposalResultsH\x00R\aresults\x121\n" +
@@ -6902,7 +6910,8 @@ const file_protocol_rpc_core_proto_rawDesc = "" +
 	"\achanges\x18\a \x01(\v2\x1c.barrage.rpc.v1.StateChangesH\x00R\achanges\x12-\n" +
 	"\x05share\x18\b \x01(\v2\x15.barrage.rpc.v1.ShareH\x00R\x05share\x12;\n" +
 	"\vdrain_quota\x18I \x01(\v2\x1a.barrage.rpc.v1.DrainQuotaR\n" +
-	"drainQuotaB\a\n" +
+	"drainQuota\x12&\n" +
+	"\x0fcontrol_time_ms\x18Z \x01(\x03R\rcontrolTimeMsB\a\n" +
 	"\x05frame\"Z\n" +
 	"\n" +
 	"DrainQuota\x12\x18\n" +
