@@ -1,7 +1,6 @@
 package location
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -37,12 +36,4 @@ func (c catalog) expired(h backup.Header, path string, keep int) (paths []string
 	}
 	paths = slices.DeleteFunc(paths, func(other string) bool { return other == path }) // a clock may have gone back
 	return paths[:max(0, len(paths)+1-keep)]
-}
-
-// notRemoved explains an error of removing expired backups, if there is one.
-func notRemoved(stored string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("%s is complete, but older backups could not be removed: %w", stored, err)
 }

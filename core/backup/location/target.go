@@ -114,3 +114,11 @@ func (r progressReader) Read(p []byte) (int, error) {
 	defer r.progress()
 	return r.Reader.Read(p)
 }
+
+// notRemoved explains an error of removing expired backups, if there is one.
+func notRemoved(stored string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s is complete, but older backups could not be removed: %w", stored, err)
+}
