@@ -357,3 +357,20 @@ func TestRateLimitPerAddress(t *testing.T) {
 		}
 	})
 }
+
+// A caller may believe that an option limits a change, so no change may ignore one.
+func TestChangesRejectUnknownOptions(t *testing.T) {
+	for _, r := range newTester(t).api.routes {
+		if r.Method() == http.MethodGet || r.Pattern == "POST /v1/webhooks/{webhook}/test" {
+			continue // it changes nothing
+		}
+
+		t.Run(r.Pattern, func(t *testing.T) {
+			request := httptest.NewRequestWithContext(t.Context(), r.Method(), "/", strings.NewReader(`{"only": "lobby"}`))
+			_, err := r.Serve(t.Context(), request)
+			if err == nil || !strings.Contains(err.Error(), `unknown field "only"`) {
+				t.Errorf("got %v, want an error about the unknown field", err)
+			}
+		})
+	}
+}

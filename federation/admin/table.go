@@ -86,7 +86,7 @@ func (a *API) table() []route {
 		op(access.Operator, "GET /v1/webhooks", "All webhooks, without their secrets.", a.listWebhooks),
 		op(access.Admin, "GET /v1/webhooks/{webhook}", "One webhook, with the keys that verify its signatures.", a.showWebhook),
 		op(access.Admin, putWebhookPattern, "Add a webhook, or replace it.", a.putWebhook),
-		op(access.Admin, "DELETE /v1/webhooks/{webhook}", "Remove a webhook. What was not delivered is lost.", a.removeWebhook),
+		strictOp(access.Admin, "DELETE /v1/webhooks/{webhook}", "Remove a webhook. What was not delivered is lost.", a.removeWebhook),
 		op(access.Operator, "POST /v1/webhooks/{webhook}/test", "Send one event of type webhook.test now. If the receiver takes it, waiting events follow at once.", a.testWebhook),
 		op(access.Operator, "POST /v1/webhooks/{webhook}/replay", "Send recent events again, with the same ids. The response says how far back they are still kept.", a.replayWebhook),
 		op(access.Operator, "GET /v1/webhooks/{webhook}/deliveries", "The last 100 requests of this process to the receiver, the newest first.", a.webhookDeliveries),
@@ -94,7 +94,7 @@ func (a *API) table() []route {
 		op(access.Viewer, "GET /v1/events", "Announced events, by name, each with its next occurrence.", a.listEvents),
 		op(access.Viewer, "GET /v1/events/{event}", "One announced event.", a.showEvent),
 		op(access.Moderator, "PUT /v1/events/{event}", "Announce an event, or replace it. The predictors ask for its size in time for its start.", a.putEvent),
-		op(access.Moderator, "DELETE /v1/events/{event}", "Remove an announced event. Events that are over are removed automatically.", a.removeEvent),
+		strictOp(access.Moderator, "DELETE /v1/events/{event}", "Remove an announced event. Events that are over are removed automatically.", a.removeEvent),
 
 		op(access.Moderator, "GET /v1/audit", "Audit log: who changed what. The newest records, in order of time.", a.audit),
 	}

@@ -20,19 +20,25 @@ import (
 func Command() *cli.Command {
 	plain, waiting := operator.Defaults(), operator.Defaults()
 	waiting.Timeout = drainTimeout
+
+	// Releases parsed these flags on every command of the group. New commands do not get them.
+	former := []cli.FormerFlag{
+		{Name: "no-wait", Switch: true, Neutral: []string{"", "0", "false"}},
+		{Name: "reason", Neutral: []string{""}},
+	}
 	refused := []string{"no-wait", "reason"}
+
 	return &cli.Command{
 		Name: "region", Summary: "Drain regions, and return them to service",
-		About:  operator.About + "\nUse a node outside the region that you change.",
-		Former: []string{"no-wait", "reason VALUE"},
+		About: operator.About + "\nUse a node outside the region that you change.",
 		Commands: []*cli.Command{
 			{
 				Name: "list", Summary: "List the regions with their state and load",
-				Examples: "barrage region list", Action: operator.Do(plain, list), Refused: refused,
+				Examples: "barrage region list", Action: operator.Do(plain, list), Former: former, Refused: refused,
 			},
 			{
 				Name: "show", Args: "REGION", Summary: "Show a region's nodes and edges, and any reasons not to drain it",
-				Examples: "barrage region show eu", Action: operator.Do(plain, show), Refused: refused,
+				Examples: "barrage region show eu", Action: operator.Do(plain, show), Former: former, Refused: refused,
 			},
 			{
 				Name: "drain", Args: "REGION", Summary: "Move clients and shard leaders out of a region",
@@ -42,25 +48,25 @@ func Command() *cli.Command {
 			},
 			{
 				Name: "return", Args: "REGION", Summary: "Return a drained or lost region to service",
-				Examples: "barrage region return eu", Action: operator.Do(plain, returnToService), Refused: refused,
+				Examples: "barrage region return eu", Action: operator.Do(plain, returnToService), Former: former, Refused: refused,
 			},
 			{
 				Name: "lose", Args: "REGION", Summary: "Mark an unreachable region as lost",
 				About:    "No clients or shard leaders are moved to a lost region. Its core nodes still count toward\nevery majority until you remove them.",
 				Examples: "barrage region lose eu --reason 'power outage'",
-				Action:   operator.Do(reasonOptions{Options: plain}, lose), Refused: refused,
+				Action:   operator.Do(reasonOptions{Options: plain}, lose), Former: former, Refused: refused,
 			},
 			{
 				Name: "endpoints", Args: "REGION [URL...]", Summary: "Set the URLs through which clients reach a region",
 				About:    "Use this for a load balancer in front of the edges. Without URLs, the command removes the\nendpoints, and clients connect directly to the edges.",
 				Examples: "barrage region endpoints eu wss://eu.example.com/v1/ws",
-				Action:   operator.Do(plain, endpoints), Refused: refused,
+				Action:   operator.Do(plain, endpoints), Former: former, Refused: refused,
 			},
 			{
 				Name: "rebalance", Args: "REGION pause|resume", Summary: "Pause or resume the rebalancing of clients between a region's edges",
 				About:    "An edge with clearly more than its share asks some clients to move. A pause lasts until you\nresume, and does not affect drains. The reason goes to the audit log.",
 				Examples: "barrage region rebalance eu pause --reason 'cup final'\nbarrage region rebalance eu resume",
-				Action:   operator.Do(reasonOptions{Options: plain}, rebalance), Refused: refused,
+				Action:   operator.Do(reasonOptions{Options: plain}, rebalance), Former: former, Refused: refused,
 			},
 		},
 	}

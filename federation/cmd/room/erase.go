@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/federation/service"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -17,6 +18,9 @@ func erase(ctx context.Context, c *cli.Call, o *reasonOptions) error {
 	req := service.Erasure{User: c.Args[0], Reason: o.Reason, Rooms: "*"}
 	if len(c.Args) == 2 {
 		req.Rooms = c.Args[1]
+	}
+	if req.Rooms == "" { // an unset shell variable must not widen the erasure
+		return ops.Usagef("PATTERN is empty, so nothing was erased; to erase in every room, leave it out")
 	}
 	if err := req.Check(); err != nil {
 		return err

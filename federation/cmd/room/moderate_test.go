@@ -284,3 +284,10 @@ func TestAuditIsMergedByTime(t *testing.T) {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }
+
+func TestEraseRejectsEmptyPattern(t *testing.T) {
+	_, err := run(t, []string{"--tls", t.TempDir()}, "erase", "eve", "")
+	if err == nil || !strings.Contains(err.Error(), "PATTERN is empty") {
+		t.Errorf("got %v, want an error about the empty pattern", err)
+	}
+}

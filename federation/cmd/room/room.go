@@ -27,9 +27,8 @@ func Command() *cli.Command {
 	plain := operator.Defaults()
 	limited, reasoned := limitOptions{plain, 100}, reasonOptions{Options: plain}
 	timed := muteOptions{reasonOptions: reasoned}
-	return &cli.Command{
+	group := &cli.Command{
 		Name: "room", Summary: "Inspect and moderate rooms, and set their policies", About: operator.About,
-		Former: []string{"for VALUE", "from VALUE", "limit VALUE", "n VALUE", "purge", "reason VALUE", "room VALUE"},
 		Commands: []*cli.Command{
 			{
 				Name: "list", Args: "[PATTERN]", Summary: "List rooms by name",
@@ -104,12 +103,12 @@ func Command() *cli.Command {
 			{
 				Name: "mute", Args: "ROOM USER", Summary: "Stop a user from publishing", About: patternNote, Group: moderation,
 				Examples: "barrage room mute lobby ann --for 10m --reason spam",
-				Action:   operator.Do(timed, mute), Refused: []string{"purge"},
+				Action:   operator.Do(timed, mute),
 			},
 			{
 				Name: "unmute", Args: "ROOM USER", Summary: "Let a muted user publish again", About: patternNote, Group: moderation,
 				Examples: "barrage room unmute lobby ann",
-				Action:   operator.Do(plain, lift(protocol.Unmute, "is not muted")), Refused: []string{"for", "purge", "reason"},
+				Action:   operator.Do(plain, lift(protocol.Unmute, "is not muted")),
 			},
 			{
 				Name: "ban", Args: "ROOM USER", Summary: "Remove a user from a room, and keep them out", About: patternNote, Group: moderation,
@@ -119,7 +118,7 @@ func Command() *cli.Command {
 			{
 				Name: "unban", Args: "ROOM USER", Summary: "Let a banned user join again", About: patternNote, Group: moderation,
 				Examples: "barrage room unban lobby eve",
-				Action:   operator.Do(plain, lift(protocol.Unban, "is not banned")), Refused: []string{"for", "purge", "reason"},
+				Action:   operator.Do(plain, lift(protocol.Unban, "is not banned")),
 			},
 			{
 				Name: "sanctions", Args: "ROOM", Summary: "List the mutes and bans in a room", Group: moderation,
@@ -156,6 +155,8 @@ func Command() *cli.Command {
 			},
 		},
 	}
+	addFormerFlags(group)
+	return group
 }
 
 const moderation = "Moderation"

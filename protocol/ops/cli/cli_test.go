@@ -45,15 +45,16 @@ func tree() *cli.Command {
 		_, err := fmt.Fprintln(c.Out, o.Heat, c.Origins["heat"], o.Log.Format)
 		return err
 	})
+	former := []cli.FormerFlag{{Name: "for", Neutral: []string{"0s"}}, {Name: "n"}}
 	return &cli.Command{Name: cli.Program, Summary: "A house", Commands: []*cli.Command{
 		{Name: "oven", Group: "Servers", Summary: "Run the oven", Action: oven, Commands: []*cli.Command{
 			{Name: "break", Summary: "Break it", Action: fail(fmt.Errorf("door: %w", damage{errors.New("torn")}))},
 		}},
-		{Name: "kitchen", Summary: "Work in the kitchen", Former: []string{"for VALUE", "n VALUE"}, Commands: []*cli.Command{
+		{Name: "kitchen", Summary: "Work in the kitchen", Former: former, Commands: []*cli.Command{
 			{Name: "cook", Args: "DISH [SIDE]", Summary: "Cook a meal", Examples: "barrage kitchen cook soup", Action: cook},
 			{Name: "slice", Args: "DISH", Summary: "Slice it", Action: cook, Without: []string{"for"}},
-			{Name: "wash", Args: "[cups|pots] [MORE...]", Summary: "Wash up", Action: fail(nil)},
-			{Name: "wipe", Summary: "Wipe the table", Action: fail(nil), Refused: []string{"for"}},
+			{Name: "wash", Args: "[cups|pots] [MORE...]", Summary: "Wash up", Action: fail(nil), Former: former},
+			{Name: "wipe", Summary: "Wipe the table", Action: fail(nil), Former: former, Refused: []string{"for"}},
 			{Name: "burn", Summary: "Burn it", Action: fail(errors.New("smoke\nfire"))},
 		}},
 		cli.Contexts(), cli.Completion(),
@@ -160,6 +161,9 @@ func TestFlagsAndFormats(t *testing.T) {
 		"__complete kitchen slice --f", "0||",
 		"kitchen wash --for 1m -n 3", "0||barrage kitchen wash: warning: --for has no effect on this command\nbarrage kitchen wash: warning: -n has no effect",
 		"kitchen wipe --for 1m", "2||barrage kitchen wipe: --for cannot be used with this command", "kitchen wipe --for 0s", "0||barrage kitchen wipe: warning:",
+		"kitchen wipe --for 0s --for 1m", "--for cannot be used",
+		"kitchen burn --for 1m", "unknown flag --for\n",
+		"kitchen wash --fort 1m", "unknown flag --fort\n",
 		"oven", "0|200 BARRAGE_HEAT text\n", "oven --heat 9 -o json", "0|9 --heat json\n")
 }
 

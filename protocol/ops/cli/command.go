@@ -37,12 +37,11 @@ type Command struct {
 	Action   Action
 	Commands []*Command
 
-	// Former are flags that a release accepted for this command or those below it, such as
-	// "for VALUE", "n VALUE" or "purge". A command that does not have one of them still accepts it,
-	// and warns that it has no effect.
-	Former []string
-	// Refused names the Former flags that a release refused for this command. They remain errors,
-	// unless their value is empty or zero.
+	// Former are flags that a release accepted for this command. Subcommands do not inherit them.
+	// If the action lacks one of them, the command warns that it has no effect.
+	Former []FormerFlag
+	// Refused names the Former flags that are errors instead. It must have every flag that a user
+	// could expect to limit what the command destroys.
 	Refused []string
 	// Without names flags of the action that do not apply to this command, if several commands share
 	// one struct. They are treated like Former.
@@ -168,25 +167,16 @@ func (p Path) Flags() []config.Flag {
 	return flags
 }
 
-// Accepted returns Flags, and those that the command accepts without showing them.
+// Accepted returns Flags, and those that the command parses without showing them.
 func (p Path) Accepted() []config.Flag {
 	if p.Command().Action.run == nil {
 		return nil
 	}
 	flags := p.Flags()
-	for _, f := range slices.Concat(config.Flags(p.Command().Action.options()), []config.Flag{outputFlag, jsonFlag}, p.former()) {
+	for _, f := range slices.Concat(config.Flags(p.Command().Action.options()), []config.Flag{outputFlag, jsonFlag}, p.Command().formerFlags()) {
 		if !has(flags, f.Name) {
+			f.Hidden = true
 			flags = append(flags, f)
-		}
-	}
-	return flags
-}
-
-func (p Path) former() (flags []config.Flag) {
-	for _, c := range p {
-		for _, f := range c.Former {
-			name, value, _ := strings.Cut(f, " ")
-			flags = append(flags, config.Flag{Name: name, Value: value})
 		}
 	}
 	return flags

@@ -215,13 +215,8 @@ func (p Path) parse(call *Call, args []string) (given config.Given, err error) {
 	if err := p.chooseFormat(call, own, given); err != nil {
 		return nil, syntaxError{err}
 	}
-	for _, f := range p.former() {
-		if dashes := "--"[:min(2, len(f.Name))]; given[f.Name] != nil && !has(own, f.Name) {
-			if slices.Contains(p.Command().Refused, f.Name) && !slices.Contains([]string{"", "0", "0s", "false"}, given[f.Name][0]) {
-				return nil, syntaxError{fmt.Errorf("%s%s cannot be used with this command", dashes, f.Name)}
-			}
-			call.Warnf("%s%s has no effect on this command", dashes, f.Name)
-		}
+	if err := p.checkFormerFlags(call, own, given); err != nil {
+		return nil, syntaxError{err}
 	}
 	call.given = given
 	call.Ignoref(p.Command().Without, "on this command")

@@ -21,6 +21,7 @@ type Flag struct {
 	Default string            // for people; "" if it is empty or false
 	Section string            // the first part of a nested key
 	Tag     reflect.StructTag // of the struct's field
+	Hidden  bool              // it is parsed, but never suggested
 }
 
 // Flags describes the keys of opts, a pointer to a struct that holds the defaults. The
@@ -76,10 +77,13 @@ var ErrHelp = errors.New("help requested")
 func Parse(flags []Flag, args []string) (given Given, rest []string, err error) {
 	isSwitch := map[string]bool{}
 	long := map[string]string{} // by short name
-	var names []string
+	var names, suggestions []string
 	for _, f := range flags {
 		isSwitch[f.Name] = f.Value == ""
 		names = append(names, f.Name)
+		if !f.Hidden {
+			suggestions = append(suggestions, f.Name)
+		}
 		if f.Short != "" {
 			long[f.Short] = f.Name
 		}
@@ -106,7 +110,7 @@ func Parse(flags []Flag, args []string) (given Given, rest []string, err error) 
 		}
 		boolean, known := isSwitch[name]
 		_, secret := isSwitch[name+"-file"]
-		switch similar := Nearest(name, names); {
+		switch similar := Nearest(name, suggestions); {
 		case !known && secret:
 			return nil, nil, fmt.Errorf("--%s is a secret, and other users can read command lines: put it into a file and use --%s-file", name, name)
 		case !known && similar != "":
