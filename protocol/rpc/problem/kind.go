@@ -27,6 +27,7 @@ const (
 	FilterRefused            Kind = "filter-refused"
 	HookNotAnswering         Kind = "hook-not-answering"
 	LostMajority             Kind = "lost-majority"
+	LostZone                 Kind = "lost-zone"
 	PlacementBlocked         Kind = "placement-blocked"
 	PredictorBlind           Kind = "predictor-blind"
 	PredictorCannotScale     Kind = "predictor-cannot-scale"

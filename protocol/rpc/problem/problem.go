@@ -126,18 +126,22 @@ func (l *list) addNodes(st *rpc.ClusterStatusResponse) {
 }
 
 func (l *list) addShards(st *rpc.ClusterStatusResponse) {
-	var lost []string
-	for _, s := range rpc.AllShards(st.GetState(), st.GetNodes()) {
-		switch {
-		case spareVoters(s, workingVoters(st, s)) < 0:
-			lost = append(lost, survey.ShardName(s.GetShard()))
-		case s.GetLeader() == "":
+	working, lost := splitByQuorum(st)
+	for _, s := range working {
+		if s.GetLeader() == "" {
 			l.add("", "", CoreHasNoLeader.Because("shard %s has no leader, so it accepts no writes", survey.ShardName(s.GetShard())))
 		}
 	}
-	if len(lost) > 0 {
-		l.add("", "", LostMajority.Because("too few voters can be reached, so these shards accept no writes: %s", strings.Join(lost, ", ")))
+	if len(lost) == 0 {
+		return
 	}
+
+	// While control works, single shards can be recovered, and the cluster needs no restore.
+	kind := LostMajority
+	if slices.ContainsFunc(working, isControl) {
+		kind = LostZone
+	}
+	l.add("", "", kind.Because("too few voters can be reached, so these shards accept no writes: %s", shardNames(lost)))
 }
 
 func (l *list) addEdges(st *rpc.ClusterStatusResponse) {

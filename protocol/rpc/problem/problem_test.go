@@ -78,3 +78,22 @@ func TestList(t *testing.T) {
 		}
 	}
 }
+
+func TestLostZoneIsNotALostCluster(t *testing.T) {
+	// Shard 1 spans the regions. Shard 2 was only in the lost one.
+	st := cluster("abc", 1)
+	st.State.Placements = []*rpc.Placement{{Shards: []uint32{1, 2}}}
+	st.State.Layout = &rpc.Layout{Replicas: []*rpc.Replicas{{Shard: 2, Voters: []string{"n2"}}}}
+	for _, node := range st.Nodes {
+		node.Shards = append(node.Shards, &rpc.ShardStatus{Shard: 1, Leader: "n0", Voters: []string{"n0", "n1", "n2"}})
+	}
+
+	summary := Summarize(st, time.Unix(1000, 0))
+
+	if got := summary.Problems[0].Runbook; !strings.HasSuffix(got, "/lost-zone.md") {
+		t.Errorf("got the runbook %s, want lost-zone", got)
+	}
+	if want := "some shards (2) accept no writes. The others work"; !strings.Contains(summary.Survives, want) {
+		t.Errorf("got %q, want %q", summary.Survives, want)
+	}
+}

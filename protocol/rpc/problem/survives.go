@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/survey"
@@ -16,6 +17,17 @@ func Survives(st *rpc.ClusterStatusResponse) string {
 	if st.GetState().GetCluster() == "" || len(shards) == 0 {
 		return "nothing yet: this core node is not a member of a cluster"
 	}
+
+	// Rooms still accept messages if control and their own shard have a quorum.
+	working, lost := splitByQuorum(st)
+	if len(lost) > 0 && len(working) > 1 && slices.ContainsFunc(working, isControl) {
+		return fmt.Sprintf("only in part: some shards (%s) accept no writes. The others work, and survive %s", shardNames(lost), weakestSurvives(st, working))
+	}
+	return weakestSurvives(st, shards)
+}
+
+// weakestSurvives describes what the weakest of one or more shards survives.
+func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) string {
 	var weakest *rpc.ShardStatus
 	spare, down, regional := math.MaxInt, 0, 0
 	for _, s := range shards {
@@ -58,6 +70,28 @@ func Survives(st *rpc.ClusterStatusResponse) string {
 		text += "; " + already
 	}
 	return text
+}
+
+// splitByQuorum returns the shards in which a majority of the voters works, and the others.
+func splitByQuorum(st *rpc.ClusterStatusResponse) (working, lost []*rpc.ShardStatus) {
+	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		if spareVoters(shard, workingVoters(st, shard)) < 0 {
+			lost = append(lost, shard)
+		} else {
+			working = append(working, shard)
+		}
+	}
+	return working, lost
+}
+
+func isControl(shard *rpc.ShardStatus) bool { return shard.GetShard() == 0 }
+
+func shardNames(shards []*rpc.ShardStatus) string {
+	var names []string
+	for _, shard := range shards {
+		names = append(names, survey.ShardName(shard.GetShard()))
+	}
+	return strings.Join(names, ", ")
 }
 
 // workingVoters returns the voters of a shard that respond and can vote.
