@@ -39,7 +39,7 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		}
 		everywhere := rpc.ReplicasOf(st.GetState(), shard.GetShard()) == nil
 		for _, n := range st.GetState().GetNodes() {
-			if !n.GetRemoved() && (everywhere || slices.Contains(shard.GetVoters(), n.GetId()) || slices.Contains(shard.GetNonvoters(), n.GetId())) {
+			if !n.GetRemoved() && (everywhere || isMember(shard, n.GetId())) {
 				sums = append(sums, Checksum{Shard: shard.GetShard(), Index: res.GetIndex(), Node: n.GetId(), Version: n.GetVersion()})
 			}
 		}
@@ -52,10 +52,36 @@ func Compare(ctx context.Context, core rpc.OperatorClient, progress func(done, a
 		case <-time.After(compareInterval):
 		}
 		if st, err := core.ClusterStatus(ctx, &rpc.StatusRequest{}); err == nil { // Agreement reports what is still missing
+			sums = dropDeparted(sums, st)
 			waiting = collect(sums, st)
 		}
 	}
 	return sums, nil
+}
+
+func isMember(shard *rpc.ShardStatus, node string) bool {
+	return slices.Contains(shard.GetVoters(), node) || slices.Contains(shard.GetNonvoters(), node)
+}
+
+// dropDeparted removes the replicas that have left their shard without reporting a checksum. They never will.
+func dropDeparted(sums []Checksum, st *rpc.ClusterStatusResponse) []Checksum {
+	shards := rpc.AllShards(st.GetState(), st.GetNodes())
+	return slices.DeleteFunc(sums, func(sum Checksum) bool {
+		if sum.Checksum != "" {
+			return false
+		}
+		if slices.ContainsFunc(st.GetState().GetNodes(), func(n *rpc.Node) bool { return n.GetId() == sum.Node && n.GetRemoved() }) {
+			return true
+		}
+
+		replicas := rpc.ReplicasOf(st.GetState(), sum.Shard)
+		if replicas == nil || replicas.Wants(sum.Node) {
+			return false
+		}
+
+		// A replica that is moving away gets the log for as long as it is a member.
+		return !slices.ContainsFunc(shards, func(s *rpc.ShardStatus) bool { return s.GetShard() == sum.Shard && isMember(s, sum.Node) })
+	})
 }
 
 // collect fills in checksums. It returns whether one is missing from a node that responds.
