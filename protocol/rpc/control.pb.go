@@ -78,7 +78,7 @@ func (x EdgeLoad_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EdgeLoad_State.Descriptor instead.
 func (EdgeLoad_State) EnumDescriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18, 0}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19, 0}
 }
 
 type ControlEntry struct {
@@ -1474,6 +1474,7 @@ type PolicyImpact struct {
 	UncountedShards   []uint32               `protobuf:"varint,3,rep,packed,name=uncounted_shards,json=uncountedShards,proto3" json:"uncounted_shards,omitempty"` // their rooms are missing from the numbers
 	Warnings          []string               `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	NeedsConfirmation bool                   `protobuf:"varint,5,opt,name=needs_confirmation,json=needsConfirmation,proto3" json:"needs_confirmation,omitempty"`
+	RemovedPatterns   []string               `protobuf:"bytes,6,rep,name=removed_patterns,json=removedPatterns,proto3" json:"removed_patterns,omitempty"` // of the policies that the change removes
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1543,6 +1544,13 @@ func (x *PolicyImpact) GetNeedsConfirmation() bool {
 	return false
 }
 
+func (x *PolicyImpact) GetRemovedPatterns() []string {
+	if x != nil {
+		return x.RemovedPatterns
+	}
+	return nil
+}
+
 // PolicyEffect describes rooms that a change affects in the same way.
 type PolicyEffect struct {
 	state             protoimpl.MessageState `protogen:"open.v1"`
@@ -1559,6 +1567,7 @@ type PolicyEffect struct {
 	LostMessages      uint64                 `protobuf:"varint,11,opt,name=lost_messages,json=lostMessages,proto3" json:"lost_messages,omitempty"`
 	Examples          []*RoomLoss            `protobuf:"bytes,12,rep,name=examples,proto3" json:"examples,omitempty"`      // the rooms that lose most
 	Incomplete        bool                   `protobuf:"varint,13,opt,name=incomplete,proto3" json:"incomplete,omitempty"` // an uncounted shard may have more such rooms
+	Changes           []*KeyChange           `protobuf:"bytes,14,rep,name=changes,proto3" json:"changes,omitempty"`        // every key in which the two policies differ
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1684,6 +1693,74 @@ func (x *PolicyEffect) GetIncomplete() bool {
 	return false
 }
 
+func (x *PolicyEffect) GetChanges() []*KeyChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+// KeyChange is the difference in one key of a policy. The values are texts for people.
+type KeyChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyChange) Reset() {
+	*x = KeyChange{}
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyChange) ProtoMessage() {}
+
+func (x *KeyChange) ProtoReflect() protoreflect.Message {
+	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyChange.ProtoReflect.Descriptor instead.
+func (*KeyChange) Descriptor() ([]byte, []int) {
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *KeyChange) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *KeyChange) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *KeyChange) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
 type RoomLoss struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -1694,7 +1771,7 @@ type RoomLoss struct {
 
 func (x *RoomLoss) Reset() {
 	*x = RoomLoss{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1706,7 +1783,7 @@ func (x *RoomLoss) String() string {
 func (*RoomLoss) ProtoMessage() {}
 
 func (x *RoomLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[14]
+	mi := &file_protocol_rpc_control_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1719,7 +1796,7 @@ func (x *RoomLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomLoss.ProtoReflect.Descriptor instead.
 func (*RoomLoss) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{14}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RoomLoss) GetRoom() string {
@@ -1750,7 +1827,7 @@ type PolicyVersion struct {
 
 func (x *PolicyVersion) Reset() {
 	*x = PolicyVersion{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1762,7 +1839,7 @@ func (x *PolicyVersion) String() string {
 func (*PolicyVersion) ProtoMessage() {}
 
 func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[15]
+	mi := &file_protocol_rpc_control_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1775,7 +1852,7 @@ func (x *PolicyVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyVersion.ProtoReflect.Descriptor instead.
 func (*PolicyVersion) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{15}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PolicyVersion) GetVersion() uint64 {
@@ -1827,7 +1904,7 @@ type PutPolicies struct {
 
 func (x *PutPolicies) Reset() {
 	*x = PutPolicies{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1839,7 +1916,7 @@ func (x *PutPolicies) String() string {
 func (*PutPolicies) ProtoMessage() {}
 
 func (x *PutPolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[16]
+	mi := &file_protocol_rpc_control_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1852,7 +1929,7 @@ func (x *PutPolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPolicies.ProtoReflect.Descriptor instead.
 func (*PutPolicies) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{16}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PutPolicies) GetExpect() uint64 {
@@ -1903,7 +1980,7 @@ type Edge struct {
 
 func (x *Edge) Reset() {
 	*x = Edge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1915,7 +1992,7 @@ func (x *Edge) String() string {
 func (*Edge) ProtoMessage() {}
 
 func (x *Edge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[17]
+	mi := &file_protocol_rpc_control_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1928,7 +2005,7 @@ func (x *Edge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edge.ProtoReflect.Descriptor instead.
 func (*Edge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{17}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Edge) GetIncarnation() uint64 {
@@ -2015,7 +2092,7 @@ type EdgeLoad struct {
 
 func (x *EdgeLoad) Reset() {
 	*x = EdgeLoad{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2104,7 @@ func (x *EdgeLoad) String() string {
 func (*EdgeLoad) ProtoMessage() {}
 
 func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[18]
+	mi := &file_protocol_rpc_control_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2117,7 @@ func (x *EdgeLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeLoad.ProtoReflect.Descriptor instead.
 func (*EdgeLoad) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{18}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *EdgeLoad) GetState() EdgeLoad_State {
@@ -2090,7 +2167,7 @@ type PauseRebalancing struct {
 
 func (x *PauseRebalancing) Reset() {
 	*x = PauseRebalancing{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2179,7 @@ func (x *PauseRebalancing) String() string {
 func (*PauseRebalancing) ProtoMessage() {}
 
 func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[19]
+	mi := &file_protocol_rpc_control_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2192,7 @@ func (x *PauseRebalancing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRebalancing.ProtoReflect.Descriptor instead.
 func (*PauseRebalancing) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{19}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PauseRebalancing) GetRegion() string {
@@ -2148,7 +2225,7 @@ type PutEdge struct {
 
 func (x *PutEdge) Reset() {
 	*x = PutEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2237,7 @@ func (x *PutEdge) String() string {
 func (*PutEdge) ProtoMessage() {}
 
 func (x *PutEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[20]
+	mi := &file_protocol_rpc_control_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2250,7 @@ func (x *PutEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutEdge.ProtoReflect.Descriptor instead.
 func (*PutEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{20}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutEdge) GetEdge() *Edge {
@@ -2192,7 +2269,7 @@ type RemoveEdge struct {
 
 func (x *RemoveEdge) Reset() {
 	*x = RemoveEdge{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2281,7 @@ func (x *RemoveEdge) String() string {
 func (*RemoveEdge) ProtoMessage() {}
 
 func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[21]
+	mi := &file_protocol_rpc_control_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2294,7 @@ func (x *RemoveEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveEdge.ProtoReflect.Descriptor instead.
 func (*RemoveEdge) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{21}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RemoveEdge) GetIncarnation() uint64 {
@@ -2242,7 +2319,7 @@ type PutChunk struct {
 
 func (x *PutChunk) Reset() {
 	*x = PutChunk{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2331,7 @@ func (x *PutChunk) String() string {
 func (*PutChunk) ProtoMessage() {}
 
 func (x *PutChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[22]
+	mi := &file_protocol_rpc_control_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2344,7 @@ func (x *PutChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutChunk.ProtoReflect.Descriptor instead.
 func (*PutChunk) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{22}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutChunk) GetDigest() []byte {
@@ -2311,7 +2388,7 @@ type FilterSet struct {
 
 func (x *FilterSet) Reset() {
 	*x = FilterSet{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2400,7 @@ func (x *FilterSet) String() string {
 func (*FilterSet) ProtoMessage() {}
 
 func (x *FilterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[23]
+	mi := &file_protocol_rpc_control_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2413,7 @@ func (x *FilterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterSet.ProtoReflect.Descriptor instead.
 func (*FilterSet) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{23}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *FilterSet) GetName() string {
@@ -2374,7 +2451,7 @@ type FilterStage struct {
 
 func (x *FilterStage) Reset() {
 	*x = FilterStage{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2386,7 +2463,7 @@ func (x *FilterStage) String() string {
 func (*FilterStage) ProtoMessage() {}
 
 func (x *FilterStage) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[24]
+	mi := &file_protocol_rpc_control_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2399,7 +2476,7 @@ func (x *FilterStage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterStage.ProtoReflect.Descriptor instead.
 func (*FilterStage) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{24}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *FilterStage) GetVersion() uint64 {
@@ -2457,7 +2534,7 @@ type PutFilter struct {
 
 func (x *PutFilter) Reset() {
 	*x = PutFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2546,7 @@ func (x *PutFilter) String() string {
 func (*PutFilter) ProtoMessage() {}
 
 func (x *PutFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[25]
+	mi := &file_protocol_rpc_control_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2559,7 @@ func (x *PutFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFilter.ProtoReflect.Descriptor instead.
 func (*PutFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{25}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PutFilter) GetName() string {
@@ -2515,7 +2592,7 @@ type RemoveFilter struct {
 
 func (x *RemoveFilter) Reset() {
 	*x = RemoveFilter{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2604,7 @@ func (x *RemoveFilter) String() string {
 func (*RemoveFilter) ProtoMessage() {}
 
 func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[26]
+	mi := &file_protocol_rpc_control_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2617,7 @@ func (x *RemoveFilter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveFilter.ProtoReflect.Descriptor instead.
 func (*RemoveFilter) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{26}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RemoveFilter) GetName() string {
@@ -2566,7 +2643,7 @@ type FilterReport struct {
 
 func (x *FilterReport) Reset() {
 	*x = FilterReport{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2655,7 @@ func (x *FilterReport) String() string {
 func (*FilterReport) ProtoMessage() {}
 
 func (x *FilterReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[27]
+	mi := &file_protocol_rpc_control_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2668,7 @@ func (x *FilterReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FilterReport.ProtoReflect.Descriptor instead.
 func (*FilterReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{27}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FilterReport) GetName() string {
@@ -2661,7 +2738,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2673,7 +2750,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[28]
+	mi := &file_protocol_rpc_control_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2686,7 +2763,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{28}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Region) GetName() string {
@@ -2742,7 +2819,7 @@ type PutRegion struct {
 
 func (x *PutRegion) Reset() {
 	*x = PutRegion{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2831,7 @@ func (x *PutRegion) String() string {
 func (*PutRegion) ProtoMessage() {}
 
 func (x *PutRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[29]
+	mi := &file_protocol_rpc_control_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2844,7 @@ func (x *PutRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutRegion.ProtoReflect.Descriptor instead.
 func (*PutRegion) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{29}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *PutRegion) GetRegion() *Region {
@@ -2804,7 +2881,7 @@ type Drill struct {
 
 func (x *Drill) Reset() {
 	*x = Drill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2816,7 +2893,7 @@ func (x *Drill) String() string {
 func (*Drill) ProtoMessage() {}
 
 func (x *Drill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[30]
+	mi := &file_protocol_rpc_control_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2829,7 +2906,7 @@ func (x *Drill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drill.ProtoReflect.Descriptor instead.
 func (*Drill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{30}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Drill) GetPart() string {
@@ -2906,7 +2983,7 @@ type DrillRecord struct {
 
 func (x *DrillRecord) Reset() {
 	*x = DrillRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +2995,7 @@ func (x *DrillRecord) String() string {
 func (*DrillRecord) ProtoMessage() {}
 
 func (x *DrillRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[31]
+	mi := &file_protocol_rpc_control_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3008,7 @@ func (x *DrillRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecord.ProtoReflect.Descriptor instead.
 func (*DrillRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{31}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DrillRecord) GetDrill() *Drill {
@@ -2962,7 +3039,7 @@ type DrillReport struct {
 
 func (x *DrillReport) Reset() {
 	*x = DrillReport{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2974,7 +3051,7 @@ func (x *DrillReport) String() string {
 func (*DrillReport) ProtoMessage() {}
 
 func (x *DrillReport) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[32]
+	mi := &file_protocol_rpc_control_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2987,7 +3064,7 @@ func (x *DrillReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillReport.ProtoReflect.Descriptor instead.
 func (*DrillReport) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{32}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DrillReport) GetId() uint64 {
@@ -3035,7 +3112,7 @@ type DrillEvent struct {
 
 func (x *DrillEvent) Reset() {
 	*x = DrillEvent{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3047,7 +3124,7 @@ func (x *DrillEvent) String() string {
 func (*DrillEvent) ProtoMessage() {}
 
 func (x *DrillEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[33]
+	mi := &file_protocol_rpc_control_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3060,7 +3137,7 @@ func (x *DrillEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillEvent.ProtoReflect.Descriptor instead.
 func (*DrillEvent) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{33}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DrillEvent) GetAtMs() int64 {
@@ -3086,7 +3163,7 @@ type DrillRecords struct {
 
 func (x *DrillRecords) Reset() {
 	*x = DrillRecords{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3175,7 @@ func (x *DrillRecords) String() string {
 func (*DrillRecords) ProtoMessage() {}
 
 func (x *DrillRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[34]
+	mi := &file_protocol_rpc_control_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3188,7 @@ func (x *DrillRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillRecords.ProtoReflect.Descriptor instead.
 func (*DrillRecords) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{34}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DrillRecords) GetRecords() []*DrillRecord {
@@ -3132,7 +3209,7 @@ type PutDrill struct {
 
 func (x *PutDrill) Reset() {
 	*x = PutDrill{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3144,7 +3221,7 @@ func (x *PutDrill) String() string {
 func (*PutDrill) ProtoMessage() {}
 
 func (x *PutDrill) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[35]
+	mi := &file_protocol_rpc_control_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3157,7 +3234,7 @@ func (x *PutDrill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutDrill.ProtoReflect.Descriptor instead.
 func (*PutDrill) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{35}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PutDrill) GetDrill() *Drill {
@@ -3176,7 +3253,7 @@ type PutWebhook struct {
 
 func (x *PutWebhook) Reset() {
 	*x = PutWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3188,7 +3265,7 @@ func (x *PutWebhook) String() string {
 func (*PutWebhook) ProtoMessage() {}
 
 func (x *PutWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[36]
+	mi := &file_protocol_rpc_control_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3201,7 +3278,7 @@ func (x *PutWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutWebhook.ProtoReflect.Descriptor instead.
 func (*PutWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{36}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PutWebhook) GetWebhook() *Webhook {
@@ -3220,7 +3297,7 @@ type RemoveWebhook struct {
 
 func (x *RemoveWebhook) Reset() {
 	*x = RemoveWebhook{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3232,7 +3309,7 @@ func (x *RemoveWebhook) String() string {
 func (*RemoveWebhook) ProtoMessage() {}
 
 func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[37]
+	mi := &file_protocol_rpc_control_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3245,7 +3322,7 @@ func (x *RemoveWebhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveWebhook.ProtoReflect.Descriptor instead.
 func (*RemoveWebhook) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{37}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemoveWebhook) GetName() string {
@@ -3272,7 +3349,7 @@ type DisconnectUser struct {
 
 func (x *DisconnectUser) Reset() {
 	*x = DisconnectUser{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3284,7 +3361,7 @@ func (x *DisconnectUser) String() string {
 func (*DisconnectUser) ProtoMessage() {}
 
 func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[38]
+	mi := &file_protocol_rpc_control_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3297,7 +3374,7 @@ func (x *DisconnectUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisconnectUser.ProtoReflect.Descriptor instead.
 func (*DisconnectUser) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{38}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DisconnectUser) GetUser() string {
@@ -3357,7 +3434,7 @@ type Disconnect struct {
 
 func (x *Disconnect) Reset() {
 	*x = Disconnect{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3369,7 +3446,7 @@ func (x *Disconnect) String() string {
 func (*Disconnect) ProtoMessage() {}
 
 func (x *Disconnect) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[39]
+	mi := &file_protocol_rpc_control_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3382,7 +3459,7 @@ func (x *Disconnect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnect.ProtoReflect.Descriptor instead.
 func (*Disconnect) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{39}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Disconnect) GetUser() string {
@@ -3438,7 +3515,7 @@ type Disconnects struct {
 
 func (x *Disconnects) Reset() {
 	*x = Disconnects{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3450,7 +3527,7 @@ func (x *Disconnects) String() string {
 func (*Disconnects) ProtoMessage() {}
 
 func (x *Disconnects) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[40]
+	mi := &file_protocol_rpc_control_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3463,7 +3540,7 @@ func (x *Disconnects) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disconnects.ProtoReflect.Descriptor instead.
 func (*Disconnects) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{40}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Disconnects) GetTimeMs() int64 {
@@ -3488,7 +3565,7 @@ type ControlTick struct {
 
 func (x *ControlTick) Reset() {
 	*x = ControlTick{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[41]
+	mi := &file_protocol_rpc_control_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3500,7 +3577,7 @@ func (x *ControlTick) String() string {
 func (*ControlTick) ProtoMessage() {}
 
 func (x *ControlTick) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[41]
+	mi := &file_protocol_rpc_control_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3513,7 +3590,7 @@ func (x *ControlTick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTick.ProtoReflect.Descriptor instead.
 func (*ControlTick) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{41}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{42}
 }
 
 type ControlResult struct {
@@ -3529,7 +3606,7 @@ type ControlResult struct {
 
 func (x *ControlResult) Reset() {
 	*x = ControlResult{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[42]
+	mi := &file_protocol_rpc_control_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3541,7 +3618,7 @@ func (x *ControlResult) String() string {
 func (*ControlResult) ProtoMessage() {}
 
 func (x *ControlResult) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[42]
+	mi := &file_protocol_rpc_control_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3554,7 +3631,7 @@ func (x *ControlResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlResult.ProtoReflect.Descriptor instead.
 func (*ControlResult) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{42}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ControlResult) GetCode() uint32 {
@@ -3617,7 +3694,7 @@ type ControlState struct {
 
 func (x *ControlState) Reset() {
 	*x = ControlState{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[43]
+	mi := &file_protocol_rpc_control_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3629,7 +3706,7 @@ func (x *ControlState) String() string {
 func (*ControlState) ProtoMessage() {}
 
 func (x *ControlState) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[43]
+	mi := &file_protocol_rpc_control_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3642,7 +3719,7 @@ func (x *ControlState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlState.ProtoReflect.Descriptor instead.
 func (*ControlState) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{43}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ControlState) GetCluster() string {
@@ -3773,7 +3850,7 @@ type StateChange struct {
 
 func (x *StateChange) Reset() {
 	*x = StateChange{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[44]
+	mi := &file_protocol_rpc_control_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3785,7 +3862,7 @@ func (x *StateChange) String() string {
 func (*StateChange) ProtoMessage() {}
 
 func (x *StateChange) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[44]
+	mi := &file_protocol_rpc_control_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3798,7 +3875,7 @@ func (x *StateChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateChange.ProtoReflect.Descriptor instead.
 func (*StateChange) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{44}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StateChange) GetFields() []uint32 {
@@ -3867,7 +3944,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[45]
+	mi := &file_protocol_rpc_control_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3879,7 +3956,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[45]
+	mi := &file_protocol_rpc_control_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3892,7 +3969,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{45}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AuditRecord) GetIndex() uint64 {
@@ -3964,7 +4041,7 @@ type StaffRead struct {
 
 func (x *StaffRead) Reset() {
 	*x = StaffRead{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[46]
+	mi := &file_protocol_rpc_control_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3976,7 +4053,7 @@ func (x *StaffRead) String() string {
 func (*StaffRead) ProtoMessage() {}
 
 func (x *StaffRead) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[46]
+	mi := &file_protocol_rpc_control_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3989,7 +4066,7 @@ func (x *StaffRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaffRead.ProtoReflect.Descriptor instead.
 func (*StaffRead) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{46}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StaffRead) GetPerson() string {
@@ -4032,7 +4109,7 @@ type Announce struct {
 
 func (x *Announce) Reset() {
 	*x = Announce{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[47]
+	mi := &file_protocol_rpc_control_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4044,7 +4121,7 @@ func (x *Announce) String() string {
 func (*Announce) ProtoMessage() {}
 
 func (x *Announce) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[47]
+	mi := &file_protocol_rpc_control_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4057,7 +4134,7 @@ func (x *Announce) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announce.ProtoReflect.Descriptor instead.
 func (*Announce) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{47}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Announce) GetName() string {
@@ -4090,7 +4167,7 @@ type RemoveAnnouncement struct {
 
 func (x *RemoveAnnouncement) Reset() {
 	*x = RemoveAnnouncement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[48]
+	mi := &file_protocol_rpc_control_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4179,7 @@ func (x *RemoveAnnouncement) String() string {
 func (*RemoveAnnouncement) ProtoMessage() {}
 
 func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[48]
+	mi := &file_protocol_rpc_control_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4192,7 @@ func (x *RemoveAnnouncement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAnnouncement.ProtoReflect.Descriptor instead.
 func (*RemoveAnnouncement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{48}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RemoveAnnouncement) GetName() string {
@@ -4136,7 +4213,7 @@ type Announcement struct {
 
 func (x *Announcement) Reset() {
 	*x = Announcement{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[49]
+	mi := &file_protocol_rpc_control_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4148,7 +4225,7 @@ func (x *Announcement) String() string {
 func (*Announcement) ProtoMessage() {}
 
 func (x *Announcement) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[49]
+	mi := &file_protocol_rpc_control_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4161,7 +4238,7 @@ func (x *Announcement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcement.ProtoReflect.Descriptor instead.
 func (*Announcement) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{49}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Announcement) GetName() string {
@@ -4194,7 +4271,7 @@ type Announcements struct {
 
 func (x *Announcements) Reset() {
 	*x = Announcements{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[50]
+	mi := &file_protocol_rpc_control_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4206,7 +4283,7 @@ func (x *Announcements) String() string {
 func (*Announcements) ProtoMessage() {}
 
 func (x *Announcements) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[50]
+	mi := &file_protocol_rpc_control_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4219,7 +4296,7 @@ func (x *Announcements) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Announcements.ProtoReflect.Descriptor instead.
 func (*Announcements) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{50}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Announcements) GetAnnouncements() []*Announcement {
@@ -4240,7 +4317,7 @@ type BackupStored struct {
 
 func (x *BackupStored) Reset() {
 	*x = BackupStored{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[51]
+	mi := &file_protocol_rpc_control_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4252,7 +4329,7 @@ func (x *BackupStored) String() string {
 func (*BackupStored) ProtoMessage() {}
 
 func (x *BackupStored) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[51]
+	mi := &file_protocol_rpc_control_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4265,7 +4342,7 @@ func (x *BackupStored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupStored.ProtoReflect.Descriptor instead.
 func (*BackupStored) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{51}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BackupStored) GetSettingsOnly() bool {
@@ -4295,7 +4372,7 @@ type Erasure struct {
 
 func (x *Erasure) Reset() {
 	*x = Erasure{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[52]
+	mi := &file_protocol_rpc_control_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4307,7 +4384,7 @@ func (x *Erasure) String() string {
 func (*Erasure) ProtoMessage() {}
 
 func (x *Erasure) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[52]
+	mi := &file_protocol_rpc_control_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4320,7 +4397,7 @@ func (x *Erasure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erasure.ProtoReflect.Descriptor instead.
 func (*Erasure) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{52}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Erasure) GetUser() string {
@@ -4366,7 +4443,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[53]
+	mi := &file_protocol_rpc_control_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4378,7 +4455,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[53]
+	mi := &file_protocol_rpc_control_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4391,7 +4468,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{53}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Machine) GetName() string {
@@ -4445,7 +4522,7 @@ type Machines struct {
 
 func (x *Machines) Reset() {
 	*x = Machines{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[54]
+	mi := &file_protocol_rpc_control_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4457,7 +4534,7 @@ func (x *Machines) String() string {
 func (*Machines) ProtoMessage() {}
 
 func (x *Machines) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[54]
+	mi := &file_protocol_rpc_control_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4470,7 +4547,7 @@ func (x *Machines) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machines.ProtoReflect.Descriptor instead.
 func (*Machines) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{54}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Machines) GetMachines() []*Machine {
@@ -4494,7 +4571,7 @@ type ChangeMachine struct {
 
 func (x *ChangeMachine) Reset() {
 	*x = ChangeMachine{}
-	mi := &file_protocol_rpc_control_proto_msgTypes[55]
+	mi := &file_protocol_rpc_control_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4506,7 +4583,7 @@ func (x *ChangeMachine) String() string {
 func (*ChangeMachine) ProtoMessage() {}
 
 func (x *ChangeMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_protocol_rpc_control_proto_msgTypes[55]
+	mi := &file_protocol_rpc_control_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4519,7 +4596,7 @@ func (x *ChangeMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMachine.ProtoReflect.Descriptor instead.
 func (*ChangeMachine) Descriptor() ([]byte, []int) {
-	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{55}
+	return file_protocol_rpc_control_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ChangeMachine) GetOp() isChangeMachine_Op {
@@ -4709,13 +4786,14 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"placements\x12\x1d\n" +
 	"\n" +
 	"new_shards\x18\x04 \x01(\rR\tnewShards\x124\n" +
-	"\x06impact\x18( \x01(\v2\x1c.barrage.rpc.v1.PolicyImpactR\x06impact\"\xe5\x01\n" +
+	"\x06impact\x18( \x01(\v2\x1c.barrage.rpc.v1.PolicyImpactR\x06impact\"\x90\x02\n" +
 	"\fPolicyImpact\x126\n" +
 	"\aeffects\x18\x01 \x03(\v2\x1c.barrage.rpc.v1.PolicyEffectR\aeffects\x12'\n" +
 	"\x0fomitted_effects\x18\x02 \x01(\rR\x0eomittedEffects\x12)\n" +
 	"\x10uncounted_shards\x18\x03 \x03(\rR\x0funcountedShards\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12-\n" +
-	"\x12needs_confirmation\x18\x05 \x01(\bR\x11needsConfirmation\"\xe8\x03\n" +
+	"\x12needs_confirmation\x18\x05 \x01(\bR\x11needsConfirmation\x12)\n" +
+	"\x10removed_patterns\x18\x06 \x03(\tR\x0fremovedPatterns\"\x9d\x04\n" +
 	"\fPolicyEffect\x12!\n" +
 	"\ffrom_pattern\x18\x01 \x01(\tR\vfromPattern\x12\x1d\n" +
 	"\n" +
@@ -4734,7 +4812,12 @@ const file_protocol_rpc_control_proto_rawDesc = "" +
 	"\bexamples\x18\f \x03(\v2\x18.barrage.rpc.v1.RoomLossR\bexamples\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\r \x01(\bR\n" +
-	"incomplete\"C\n" +
+	"incomplete\x123\n" +
+	"\achanges\x18\x0e \x03(\v2\x19.barrage.rpc.v1.KeyChangeR\achanges\"A\n" +
+	"\tKeyChange\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"C\n" +
 	"\bRoomLoss\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x12#\n" +
 	"\rlost_messages\x18\x02 \x01(\x04R\flostMessages\"\xa2\x01\n" +
@@ -4979,7 +5062,7 @@ func file_protocol_rpc_control_proto_rawDescGZIP() []byte {
 }
 
 var file_protocol_rpc_control_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_protocol_rpc_control_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_protocol_rpc_control_proto_goTypes = []any{
 	(EdgeLoad_State)(0),        // 0: barrage.rpc.v1.EdgeLoad.State
 	(*ControlEntry)(nil),       // 1: barrage.rpc.v1.ControlEntry
@@ -4996,150 +5079,152 @@ var file_protocol_rpc_control_proto_goTypes = []any{
 	(*PolicyPlan)(nil),         // 12: barrage.rpc.v1.PolicyPlan
 	(*PolicyImpact)(nil),       // 13: barrage.rpc.v1.PolicyImpact
 	(*PolicyEffect)(nil),       // 14: barrage.rpc.v1.PolicyEffect
-	(*RoomLoss)(nil),           // 15: barrage.rpc.v1.RoomLoss
-	(*PolicyVersion)(nil),      // 16: barrage.rpc.v1.PolicyVersion
-	(*PutPolicies)(nil),        // 17: barrage.rpc.v1.PutPolicies
-	(*Edge)(nil),               // 18: barrage.rpc.v1.Edge
-	(*EdgeLoad)(nil),           // 19: barrage.rpc.v1.EdgeLoad
-	(*PauseRebalancing)(nil),   // 20: barrage.rpc.v1.PauseRebalancing
-	(*PutEdge)(nil),            // 21: barrage.rpc.v1.PutEdge
-	(*RemoveEdge)(nil),         // 22: barrage.rpc.v1.RemoveEdge
-	(*PutChunk)(nil),           // 23: barrage.rpc.v1.PutChunk
-	(*FilterSet)(nil),          // 24: barrage.rpc.v1.FilterSet
-	(*FilterStage)(nil),        // 25: barrage.rpc.v1.FilterStage
-	(*PutFilter)(nil),          // 26: barrage.rpc.v1.PutFilter
-	(*RemoveFilter)(nil),       // 27: barrage.rpc.v1.RemoveFilter
-	(*FilterReport)(nil),       // 28: barrage.rpc.v1.FilterReport
-	(*Region)(nil),             // 29: barrage.rpc.v1.Region
-	(*PutRegion)(nil),          // 30: barrage.rpc.v1.PutRegion
-	(*Drill)(nil),              // 31: barrage.rpc.v1.Drill
-	(*DrillRecord)(nil),        // 32: barrage.rpc.v1.DrillRecord
-	(*DrillReport)(nil),        // 33: barrage.rpc.v1.DrillReport
-	(*DrillEvent)(nil),         // 34: barrage.rpc.v1.DrillEvent
-	(*DrillRecords)(nil),       // 35: barrage.rpc.v1.DrillRecords
-	(*PutDrill)(nil),           // 36: barrage.rpc.v1.PutDrill
-	(*PutWebhook)(nil),         // 37: barrage.rpc.v1.PutWebhook
-	(*RemoveWebhook)(nil),      // 38: barrage.rpc.v1.RemoveWebhook
-	(*DisconnectUser)(nil),     // 39: barrage.rpc.v1.DisconnectUser
-	(*Disconnect)(nil),         // 40: barrage.rpc.v1.Disconnect
-	(*Disconnects)(nil),        // 41: barrage.rpc.v1.Disconnects
-	(*ControlTick)(nil),        // 42: barrage.rpc.v1.ControlTick
-	(*ControlResult)(nil),      // 43: barrage.rpc.v1.ControlResult
-	(*ControlState)(nil),       // 44: barrage.rpc.v1.ControlState
-	(*StateChange)(nil),        // 45: barrage.rpc.v1.StateChange
-	(*AuditRecord)(nil),        // 46: barrage.rpc.v1.AuditRecord
-	(*StaffRead)(nil),          // 47: barrage.rpc.v1.StaffRead
-	(*Announce)(nil),           // 48: barrage.rpc.v1.Announce
-	(*RemoveAnnouncement)(nil), // 49: barrage.rpc.v1.RemoveAnnouncement
-	(*Announcement)(nil),       // 50: barrage.rpc.v1.Announcement
-	(*Announcements)(nil),      // 51: barrage.rpc.v1.Announcements
-	(*BackupStored)(nil),       // 52: barrage.rpc.v1.BackupStored
-	(*Erasure)(nil),            // 53: barrage.rpc.v1.Erasure
-	(*Machine)(nil),            // 54: barrage.rpc.v1.Machine
-	(*Machines)(nil),           // 55: barrage.rpc.v1.Machines
-	(*ChangeMachine)(nil),      // 56: barrage.rpc.v1.ChangeMachine
-	(*RecoveryStep)(nil),       // 57: barrage.rpc.v1.RecoveryStep
-	(*RaiseLevel)(nil),         // 58: barrage.rpc.v1.RaiseLevel
-	(*Moderate)(nil),           // 59: barrage.rpc.v1.Moderate
-	(*RoomDeletion)(nil),       // 60: barrage.rpc.v1.RoomDeletion
-	(*SplitShard)(nil),         // 61: barrage.rpc.v1.SplitShard
-	(*PauseLayout)(nil),        // 62: barrage.rpc.v1.PauseLayout
-	(*LayoutStep)(nil),         // 63: barrage.rpc.v1.LayoutStep
-	(*Policy)(nil),             // 64: barrage.rpc.v1.Policy
-	(*Webhook)(nil),            // 65: barrage.rpc.v1.Webhook
-	(*Policies)(nil),           // 66: barrage.rpc.v1.Policies
-	(*Webhooks)(nil),           // 67: barrage.rpc.v1.Webhooks
-	(*PatternSanctions)(nil),   // 68: barrage.rpc.v1.PatternSanctions
-	(*Routes)(nil),             // 69: barrage.rpc.v1.Routes
-	(*Layout)(nil),             // 70: barrage.rpc.v1.Layout
-	(*Sanction)(nil),           // 71: barrage.rpc.v1.Sanction
+	(*KeyChange)(nil),          // 15: barrage.rpc.v1.KeyChange
+	(*RoomLoss)(nil),           // 16: barrage.rpc.v1.RoomLoss
+	(*PolicyVersion)(nil),      // 17: barrage.rpc.v1.PolicyVersion
+	(*PutPolicies)(nil),        // 18: barrage.rpc.v1.PutPolicies
+	(*Edge)(nil),               // 19: barrage.rpc.v1.Edge
+	(*EdgeLoad)(nil),           // 20: barrage.rpc.v1.EdgeLoad
+	(*PauseRebalancing)(nil),   // 21: barrage.rpc.v1.PauseRebalancing
+	(*PutEdge)(nil),            // 22: barrage.rpc.v1.PutEdge
+	(*RemoveEdge)(nil),         // 23: barrage.rpc.v1.RemoveEdge
+	(*PutChunk)(nil),           // 24: barrage.rpc.v1.PutChunk
+	(*FilterSet)(nil),          // 25: barrage.rpc.v1.FilterSet
+	(*FilterStage)(nil),        // 26: barrage.rpc.v1.FilterStage
+	(*PutFilter)(nil),          // 27: barrage.rpc.v1.PutFilter
+	(*RemoveFilter)(nil),       // 28: barrage.rpc.v1.RemoveFilter
+	(*FilterReport)(nil),       // 29: barrage.rpc.v1.FilterReport
+	(*Region)(nil),             // 30: barrage.rpc.v1.Region
+	(*PutRegion)(nil),          // 31: barrage.rpc.v1.PutRegion
+	(*Drill)(nil),              // 32: barrage.rpc.v1.Drill
+	(*DrillRecord)(nil),        // 33: barrage.rpc.v1.DrillRecord
+	(*DrillReport)(nil),        // 34: barrage.rpc.v1.DrillReport
+	(*DrillEvent)(nil),         // 35: barrage.rpc.v1.DrillEvent
+	(*DrillRecords)(nil),       // 36: barrage.rpc.v1.DrillRecords
+	(*PutDrill)(nil),           // 37: barrage.rpc.v1.PutDrill
+	(*PutWebhook)(nil),         // 38: barrage.rpc.v1.PutWebhook
+	(*RemoveWebhook)(nil),      // 39: barrage.rpc.v1.RemoveWebhook
+	(*DisconnectUser)(nil),     // 40: barrage.rpc.v1.DisconnectUser
+	(*Disconnect)(nil),         // 41: barrage.rpc.v1.Disconnect
+	(*Disconnects)(nil),        // 42: barrage.rpc.v1.Disconnects
+	(*ControlTick)(nil),        // 43: barrage.rpc.v1.ControlTick
+	(*ControlResult)(nil),      // 44: barrage.rpc.v1.ControlResult
+	(*ControlState)(nil),       // 45: barrage.rpc.v1.ControlState
+	(*StateChange)(nil),        // 46: barrage.rpc.v1.StateChange
+	(*AuditRecord)(nil),        // 47: barrage.rpc.v1.AuditRecord
+	(*StaffRead)(nil),          // 48: barrage.rpc.v1.StaffRead
+	(*Announce)(nil),           // 49: barrage.rpc.v1.Announce
+	(*RemoveAnnouncement)(nil), // 50: barrage.rpc.v1.RemoveAnnouncement
+	(*Announcement)(nil),       // 51: barrage.rpc.v1.Announcement
+	(*Announcements)(nil),      // 52: barrage.rpc.v1.Announcements
+	(*BackupStored)(nil),       // 53: barrage.rpc.v1.BackupStored
+	(*Erasure)(nil),            // 54: barrage.rpc.v1.Erasure
+	(*Machine)(nil),            // 55: barrage.rpc.v1.Machine
+	(*Machines)(nil),           // 56: barrage.rpc.v1.Machines
+	(*ChangeMachine)(nil),      // 57: barrage.rpc.v1.ChangeMachine
+	(*RecoveryStep)(nil),       // 58: barrage.rpc.v1.RecoveryStep
+	(*RaiseLevel)(nil),         // 59: barrage.rpc.v1.RaiseLevel
+	(*Moderate)(nil),           // 60: barrage.rpc.v1.Moderate
+	(*RoomDeletion)(nil),       // 61: barrage.rpc.v1.RoomDeletion
+	(*SplitShard)(nil),         // 62: barrage.rpc.v1.SplitShard
+	(*PauseLayout)(nil),        // 63: barrage.rpc.v1.PauseLayout
+	(*LayoutStep)(nil),         // 64: barrage.rpc.v1.LayoutStep
+	(*Policy)(nil),             // 65: barrage.rpc.v1.Policy
+	(*Webhook)(nil),            // 66: barrage.rpc.v1.Webhook
+	(*Policies)(nil),           // 67: barrage.rpc.v1.Policies
+	(*Webhooks)(nil),           // 68: barrage.rpc.v1.Webhooks
+	(*PatternSanctions)(nil),   // 69: barrage.rpc.v1.PatternSanctions
+	(*Routes)(nil),             // 70: barrage.rpc.v1.Routes
+	(*Layout)(nil),             // 71: barrage.rpc.v1.Layout
+	(*Sanction)(nil),           // 72: barrage.rpc.v1.Sanction
 }
 var file_protocol_rpc_control_proto_depIdxs = []int32{
 	2,  // 0: barrage.rpc.v1.ControlEntry.commands:type_name -> barrage.rpc.v1.ControlCommand
 	3,  // 1: barrage.rpc.v1.ControlCommand.init:type_name -> barrage.rpc.v1.Init
 	9,  // 2: barrage.rpc.v1.ControlCommand.put_node:type_name -> barrage.rpc.v1.PutNode
 	10, // 3: barrage.rpc.v1.ControlCommand.remove_node:type_name -> barrage.rpc.v1.RemoveNode
-	17, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
-	21, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
-	22, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
-	42, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
-	57, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
-	23, // 9: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
-	26, // 10: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
-	27, // 11: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
-	30, // 12: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
-	36, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
-	58, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
-	37, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
-	38, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
-	39, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
-	59, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
-	48, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
-	49, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
-	52, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
-	53, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
-	60, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
-	56, // 24: barrage.rpc.v1.ControlCommand.change_machine:type_name -> barrage.rpc.v1.ChangeMachine
-	47, // 25: barrage.rpc.v1.ControlCommand.staff_read:type_name -> barrage.rpc.v1.StaffRead
-	33, // 26: barrage.rpc.v1.ControlCommand.drill_report:type_name -> barrage.rpc.v1.DrillReport
-	20, // 27: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
+	18, // 4: barrage.rpc.v1.ControlCommand.put_policies:type_name -> barrage.rpc.v1.PutPolicies
+	22, // 5: barrage.rpc.v1.ControlCommand.put_edge:type_name -> barrage.rpc.v1.PutEdge
+	23, // 6: barrage.rpc.v1.ControlCommand.remove_edge:type_name -> barrage.rpc.v1.RemoveEdge
+	43, // 7: barrage.rpc.v1.ControlCommand.tick:type_name -> barrage.rpc.v1.ControlTick
+	58, // 8: barrage.rpc.v1.ControlCommand.recovery_step:type_name -> barrage.rpc.v1.RecoveryStep
+	24, // 9: barrage.rpc.v1.ControlCommand.put_chunk:type_name -> barrage.rpc.v1.PutChunk
+	27, // 10: barrage.rpc.v1.ControlCommand.put_filter:type_name -> barrage.rpc.v1.PutFilter
+	28, // 11: barrage.rpc.v1.ControlCommand.remove_filter:type_name -> barrage.rpc.v1.RemoveFilter
+	31, // 12: barrage.rpc.v1.ControlCommand.put_region:type_name -> barrage.rpc.v1.PutRegion
+	37, // 13: barrage.rpc.v1.ControlCommand.put_drill:type_name -> barrage.rpc.v1.PutDrill
+	59, // 14: barrage.rpc.v1.ControlCommand.raise_level:type_name -> barrage.rpc.v1.RaiseLevel
+	38, // 15: barrage.rpc.v1.ControlCommand.put_webhook:type_name -> barrage.rpc.v1.PutWebhook
+	39, // 16: barrage.rpc.v1.ControlCommand.remove_webhook:type_name -> barrage.rpc.v1.RemoveWebhook
+	40, // 17: barrage.rpc.v1.ControlCommand.disconnect_user:type_name -> barrage.rpc.v1.DisconnectUser
+	60, // 18: barrage.rpc.v1.ControlCommand.moderate:type_name -> barrage.rpc.v1.Moderate
+	49, // 19: barrage.rpc.v1.ControlCommand.announce:type_name -> barrage.rpc.v1.Announce
+	50, // 20: barrage.rpc.v1.ControlCommand.remove_announcement:type_name -> barrage.rpc.v1.RemoveAnnouncement
+	53, // 21: barrage.rpc.v1.ControlCommand.backup_stored:type_name -> barrage.rpc.v1.BackupStored
+	54, // 22: barrage.rpc.v1.ControlCommand.erasure:type_name -> barrage.rpc.v1.Erasure
+	61, // 23: barrage.rpc.v1.ControlCommand.room_deletion:type_name -> barrage.rpc.v1.RoomDeletion
+	57, // 24: barrage.rpc.v1.ControlCommand.change_machine:type_name -> barrage.rpc.v1.ChangeMachine
+	48, // 25: barrage.rpc.v1.ControlCommand.staff_read:type_name -> barrage.rpc.v1.StaffRead
+	34, // 26: barrage.rpc.v1.ControlCommand.drill_report:type_name -> barrage.rpc.v1.DrillReport
+	21, // 27: barrage.rpc.v1.ControlCommand.pause_rebalancing:type_name -> barrage.rpc.v1.PauseRebalancing
 	5,  // 28: barrage.rpc.v1.ControlCommand.change_placement:type_name -> barrage.rpc.v1.ChangePlacement
-	61, // 29: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
-	62, // 30: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
-	63, // 31: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
+	62, // 29: barrage.rpc.v1.ControlCommand.split_shard:type_name -> barrage.rpc.v1.SplitShard
+	63, // 30: barrage.rpc.v1.ControlCommand.pause_layout:type_name -> barrage.rpc.v1.PauseLayout
+	64, // 31: barrage.rpc.v1.ControlCommand.layout_step:type_name -> barrage.rpc.v1.LayoutStep
 	4,  // 32: barrage.rpc.v1.Init.placements:type_name -> barrage.rpc.v1.Placement
 	6,  // 33: barrage.rpc.v1.ChangePlacement.regions:type_name -> barrage.rpc.v1.RegionList
 	11, // 34: barrage.rpc.v1.ChangePlacement.rooms:type_name -> barrage.rpc.v1.PatternList
 	8,  // 35: barrage.rpc.v1.Node.decision:type_name -> barrage.rpc.v1.LevelDecision
 	7,  // 36: barrage.rpc.v1.PutNode.node:type_name -> barrage.rpc.v1.Node
-	43, // 37: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
+	44, // 37: barrage.rpc.v1.PolicyPlan.result:type_name -> barrage.rpc.v1.ControlResult
 	13, // 38: barrage.rpc.v1.PolicyPlan.impact:type_name -> barrage.rpc.v1.PolicyImpact
 	14, // 39: barrage.rpc.v1.PolicyImpact.effects:type_name -> barrage.rpc.v1.PolicyEffect
-	15, // 40: barrage.rpc.v1.PolicyEffect.examples:type_name -> barrage.rpc.v1.RoomLoss
-	64, // 41: barrage.rpc.v1.PolicyVersion.policies:type_name -> barrage.rpc.v1.Policy
-	64, // 42: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
-	28, // 43: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
-	19, // 44: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
-	0,  // 45: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
-	18, // 46: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
-	25, // 47: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
-	25, // 48: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
-	29, // 49: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
-	31, // 50: barrage.rpc.v1.DrillRecord.drill:type_name -> barrage.rpc.v1.Drill
-	33, // 51: barrage.rpc.v1.DrillRecord.reports:type_name -> barrage.rpc.v1.DrillReport
-	34, // 52: barrage.rpc.v1.DrillReport.events:type_name -> barrage.rpc.v1.DrillEvent
-	32, // 53: barrage.rpc.v1.DrillRecords.records:type_name -> barrage.rpc.v1.DrillRecord
-	31, // 54: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
-	65, // 55: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
-	40, // 56: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
-	12, // 57: barrage.rpc.v1.ControlResult.plan:type_name -> barrage.rpc.v1.PolicyPlan
-	4,  // 58: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
-	7,  // 59: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
-	66, // 60: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
-	18, // 61: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
-	24, // 62: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
-	29, // 63: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
-	31, // 64: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
-	67, // 65: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
-	68, // 66: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
-	69, // 67: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
-	70, // 68: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
-	54, // 69: barrage.rpc.v1.ControlState.machines:type_name -> barrage.rpc.v1.Machine
-	44, // 70: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
-	18, // 71: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
-	18, // 72: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
-	71, // 73: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
-	71, // 74: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
-	50, // 75: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
-	59, // 76: barrage.rpc.v1.Erasure.request:type_name -> barrage.rpc.v1.Moderate
-	54, // 77: barrage.rpc.v1.Machines.machines:type_name -> barrage.rpc.v1.Machine
-	54, // 78: barrage.rpc.v1.ChangeMachine.join:type_name -> barrage.rpc.v1.Machine
-	54, // 79: barrage.rpc.v1.ChangeMachine.renew:type_name -> barrage.rpc.v1.Machine
-	80, // [80:80] is the sub-list for method output_type
-	80, // [80:80] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	16, // 40: barrage.rpc.v1.PolicyEffect.examples:type_name -> barrage.rpc.v1.RoomLoss
+	15, // 41: barrage.rpc.v1.PolicyEffect.changes:type_name -> barrage.rpc.v1.KeyChange
+	65, // 42: barrage.rpc.v1.PolicyVersion.policies:type_name -> barrage.rpc.v1.Policy
+	65, // 43: barrage.rpc.v1.PutPolicies.policies:type_name -> barrage.rpc.v1.Policy
+	29, // 44: barrage.rpc.v1.Edge.filters:type_name -> barrage.rpc.v1.FilterReport
+	20, // 45: barrage.rpc.v1.Edge.load:type_name -> barrage.rpc.v1.EdgeLoad
+	0,  // 46: barrage.rpc.v1.EdgeLoad.state:type_name -> barrage.rpc.v1.EdgeLoad.State
+	19, // 47: barrage.rpc.v1.PutEdge.edge:type_name -> barrage.rpc.v1.Edge
+	26, // 48: barrage.rpc.v1.FilterSet.stages:type_name -> barrage.rpc.v1.FilterStage
+	26, // 49: barrage.rpc.v1.PutFilter.stage:type_name -> barrage.rpc.v1.FilterStage
+	30, // 50: barrage.rpc.v1.PutRegion.region:type_name -> barrage.rpc.v1.Region
+	32, // 51: barrage.rpc.v1.DrillRecord.drill:type_name -> barrage.rpc.v1.Drill
+	34, // 52: barrage.rpc.v1.DrillRecord.reports:type_name -> barrage.rpc.v1.DrillReport
+	35, // 53: barrage.rpc.v1.DrillReport.events:type_name -> barrage.rpc.v1.DrillEvent
+	33, // 54: barrage.rpc.v1.DrillRecords.records:type_name -> barrage.rpc.v1.DrillRecord
+	32, // 55: barrage.rpc.v1.PutDrill.drill:type_name -> barrage.rpc.v1.Drill
+	66, // 56: barrage.rpc.v1.PutWebhook.webhook:type_name -> barrage.rpc.v1.Webhook
+	41, // 57: barrage.rpc.v1.Disconnects.disconnects:type_name -> barrage.rpc.v1.Disconnect
+	12, // 58: barrage.rpc.v1.ControlResult.plan:type_name -> barrage.rpc.v1.PolicyPlan
+	4,  // 59: barrage.rpc.v1.ControlState.placements:type_name -> barrage.rpc.v1.Placement
+	7,  // 60: barrage.rpc.v1.ControlState.nodes:type_name -> barrage.rpc.v1.Node
+	67, // 61: barrage.rpc.v1.ControlState.policies:type_name -> barrage.rpc.v1.Policies
+	19, // 62: barrage.rpc.v1.ControlState.edges:type_name -> barrage.rpc.v1.Edge
+	25, // 63: barrage.rpc.v1.ControlState.filters:type_name -> barrage.rpc.v1.FilterSet
+	30, // 64: barrage.rpc.v1.ControlState.regions:type_name -> barrage.rpc.v1.Region
+	32, // 65: barrage.rpc.v1.ControlState.drill:type_name -> barrage.rpc.v1.Drill
+	68, // 66: barrage.rpc.v1.ControlState.webhooks:type_name -> barrage.rpc.v1.Webhooks
+	69, // 67: barrage.rpc.v1.ControlState.sanctions:type_name -> barrage.rpc.v1.PatternSanctions
+	70, // 68: barrage.rpc.v1.ControlState.routes:type_name -> barrage.rpc.v1.Routes
+	71, // 69: barrage.rpc.v1.ControlState.layout:type_name -> barrage.rpc.v1.Layout
+	55, // 70: barrage.rpc.v1.ControlState.machines:type_name -> barrage.rpc.v1.Machine
+	45, // 71: barrage.rpc.v1.StateChange.values:type_name -> barrage.rpc.v1.ControlState
+	19, // 72: barrage.rpc.v1.StateChange.edges:type_name -> barrage.rpc.v1.Edge
+	19, // 73: barrage.rpc.v1.StateChange.edges_gone:type_name -> barrage.rpc.v1.Edge
+	72, // 74: barrage.rpc.v1.StateChange.sanctions:type_name -> barrage.rpc.v1.Sanction
+	72, // 75: barrage.rpc.v1.StateChange.sanctions_gone:type_name -> barrage.rpc.v1.Sanction
+	51, // 76: barrage.rpc.v1.Announcements.announcements:type_name -> barrage.rpc.v1.Announcement
+	60, // 77: barrage.rpc.v1.Erasure.request:type_name -> barrage.rpc.v1.Moderate
+	55, // 78: barrage.rpc.v1.Machines.machines:type_name -> barrage.rpc.v1.Machine
+	55, // 79: barrage.rpc.v1.ChangeMachine.join:type_name -> barrage.rpc.v1.Machine
+	55, // 80: barrage.rpc.v1.ChangeMachine.renew:type_name -> barrage.rpc.v1.Machine
+	81, // [81:81] is the sub-list for method output_type
+	81, // [81:81] is the sub-list for method input_type
+	81, // [81:81] is the sub-list for extension type_name
+	81, // [81:81] is the sub-list for extension extendee
+	0,  // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_protocol_rpc_control_proto_init() }
@@ -5183,7 +5268,7 @@ func file_protocol_rpc_control_proto_init() {
 		(*ControlCommand_LayoutStep)(nil),
 	}
 	file_protocol_rpc_control_proto_msgTypes[4].OneofWrappers = []any{}
-	file_protocol_rpc_control_proto_msgTypes[55].OneofWrappers = []any{
+	file_protocol_rpc_control_proto_msgTypes[56].OneofWrappers = []any{
 		(*ChangeMachine_Join)(nil),
 		(*ChangeMachine_Renew)(nil),
 		(*ChangeMachine_Remove)(nil),
@@ -5194,7 +5279,7 @@ func file_protocol_rpc_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_protocol_rpc_control_proto_rawDesc), len(file_protocol_rpc_control_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   56,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

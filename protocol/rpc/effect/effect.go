@@ -25,11 +25,22 @@ func Describe(e *rpc.PolicyEffect) string {
 	add(e.GetToPlacement() != "", "placement %s -> %s", e.GetFromPlacement(), e.GetToPlacement())
 	add(len(e.GetLeavesRegions()) > 0, "no longer confined to %s", strings.Join(e.GetLeavesRegions(), ", "))
 	add(len(e.GetLostChecks()) > 0, "weaker checks: %s", strings.Join(e.GetLostChecks(), ", "))
+	add(len(e.GetChanges()) > 0, "changes: %s", describeChanges(e.GetChanges()))
+	add(len(parts) == 0, "same values")
+
 	policy := describePattern(e.GetFromPattern())
 	if e.GetToPattern() != e.GetFromPattern() {
 		policy += " -> " + describePattern(e.GetToPattern())
 	}
 	return fmt.Sprintf("%s, policy %s: %s", describeRooms(e), policy, strings.Join(parts, "; "))
+}
+
+func describeChanges(changes []*rpc.KeyChange) string {
+	var texts []string
+	for _, change := range changes {
+		texts = append(texts, fmt.Sprintf("%s %s -> %s", change.GetKey(), change.GetFrom(), change.GetTo()))
+	}
+	return strings.Join(texts, ", ")
 }
 
 func describePattern(pattern string) string {
