@@ -149,3 +149,24 @@ func TestRestoreDeletesOnlyOlderContent(t *testing.T) {
 		})
 	}
 }
+
+// The deletion has removed what the erasure was about, although its blocks are still stored.
+func TestRestoreKeepsWhatAnErasedUserWroteAfterADeletion(t *testing.T) {
+	s := newTrack(t, &rpc.Policy{Track: rpc.TrackOn})
+	s.comment(protocol.OK, "ann", "old", &wire.Danmaku{})
+	s.deleteRoom()
+	erasure := &rpc.Erasure{User: "ann", Rooms: "*", TimeMs: s.Day()}
+	s.wait(10)
+	s.comment(protocol.OK, "ann", "new", &wire.Danmaku{})
+
+	r := newReplica()
+	r.index = s.index + 1000
+	x := &room.Restore{ID: 1, Store: &r.store, Index: r.index, OldIndex: s.index}
+	if err := errors.Join(machine.All(&s.store, x.AddHistory), x.Finish([]*rpc.Erasure{erasure}, nil)); err != nil {
+		t.Fatal(err)
+	}
+	r.reload(t)
+
+	restored := &site{replica: r, t: t, now: s.now, generation: s.generation}
+	restored.wantTrack("[new] [] pin=")
+}

@@ -266,7 +266,7 @@ func (x *Restore) erase(erasures []*rpc.Erasure) error {
 			return
 		}
 		r, user := s.rooms.get(name), string(sender) // Verify has found the room
-		if !found[[2]string{name, user}] && seq > r.log.PurgedBy(user) {
+		if !found[[2]string{name, user}] && seq > max(r.log.PurgedBy(user), r.log.Cleared()) {
 			found[[2]string{name, user}] = true
 			x.later = append(x.later, &rpc.Moderate{Room: name, Action: protocol.Purge, User: user, Erasure: true})
 		}
