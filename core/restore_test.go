@@ -3,7 +3,6 @@ package core_test
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
@@ -54,16 +52,12 @@ func refuses(t testing.TB, why string, args ...string) (message string) {
 func restoreFrom(t *testing.T, sources string, flags ...string) (c *cluster, n *node, output string) {
 	t.Helper()
 	c = startCluster(t, 0)
+
+	// Frozen backups are long past their retention.
+	if !slices.Contains(flags, "--time") {
+		flags = append(flags, "--time", "backup")
+	}
 	output = offline(t, append([]string{"restore", "--from", sources, "--data", c.config(1).Data, "--node", "n1", "--yes"}, flags...)...)
-	// The node lives at the time of its data, which would otherwise be past its retention.
-	var about struct {
-		Sources []struct{ Shards []struct{ Time time.Time } }
-	}
-	if err := json.Unmarshal([]byte(offline(t, "inspect", c.config(1).Data, "-o", "json")), &about); err != nil {
-		t.Fatal(err)
-	}
-	age := time.Since(about.Sources[0].Shards[1].Time)
-	c.clock.Day = func() time.Time { return time.Now().Add(-age) }
 	return c, c.add(), output
 }
 

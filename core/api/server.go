@@ -178,6 +178,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.startResharding()
 	rpc.RegisterRecoveryServer(s.port, &recovery.Server{
 		Life: s.ctx, Node: node, Shards: s.shards, Peers: s.peers, Control: s.control, Log: s.log, CatchUp: s.catchUpWithControl, Statuses: s.callAll,
+		Now: s.clocks.Now,
 	})
 	empty := s.shards.Control().LastIndex() == 0
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })

@@ -17,6 +17,7 @@ import (
 type renewOptions struct {
 	Data string `yaml:"data" value:"DIR" help:"data directory of a stopped core node, which is only read; or several, with commas"`
 	To   string `yaml:"to" value:"DIR" help:"data directory to create for the first node of the new cluster"`
+	Time string `yaml:"time" value:"TIME" help:"time at which the cluster resumes, as for barrage core restore"`
 }
 
 func (o *renewOptions) Validate() error {
@@ -28,7 +29,7 @@ func (o *renewOptions) Validate() error {
 
 // renew is "barrage core renew": a restore from directories, without confirmation.
 func renew(ctx context.Context, c *cli.Call, o *renewOptions) error {
-	restore := &restoreOptions{From: []string{o.Data}, Data: o.To, Yes: true}
+	restore := &restoreOptions{From: []string{o.Data}, Data: o.To, Time: o.Time, Yes: true}
 	if _, err := os.Stat(o.Data); err != nil { // the name of one directory may have a comma
 		restore.From = strings.Split(o.Data, ",")
 	}

@@ -26,6 +26,7 @@ type drillOptions struct {
 	SourceOptions `yaml:",inline"`
 
 	Scratch  string        `yaml:"scratch" value:"DIR" help:"folder with room for the restored data; empty: TMPDIR"`
+	Time     string        `yaml:"time" value:"TIME" help:"time at which the cluster resumes, as for barrage core restore"`
 	Recovery time.Duration `yaml:"recovery" help:"fail if it takes longer until the node serves; 0: no limit"`
 }
 
@@ -59,7 +60,7 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 		defer func() { _ = ln.Close() }()
 		began := time.Now()
 		r, err := (&restoreOptions{
-			From: o.From, SourceOptions: o.SourceOptions, Data: filepath.Join(scratch, "data"), Node: drillNode, Advertise: ln.Addr().String(), Yes: true,
+			From: o.From, Time: o.Time, SourceOptions: o.SourceOptions, Data: filepath.Join(scratch, "data"), Node: drillNode, Advertise: ln.Addr().String(), Yes: true,
 		}).run(ctx, c)
 		if err != nil {
 			return err

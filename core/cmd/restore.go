@@ -37,6 +37,7 @@ type restoreOptions struct {
 
 	Erase   string   `yaml:"erase" value:"FILE" help:"users to erase, one in each line, optionally followed by a pattern of rooms"`
 	Abandon []string `yaml:"abandon" value:"SHARD,SHARD" help:"shards that no source has; they begin empty"`
+	Time    string   `yaml:"time" value:"TIME" help:"time at which the cluster resumes, which decides what has expired: now, backup, or an RFC 3339 time; empty: now"`
 	DryRun  bool     `yaml:"dry_run" help:"only check the sources, and show what would be missing"`
 	Yes     bool     `yaml:"yes" help:"do not ask for confirmation"`
 }
@@ -136,6 +137,11 @@ func within(path, dir string) bool {
 
 // plan reads the sources, and calls then while they are open.
 func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, then func(*restore.Build) error) (err error) {
+	resumeAt, err := restore.ParseTime(o.Time, time.Now())
+	if err != nil {
+		return ops.Usagef("--time: %v", err)
+	}
+
 	all, err := o.open(c, scratch)
 	if err != nil {
 		return err
@@ -162,6 +168,9 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 	b.Erasures = append(b.Erasures, all.Erasures()...)
 	b.Deletions = all.Deletions()
 	if b.Plan, err = restore.NewPlan(ctx, all.List, abandon, b.Now); err != nil {
+		return err
+	}
+	if err := b.Plan.ResumeAt(ctx, resumeAt); err != nil {
 		return err
 	}
 	if b.Node, err = b.Plan.Node(o.Node, o.Advertise); err != nil {
@@ -198,6 +207,7 @@ func printPlan(w io.Writer, b *restore.Build) error {
 		}
 	}
 	fmt.Fprintf(t, "\nWhat will be missing:\n  - %s\n", strings.Join(b.Plan.Missing, "\n  - "))
+	fmt.Fprintln(t, b.Plan.DescribeTime())
 	fmt.Fprintf(t, "All rooms get new epochs, so clients get a gap. The first node will be %s at %s.\n", shards.BaseName(b.Node.ID), b.Node.Address)
 	listed := map[string]int{} // by pattern
 	for _, e := range b.Erasures {

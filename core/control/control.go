@@ -8,7 +8,6 @@ package control
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -150,7 +149,7 @@ func (c *Control) Apply(index uint64, payload []byte, b machine.Batch) (any, err
 		c.build()
 	}
 	effects.Changed = c.changed
-	c.put([]byte{keyMeta}, c.day.Append(binary.AppendUvarint(binary.AppendUvarint(nil, uint64(c.time)), c.version)))
+	c.storeMeta()
 	c.batch = nil
 	return effects, nil
 }

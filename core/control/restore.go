@@ -58,12 +58,16 @@ func (c *Counts) State() (state *rpc.ControlState, dayMS int64) {
 	return c.control.state, c.control.day.Of(c.control.time)
 }
 
+// Day returns how the log's time relates to the time of day.
+func (c *Counts) Day() machine.Day { return c.control.day }
+
 // A Renewal makes the state of an old cluster that of a new one.
 type Renewal struct {
 	Cluster     string
 	RenewedFrom []string
 	Node        string // the only member. The others count as removed, so that their ids are not used again
 	DayMS       int64  // the time of day now
+	ResumeMS    int64  // as in room.Restore
 	Detail      string // for the audit log
 	// Tables are the room shards' copies. Control may be older than they are, and they would then ignore its next changes.
 	Tables []*rpc.ControlState
@@ -92,7 +96,11 @@ func Renew(store machine.Store, r Renewal) error {
 		keepNewer(c, keySanction, &c.sanctions, t.GetSanctions())
 		keepNewer(c, keyWebhooks, &c.hooks, t.GetWebhooks())
 	}
-	c.day.Update(c.time, r.DayMS) // only for this record: the clock is not stored
+
+	c.time = max(c.time, c.day.LogTime(r.ResumeMS))
+	c.storeMeta()
+
+	c.day.Update(c.time, r.DayMS) // only for the audit record: level 1 cannot store it
 	if err := c.renewLayout(r); err != nil {
 		return err
 	}

@@ -164,6 +164,13 @@ func (c *Control) loaded() error {
 	return nil
 }
 
+// storeMeta stores the time and the version of the state.
+func (c *Control) storeMeta() {
+	content := binary.AppendUvarint(nil, uint64(c.time))
+	content = binary.AppendUvarint(content, c.version)
+	c.put([]byte{keyMeta}, c.day.Append(content))
+}
+
 // load reads one record. The records arrive sorted by key.
 func (c *Control) load(key, content []byte) bool {
 	switch key[0] {

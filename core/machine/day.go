@@ -3,8 +3,9 @@ package machine
 import "encoding/binary"
 
 // A Day converts the times of a log to the time of day. The log's time is used for all decisions, and never goes
-// back: after it has followed a clock that was ahead, it stays ahead. From rpc.LevelDay on, entries also have the
-// leader's time of day, which may go back. For older entries, the zero Day returns the log's time.
+// back: after it has followed a clock that was ahead, it stays ahead. After an outage that was not counted, it stays
+// behind. From rpc.LevelDay on, entries also have the leader's time of day, which may go back.
+// For older entries, the zero Day returns the log's time.
 type Day struct {
 	ahead int64 // by how much the log's time is ahead of the time of day, in milliseconds
 }
@@ -22,6 +23,10 @@ func (d *Day) Update(timeMS, dayMS int64) {
 
 // Of returns the time of day for a time of the log.
 func (d Day) Of(timeMS int64) int64 { return max(timeMS-d.ahead, 0) }
+
+// LogTime returns the time that the log would have at a time of day, if it had gone on. It is never later than the time
+// of day: a log also seems to be ahead if the clock of its last leader was behind, and that must not delete anything.
+func (d Day) LogTime(dayMS int64) int64 { return dayMS + min(d.ahead, 0) }
 
 // Append appends d to a stored clock. At level 1, it appends nothing.
 func (d Day) Append(dst []byte) []byte {

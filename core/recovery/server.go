@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
@@ -35,6 +36,8 @@ type Server struct {
 	CatchUp func(context.Context) error
 	// Statuses queries all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
+	// Now returns the time of day. It must not be ahead because of one wrong clock.
+	Now func() time.Time
 
 	building sync.Mutex // one recovery at a time
 }
@@ -58,6 +61,9 @@ func (s *Server) makePlan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc
 		return n.GetCluster() == "" || shards.NodeOf(state, n.GetNode().GetId()) == nil // it is joining, or was removed
 	})
 	p, err = makePlan(state, nodes, backups.All, req)
+	if err == nil && p.Source != rpc.FromEmpty {
+		p.Lost = append(p.Lost, "messages and sanctions that have expired by "+day(s.Now().UnixMilli())+", the time at which the shard resumes")
+	}
 	return p, state, err
 }
 
@@ -190,6 +196,7 @@ func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cu
 		return err
 	}
 	x.Control, _ = counts.State()
+	x.ResumeMS = s.Now().UnixMilli()
 	if known := counts.Deletions; known.Dropped && x.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
 		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", day(known.Records[0].GetTimeMs()))
 	}

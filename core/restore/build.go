@@ -107,7 +107,7 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Memb
 		return err
 	}
 	renewal := control.Renewal{
-		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(), Unpublished: b.Plan.unpublished,
+		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
 		Detail: fmt.Sprintf("cluster %s from the data of cluster %s at %s", m.Cluster, from.source.Cluster, from.Time.Format(time.RFC3339)),
 	}
 	for _, c := range b.Plan.Shards[1:] {
@@ -125,7 +125,10 @@ func (b *Build) fillRooms(ctx context.Context, node *replica.Offline, c Choice) 
 	if err != nil {
 		return nil, err
 	}
-	x := &room.Restore{ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastReshard: b.Plan.lastReshard(c.ID)}
+	x := &room.Restore{
+		ID: c.ID, Store: store, Index: store.Index, NewerSettings: c.settings != c.history, LastReshard: b.Plan.lastReshard(c.ID),
+		Policies: b.Plan.policies(), ResumeMS: b.Plan.Time.UnixMilli(),
+	}
 	if c.history != nil {
 		x.OldIndex = c.history.Index
 		err = copyPart(ctx, c.history, x.AddHistory, store)

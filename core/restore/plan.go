@@ -21,6 +21,10 @@ type Plan struct {
 	Missing  []string `json:"missing"` // what the new cluster will lack
 	Warnings []string `json:"warnings,omitempty"`
 
+	// Set by ResumeAt.
+	Time    time.Time `json:"time,omitzero"` // zero: that of the sources
+	Expired Expired   `json:"expired"`
+
 	clusters    []string      // the line of descent, the oldest first
 	ids         []uint32      // of the room shards
 	reshards    []*rpc.Cut    // of the new cluster's routes
@@ -183,8 +187,7 @@ func (p *Plan) describe(now time.Time) {
 	}
 	if len(withHistory) > 0 {
 		history := slices.MinFunc(withHistory, func(a, b Choice) int { return a.HistoryTime.Compare(b.HistoryTime) })
-		p.Missing = append(p.Missing, "messages "+after(history.HistoryTime)+", even if they were acknowledged",
-			"messages that are past their retention by now: the node deletes them when it starts")
+		p.Missing = append(p.Missing, "messages "+after(history.HistoryTime)+", even if they were acknowledged")
 	}
 	p.Missing = append(p.Missing, "sanctions, policies, word lists and other changes "+after(settings.SettingsTime))
 	if len(withHistory) > 0 {

@@ -56,6 +56,8 @@ type Part struct {
 	uncounted         bool          // see divided
 	decided           *rpc.CutShard // the shard's newest decision
 	source            *Source
+	day               machine.Day
+	policies          *rpc.Policies     // a room shard's copy
 	state             *rpc.ControlState // of control
 	erasures          []*rpc.Erasure    // of control
 	deletions         control.Deletions // of control
@@ -135,12 +137,17 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 		all.open = append(all.open, closer)
 		return backup.NewReader(content)
 	}
-	// One pass checks, and one restores. Both are opened now, because a scheduled backup may replace the file meanwhile.
+	// One pass checks, one counts what expires, and one restores. All are opened now,
+	// because a scheduled backup may replace the file meanwhile.
 	first, err := open()
 	if err != nil {
 		return err
 	}
 	r, err := open()
+	if err != nil {
+		return err
+	}
+	spare, err := open()
 	if err != nil {
 		return err
 	}
@@ -152,7 +159,9 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 	for _, p := range s.Shards {
 		id := p.ID
 		p.read = func(visit visitor) (err error) {
-			if id < next { // a shard that was split later is read for each side
+			if id < next && spare != nil {
+				r, spare = spare, nil
+			} else if id < next { // a shard that was split later is read for each side
 				if r, err = open(); err != nil {
 					return err
 				}
@@ -254,6 +263,8 @@ func (p *Part) count(each func(visitor) error) error {
 		p.Counts = Counts{Rooms: c.Rooms, Messages: c.Messages, Sanctions: c.Sanctions, Audit: c.Audit}
 		p.Time, p.history, p.settings = time.UnixMilli(c.DayMS).UTC(), c.History, c.Settings
 		p.LastReshard, p.decided = c.LastReshard, c.Decided
+		p.day = c.Day
+		p.policies = c.Policies
 		return err
 	}
 	c := control.NewCounts()
@@ -266,6 +277,7 @@ func (p *Part) count(each func(visitor) error) error {
 	}
 	p.Time, p.state, p.erasures, p.settings = time.UnixMilli(day).UTC(), state, c.Erasures, c.Sum
 	p.deletions = c.Deletions
+	p.day = c.Day()
 	p.Counts = Counts{
 		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)), Deletions: len(c.Deletions.Records),
 		Policies: len(state.GetPolicies().GetPolicies()), WordLists: len(state.GetFilters()), Webhooks: len(state.GetWebhooks().GetWebhooks()),

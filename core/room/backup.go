@@ -3,6 +3,8 @@ package room
 import (
 	"encoding/binary"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/room/keyspace"
 	"github.com/barrage-im/barrage/core/room/msglog"
@@ -24,6 +26,8 @@ func EachSetting(r machine.Reader, visit func(key, value []byte) error) error {
 type Counts struct {
 	Rooms, Messages, Sanctions, Audit uint64
 	DayMS                             int64 // time of day of the last entry
+	Day                               machine.Day
+	Policies                          *rpc.Policies // nil: none were set
 	LastReshard                       uint64
 	Decided                           *rpc.CutShard // see Shard.Decision
 
@@ -48,7 +52,11 @@ func (c *Counts) Add(key, value []byte) error {
 		var tx txn.Tx
 		if len(key) == 1 && loadClock(&tx, nil, content) == nil {
 			c.DayMS = tx.Day()
+			c.Day = tx.Clock
 		}
+	case keyspace.Policies:
+		c.Policies = &rpc.Policies{}
+		return proto.Unmarshal(content, c.Policies)
 	case keyspace.Reshard:
 		var rs resharder
 		if rs.load(nil, content) {

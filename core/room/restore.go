@@ -31,6 +31,10 @@ type Restore struct {
 	LastReshard *rpc.Cut
 	// Control is the state of the running cluster that the shard will join; nil if the whole cluster is restored.
 	Control *rpc.ControlState
+	// Policies are those of the restored cluster. They replace an older copy in the shard.
+	Policies *rpc.Policies
+	// ResumeMS is the time of day at which the shard resumes. If it is before the history's, no time passes.
+	ResumeMS int64
 
 	// Tables are the shard's copies of control's tables. Finish sets them.
 	Tables *rpc.ControlState
@@ -42,12 +46,19 @@ type Restore struct {
 	// By how much earlier restores have shifted the epochs. These differ if one lies between the two sources.
 	historyShift, settingsShift uint64
 
+	// clock has the time of the newest source.
+	clock txn.Tx
+
 	shard *Shard
 	later []*rpc.Moderate // deletions, retractions and purges that the history lacks
 }
 
 // AddHistory takes a key-value entry of a whole state. All rooms get new epochs, because clients may have read further.
 func (x *Restore) AddHistory(key, value []byte) error {
+	if err := x.noteClock(key, value); err != nil {
+		return err
+	}
+
 	if x.NewerSettings && setting.has(key) || key[0] == keyspace.Reshard {
 		return nil
 	}
@@ -63,6 +74,10 @@ func (x *Restore) AddHistory(key, value []byte) error {
 
 // AddSetting takes a key-value entry of a backup of the settings. The history, if there is one, must have been committed.
 func (x *Restore) AddSetting(key, value []byte) error {
+	if err := x.noteClock(key, value); err != nil {
+		return err
+	}
+
 	switch kind := key[0]; {
 	case setting.has(key), kind == keyspace.Clock && x.OldIndex == 0:
 		return x.Store.Put(key, value)
@@ -133,7 +148,10 @@ func (x *Restore) Finish(erasures []*rpc.Erasure, deletions []*rpc.RoomDeletion)
 			return err
 		}
 	}
-	return x.erase(erasures)
+	if err := x.erase(erasures); err != nil {
+		return err
+	}
+	return x.resume()
 }
 
 // resetReshard replaces the old decision, which may be about a reshard whose id the new cluster will use again.

@@ -54,6 +54,12 @@ func (c *Clocks) Ahead() (time.Duration, bool) {
 	return 0, false
 }
 
+// Now returns this node's time of day, or that of the other nodes if it is earlier. So one wrong clock expires nothing.
+func (c *Clocks) Now() time.Time {
+	ahead, _ := c.Ahead()
+	return c.clock.Day().Add(-max(ahead, 0))
+}
+
 // Run compares this node's clocks with those of the other nodes. After a restart, this node learns a shard's
 // time from a node that has counted it meanwhile. If all nodes were down, the shard's time is set from the time of
 // day, once a quorum of the voters has agreed on it for clockSettle.

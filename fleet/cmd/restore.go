@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/backup/location"
+	corerestore "github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/fleet/restore"
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
@@ -22,6 +23,7 @@ type restoreFlags struct {
 	Survivor string   `yaml:"survivor" value:"NODE" help:"a voter that still has its data"`
 	Identity string   `yaml:"identity" value:"FILE" help:"age identity file that decrypts the backups"`
 	Erase    string   `yaml:"erase" value:"FILE" help:"erasures to apply again, as for barrage core restore"`
+	Time     string   `yaml:"time" value:"TIME" help:"time at which the cluster resumes, as for barrage core restore"`
 
 	List    bool          `yaml:"list" help:"only list the scheduled backups"`
 	DryRun  bool          `yaml:"dry_run" help:"only show what would be missing"`
@@ -38,8 +40,12 @@ type restoreFlags struct {
 func defaultRestore() restoreFlags { return restoreFlags{Timeout: 5 * time.Minute} }
 
 func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err error) {
+	if _, err := corerestore.ParseTime(o.Time, time.Now()); err != nil {
+		return ops.Usagef("--time: %v", err)
+	}
+
 	switch {
-	case o.List && slices.ContainsFunc([]string{"from", "backup", "survivor", "identity", "erase", "dry-run", "yes"}, call.Given):
+	case o.List && slices.ContainsFunc([]string{"from", "backup", "survivor", "identity", "erase", "time", "dry-run", "yes"}, call.Given):
 		return ops.Usagef("--list restores nothing; remove it, or the flags of the restore")
 	case o.DryRun && o.Yes:
 		return ops.Usagef("use either --dry-run or --yes")
@@ -111,7 +117,7 @@ func downloadBackups(ctx context.Context, sources []string, scratch string) (pat
 }
 
 func (o *restoreFlags) sources() (s restore.Sources, err error) {
-	s = restore.Sources{Files: o.From, Backups: o.Backup, Survivor: o.Survivor}
+	s = restore.Sources{Files: o.From, Backups: o.Backup, Survivor: o.Survivor, Time: o.Time}
 	for _, name := range o.From {
 		if info, err := os.Stat(name); !location.IsBucket(name) && (err != nil || !info.Mode().IsRegular()) {
 			name, _, _ = strings.Cut(name, "?") // a URL's signature is secret

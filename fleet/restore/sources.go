@@ -23,6 +23,7 @@ type Sources struct {
 	Survivor string   // a voter that still has its data
 
 	Identity, Erase []byte // the files for these flags of core restore; nil: none
+	Time            string // for core restore
 }
 
 func (s Sources) onVolume() bool { return len(s.Backups) > 0 || len(s.Files) == 0 && s.Survivor == "" }
@@ -91,6 +92,9 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 		from = append(from, dataDir)
 	}
 	args := append([]string{"core", "restore", "--node=" + r.target.name, "--advertise=" + r.target.address()}, r.target.helper.flags...)
+	if r.Sources.Time != "" { // the image of an older release lacks the flag
+		args = append(args, "--time="+r.Sources.Time)
+	}
 	if len(r.chosen)+len(r.Sources.Files) == 0 {
 		return run(nil, append(args, "--from="+from[0]))
 	}

@@ -43,7 +43,7 @@ func (t *Table) Set(body []byte) (changed bool, _ protocol.Code) {
 	if p.Version <= t.version {
 		return false, protocol.OK
 	}
-	t.replace(p)
+	t.Replace(p)
 	t.tx.Put([]byte{keyspace.Policies}, body)
 	return true, protocol.OK
 }
@@ -54,13 +54,17 @@ func (t *Table) Load(_, content []byte) bool {
 	if proto.Unmarshal(content, p) != nil {
 		return false
 	}
-	t.replace(p)
+	t.Replace(p)
 	return true
 }
 
-func (t *Table) replace(in *rpc.Policies) {
-	t.version, t.policies, t.effective = in.Version, in.Policies, nil
-	for _, p := range in.Policies {
+// Replace changes the table in memory only.
+func (t *Table) Replace(in *rpc.Policies) {
+	t.version = in.GetVersion()
+	t.policies = in.GetPolicies()
+
+	t.effective = nil
+	for _, p := range t.policies {
 		t.effective = append(t.effective, newEffective(p))
 	}
 }

@@ -67,8 +67,11 @@ func Strongest[T string | []byte](m *rpc.ModerationState, user T, rank uint32, n
 
 // applies reports whether a sanction applies to a user with a rank. s may be nil.
 func applies(s *rpc.Sanction, rank uint32, now int64) bool {
-	return rank < s.GetRank() && (s.End() == 0 || now < s.End())
+	return rank < s.GetRank() && !HasEnded(s, now)
 }
+
+// HasEnded reports whether a sanction is over at a time of its shard.
+func HasEnded(s *rpc.Sanction, now int64) bool { return s.End() != 0 && s.End() <= now }
 
 // Refusal returns the code for a user under a sanction: Muted or Banned, or OK if x is nil.
 func Refusal(x *rpc.Sanction) protocol.Code {

@@ -33,16 +33,18 @@ func (t *Table) loadModeration(name string) *moderation {
 	return t.makeModeration(name)
 }
 
-// Load loads a stored sanction, and reports whether it is valid.
-func (t *Table) Load(k, v []byte) bool {
-	if len(k) < 1 || len(k) < 1+int(k[0])+2 {
-		return false
+// Decode reads a stored sanction, and reports whether it is valid. The key lacks its first byte.
+func Decode(key, content []byte) (room string, x *rpc.Sanction, ok bool) {
+	if len(key) < 1 || len(key) < 1+int(key[0])+2 {
+		return "", nil, false
 	}
-	name, action, user := string(k[1:1+k[0]]), k[1+k[0]], string(k[2+k[0]:])
-	f := keyspace.Fields{Rest: v}
-	x := &rpc.Sanction{User: user, UntilMs: int64(f.Uvarint()), Rank: uint32(f.Uvarint()), Actor: f.Text(), Reason: f.Text()}
+	roomEnd := 1 + int(key[0])
+
+	f := keyspace.Fields{Rest: content}
+	x = &rpc.Sanction{User: string(key[roomEnd+1:]), UntilMs: int64(f.Uvarint()), Rank: uint32(f.Uvarint()), Actor: f.Text(), Reason: f.Text()}
 	x.OverMs = int64(f.Optional())
-	switch action {
+
+	switch key[roomEnd] {
 	case protocol.Mute[0]:
 		x.Action = protocol.Mute
 	case protocol.Ban[0]:
@@ -50,10 +52,20 @@ func (t *Table) Load(k, v []byte) bool {
 	case rpc.ActionOut[0]:
 		x.Action = rpc.ActionOut
 	default:
+		return "", nil, false
+	}
+	return string(key[1:roomEnd]), x, !f.Bad
+}
+
+// Load loads a stored sanction, and reports whether it is valid.
+func (t *Table) Load(key, content []byte) bool {
+	room, x, ok := Decode(key, content)
+	if !ok {
 		return false
 	}
-	m := t.loadModeration(name)
-	if rpc.FindSanction(m.state, x.User, x.Action) != nil || f.Bad {
+
+	m := t.loadModeration(room)
+	if rpc.FindSanction(m.state, x.User, x.Action) != nil {
 		return false
 	}
 	m.state = m.state.With(x)

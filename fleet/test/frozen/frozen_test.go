@@ -21,7 +21,7 @@ var (
 		`^placement list \S+\.bytes = `,
 		`^webhook list \S+\.public_key = `,     // derived from federation's secret
 		`^event list \.\d+\.next`,              // depends on today's date
-		`^room list \S+\.(created|active) = `,  // shifted by the downtime, which a shard has not counted yet
+		`^room list \S+\.(created|active) = `,  // shifted by the downtime, which a shard does not count
 		`^room list \S+\.recovery_point_ms = `, // the age of the last backup
 		`^room list \S+\.recovery_source = `,   // the backup was taken after the report
 		`^room audit [^=]*\.summary = `,        // worded by the command
@@ -67,7 +67,7 @@ func verifyRelease(t *testing.T, release string) {
 	})
 	t.Run(filepath.Base(release)+"/backup", func(t *testing.T) {
 		data := t.TempDir()
-		inProcess(t).client(t).run("core restore --yes --node "+nodeName, "--from", filepath.Join(release, "all.backup"), "--data", data)
+		inProcess(t).client(t).run("core restore --yes --time backup --node "+nodeName, "--from", filepath.Join(release, "all.backup"), "--data", data)
 		verify(t, release, data, volatile, renewed)
 	})
 }
