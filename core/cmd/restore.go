@@ -27,6 +27,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// maxListedRemovals bounds the erasures, and the deletions, that a plan prints. Its JSON has all of them.
+const maxListedRemovals = 20
+
 type restoreOptions struct {
 	From      []string `yaml:"from" value:"SOURCE,SOURCE" help:"backups and data directories; each shard is taken from the best one"`
 	Data      string   `yaml:"data" value:"DIR" help:"data directory for the first node of the new cluster; it must have no data"`
@@ -77,14 +80,19 @@ func restoreData(ctx context.Context, c *cli.Call, o *restoreOptions) error {
 	return c.Printf(r, "%s", r.nextSteps())
 }
 
-func (r *restored) nextSteps() (text string) {
+// describeRemovals returns a line for each kind of text that the restore has removed from the history.
+func (r *restored) describeRemovals() (text string) {
 	if r.Repeated > 0 {
 		text = fmt.Sprintf("applied %s again\n", human.Count(r.Repeated, "later retraction or erasure", "later retractions and erasures"))
 	}
 	if r.Deleted > 0 {
 		text += fmt.Sprintf("deleted %s again\n", human.Count(r.Deleted, "room", "rooms"))
 	}
-	return text + fmt.Sprintf(`%s has the new cluster %s, with node %s as its only member
+	return text
+}
+
+func (r *restored) nextSteps() string {
+	return r.describeRemovals() + fmt.Sprintf(`%s has the new cluster %s, with node %s as its only member
 1. start that node with --data %[1]s, and its other settings as before
 2. start the other nodes with empty data directories, so that they join
 nodes that still have a directory of the old cluster are refused`, r.Data, r.Cluster, shards.BaseName(r.Node))
@@ -165,14 +173,14 @@ func (o *restoreOptions) plan(ctx context.Context, c *cli.Call, scratch string, 
 			return err
 		}
 	}
-	b.Erasures = append(b.Erasures, all.Erasures()...)
-	b.Deletions = all.Deletions()
 	if b.Plan, err = restore.NewPlan(ctx, all.List, abandon, b.Now); err != nil {
 		return err
 	}
 	if err := b.Plan.ResumeAt(ctx, resumeAt); err != nil {
 		return err
 	}
+	b.Erasures = append(b.Erasures, b.Plan.Recorded.Erasures...)
+	b.Deletions = b.Plan.Recorded.Deletions
 	if b.Node, err = b.Plan.Node(o.Node, o.Advertise); err != nil {
 		return err
 	}
@@ -208,6 +216,9 @@ func printPlan(w io.Writer, b *restore.Build) error {
 	}
 	fmt.Fprintf(t, "\nWhat will be missing:\n  - %s\n", strings.Join(b.Plan.Missing, "\n  - "))
 	fmt.Fprintln(t, b.Plan.DescribeTime())
+	if repeats := b.Plan.Repeats.Describe(maxListedRemovals); len(repeats) > 0 {
+		fmt.Fprintf(t, "What will be repeated on that history:\n  - %s\n", strings.Join(repeats, "\n  - "))
+	}
 	fmt.Fprintf(t, "All rooms get new epochs, so clients get a gap. The first node will be %s at %s.\n", shards.BaseName(b.Node.ID), b.Node.Address)
 	listed := map[string]int{} // by pattern
 	for _, e := range b.Erasures {

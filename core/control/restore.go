@@ -10,10 +10,17 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// These identify the audit record of a restore.
+const (
+	restoreActor  = "restore"
+	restoreAction = "restore"
+)
+
 // Counts collects what the stored KVs of control hold.
 type Counts struct {
 	Erasures  []*rpc.Erasure // the oldest first
 	Deletions Deletions
+	Restores  []string // the details of the audit records that Renew has added
 	Audit     uint64
 	Sum       uint64 // of hashes of the KVs; it can be compared within one process
 
@@ -35,6 +42,13 @@ func (c *Counts) Add(key, value []byte) error {
 	switch key[0] {
 	case keyAudit:
 		c.Audit++
+		record := &rpc.AuditRecord{}
+		if err := proto.Unmarshal(content, record); err != nil {
+			return err
+		}
+		if record.Actor == restoreActor && record.Action == restoreAction {
+			c.Restores = append(c.Restores, record.Detail)
+		}
 	case keyErasure:
 		c.Erasures = append(c.Erasures, &rpc.Erasure{})
 		return proto.Unmarshal(content, c.Erasures[len(c.Erasures)-1])
@@ -104,7 +118,7 @@ func Renew(store machine.Store, r Renewal) error {
 	if err := c.renewLayout(r); err != nil {
 		return err
 	}
-	c.record("restore", "restore", r.Detail)
+	c.record(restoreActor, restoreAction, r.Detail)
 	return store.Commit()
 }
 

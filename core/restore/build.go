@@ -108,7 +108,7 @@ func (b *Build) fill(ctx context.Context, node *replica.Offline, m *datadir.Memb
 	}
 	renewal := control.Renewal{
 		Cluster: m.Cluster, RenewedFrom: m.RenewedFrom, Node: m.Node, DayMS: b.Now.UnixMilli(), ResumeMS: b.Plan.Time.UnixMilli(), Unpublished: b.Plan.unpublished,
-		Detail: fmt.Sprintf("cluster %s from the data of cluster %s at %s", m.Cluster, from.source.Cluster, from.Time.Format(time.RFC3339)),
+		Detail: b.Plan.origin(m.Cluster).String(),
 	}
 	for _, c := range b.Plan.Shards[1:] {
 		tables, err := b.fillRooms(ctx, node, c)

@@ -10,17 +10,82 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// Deletions returns the deletions of rooms that any of the sources has recorded, each once.
-func (all *Sources) Deletions() (list []*rpc.RoomDeletion) {
+// Removals are the records from which a restore removes text from older history again.
+type Removals struct {
+	Erasures  []*rpc.Erasure      `json:"erasures,omitempty"`
+	Deletions []*rpc.RoomDeletion `json:"room_deletions,omitempty"`
+}
+
+func erasureID(e *rpc.Erasure) string { return fmt.Sprintln(e.GetUser(), e.GetRooms(), e.GetTimeMs()) }
+
+func deletionID(d *rpc.RoomDeletion) string { return fmt.Sprintln(d.GetRoom(), d.GetShardTimeMs()) }
+
+// removalsIn returns what any of the sources has recorded, each once.
+func removalsIn(sources []*Source) *Removals {
+	all := &Removals{}
+	for _, s := range sources {
+		all.add(Removals{Erasures: s.Shards[0].erasures, Deletions: s.Shards[0].deletions.Records})
+	}
+	return all
+}
+
+func (r *Removals) add(more Removals) {
+	r.Erasures = append(r.Erasures, difference(more.Erasures, r.Erasures, erasureID)...)
+	r.Deletions = append(r.Deletions, difference(more.Deletions, r.Deletions, deletionID)...)
+}
+
+// missingFromAny returns the removals that at least one of the sources has not recorded.
+func (r *Removals) missingFromAny(sources []*Source) *Removals {
+	missing := &Removals{}
+	for _, s := range sources {
+		missing.add(Removals{
+			Erasures:  difference(r.Erasures, s.Shards[0].erasures, erasureID),
+			Deletions: difference(r.Deletions, s.Shards[0].deletions.Records, deletionID),
+		})
+	}
+	return missing
+}
+
+// difference returns the records that are not among the known ones, each once.
+func difference[T any](records, known []T, idOf func(T) string) (rest []T) {
 	seen := map[string]bool{}
-	for _, s := range all.List {
-		for _, d := range s.Shards[0].deletions.Records {
-			if id := fmt.Sprintln(d.GetRoom(), d.GetShardTimeMs()); !seen[id] {
-				seen[id], list = true, append(list, d)
-			}
+	for _, record := range known {
+		seen[idOf(record)] = true
+	}
+
+	for _, record := range records {
+		if id := idOf(record); !seen[id] {
+			seen[id] = true
+			rest = append(rest, record)
 		}
 	}
-	return list
+	return rest
+}
+
+// Describe returns a line for each of the last limit erasures and deletions, and one that counts the others.
+func (r *Removals) Describe(limit int) (lines []string) {
+	for _, e := range r.Erasures[max(0, len(r.Erasures)-limit):] {
+		lines = append(lines, fmt.Sprintf("the erasure of user %q in the rooms %q at %s", e.GetUser(), e.GetRooms(), human.Time(time.UnixMilli(e.GetTimeMs()))))
+	}
+	for _, d := range r.Deletions[max(0, len(r.Deletions)-limit):] {
+		lines = append(lines, fmt.Sprintf("the deletion of room %q at %s", d.GetRoom(), human.Time(time.UnixMilli(d.GetTimeMs()))))
+	}
+
+	if others := len(r.Erasures) + len(r.Deletions) - len(lines); others > 0 {
+		lines = append(lines, human.Count(others, "earlier erasure or deletion", "earlier erasures and deletions"))
+	}
+	return lines
+}
+
+// chooseRemovals decides what is removed again. A cluster inherits its ancestors' records up to the restore, so
+// an ancestor's backup that merely lies in the folder could only add a deletion that that restore has undone.
+func (p *Plan) chooseRemovals(sources []*Source) {
+	relevant := slices.DeleteFunc(slices.Clone(sources), func(s *Source) bool {
+		return s.listed && s.Cluster != p.clusters.last() && !p.uses(s)
+	})
+
+	p.Recorded = &Removals{Erasures: removalsIn(sources).Erasures, Deletions: removalsIn(relevant).Deletions}
+	p.Repeats = p.Recorded.missingFromAny(p.historySources())
 }
 
 // warnOfDroppedDeletions adds a warning if a history is older than the deletions that control still knows.

@@ -3,13 +3,11 @@ package restore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/shards"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -25,7 +23,11 @@ type Plan struct {
 	Time    time.Time `json:"time,omitzero"` // zero: that of the sources
 	Expired Expired   `json:"expired"`
 
-	clusters    []string      // the line of descent, the oldest first
+	// Recorded has all erasures and deletions of the timeline, and Repeats those that are newer than the history.
+	Recorded *Removals `json:"-"`
+	Repeats  *Removals `json:"repeats"`
+
+	clusters    lineage
 	ids         []uint32      // of the room shards
 	reshards    []*rpc.Cut    // of the new cluster's routes
 	unpublished *rpc.CutShard // the last of them, if control does not know that it was carried out
@@ -44,16 +46,14 @@ type Choice struct {
 }
 
 // NewPlan chooses the newest history and the newest settings of each shard. The shards in abandon, which no source may
-// have, begin empty.
+// have, begin empty. If the sources belong to several timelines, the error is a ForkError.
 func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.Time) (*Plan, error) {
-	newest := slices.MaxFunc(sources, func(a, b *Source) int { return cmp.Compare(len(a.RenewedFrom), len(b.RenewedFrom)) })
-	p := &Plan{clusters: append(slices.Clone(newest.RenewedFrom), newest.Cluster)}
-	if slices.ContainsFunc(sources, func(s *Source) bool { return !slices.Contains(p.clusters, s.Cluster) }) {
-		return nil, unrelated(sources)
-	}
-	if err := p.chooseAll(ctx, sources, abandon); err != nil {
+	p := &Plan{}
+	if err := p.chooseTimeline(ctx, sources, abandon); err != nil {
 		return nil, err
 	}
+	p.chooseRemovals(sources)
+
 	p.describe(now)
 	p.describeLayout()
 	p.warnOfDroppedDeletions()
@@ -63,19 +63,9 @@ func NewPlan(ctx context.Context, sources []*Source, abandon []uint32, now time.
 				p.Warnings = append(p.Warnings, fmt.Sprintf("shard %d of %s is not used, because the newest control data does not have it: add a source with newer control data", part.ID, s.Name))
 			}
 		}
-		if s.Cluster != newest.Cluster {
-			p.Warnings = append(p.Warnings, s.Name+" is from before an earlier restore. Sources are not merged: its settings are not used, even those that the earlier restore has lost")
-		}
 	}
+	p.warnOfAncestors(sources)
 	return p, nil
-}
-
-func unrelated(sources []*Source) error {
-	text := "these sources belong to different clusters, which cannot be mixed; name only those of one:"
-	for _, s := range sources {
-		text += fmt.Sprintf("\n  cluster %s: %s, %s, %s", s.Cluster, s.Name, human.Time(s.Shards[0].Time), human.Count(s.Total().Rooms, "room", "rooms"))
-	}
-	return errors.New(text)
 }
 
 // Total adds up the counts of all shards.
@@ -142,7 +132,7 @@ func (p *Plan) choose(sources []*Source, id uint32) (c Choice, problems []string
 		if p.better(part, c.settings) {
 			c.settings = part
 		}
-		if s.Content == backup.All && c.ID != shards.ControlID && p.better(part, c.history) {
+		if s.hasHistory() && c.ID != shards.ControlID && p.better(part, c.history) {
 			c.history = part
 		}
 	}

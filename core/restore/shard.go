@@ -26,10 +26,15 @@ type ShardData struct {
 func ChooseShard(ctx context.Context, state *rpc.ControlState, shard uint32, sources []*Source) (*ShardData, error) {
 	p := &Plan{clusters: append(slices.Clone(state.GetRenewedFrom()), state.GetCluster()), reshards: state.GetRoutes().GetCuts()}
 	for _, s := range sources {
-		if !slices.Contains(p.clusters, s.Cluster) {
-			return nil, fmt.Errorf("%s belongs to cluster %s, and this is cluster %s: name a backup of this one", s.Name, s.Cluster, state.GetCluster())
+		if !s.listed && !slices.Contains(p.clusters, s.Cluster) {
+			return nil, p.wrongCluster(s)
 		}
 	}
+	sources, err := p.dropOtherTimelines(sources)
+	if err != nil {
+		return nil, err
+	}
+
 	c, problems := p.choose(sources, shard)
 	if c.settings == nil {
 		return nil, errors.New(strings.Join(append(problems, fmt.Sprintf("no source has shard %d: name a backup or a data directory that has it", shard)), "; "))

@@ -38,6 +38,7 @@ type Source struct {
 	Shards      []*Part        `json:"shards"` // control first
 
 	address string // of the node, for a directory
+	listed  bool   // as in location.File
 }
 
 type visitor = func(key, value []byte) error
@@ -61,6 +62,7 @@ type Part struct {
 	state             *rpc.ControlState // of control
 	erasures          []*rpc.Erasure    // of control
 	deletions         control.Deletions // of control
+	restores          []string          // of control: see parseOrigin
 	history, settings uint64            // as in room.Counts
 }
 
@@ -99,26 +101,24 @@ func (all *Sources) Add(ctx context.Context, name string) error {
 		}
 	}
 	files, err := location.Find(ctx, name, all.Stdin, all.Scratch)
-	for i := 0; i < len(files) && err == nil; i++ {
-		if err = all.addBackup(ctx, files[i]); err != nil {
-			err = fmt.Errorf("%s: %w", files[i].Name, err)
+	if err != nil {
+		return err
+	}
+
+	for _, file := range files {
+		err := all.addBackup(ctx, file)
+		if err != nil && len(files) > 1 { // it may be another cluster's, with another key
+			return fmt.Errorf("%s: %w\nTo do without this backup, name the files that you want, separated by commas", file.Name, err)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", file.Name, err)
 		}
 	}
-	return err
+	return nil
 }
 
 // Erasures returns the erasures that any of the sources has recorded, each once.
-func (all *Sources) Erasures() (list []*rpc.Erasure) {
-	seen := map[string]bool{}
-	for _, s := range all.List {
-		for _, e := range s.Shards[0].erasures {
-			if id := fmt.Sprintln(e.GetUser(), e.GetRooms(), e.GetTimeMs()); !seen[id] {
-				seen[id], list = true, append(list, e)
-			}
-		}
-	}
-	return list
-}
+func (all *Sources) Erasures() []*rpc.Erasure { return removalsIn(all.List).Erasures }
 
 // Close closes the sources.
 func (all *Sources) Close() (err error) {
@@ -173,7 +173,10 @@ func (all *Sources) addBackup(ctx context.Context, file location.File) error {
 			return r.Each(id, visit)
 		}
 	}
-	s.Name, all.List = file.Name, append(all.List, s)
+
+	s.Name = file.Name
+	s.listed = file.Listed
+	all.List = append(all.List, s)
 	return nil
 }
 
@@ -278,6 +281,7 @@ func (p *Part) count(each func(visitor) error) error {
 	p.Time, p.state, p.erasures, p.settings = time.UnixMilli(day).UTC(), state, c.Erasures, c.Sum
 	p.deletions = c.Deletions
 	p.day = c.Day()
+	p.restores = c.Restores
 	p.Counts = Counts{
 		Sanctions: uint64(len(state.GetSanctions().GetSanctions())), Audit: c.Audit, Erasures: uint64(len(c.Erasures)), Deletions: len(c.Deletions.Records),
 		Policies: len(state.GetPolicies().GetPolicies()), WordLists: len(state.GetFilters()), Webhooks: len(state.GetWebhooks().GetWebhooks()),

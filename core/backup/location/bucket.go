@@ -128,7 +128,7 @@ func findInBucket(ctx context.Context, name, scratch string) (files []File, _ er
 		return nil, err
 	}
 	for _, key := range keys {
-		file := File{b.url(key), filepath.Join(dir, path.Base(key))}
+		file := File{Name: b.url(key), Listed: !b.isObject(), path: filepath.Join(dir, path.Base(key))}
 		if err := b.download(ctx, key, file.path, progress); err != nil {
 			return nil, b.explain("download", key, err)
 		}

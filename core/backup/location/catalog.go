@@ -3,9 +3,14 @@ package location
 import (
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/barrage-im/barrage/core/backup"
 )
+
+// TimeLayout is the form of the time, in UTC, in the name of a backup.
+const TimeLayout = "20060102T150405Z"
 
 // A catalog has the paths of the backups in a folder or under a prefix, by series.
 type catalog map[string][]string
@@ -17,23 +22,37 @@ func (c catalog) add(name, path string) {
 	}
 }
 
-// newest returns the newest backup of each series.
+// newest returns the newest backup of each series. A date in the future may come from a wrong clock, and must not hide
+// the backups that were taken since. So then the newest one up to now is returned too, and their contents decide.
 func (c catalog) newest() (paths []string) {
+	now := time.Now().UTC().Format(TimeLayout)
+
 	for _, series := range slices.Sorted(maps.Keys(c)) {
-		paths = append(paths, slices.Max(c[series]))
+		sorted := slices.Sorted(slices.Values(c[series]))
+		firstInFuture := slices.IndexFunc(sorted, func(path string) bool { return dateOf(path) > now })
+		if firstInFuture > 0 {
+			paths = append(paths, sorted[firstInFuture-1])
+		}
+		paths = append(paths, sorted[len(sorted)-1])
 	}
 	return paths
 }
 
+// dateOf returns the time in a path such as backups/barrage-all-20260501T020000Z-3JY5GODH.backup.
+func dateOf(path string) string {
+	fields := strings.Split(path, "-")
+	return fields[len(fields)-2]
+}
+
 // expired returns what to remove once the backup h is stored at path, so that keep backups of its content remain.
-func (c catalog) expired(h backup.Header, path string, keep int) (paths []string) {
+//
+// The backups of other clusters never expire. Even the cluster that this one was restored from may still be running.
+func (c catalog) expired(h backup.Header, path string, keep int) []string {
 	if keep < 1 {
 		return nil
 	}
-	// The backups of replaced clusters expire too, or erased text would stay for ever.
-	for _, h.Cluster = range append(slices.Clone(h.RenewedFrom), h.Cluster) {
-		paths = append(paths, slices.Sorted(slices.Values(c[seriesOf(fileName(h))]))...)
-	}
+
+	paths := slices.Sorted(slices.Values(c[seriesOf(fileName(h))]))
 	paths = slices.DeleteFunc(paths, func(other string) bool { return other == path }) // a clock may have gone back
 	return paths[:max(0, len(paths)+1-keep)]
 }

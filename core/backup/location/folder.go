@@ -23,7 +23,7 @@ const (
 var backupName = regexp.MustCompile(`^barrage-([a-z]+)-\d{8}T\d{6}Z-(\w+)\.backup$`)
 
 func fileName(h backup.Header) string {
-	return fmt.Sprintf("barrage-%s-%s-%.8s.backup", h.Content, h.Time.UTC().Format("20060102T150405Z"), h.Cluster)
+	return fmt.Sprintf("barrage-%s-%s-%.8s.backup", h.Content, h.Time.UTC().Format(TimeLayout), h.Cluster)
 }
 
 // seriesOf returns what the names of all backups with the same content and cluster share, or "" for other names.

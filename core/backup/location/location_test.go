@@ -71,12 +71,12 @@ func testKeep(t *testing.T, name string, count func() int) {
 		{backup.Header{Cluster: "B", Content: backup.All}, nil, 4, "3 5 1"},
 		{backup.Header{Cluster: "B", Content: backup.All}, nil, 5, "3 6 1"},
 		{backup.Header{Cluster: "B", Content: backup.All}, nil, 5, "3 7 1"},
-		// After the restore, the earlier backups stay until the new cluster has enough of its own.
-		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 3, "3 8 1"},
-		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 3, "9 1"},
+		// After the restore, the earlier backups stay, because their clusters may still be running.
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 6, "3 7 8 1"},
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.All}, nil, 7, "3 7 9 1"},
 		// Backups of the settings never push out full ones.
-		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.Settings}, nil, 4, "9 1 10"},
-		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.Settings}, nil, 4, "9 11"},
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.Settings}, nil, 8, "3 7 9 1 10"},
+		{backup.Header{Cluster: "C", RenewedFrom: []string{"B", "A"}, Content: backup.Settings}, nil, 9, "3 7 9 1 11"},
 	} {
 		step.header.Time = time.Date(2026, 1, 1+day, 0, 0, 0, 0, time.UTC)
 		if _, err := target.Store(t.Context(), step.header, text(fmt.Sprint(day), step.fails)); !errors.Is(err, step.fails) {

@@ -13,9 +13,15 @@ import (
 	"github.com/barrage-im/barrage/core/backup"
 )
 
+// NamedRecord is the PAX record that marks a backup in a tar archive as named by the operator. See File.Listed.
+const NamedRecord = "BARRAGE.named"
+
 // A File is a backup that can be read several times.
 type File struct {
 	Name string // for people
+	// Listed says that the backup was found in a folder, under a prefix or in an archive, and was not named itself.
+	Listed bool
+
 	path string
 }
 
@@ -42,11 +48,11 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 	case err != nil:
 		return nil, err
 	case info.Mode().IsRegular():
-		return []File{{name, name}}, nil
+		return []File{{Name: name, path: name}}, nil
 	case info.IsDir():
 		paths, err := newestIn(name)
 		for _, path := range paths {
-			files = append(files, File{path, path})
+			files = append(files, File{Name: path, Listed: true, path: path})
 		}
 		return files, err
 	}
@@ -59,18 +65,19 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 }
 
 func spool(name string, from io.Reader, scratch string) (files []File, _ error) {
-	add := func(name string, from io.Reader) error {
+	add := func(file File, from io.Reader) error {
 		f, err := os.CreateTemp(scratch, "backup")
 		if err != nil {
 			return err
 		}
-		files = append(files, File{name, f.Name()})
+		file.path = f.Name()
+		files = append(files, file)
 		_, err = io.Copy(f, from)
 		return errors.Join(err, f.Close())
 	}
 	r := bufio.NewReader(from)
 	if begins(r, backup.Magic) || begins(r, ageMagic) {
-		err := add(name, r)
+		err := add(File{Name: name}, r)
 		return files, err
 	}
 	for archive := tar.NewReader(r); ; {
@@ -80,7 +87,8 @@ func spool(name string, from io.Reader, scratch string) (files []File, _ error) 
 		case err != nil:
 			return nil, fmt.Errorf("%s has neither a backup nor a whole tar archive of backups", name)
 		case h.Typeflag == tar.TypeReg:
-			if err := add(strings.Trim(fmt.Sprintf("%q", h.Name), `"`), archive); err != nil {
+			file := File{Name: strings.Trim(fmt.Sprintf("%q", h.Name), `"`), Listed: h.PAXRecords[NamedRecord] == ""}
+			if err := add(file, archive); err != nil {
 				return nil, err
 			}
 		}
