@@ -102,18 +102,16 @@ func restoreFleet(ctx context.Context, call *cli.Call, o *restoreFlags) (err err
 	return call.Printf(map[string]bool{"restored": true}, "The service is restored. Take a new backup now.")
 }
 
-// downloadBackups returns the local paths of all sources. Those in buckets are downloaded into scratch.
-func downloadBackups(ctx context.Context, sources []string, scratch string) (paths []string, _ error) {
+// downloadBackups returns the files of all sources. Those in buckets are downloaded into scratch.
+func downloadBackups(ctx context.Context, sources []string, scratch string) (all []location.File, _ error) {
 	for _, name := range sources {
 		files, err := location.Find(ctx, name, nil, scratch)
 		if err != nil {
 			return nil, err
 		}
-		for _, f := range files {
-			paths = append(paths, f.Path())
-		}
+		all = append(all, files...)
 	}
-	return paths, nil
+	return all, nil
 }
 
 func (o *restoreFlags) sources() (s restore.Sources, err error) {

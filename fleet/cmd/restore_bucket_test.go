@@ -29,11 +29,11 @@ func TestRestoreDownloadsFromBucket(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	paths, err := downloadBackups(t.Context(), sources.Files, t.TempDir())
-	if err != nil || len(paths) != 2 || paths[1] != "restore.go" {
-		t.Fatalf("got %q, %v; want a download and the local file", paths, err)
+	files, err := downloadBackups(t.Context(), sources.Files, t.TempDir())
+	if err != nil || len(files) != 2 || files[1].Path() != "restore.go" {
+		t.Fatalf("got %v, %v; want a download and the local file", files, err)
 	}
-	if got, err := os.ReadFile(paths[0]); string(got) != "content" {
+	if got, err := os.ReadFile(files[0].Path()); string(got) != "content" {
 		t.Errorf("the download has %q: %v", got, err)
 	}
 }

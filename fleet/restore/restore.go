@@ -102,11 +102,8 @@ func (r *Restore) replaceData(ctx context.Context) error {
 	err := r.withSources(ctx, func(stdin io.Reader, args []string) error {
 		return r.target.helper.run(ctx, stdin, r.Out, append(args, "--dry-run", "--data="+volumeDir)...)
 	})
-	if err != nil && r.backups != nil {
-		return fmt.Errorf("%w\nTo use other backups, name them with --backup NAME,NAME; --list shows the names", err)
-	}
 	if err != nil {
-		return err
+		return r.explainSources(err)
 	}
 	r.warnIfHealthy()
 	if r.DryRun {

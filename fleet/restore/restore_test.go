@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	k8stesting "k8s.io/client-go/testing"
 
+	"github.com/barrage-im/barrage/core/backup"
 	"github.com/barrage-im/barrage/core/datadir"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
@@ -175,4 +176,35 @@ func TestUnfinishedRestoreIsNotTakenForAnother(t *testing.T) {
 		t.Errorf("after another loss, nothing was restored: %v", err)
 	}
 	w.runs()
+}
+
+// backupOfCluster returns wholeBackup with another cluster in its header.
+func (w *world) backupOfCluster(cluster string) []byte {
+	reader, err := backup.NewReader(bytes.NewReader(w.file(wholeBackup)))
+	w.check(err)
+	reader.Header.Cluster = cluster
+
+	var content bytes.Buffer
+	writer, err := backup.NewWriter(&content, reader.Header)
+	w.check(err)
+	for _, shard := range reader.Header.Shards {
+		w.check(reader.Each(shard.ID, func(key, value []byte) error { return writer.Add(shard.ID, key, value) }))
+	}
+	w.check(writer.End())
+	return content.Bytes()
+}
+
+func TestForkedVolumeSuggestsTheBackupFlag(t *testing.T) {
+	need.Tier(t, need.Slow)
+	w := newWorld(t)
+	w.schedule(older, w.file(wholeBackup))
+	w.schedule("barrage-all-20300102T030700Z-BBBBBBBB.backup", w.backupOfCluster("BBBBBBBB"))
+
+	_, err := w.restore(Restore{DryRun: true}, -1)
+	if want := "--backup " + older; err == nil || !strings.Contains(err.Error(), want) {
+		t.Fatalf("got %v, want an error with %q", err, want)
+	}
+
+	_, err = w.restore(Restore{DryRun: true, Sources: Sources{Backups: []string{older}}}, -1)
+	w.check(err)
 }

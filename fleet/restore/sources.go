@@ -10,17 +10,18 @@ import (
 	"io"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/barrage-im/barrage/core/backup/location"
 )
 
 // Sources say what is restored. Without Files, Backups and Survivor, it is the newest scheduled backup.
 type Sources struct {
-	Files    []string // as the user named them
-	Local    []string // their paths on this machine, if some were downloaded
-	Backups  []string // names on the volume of the scheduled backups
-	Survivor string   // a voter that still has its data
+	Files    []string        // as the user named them
+	Local    []location.File // the backups that Files stand for, if some were downloaded
+	Backups  []string        // names on the volume of the scheduled backups
+	Survivor string          // a voter that still has its data
 
 	Identity, Erase []byte // the files for these flags of core restore; nil: none
 	Time            string // for core restore
@@ -121,7 +122,7 @@ func (r *Restore) withSources(ctx context.Context, run func(stdin io.Reader, arg
 func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 	w := tar.NewWriter(to)
 	for _, f := range r.chosen {
-		err := w.WriteHeader(&tar.Header{Name: f.Name, Size: f.Bytes})
+		err := w.WriteHeader(tarHeader(f.Name, f.Bytes, len(r.Sources.Backups) == 0))
 		if err == nil {
 			err = r.backups.run(ctx, nil, w, "fleet", "volume", "read", path.Join(volumeDir, f.Name))
 		}
@@ -132,20 +133,51 @@ func (r *Restore) pack(ctx context.Context, to io.Writer) error {
 			return fmt.Errorf("read %s: %w", f.Name, err)
 		}
 	}
-	paths := r.Sources.Files
-	if r.Sources.Local != nil {
-		paths = r.Sources.Local
+
+	files := r.Sources.Local
+	if files == nil {
+		for _, name := range r.Sources.Files {
+			files = append(files, location.NamedFile(name))
+		}
 	}
-	for _, name := range paths {
-		if err := packFile(w, name); err != nil {
+	for _, file := range files {
+		if err := packFile(w, file); err != nil {
 			return err
 		}
 	}
 	return w.Close()
 }
 
-func packFile(w *tar.Writer, name string) error {
-	f, err := os.Open(name)
+// tarHeader describes a backup. Its name is the one to type, because core restore may suggest it.
+func tarHeader(name string, size int64, listed bool) *tar.Header {
+	header := &tar.Header{Name: name, Size: size}
+	if !listed {
+		header.PAXRecords = map[string]string{location.NamedRecord: "true"}
+	}
+	return header
+}
+
+// explainSources adapts an error of core restore, which knows only --from, to the flags of this command.
+func (r *Restore) explainSources(err error) error {
+	text := err.Error()
+	if r.backups != nil {
+		if len(r.Sources.Files) == 0 {
+			text = strings.ReplaceAll(text, "  --from ", "  --backup ")
+		}
+		text += "\nTo use other backups, name them with --backup NAME,NAME; --list shows the names"
+	}
+	if r.Sources.Survivor != "" && strings.Contains(text, dataDir) {
+		text += fmt.Sprintf("\n%s stands for --survivor %s", dataDir, r.Sources.Survivor)
+	}
+
+	if text == err.Error() {
+		return err
+	}
+	return errors.New(text)
+}
+
+func packFile(w *tar.Writer, file location.File) error {
+	f, err := os.Open(file.Path())
 	if err != nil {
 		return err
 	}
@@ -154,7 +186,7 @@ func packFile(w *tar.Writer, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := w.WriteHeader(&tar.Header{Name: filepath.Base(name), Size: info.Size()}); err != nil {
+	if err := w.WriteHeader(tarHeader(file.Name, info.Size(), file.Listed)); err != nil {
 		return err
 	}
 	_, err = io.Copy(w, f)

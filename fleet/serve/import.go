@@ -18,6 +18,7 @@ import (
 
 	corecmd "github.com/barrage-im/barrage/core/cmd"
 	"github.com/barrage-im/barrage/core/datadir"
+	"github.com/barrage-im/barrage/core/restore"
 	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/filter/remote"
 	"github.com/barrage-im/barrage/fleet/dev"
@@ -77,10 +78,15 @@ func (x importer) restore(ctx context.Context) (err error) {
 	if err := os.RemoveAll(x.m.path(lastBackupFile)); err != nil { // the new cluster has no backup yet
 		return err
 	}
-	return corecmd.Command().Run(ctx, []string{
+	err = corecmd.Command().Run(ctx, []string{
 		"restore", "--yes", "--from", strings.Join(sources, ","), "--identity", x.cfg.Identity,
 		"--data", x.m.path(coreDir), "--node", x.m.Name, "--advertise", x.advertisedCore(),
 	}, io.Discard, x.out)
+	if fork, ok := errors.AsType[*restore.ForkError](err); ok {
+		fork.Flag = "--restore"
+		return &ops.UsageError{Err: fork}
+	}
+	return err
 }
 
 // adapt makes the restored state fit this cluster, before any client can connect.

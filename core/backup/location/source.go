@@ -25,6 +25,9 @@ type File struct {
 	path string
 }
 
+// NamedFile returns the backup in a regular file.
+func NamedFile(path string) File { return File{Name: path, path: path} }
+
 // Path returns where the backup is on this machine.
 func (f File) Path() string { return f.path }
 
@@ -48,7 +51,7 @@ func Find(ctx context.Context, name string, stdin io.Reader, scratch string) (fi
 	case err != nil:
 		return nil, err
 	case info.Mode().IsRegular():
-		return []File{{Name: name, path: name}}, nil
+		return []File{NamedFile(name)}, nil
 	case info.IsDir():
 		paths, err := newestIn(name)
 		for _, path := range paths {
