@@ -56,6 +56,7 @@ func (o *backupOptions) Validate() error {
 
 func (o *backupOptions) target(c *cli.Call) (t location.Target, err error) {
 	t = location.Target{Name: o.Out, Stdout: c.Out, Keep: o.Keep}
+	t.Warn = func(text string) { c.Warnf("%s", text) }
 	if t.Recipients, err = location.ParseRecipients(o.EncryptTo); err != nil {
 		return t, fmt.Errorf("--encrypt-to: %w", err)
 	}

@@ -90,6 +90,7 @@ func (t Target) storeInBucket(ctx context.Context, h backup.Header, write func(i
 	if err := b.upload(ctx, key, write, t.Progress); err != nil {
 		return "", err
 	}
+	t.warn(earlier.warnings(h, key, t.Keep))
 	for _, old := range earlier.expired(h, key, t.Keep) {
 		t.Progress()
 		if err = b.explain("delete", old, b.s3.RemoveObject(ctx, b.bucket, old, minio.RemoveObjectOptions{})); err != nil {

@@ -1,6 +1,7 @@
 package location
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,9 @@ import (
 
 // TimeLayout is the form of the time, in UTC, in the name of a backup.
 const TimeLayout = "20060102T150405Z"
+
+// concurrentWithin is how much later another backup may have begun while one is being stored.
+const concurrentWithin = time.Hour
 
 // A catalog has the paths of the backups in a folder or under a prefix, by series.
 type catalog map[string][]string
@@ -55,4 +59,32 @@ func (c catalog) expired(h backup.Header, path string, keep int) []string {
 	paths := slices.Sorted(slices.Values(c[seriesOf(fileName(h))]))
 	paths = slices.DeleteFunc(paths, func(other string) bool { return other == path }) // a clock may have gone back
 	return paths[:max(0, len(paths)+1-keep)]
+}
+
+// warnings returns what an operator must clean up by hand, once the backup h is stored at path.
+func (c catalog) warnings(h backup.Header, path string, keep int) (warnings []string) {
+	ownSeries := seriesOf(fileName(h))
+	own := append(slices.Clone(c[ownSeries]), path)
+	slices.Sort(own)
+	own = slices.Compact(own)
+
+	// A backup that another job has taken meanwhile is no sign of a wrong clock.
+	last := own[len(own)-1]
+	if keep > 1 && dateOf(last) > h.Time.Add(concurrentWithin).UTC().Format(TimeLayout) {
+		warnings = append(warnings, fmt.Sprintf("%s has a later date than the new backup, so a restore may prefer it: "+
+			"check the clocks of the core nodes, and move away backups with wrong dates", last))
+	}
+	if keep < 1 || len(own) < keep {
+		return warnings
+	}
+
+	oldestKept := dateOf(own[len(own)-keep])
+	for _, series := range slices.Sorted(maps.Keys(c)) {
+		cluster, sameContent := strings.CutPrefix(series, string(h.Content))
+		if sameContent && series != ownSeries && dateOf(slices.Max(c[series])) < oldestKept {
+			warnings = append(warnings, fmt.Sprintf("the backups of cluster %s are older than all that this cluster keeps, and may have erased text. "+
+				"They never expire: delete barrage-*-%[1]s.backup, or move these files elsewhere if you still need them", cluster))
+		}
+	}
+	return warnings
 }

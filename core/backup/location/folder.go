@@ -69,6 +69,7 @@ func (t Target) storeInFolder(h backup.Header, write func(io.Writer) error) (str
 		return path, err
 	}
 	all, err := list(t.Name)
+	t.warn(all.warnings(h, path, t.Keep))
 	for old := all.expired(h, path, t.Keep); err == nil && len(old) > 0; old = old[1:] {
 		err = os.Remove(old[0])
 	}

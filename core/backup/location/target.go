@@ -28,6 +28,8 @@ type Target struct {
 	Recipients Recipients
 	// Progress is called whenever the target has accepted something.
 	Progress func()
+	// Warn, if set, is told of backups that Keep cannot deal with.
+	Warn func(text string)
 }
 
 // Check returns an error if the target cannot work.
@@ -121,4 +123,10 @@ func notRemoved(stored string, err error) error {
 		return nil
 	}
 	return fmt.Errorf("%s is complete, but older backups could not be removed: %w", stored, err)
+}
+
+func (t Target) warn(warnings []string) {
+	if t.Warn != nil && len(warnings) > 0 {
+		t.Warn(strings.Join(warnings, "; "))
+	}
 }
