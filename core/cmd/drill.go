@@ -72,18 +72,34 @@ func drillRestore(ctx context.Context, c *cli.Call, o *drillOptions) error {
 			return fmt.Errorf("start a node on the restored data: %w", err)
 		}
 		took := ready.Sub(began)
-		var rooms, messages uint64
-		for _, s := range r.Plan.Shards {
-			rooms, messages = rooms+s.Rooms, messages+s.Messages
-		}
-		err = c.Printf(map[string]any{"rooms": rooms, "messages": messages, "restore_seconds": written.Seconds(), "seconds": took.Seconds(), "plan": r.Plan},
-			"%s, %s and all settings are the same as in the sources\na node served them after %s: %s to restore, %s to start",
-			human.Count(rooms, "room", "rooms"), human.Count(messages, "message", "messages"), seconds(took), seconds(written), seconds(took-written))
+		err = reportDrill(c, r, written, took)
 		if err == nil && o.Recovery > 0 && took > o.Recovery {
 			err = fmt.Errorf("the restore took longer than --recovery %s", o.Recovery)
 		}
 		return err
 	})
+}
+
+// reportDrill prints the result of a drill that took written to restore, and took in all.
+func reportDrill(c *cli.Call, r *restored, written, took time.Duration) error {
+	var rooms, messages uint64
+	for _, s := range r.Plan.Shards {
+		rooms += s.Rooms
+		messages += s.Messages
+	}
+
+	// The comparison comes before the removals.
+	outcome := "are the same as in the sources\n"
+	if removals := r.describeRemovals(); removals != "" {
+		outcome = "were the same as in the sources, before these steps:\n" + removals
+	}
+
+	result := map[string]any{
+		"rooms": rooms, "messages": messages, "retractions_repeated": r.Repeated, "room_deletions_repeated": r.Deleted,
+		"restore_seconds": written.Seconds(), "seconds": took.Seconds(), "plan": r.Plan,
+	}
+	return c.Printf(result, "%s, %s and all settings %sa node served the result after %s: %s to restore, %s to start",
+		human.Count(rooms, "room", "rooms"), human.Count(messages, "message", "messages"), outcome, seconds(took), seconds(written), seconds(took-written))
 }
 
 // serveOnce starts a node that no other process can talk to, and returns when it was ready.
