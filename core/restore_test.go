@@ -204,6 +204,34 @@ func TestRetractionsOutliveASecondRestoreOfTheSameHistory(t *testing.T) {
 	}
 }
 
+func TestBackupTellsWhereItsClusterWasRestoredFrom(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c, n, _ := restoreFrom(t, frozenAll)
+	folder := t.TempDir()
+	c.command(n, "backup", "--out", folder)
+
+	offline(t, "restore", "--dry-run", "--from", folder+","+frozenAll)
+
+	// The old cluster has stored these settings after the data that was restored.
+	refuses(t, "--from "+frozenSettings+","+frozenAll, "restore", "--dry-run", "--from", folder+","+frozenAll+","+frozenSettings)
+}
+
+func TestDrillReportsWhatItRemoves(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	var out bytes.Buffer
+	if err := cmd.DrillCommand().Run(t.Context(), []string{"--from", frozenAll + "," + frozenSettings, "--time", "backup"}, &out, &out); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, want := range []string{`the erasure of user "eve"`, "before these steps:\napplied "} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in:\n%s", want, &out)
+		}
+	}
+}
+
 func TestRestorePicksBestSourcePerShard(t *testing.T) {
 	need.Tier(t, need.Slow)
 	t.Parallel()
@@ -269,7 +297,7 @@ func TestDrillRestoresAndLeavesNothing(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	scratch := t.TempDir()
-	err := cmd.DrillCommand().Run(t.Context(), []string{"--from", frozenAll, "--scratch", scratch, "--recovery", "1ns"}, &out, &out)
+	err := cmd.DrillCommand().Run(t.Context(), []string{"--from", frozenAll, "--time", "backup", "--scratch", scratch, "--recovery", "1ns"}, &out, &out)
 	left, _ := os.ReadDir(scratch)
 	if !strings.Contains(fmt.Sprint(err), "longer than --recovery") || !strings.Contains(out.String(), "2 rooms, 6 messages and all settings are the same") || len(left) > 0 {
 		t.Errorf("%v, left %v:\n%s", err, left, &out)

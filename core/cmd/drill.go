@@ -88,9 +88,13 @@ func reportDrill(c *cli.Call, r *restored, written, took time.Duration) error {
 		messages += s.Messages
 	}
 
-	// The comparison comes before the removals.
+	// The comparison comes before anything is removed.
+	removals := r.describeRemovals()
+	if expired := r.Plan.Expired; expired.Messages+expired.Sanctions > 0 {
+		removals += fmt.Sprintf("let %s and %s expire\n", human.Count(expired.Messages, "message", "messages"), human.Count(expired.Sanctions, "sanction", "sanctions"))
+	}
 	outcome := "are the same as in the sources\n"
-	if removals := r.describeRemovals(); removals != "" {
+	if removals != "" {
 		outcome = "were the same as in the sources, before these steps:\n" + removals
 	}
 
