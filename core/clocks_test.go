@@ -44,7 +44,7 @@ func (e *testEdge) shardTime(room, key string) time.Time {
 
 func near(a, b time.Time) bool { return a.Sub(b).Abs() < 20*time.Second } // enough for a busy machine
 
-// A node cannot know how long its machine was down after a restart of the machine. It must ask the other nodes.
+// A node cannot know how long its machine was down after a restart of the machine. It learns that from the others.
 func TestClockIsFetchedAfterRestart(t *testing.T) {
 	need.Tier(t, need.Slow)
 	c := startCluster(t, 3)
@@ -68,75 +68,29 @@ func TestClockIsFetchedAfterRestart(t *testing.T) {
 	}
 }
 
-// If all nodes were down, the shard's time continues from where it stopped. It is corrected after the clocks have
-// agreed for some minutes.
-func TestClocksCatchUpAfterLongDowntime(t *testing.T) {
-	need.Tier(t, need.Slow)
+// One clock cannot prove how long a machine was off. Edges still get the shard's time, and people the right dates.
+func TestSingleNodeLeavesARebootUncounted(t *testing.T) {
+	t.Parallel()
+	const night = 8 * time.Hour
 	c := startCluster(t, 1)
+	c.awaitLevel(rpc.Level)
 	n := c.nodes[0]
-	e := c.attach(n, 7, 1)
-	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
-	if got := e.shardTime(room, "k1"); !near(got, time.Now()) {
-		t.Fatalf("a new shard begins at %s", got)
-	}
+
 	var h hardware
-	night := 8 * time.Hour
 	h.off.Store(int64(night))
 	c.clock = h.clock("morning")
 	c.restart(n)
-	e = c.attach(n, 8, 1)
-	if got := e.shardTime(room, "k2"); !near(got, time.Now()) {
-		t.Fatalf("the shard's time continues from %s", got)
-	}
-	time1, _ := n.ShardTime(1)
-	h.off.Store(int64(night + time.Hour)) // a time server is wrong for a moment
-	eventually(t, "two more comparisons of the clocks", func() bool { ms, _ := n.ShardTime(1); return ms > time1+2500 })
-	h.off.Store(int64(night))
-	if _, sure := n.ShardTime(1); sure {
-		t.Fatal("the node has accepted a clock at once")
-	}
-	eventually(t, "the clocks are accepted", func() bool {
-		h.fast.Add(int64(10 * time.Second)) // five minutes pass, with comparisons in between
-		_, sure := n.ShardTime(1)
-		return sure
-	})
-	if passed := time.Duration(h.fast.Load()); passed < 5*time.Minute {
-		t.Errorf("the clocks were accepted after only %s", passed)
-	}
-	late := time.Now().Add(night + time.Duration(h.fast.Load()))
-	if got := e.shardTime(room, "k3"); !near(got, late) {
-		t.Errorf("the shard's time is %s, want %s", got, late)
-	}
-}
-
-// An edge learns of a leap only from its next response. Until then, its deadlines are in the old time.
-func TestDeadlinesMoveWithALeapOfTime(t *testing.T) {
-	const minute = 60_000
-	c := startCluster(t, 1)
-	e := c.attach(c.nodes[0], 7, 1)
+	e := c.attach(n, 8, 1)
 	room := roomOf(t, e.welcome.GetState(), 1, "lobby")
-	before := e.shardTime(room, "k1").UnixMilli()
-	after := before + 60*minute
-	c.nodes[0].Shard(1).LearnTime(after)
-	eventually(t, "the new time advances", func() bool { ms, _ := c.nodes[0].ShardTime(1); return ms > after })
-	for name, test := range map[string]struct {
-		deadline int64
-		want     protocol.Code
-	}{
-		"old":        {before + minute, protocol.OK},
-		"old-passed": {before - minute, protocol.Expired},
-		"new":        {after + minute, protocol.OK},
-		"new-passed": {after, protocol.Expired},
-		"none":       {0, protocol.OK},
-	} {
-		e.send(publishCommand(t, room, "ann", name, "hello", test.deadline),
-			moderateCommand(t, &rpc.Moderate{Room: room, Actor: "mod", Rank: 2, Action: "mute", User: name, DeadlineMs: test.deadline}))
-		results := e.published()
-		for i, r := range results[len(results)-2:] {
-			if got := protocol.Code(r.GetCode()); got != test.want {
-				t.Errorf("%s, command %d: got %s, want %s", name, i, got, test.want)
-			}
-		}
+
+	if got := e.shardTime(room, "k1"); !near(got, time.Now()) {
+		t.Errorf("the shard resumes at %s", got)
+	}
+	if got := e.messageTime(room, "k2"); !near(got, time.Now().Add(night)) {
+		t.Errorf("a new message has the date %s", got)
+	}
+	if _, sure := n.ShardTime(1); !sure {
+		t.Error("the shard serves with a time that it is not sure of")
 	}
 }
 

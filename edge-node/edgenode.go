@@ -290,7 +290,7 @@ func Start(ctx context.Context, cfg Config, opts Options) (_ *Edge, err error) {
 	e.following.Go(func() {
 		changed := e.core.Watch()
 		watch := func() (*rpc.ControlState, <-chan struct{}) { return e.core.State(), changed }
-		e.outage.Follow(lifetime, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.DrillTime, opts.Log)
+		e.outage.Follow(lifetime, cfg.Region, rpc.PartEdge, cfg.Name, watch, e.core.ControlTime, opts.Log)
 	})
 	e.following.Go(func() { e.sweep(lifetime) })
 	e.following.Go(func() { e.overload.Watch(lifetime, e.hub.Delay, opts.Log) })

@@ -51,13 +51,15 @@ func TestEdgeRecoversFromPartition(t *testing.T) {
 	}
 }
 
-// For some minutes after a restore, or a reboot of all core nodes, control's time is behind the time of day,
-// and core does not send it.
-func TestDrillStartsWhileControlTimeIsUnknown(t *testing.T) {
+// After an outage that was not counted, control's time is behind the time of day. The edge may attach before core knows it.
+func TestDrillStartsWhileControlTimeIsBehind(t *testing.T) {
 	t.Parallel()
 	core := startCore(t)
 	e := startEdge(t, core)
-	now := time.Now()
-	core.PutDrill(&rpc.Drill{Part: rpc.PartEdge, Name: "edge-1", ForMs: 60_000, BeginsMs: now.Add(-8 * time.Hour).UnixMilli(), DayMs: now.UnixMilli()})
+
+	controlTime := time.Now().Add(-8 * time.Hour).UnixMilli()
+	core.SetControlTime(controlTime)
+	core.PutDrill(&rpc.Drill{Part: rpc.PartEdge, Name: "edge-1", ForMs: 60_000, BeginsMs: controlTime})
+
 	await.True(t, "the outage starts", e.outage.Active)
 }

@@ -75,7 +75,7 @@ func (c coreService) Attach(stream rpc.Core_AttachServer) error {
 		select {
 		case <-beat.C:
 			if err = s.reportHealth(stream, &reported); err == nil {
-				err = stream.Send(withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello))
+				err = stream.Send(s.withTime(withQuota(s.beat(hello.GetIncarnation()), s.headroom.Load(), hello)))
 			}
 			if now := s.directory.PlacementSurvives(state.sent.State); err == nil && now != survive {
 				survive = now
@@ -114,6 +114,14 @@ func (s *Server) welcome(state *rpc.ControlState, survive string, problems *rpc.
 		Node: s.cfg.Self.GetId(), Region: s.cfg.Self.GetRegion(), State: state, Survive: survive,
 		BeatMs: uint32(beatEvery.Milliseconds()), Times: s.directory.Times(), Health: problems,
 	}}}
+}
+
+// withTime adds control's time to a frame. The welcome is not enough: it may be sent before a leader has chosen the time.
+func (s *Server) withTime(frame *rpc.AttachResponse) *rpc.AttachResponse {
+	if ms, sure := s.shards.Control().Time(); sure {
+		frame.ControlTimeMs = ms
+	}
+	return frame
 }
 
 // read owns the receiving side of the stream. It returns nil if the edge continues in another attach.

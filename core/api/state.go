@@ -26,7 +26,7 @@ func (s *Server) sendState(stream rpc.Core_AttachServer, c *stateCursor) error {
 	case kept && len(changes) == 0:
 		return nil
 	case kept && c.changes:
-		return stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Changes{Changes: &rpc.StateChanges{Changes: changes}}})
+		return stream.Send(s.withTime(&rpc.AttachResponse{Frame: &rpc.AttachResponse_Changes{Changes: &rpc.StateChanges{Changes: changes}}}))
 	}
-	return stream.Send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.sent.State}})
+	return stream.Send(s.withTime(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.sent.State}}))
 }

@@ -152,10 +152,20 @@ func (d *Directory) Time(shard uint32) (ms int64, sure bool) {
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()
+
+	// The newest leader decides. A replica that it cannot reach may have counted an outage that it has left out.
+	var leadsTerm uint64
 	for _, n := range d.nodes {
-		if reported := n.reports[shard].GetTimeMs(); reported != 0 {
-			ms = max(ms, reported+time.Since(n.heard).Milliseconds())
+		report := n.reports[shard]
+		if report.GetTimeMs() == 0 || report.GetLeadsTerm() < leadsTerm {
+			continue
 		}
+
+		if report.GetLeadsTerm() > leadsTerm {
+			leadsTerm = report.GetLeadsTerm()
+			ms = 0
+		}
+		ms = max(ms, report.GetTimeMs()+time.Since(n.heard).Milliseconds())
 	}
 	return ms, ms != 0
 }

@@ -81,7 +81,11 @@ func lostAfter(historyMS, settingsMS int64) []string {
 	if historyMS != 0 {
 		messages = "messages after " + day(historyMS) + ", even if they were acknowledged"
 	}
-	return []string{messages, "sanctions, room settings and retractions after " + day(settingsMS) + "; erasures and room deletions are repeated"}
+	return []string{
+		messages,
+		"sanctions, room settings and retractions after " + day(settingsMS) + "; erasures and room deletions are repeated",
+		"messages and sanctions that have expired since then: the shard resumes at the present time",
+	}
 }
 
 // bestReplica returns the replica that has applied most, or nil.

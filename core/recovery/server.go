@@ -37,7 +37,7 @@ type Server struct {
 	// Statuses queries all nodes for their status, this one included.
 	Statuses func(context.Context) (nodes []*rpc.NodeStatus, unreachable []string)
 	// Now returns the time of day. It must not be ahead because of one wrong clock.
-	Now func() time.Time
+	Now func(context.Context) time.Time
 
 	building sync.Mutex // one recovery at a time
 }
@@ -61,9 +61,6 @@ func (s *Server) makePlan(ctx context.Context, req *rpc.RecoveryRequest) (p *rpc
 		return n.GetCluster() == "" || shards.NodeOf(state, n.GetNode().GetId()) == nil // it is joining, or was removed
 	})
 	p, err = makePlan(state, nodes, backups.All, req)
-	if err == nil && p.Source != rpc.FromEmpty {
-		p.Lost = append(p.Lost, "messages and sanctions that have expired by "+day(s.Now().UnixMilli())+", the time at which the shard resumes")
-	}
 	return p, state, err
 }
 
@@ -196,7 +193,7 @@ func (s *Server) fill(ctx context.Context, draft *replica.Draft, reshard *rpc.Cu
 		return err
 	}
 	x.Control, _ = counts.State()
-	x.ResumeMS = s.Now().UnixMilli()
+	x.ResumeMS = s.Now(ctx).UnixMilli()
 	if known := counts.Deletions; known.Dropped && x.OldIndex != 0 && data.Info.GetHistoryMs() < known.Records[0].GetTimeMs() {
 		s.Log.Warn("the source is older than the recorded room deletions, so deleted rooms may come back", "shard", reshard.From, "recorded_since", day(known.Records[0].GetTimeMs()))
 	}

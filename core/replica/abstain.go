@@ -124,5 +124,10 @@ func (t shardTransport) RequestVote(id raft.ServerID, target raft.ServerAddress,
 	if !t.shard.mayElect(args.ID, election.LogEnd{Term: args.LastLogTerm, Index: args.LastLogIndex}) {
 		return errAbstains
 	}
-	return t.Transport.RequestVote(id, target, args, resp)
+	if err := t.Transport.RequestVote(id, target, args, resp); err != nil {
+		return err
+	}
+
+	t.shard.readings.add(args.Term, id, resp.Peers, t.shard.clock.clock.Count())
+	return nil
 }

@@ -73,11 +73,11 @@ func (n *Node) takePendingChild(id uint32) *pendingChild {
 }
 
 // inheritClock gives a new shard the time of its parent.
-func (s *Shard) inheritClock(parent *Shard) {
+func (s *Shard) inheritClock(parent *Shard, term uint64) {
 	if ms, sure := parent.Time(); sure {
-		s.clock.learn(ms)
+		s.clock.synchronize(term, ms)
 	} else {
-		s.clock.observe(ms)
+		s.clock.observe(term, ms)
 	}
 }
 

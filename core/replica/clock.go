@@ -7,8 +7,8 @@ import (
 
 // A Clock is where a node reads the time.
 type Clock struct {
-	// Day returns the time of day. It may be wrong, and may jump. It is used only for the start of a shard's time and
-	// for times that people see. Default: time.Now.
+	// Day returns the time of day. It may be wrong, and may jump. It is used only for the start of a shard's time, for
+	// the length of an outage (clock_election.go), and for times that people see. Default: time.Now.
 	Day func() time.Time
 	// Count returns a monotonic time that also counts while the machine is suspended. Default: the time since the
 	// machine was started, if the system provides it.
@@ -33,43 +33,27 @@ const (
 	// clockDrift is the largest difference between the counters of two machines: 1 part in clockDrift. Time servers
 	// adjust a counter by at most half of that.
 	clockDrift = 1000
-	// leap is how far a leader's time may move at once without a special entry in the log. It is much shorter than
-	// any lease.
-	leap = time.Second
-	// leapSpreads is how long edges may still use the time from before a leap. They learn the new one when they
-	// renew their leases, at the latest.
-	leapSpreads = time.Minute
+	// clockTolerance is how far a follower's clock may be ahead of what it hears from a new leader. Up to this, the
+	// message was only slow.
+	clockTolerance = time.Second
 	// maxShardTime bounds a shard's time, in milliseconds. The state machines have the same limit.
 	maxShardTime = 1 << 50
 )
 
-// A shardClock keeps the time of a shard: the time in its log, plus what a counter has measured since. The leader
-// writes its own time into each entry, and the other nodes follow it. When an entry is applied, some time has passed
-// since it was written, so its time is a lower bound.
+// A shardClock keeps the time of a shard. A leader chooses that time when it is elected, and then only counts, so the
+// time never leaps within a term. The other replicas follow the newest term, even if their clocks must go back.
 type shardClock struct {
-	clock Clock
+	clock   Clock
+	changed chan<- struct{} // gets a value when the clock should be saved
 
 	mu       sync.Mutex // guards the fields below
-	known    bool       // false until the shard has its first entry
-	sure     bool       // whether the clock includes the time during which this node was down: see learn
-	leads    bool       // whether this node sets the shard's time
-	leapt    timeLeap   // the last time that it moved by more than leap while this node led
+	known    bool       // false until the shard has a time
+	sure     bool       // whether it agrees with the leader of term; otherwise it may be far behind
+	leads    bool       // whether this node is that leader
+	term     uint64     // the newest term whose time this replica has seen
 	zero     int64      // the shard's time when the counter was at 0, in microseconds
 	observed int64      // counter value at the last comparison with another node's time, in microseconds
-}
-
-// A timeLeap is a step of a shard's time, in milliseconds. The zero value is none.
-type timeLeap struct{ from, to int64 }
-
-// recent reports whether commands may still have deadlines in the time from before the leap.
-func (l timeLeap) recent(now int64) bool { return now < l.to+leapSpreads.Milliseconds() }
-
-// convert returns a deadline in the time after the leap, so that its command has as much time left as before.
-func (l timeLeap) convert(deadline int64) int64 {
-	if l.from <= deadline && deadline < l.to {
-		return deadline + l.to - l.from
-	}
-	return deadline
+	saved    savedClock // what the previous process has left
 }
 
 func (c *shardClock) count() int64 { return c.clock.Count().Microseconds() }
@@ -88,67 +72,107 @@ func (c *shardClock) nowLocked() int64 {
 	return (c.zero + c.count()) / 1000
 }
 
-// stamp returns the time for the next entry, and the last leap.
-func (c *shardClock) stamp() (ms int64, leapt timeLeap) {
+func (c *shardClock) newestTerm() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.nowLocked(), c.leapt
+	return c.term
 }
 
-// observe moves the clock forward if the shard's time is at least ms.
-func (c *shardClock) observe(ms int64) {
+// observe takes the time of an entry. That is a lower bound, because the entry may be old.
+func (c *shardClock) observe(term uint64, ms int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.observeLocked(ms)
+
+	// A new leader first applies the entries of older terms, and the state machine's time cannot go back behind them.
+	if c.leads {
+		term = max(term, c.term)
+	}
+	c.observeLocked(term, ms)
 }
 
-func (c *shardClock) observeLocked(ms int64) {
-	if ms <= 0 || ms > maxShardTime {
-		return
+// synchronize takes the present time of a term's leader.
+func (c *shardClock) synchronize(term uint64, ms int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.observeLocked(term, ms) && !c.sure {
+		c.sure = true
+		c.notify()
+	}
+}
+
+// observeLocked reports whether the time was valid and of the newest term.
+func (c *shardClock) observeLocked(term uint64, ms int64) bool {
+	if ms <= 0 || ms > maxShardTime || term < c.term {
+		return false
 	}
 	count := c.count()
 	zero := ms*1000 - count
+
+	// The leader's counter may be slower than this node's.
 	if slack := (count - c.observed) / clockDrift; slack > 0 {
-		if !c.leads { // the leader's counter may be slower than this node's
+		if !c.leads {
 			c.zero -= slack
 		}
 		c.observed = count
 	}
-	if !c.known || zero > c.zero {
-		if c.known && c.leads && zero-c.zero > leap.Microseconds() {
-			c.leapt = timeLeap{from: c.nowLocked(), to: ms}
+
+	if term > c.term {
+		c.term = term
+		c.leads = false
+		c.notify()
+
+		// The new leader may have left out an outage that this node has counted.
+		if c.zero-zero > clockTolerance.Microseconds() {
+			c.zero = zero
+			c.sure = false
 		}
-		c.known, c.zero = true, zero
+	}
+
+	if !c.known || zero > c.zero {
+		c.known = true
+		c.zero = zero
+	}
+	return true
+}
+
+// lead starts a term of this node at the time ms.
+func (c *shardClock) lead(term uint64, ms int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if c.observeLocked(term, ms) {
+		c.sure = true
+		c.leads = true
+		c.notify()
 	}
 }
 
-// learn is observe for a time that includes the downtime of this node. After it, the clock is sure.
-func (c *shardClock) learn(ms int64) {
+// follow ends this node's term.
+func (c *shardClock) follow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.observeLocked(ms)
-	c.sure = c.sure || c.known
+	c.leads = false
 }
 
-// lead sets whether this node leads the shard and therefore sets its time.
-func (c *shardClock) lead(leads bool) {
+// leaderTime returns the shard's time, if this node has chosen it for a term.
+func (c *shardClock) leaderTime(term uint64) (ms int64, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.leads = leads
-	if leads && !c.known { // the shard is new: its time begins
-		c.observeLocked(c.clock.Day().UnixMilli())
-		c.sure = true
+	return c.nowLocked(), c.leads && c.term == term
+}
+
+func (c *shardClock) notify() {
+	select {
+	case c.changed <- struct{}{}:
+	default:
 	}
 }
 
 // Time returns the shard's time, in Unix milliseconds: the time that the leader would write into an entry now, or
-// slightly less. sure is false while this node does not know for how long all nodes were down. Then the real time may
-// be later.
+// slightly less. After a reboot, sure is false until this node hears from a leader. The time may then be far behind.
 func (s *Shard) Time() (ms int64, sure bool) {
 	s.clock.mu.Lock()
 	defer s.clock.mu.Unlock()
 	return s.clock.nowLocked(), s.clock.sure
 }
-
-// LearnTime moves the shard's time forward to ms, if it is earlier. Use it only with a time from a node that is sure.
-func (s *Shard) LearnTime(ms int64) { s.clock.learn(ms) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -11,91 +12,141 @@ import (
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 
-// clockFile stores the shards' clocks relative to the machine's counter. While the machine keeps running, the next
-// process can therefore calculate how long the node was down.
+// clockFile stores the shards' clocks relative to the machine's counter, and to its time of day. From the counter, the
+// next process knows how long the node was down. After a reboot, it can only estimate that from the time of day.
 const clockFile = "CLOCK"
 
-// counted is the content of clockFile.
+// counted is the content of clockFile. The maps have the fields of savedClock, by shard. Up to 0.4.0, it has only Zeros.
 type counted struct {
-	Boot  string           `json:"boot"`  // see Clock
-	Zeros map[uint32]int64 `json:"zeros"` // by shard, only for clocks that are sure: the shard's time when the counter was at 0, in microseconds
+	Boot   string            `json:"boot"` // see Clock
+	Zeros  map[uint32]int64  `json:"zeros"`
+	Terms  map[uint32]uint64 `json:"terms"`
+	Behind map[uint32]int64  `json:"behind_ms"`
 }
 
-// readClocks returns the clocks that the previous process has stored, if the machine was not restarted since.
-func (n *Node) readClocks() map[uint32]int64 {
-	if n.cfg.Clock.Boot == "" {
-		return nil
-	}
-	b, err := os.ReadFile(filepath.Join(n.cfg.Dir, clockFile))
+// A savedClock describes a shard's clock when it was last sure.
+type savedClock struct {
+	term     uint64 // 0: unknown, and so is behindMS
+	zero     int64  // as in shardClock; 0: the machine has rebooted since
+	behindMS int64  // by how much it was behind this machine's time of day
+}
+
+func (a savedClock) near(b savedClock) bool {
+	byCounter := time.Duration(a.zero-b.zero) * time.Microsecond
+	byDay := time.Duration(a.behindMS-b.behindMS) * time.Millisecond
+	return a.term == b.term && byCounter.Abs() <= clockOff && byDay.Abs() <= clockOff
+}
+
+// readClocks returns the clocks that the previous process has stored.
+func (n *Node) readClocks() map[uint32]savedClock {
+	content, err := os.ReadFile(filepath.Join(n.cfg.Dir, clockFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	var old counted
+	var file counted
 	if err == nil {
-		err = json.Unmarshal(b, &old)
+		err = json.Unmarshal(content, &file)
 	}
 	if err != nil {
-		n.log.Warn("cannot read how long this node was down; asking other nodes", "error", err)
+		n.log.Warn("cannot read how long this node was down; relying on other nodes", "error", err)
 		return nil
 	}
-	if old.Boot != n.cfg.Clock.Boot {
-		return nil
+
+	clocks := map[uint32]savedClock{}
+	for shard, term := range file.Terms {
+		clocks[shard] = savedClock{term: term, behindMS: file.Behind[shard]}
 	}
-	return old.Zeros
+
+	if file.Boot != "" && file.Boot == n.cfg.Clock.Boot {
+		for shard, zero := range file.Zeros {
+			saved := clocks[shard]
+			saved.zero = zero
+			clocks[shard] = saved
+		}
+	}
+	return clocks
+}
+
+func (n *Node) writeClocks(clocks map[uint32]savedClock) error {
+	file := counted{Boot: n.cfg.Clock.Boot, Zeros: map[uint32]int64{}, Terms: map[uint32]uint64{}, Behind: map[uint32]int64{}}
+	for shard, saved := range clocks {
+		file.Terms[shard] = saved.term
+		file.Behind[shard] = saved.behindMS
+		if saved.zero != 0 {
+			file.Zeros[shard] = saved.zero
+		}
+	}
+
+	content, err := json.Marshal(file)
+	if err != nil {
+		return err
+	}
+	return durable.Write(filepath.Join(n.cfg.Dir, clockFile), 0o600, content)
 }
 
 // persistClocks is the goroutine that writes the file again when it is no longer accurate.
 func (n *Node) persistClocks(ctx context.Context) {
-	if n.cfg.Clock.Boot == "" {
-		return
-	}
 	tick := time.NewTicker(clockEvery)
 	defer tick.Stop()
-	written, failing := n.readClocks(), false
-	for {
+
+	written := n.savedClocks
+	failing := false
+	for stopping := false; !stopping; {
 		select {
 		case <-ctx.Done():
-			return
+			stopping = true // a hand-over may just have begun a new term
+		case <-n.clockChanged:
 		case <-tick.C:
 		}
-		current := map[uint32]int64{}
-		differ := false
+
+		current := map[uint32]savedClock{}
 		for _, s := range n.Shards() {
-			zero, sure := s.clock.counted()
-			if !sure {
-				continue
+			if saved, ok := s.clock.save(); ok {
+				current[s.id] = saved
 			}
-			current[s.id] = zero
-			old, ok := written[s.id]
-			differ = differ || !ok || max(zero-old, old-zero) > clockOff.Microseconds()
 		}
-		if !differ {
+		if maps.EqualFunc(current, written, savedClock.near) {
 			continue
 		}
-		b, err := json.Marshal(counted{n.cfg.Clock.Boot, current})
-		if err == nil {
-			err = durable.Write(filepath.Join(n.cfg.Dir, clockFile), 0o600, b)
-		}
+
+		err := n.writeClocks(current)
 		if err == nil {
 			written = current
 		} else if !failing {
-			n.log.Warn("cannot write the file of clocks; after a restart, this node will ask others how long it was down", "error", err)
+			n.log.Warn("cannot write the file of clocks; after a restart, this node may not know how long it was down", "error", err)
 		}
 		failing = err != nil
 	}
 }
 
-func (c *shardClock) counted() (zero int64, sure bool) {
+// save returns what the next process should know of the clock.
+func (c *shardClock) save() (saved savedClock, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.zero, c.sure
+
+	if !c.sure {
+		return c.saved, c.saved.term == c.term && c.term != 0
+	}
+
+	// If the time of day is the earlier one, it may be wrong now and corrected by the reboot. That is no outage.
+	behindMS := max(c.clock.Day().UnixMilli()-c.nowLocked(), 0)
+	return savedClock{term: c.term, zero: c.zero, behindMS: behindMS}, true
 }
 
-// resume continues the count of an earlier process.
-func (c *shardClock) resume(zero int64) {
+// resume continues the clock of an earlier process, unless the log has a newer term.
+func (c *shardClock) resume(saved savedClock) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.known { // otherwise the shard has lost its log and starts again
-		c.zero, c.sure = max(c.zero, zero), true
+
+	outdated := saved.term != 0 && saved.term < c.term
+	if !c.known || outdated { // without a time, the shard has lost its log and starts again
+		return
+	}
+
+	c.saved = saved
+	c.term = max(c.term, saved.term)
+	if saved.zero != 0 {
+		c.zero = max(c.zero, saved.zero)
+		c.sure = true
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/barrage-im/barrage/core/machine"
-	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // watch is a Clock that a test controls: Day also depends on wrong, Count only on counted.
@@ -71,43 +72,142 @@ func TestWallClockJumpChangesNothing(t *testing.T) {
 	}
 }
 
-// After a restart of the machine, no node knows how long it took. The shard's time continues from where it stopped,
-// until another node knows the real time. Then the leases are renewed.
-func TestTimeGoesOnFromWhereItStood(t *testing.T) {
-	need.Tier(t, need.Slow)
+// machines gives each node of a cluster a machine that can be rebooted. Time passes only when the test says so.
+type machines struct {
+	*cluster
+	watch watch
+	boots int
+}
+
+func newMachines(t *testing.T) *machines {
+	t.Helper()
+	m := &machines{}
+	m.cluster = three(t, func(cfg *Config) { cfg.Clock = m.watch.clock("first") })
+	m.wantTime(0)
+	return m
+}
+
+// reboot stops some nodes for an outage. Afterwards, the time of day of each has the given error.
+func (m *machines) reboot(outage time.Duration, clockErrors map[string]time.Duration) {
+	m.t.Helper()
+	stopped := map[string]*member{}
+	for id := range clockErrors {
+		stopped[id] = m.nodes[id]
+		m.setPartitioned(id, true) // all fail at once
+	}
+	for id := range stopped {
+		m.stop(id)
+	}
+
+	m.watch.pass(outage)
+	m.boots++
+	for id, node := range stopped {
+		correct := m.watch.clock("")
+		bootedAt := correct.Count()
+		clock := Clock{
+			Day:   func() time.Time { return correct.Day().Add(clockErrors[id]) },
+			Count: func() time.Duration { return correct.Count() - bootedAt },
+			Boot:  fmt.Sprint(m.boots),
+		}
+		m.setPartitioned(id, false)
+		m.must(m.restart(node, func(cfg *Config) { cfg.Clock = clock }))
+	}
+}
+
+// wantTime checks the time of a new entry since birth, and waits until all connected replicas have that time.
+func (m *machines) wantTime(want time.Duration) {
+	m.t.Helper()
+	m.put(1, "x")
+
+	var entryTime int64
+	m.leader(1).Shard(1).View(func(state machine.Machine, _ machine.Reader) { entryTime = state.Time() })
+	if got := time.UnixMilli(entryTime).Sub(birth); (got - want).Abs() > time.Minute {
+		m.t.Fatalf("the shard's time has advanced by %s, want %s", got, want)
+	}
+
+	for id, node := range m.nodes {
+		eventually(m.t, id+" to have the leader's time", func() bool {
+			ms, sure := node.Shard(1).Time()
+			return m.isPartitioned(id) || sure && time.UnixMilli(ms).Sub(time.UnixMilli(entryTime)).Abs() <= clockTolerance
+		})
+	}
+}
+
+func TestRebootIsCountedOnlyIfClocksAgree(t *testing.T) {
 	t.Parallel()
+	m := newMachines(t)
+
+	m.reboot(time.Hour, map[string]time.Duration{"a": 0, "b": 0, "c": 0})
+	m.wantTime(time.Hour)
+
+	disagreeing := map[string]time.Duration{"a": 0, "b": 25 * time.Hour, "c": 50 * time.Hour}
+	m.reboot(2*time.Hour, disagreeing)
+	m.wantTime(time.Hour)
+
+	// The clocks agree on the length of this outage. The previous one is never made up for.
+	m.reboot(4*time.Hour, disagreeing)
+	m.wantTime(5 * time.Hour)
+}
+
+func TestVoterThatKeptCountingGivesTheTime(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t)
+
+	m.stop("a")
+	m.wantTime(0)
+
+	m.reboot(time.Hour, map[string]time.Duration{"b": 25 * time.Hour})
+	m.wantTime(time.Hour)
+}
+
+func TestReturningNodeDoesNotBringAnOutageBack(t *testing.T) {
+	t.Parallel()
+	m := newMachines(t)
+
+	m.setPartitioned("c", true)
+	m.reboot(time.Hour, map[string]time.Duration{"a": 0, "b": 25 * time.Hour})
+	m.wantTime(0)
+
+	m.setPartitioned("c", false)
+	eventually(t, "c to lead", func() bool {
+		leader := m.leader(1)
+		return leader.cfg.Node == "c" || leader.Shard(1).Transfer(t.Context(), "c") == nil
+	})
+	m.wantTime(0)
+}
+
+// A replica can be elected with entries that it has not applied, and without having heard a heartbeat of their term.
+func TestClockFollowsEntriesOnArrival(t *testing.T) {
 	w := &watch{}
-	c, m := one(t, func(cfg *Config) { cfg.Clock = w.clock("first") })
-	w.pass(time.Minute)
-	if got := since(t, m); got != time.Minute {
-		t.Fatalf("the shard's time has advanced by %s, not a minute", got)
+	s := &Shard{codec: Codec{Time: tallyTime}}
+	s.clock.clock = w.clock("")
+	s.clock.synchronize(5, birth.Add(time.Hour).UnixMilli())
+
+	s.observeEntries([]*raft.Log{
+		{Term: 6, Type: raft.LogCommand, Data: tallyFrame(nil, birth.UnixMilli(), nil)},
+		{Term: 6, Type: raft.LogBarrier},
+	})
+
+	if ms, _ := s.Time(); ms != birth.UnixMilli() {
+		t.Errorf("the replica is %s ahead of the new term", time.UnixMilli(ms).Sub(birth))
 	}
-	c.stop("a")
-	w.pass(time.Hour)
-	for _, off := range wrong {
-		w.wrong.Store(int64(off))
-		m = c.must(c.restart(m, func(cfg *Config) { cfg.Clock = w.clock("second") }))
-		c.leader(1)
-		if got := since(t, m); got != time.Minute {
-			t.Fatalf("after a restart with a clock that is off by %s: the shard's time has advanced by %s, not a minute", off, got)
+}
+
+func TestSavedClockOfAnOlderTermIsIgnored(t *testing.T) {
+	w := &watch{}
+	counting := shardClock{clock: w.clock("")}
+	counting.lead(5, birth.Add(time.Hour).UnixMilli())
+	saved, _ := counting.save()
+
+	for savedTerm, want := range map[uint64]time.Duration{0: time.Hour, 5: 0, 6: time.Hour} { // 0.4.0 has saved no term
+		restarted := shardClock{clock: w.clock("")}
+		restarted.observe(6, birth.UnixMilli())
+		saved.term = savedTerm
+		restarted.resume(saved)
+
+		if got := time.UnixMilli(restarted.now()).Sub(birth); got != want {
+			t.Errorf("saved in term %d: the clock has advanced by %s, want %s", savedTerm, got, want)
 		}
-		if _, sure := m.Shard(1).Time(); sure {
-			t.Fatal("the node is sure of a time that it cannot know")
-		}
-		c.stop("a")
-	}
-	m = c.must(c.restart(m, func(cfg *Config) { cfg.Clock = w.clock("third") }))
-	c.leader(1)
-	before := count(m, 1)
-	m.Shard(1).LearnTime(birth.Add(time.Minute + time.Hour).UnixMilli())
-	if got := since(t, m); got != time.Minute+time.Hour {
-		t.Fatalf("the shard's time has advanced by %s, not to the learned time", got)
-	}
-	if n := count(m, 1) - before; n != 2 {
-		t.Errorf("%d sections were applied, want 2: the submitted one and the one that renews leases", n)
-	}
-	if got := since(t, m); got != time.Minute+time.Hour || count(m, 1)-before != 3 {
-		t.Errorf("the shard's time has advanced by %s, %d sections were applied; leases must be renewed only once", got, count(m, 1)-before)
 	}
 }
 
@@ -149,11 +249,11 @@ func TestClockContinuesAcrossLeaders(t *testing.T) {
 func TestLeadersClockLosesNoTime(t *testing.T) {
 	w := &watch{}
 	c := shardClock{clock: w.clock("")}
-	c.lead(true)
+	c.lead(1, birth.UnixMilli())
 	for range 1000 {
-		ms, _ := c.stamp()
+		ms := c.now()
 		w.pass(200 * time.Millisecond) // until it is applied
-		c.observe(ms)
+		c.observe(1, ms)
 	}
 	if got := time.UnixMilli(c.now()).Sub(birth); got != 200*time.Second {
 		t.Errorf("the shard's time has advanced by %s, not 200 s", got)
@@ -171,13 +271,13 @@ func TestFollowersClockFollowsLeader(t *testing.T) {
 		w.pass(time.Second + 100*time.Microsecond) // one part in 10,000 faster
 		delay := time.Duration(1+i%50) * time.Millisecond
 		w.pass(delay)
-		c.observe(leader.UnixMilli())
+		c.observe(1, leader.UnixMilli())
 		w.pass(-delay)
 		if off := time.UnixMilli(c.now()).Sub(leader).Abs(); off > 100*time.Millisecond {
 			t.Fatalf("after %d s the follower is off by %s", i, off)
 		}
 	}
-	c.observe(1 << 62) // not a valid time
+	c.observe(1, 1<<62) // not a valid time
 	if off := time.UnixMilli(c.now()).Sub(leader).Abs(); off > 100*time.Millisecond {
 		t.Errorf("after an invalid time, the follower is off by %s", off)
 	}

@@ -217,7 +217,7 @@ func (c *cluster) openAt(id, dir string, ln net.Listener, tune func(*Config)) (*
 			return m.tally[s]
 		},
 		Codec: func(uint32) Codec {
-			return Codec{Frame: tallyFrame, Time: tallyTime, Term: func(node string) []byte { return tallySection("term " + node) }, Leap: func(machine.Machine) []byte { return tallySection("leap") }}
+			return Codec{Frame: tallyFrame, Time: tallyTime, Term: func(node string) []byte { return tallySection("term " + node) }}
 		},
 		Applied: func(shard uint32, index uint64, effects any) {
 			if f := m.applied.Load(); f != nil {

@@ -106,6 +106,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 	}()
 	before := s.position
 	pos := before
+	var timeTerm uint64 // of the last entry that has a time
 	for i, l := range logs {
 		if l.Index <= pos.Index {
 			s.metrics.skipped.Inc()
@@ -130,6 +131,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 			if err := s.splitIfDecided(lastReshard, &pos); err != nil {
 				return nil, err
 			}
+			timeTerm = l.Term
 			out[i] = effects
 			done = append(done, applied{l.Index, effects})
 			if m, ok := s.machine.(machine.Deferring); ok && m.Urgent() {
@@ -144,7 +146,7 @@ func (s *Shard) applyLocked(logs []*raft.Log, out []any) (done []applied, err er
 	}
 	s.unstored.entries = true
 	s.setPosition(pos)
-	s.noteTime()
+	s.noteTime(timeTerm)
 	return done, s.storeIfFull()
 }
 
@@ -275,7 +277,7 @@ func (s *Shard) switchTo(next store.Position) error {
 		return err
 	}
 	s.setPosition(next)
-	s.noteTime()
+	s.noteTime(next.Term)
 	if err := s.node.cfg.hooks.at("switched"); err != nil {
 		return err
 	}

@@ -32,10 +32,12 @@ func (s *Shard) intercept(ctx context.Context, to chan<- raft.RPC) {
 				call.Respond(&raft.RequestVoteResponse{RPCHeader: header, Term: s.raft.CurrentTerm()}, nil)
 				continue
 			}
+			call.RespChan = s.attachReading(call.RespChan)
 		case *raft.AppendEntriesRequest:
 			if s.abstention.isSet() && reachesEnd(req) {
 				call.RespChan = s.watchRefill(call.RespChan)
 			}
+			s.observeEntries(req.Entries)
 			s.skipTruncated(req)
 		case *raft.InstallSnapshotRequest:
 			// Raft would erase the whole log, with the newer entries that this replica has confirmed.

@@ -112,8 +112,13 @@ func (s *Shard) updateMetrics() {
 
 // setLeading records that this node has won or lost the leadership of the shard.
 func (s *Shard) setLeading(lead bool) {
+	if lead {
+		s.startClock()
+	} else {
+		s.clock.follow()
+	}
+
 	s.elected.Store(lead)
-	s.clock.lead(lead)
 	if !lead {
 		s.leading.Store(false)
 		s.stuck.Store(0)

@@ -37,6 +37,7 @@ func loadShard(n *Node, id uint32) (_ *Shard, err error) {
 	}
 	s.ctx, s.cancel = context.WithCancel(n.ctx)
 	s.clock.clock = n.cfg.Clock
+	s.clock.changed = n.clockChanged
 	s.leadership.changed = make(chan struct{})
 	if s.codec.Frame == nil {
 		return nil, fmt.Errorf("shard %d has no codec", id)
@@ -148,18 +149,16 @@ func (s *Shard) loadState(born *pendingChild) error {
 		return err
 	}
 	if born != nil {
-		s.inheritClock(born.parent)
+		s.inheritClock(born.parent, pos.Term)
 	} else if err := s.machine.Load(s.node.store.Reader(s.space(pos.Generation))); err != nil {
 		return fmt.Errorf("load state of shard %d: %w", s.id, err)
 	}
 	s.setPosition(pos)
-	s.noteTime()
+	s.noteTime(pos.Term)
 	if err := s.readTime(last); err != nil {
 		return err
 	}
-	if zero, ok := s.node.counted[s.id]; ok {
-		s.clock.resume(zero)
-	}
+	s.clock.resume(s.node.savedClocks[s.id])
 	return nil
 }
 
@@ -175,8 +174,8 @@ func (s *Shard) readTime(last uint64) error {
 		if err := s.logs.GetLog(i, &l); err != nil {
 			return fmt.Errorf("shard %d: read the time of entry %d: %w", s.id, i, err)
 		}
-		if l.Type == raft.LogCommand && string(l.Data) != checksumEntry {
-			s.clock.observe(s.codec.Time(l.Data))
+		if ms := s.timeOf(&l); ms != 0 {
+			s.clock.observe(l.Term, ms)
 			return nil
 		}
 	}

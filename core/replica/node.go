@@ -33,9 +33,12 @@ type Node struct {
 	lock    *os.File
 	store   *store.Store
 	disk    *diskGuard
-	counted map[uint32]int64 // see readClocks
-	ctx     context.Context  //nolint:containedctx // the node's lifetime, for callbacks of Raft that have no context
-	cancel  context.CancelFunc
+
+	savedClocks  map[uint32]savedClock // of the previous process
+	clockChanged chan struct{}         // wakes persistClocks
+
+	ctx    context.Context //nolint:containedctx // the node's lifetime, for callbacks of Raft that have no context
+	cancel context.CancelFunc
 
 	shards   atomic.Pointer[[]*Shard] // by number; replaced, never changed
 	changing sync.Mutex               // held while a replica is opened or deleted
@@ -96,7 +99,7 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := cfg.defaults(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: log, dead: make(chan struct{}), settling: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, log: log, dead: make(chan struct{}), settling: make(chan struct{}, 1), clockChanged: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.shards.Store(&[]*Shard{})
 	defer func() {
@@ -135,7 +138,8 @@ func openDir(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Node, 
 	if err := n.watched(func() (err error) { opened, err = store.Open(opts); return err }); err != nil {
 		return nil, err
 	}
-	n.store, n.counted = opened, n.readClocks()
+	n.store = opened
+	n.savedClocks = n.readClocks()
 	return n, nil
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/protocol/ops/trace"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
@@ -50,8 +49,6 @@ type proposer struct {
 	notifyAt   time.Time     // when to notify the followers of the last commit; zero: not necessary
 	timer      *time.Timer   // wakes propose when a wait ends
 	timerAt    time.Time     // when timer fires; zero: it does not run
-
-	lastTime int64 // of the last entry; owned by propose
 
 	flight chan proposal // in order; capacity maxInFlight
 	done   sync.WaitGroup
@@ -351,7 +348,6 @@ func (p *proposer) propose() {
 	defer close(p.flight)
 	s := p.shard
 	var sections []byte
-	var renewed timeLeap // the last one after which leases were renewed
 	for {
 		take, ok := p.next()
 		if !ok {
@@ -368,16 +364,7 @@ func (p *proposer) propose() {
 		for _, sec := range take {
 			sections = append(sections, sec.bytes...)
 		}
-		now, leapt := s.clock.stamp()
-		if leapt.recent(now) && s.codec.Deadlines != nil {
-			s.codec.Deadlines(sections, leapt.convert)
-		}
-		if leapt != renewed && s.codec.Leap != nil {
-			renewed = leapt
-			s.View(func(m machine.Machine, _ machine.Reader) { sections = append(sections, s.codec.Leap(m)...) })
-		}
-		p.lastTime = max(p.lastTime, now)
-		payload := s.codec.Frame(make([]byte, 0, len(sections)+64), p.lastTime, sections)
+		payload := s.codec.Frame(make([]byte, 0, len(sections)+64), s.clock.now(), sections)
 		s.metrics.entries.Inc()
 		s.metrics.sections.Add(float64(len(take)))
 		s.metrics.bytes.Add(float64(len(payload)))

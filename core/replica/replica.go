@@ -73,11 +73,6 @@ type Codec struct {
 	Tick func() []byte
 	// Term returns the section that a new leader proposes first; nil: the shard has none.
 	Term func(node string) []byte
-	// Leap returns sections for an entry whose time is far ahead of the previous entry's, because the elapsed time
-	// was not known before. Leases could not be renewed meanwhile, so these sections do it. nil: the shard has none.
-	Leap func(m machine.Machine) []byte
-	// Deadlines replaces each deadline in sections, in place. nil: the shard's commands have none.
-	Deadlines func(sections []byte, change func(ms int64) int64)
 	// Day appends the leader's time of day to an entry, in Unix milliseconds. It is used from rpc.LevelDay on. nil:
 	// entries have no time of day.
 	Day func(dst []byte, dayMS int64) []byte

@@ -62,6 +62,7 @@ type Shard struct {
 	wiping job
 
 	clock    shardClock
+	readings voterReadings
 	applied  atomic.Uint64 // position.Index, for readers without the lock
 	restored atomic.Uint64 // position.Restored, for readers without the lock
 	due      atomic.Int64  // machine.Due, for readers without the lock
@@ -93,10 +94,10 @@ func openShard(n *Node, id uint32) (*Shard, error) {
 	return s, nil
 }
 
-// noteTime updates the shard's clock from the machine.
-func (s *Shard) noteTime() {
+// noteTime updates the shard's clock from the machine, whose last entry was written in a term up to the given one.
+func (s *Shard) noteTime(term uint64) {
 	s.due.Store(s.machine.Due())
-	s.clock.observe(s.machine.Time())
+	s.clock.observe(term, s.machine.Time())
 }
 
 // LastIndex returns the index of this node's last log entry. On a leader, no replica has applied a later entry.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
@@ -14,11 +13,10 @@ import (
 )
 
 // shardTransport adds to raftnet what depends on the state of the shard: abstentions (abstain.go), waiting for a
-// follower that is offline, the size of requests, when heartbeats are sent, and two values in them.
+// follower that is offline, the size of requests, when heartbeats are sent, and some values in them.
 //
 // These values are in fields that Raft does not read in a heartbeat, so older releases ignore them. The request's
-// Leader has a zero byte and the last index that the leader has applied, from which a follower knows its lag. The
-// response's NoRetryBackoff says that the follower would be a bad leader.
+// Leader is described in heartbeat.go. The response's NoRetryBackoff says that the follower would be a bad leader.
 type shardTransport struct {
 	*raftnet.Transport
 	shard   *Shard
@@ -31,7 +29,7 @@ func (t shardTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if raftnet.IsHeartbeat(args) {
 		t.AwaitHeartbeat(id) // first, or a follower that has just started would get an old index
 		beat := *args
-		beat.Leader = binary.BigEndian.AppendUint64([]byte{0}, t.shard.AppliedIndex()) //nolint:staticcheck // see shardTransport
+		beat.Leader = t.shard.encodeHeartbeat(args.Term, id) //nolint:staticcheck // see shardTransport
 		return t.Transport.AppendEntries(id, target, &beat, resp)
 	}
 	// After each failure Raft backs off longer, up to 10 s, even if the follower has returned meanwhile.
@@ -76,9 +74,8 @@ func (t shardTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		case a := <-response:
 			if resp, ok := a.Response.(*raft.AppendEntriesResponse); ok && resp.Success {
 				now := time.Now()
-				if says := call.Command.(*raft.AppendEntriesRequest).Leader; len(says) == 9 && says[0] == 0 { //nolint:staticcheck // see shardTransport
-					t.shard.lag.observe(binary.BigEndian.Uint64(says[1:]), t.shard.AppliedIndex(), now)
-				}
+				beat := call.Command.(*raft.AppendEntriesRequest)
+				t.shard.observeHeartbeat(beat.Term, beat.Leader, now) //nolint:staticcheck // see shardTransport
 				resp.NoRetryBackoff = t.shard.unfitToLead(now)
 			}
 			call.RespChan <- a

@@ -78,7 +78,7 @@ func (s *Shard) split(m machine.Splitting, cmd *rpc.CutShard, next store.Positio
 		return err
 	}
 	s.setPosition(next)
-	s.noteTime()
+	s.noteTime(next.Term)
 	if c.writesChild {
 		n.addChild(id, &pendingChild{machine: child, parent: s, repeated: s.abstention.covers(next.Index)})
 	}

@@ -1,8 +1,6 @@
 package shards
 
 import (
-	"iter"
-
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -29,53 +27,14 @@ func NewCodec(shard uint32) replica.Codec {
 			Tick: func() []byte {
 				return ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_Tick{Tick: &rpc.ControlTick{}}})
 			},
-			Leap: renewEdges,
 		}
 	}
 	term := func(node string) []byte {
 		return LeaderSection(&rpc.Command{Op: &rpc.Command_Term{Term: &rpc.Term{Node: node}}})
 	}
 	return replica.Codec{
-		Frame: room.AppendEntry, Day: appendDay, Time: entryTime, Term: term, Deadlines: changeDeadlines,
+		Frame: room.AppendEntry, Day: appendDay, Time: entryTime, Term: term,
 		Tick: func() []byte { return LeaderSection(&rpc.Command{Op: &rpc.Command_Tick{Tick: &rpc.Tick{}}}) },
-		Leap: func(machine.Machine) []byte { return term("") }, // renews every lease
-	}
-}
-
-// renewEdges renews the lease of every edge. Otherwise the leases would expire when the shard's time leaps.
-func renewEdges(m machine.Machine) (sections []byte) {
-	for _, e := range m.(*control.Control).State().GetEdges() {
-		sections = append(sections, ControlSection(&rpc.ControlCommand{Actor: "control", Op: &rpc.ControlCommand_PutEdge{PutEdge: &rpc.PutEdge{Edge: e}}})...)
-	}
-	return sections
-}
-
-// changeDeadlines changes the deadlines in the encoded sections of an rpc.Entry.
-func changeDeadlines(sections []byte, change func(ms int64) int64) {
-	const sectionsField, commandsField = 2, 4
-	for section := range valuesOf(sections, sectionsField) {
-		for command := range valuesOf(section, commandsField) {
-			rpc.ChangeDeadline(command, change)
-		}
-	}
-}
-
-// valuesOf yields the values of a length-delimited field. They share the memory of the encoded message.
-func valuesOf(message []byte, field protowire.Number) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		for rest := message; len(rest) > 0; {
-			num, kind, n := protowire.ConsumeField(rest)
-			if n < 0 {
-				return
-			}
-			if num == field && kind == protowire.BytesType {
-				value, _ := protowire.ConsumeBytes(rest[protowire.SizeTag(num):n])
-				if !yield(value) {
-					return
-				}
-			}
-			rest = rest[n:]
-		}
 	}
 }
 

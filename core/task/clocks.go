@@ -17,19 +17,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-const (
-	// clockEvery is how often the nodes compare their clocks. clockSoon is used instead while this node does not know
-	// a shard's time.
-	clockEvery = 4 * time.Second
-	clockSoon  = time.Second
-	// If all nodes were down, the shards' time is set from the clocks of a quorum. clockAgree is the largest
-	// difference between these clocks, and clockSettle is how long they must have agreed. So a time server that is
-	// wrong for a moment has no effect.
-	clockAgree  = 2 * time.Second
-	clockSettle = 5 * time.Minute
-)
+// clockEvery is how often the nodes compare their clocks.
+const clockEvery = 4 * time.Second
 
-// Clocks compares this node's clocks with those of the other nodes.
+// Clocks compares this node's time of day with that of the other nodes.
 type Clocks struct {
 	clock  replica.Clock
 	shards *shards.Set
@@ -55,97 +46,59 @@ func (c *Clocks) Ahead() (time.Duration, bool) {
 }
 
 // Now returns this node's time of day, or that of the other nodes if it is earlier. So one wrong clock expires nothing.
-func (c *Clocks) Now() time.Time {
-	ahead, _ := c.Ahead()
+func (c *Clocks) Now(ctx context.Context) time.Time {
+	var ahead time.Duration
+	if others := c.fetchClocks(ctx); len(others) > 0 {
+		ahead = ownOffset(others)
+	}
 	return c.clock.Day().Add(-max(ahead, 0))
 }
 
-// Run compares this node's clocks with those of the other nodes. After a restart, this node learns a shard's
-// time from a node that has counted it meanwhile. If all nodes were down, the shard's time is set from the time of
-// day, once a quorum of the voters has agreed on it for clockSettle.
+// Run compares the clocks until ctx ends.
 func (c *Clocks) Run(ctx context.Context) {
-	var agreed agreement
 	for {
-		voters, ahead := c.fetchClocks(ctx)
-		if len(ahead) > 0 {
-			off := ownOffset(ahead)
-			c.ahead.Store(&off)
-			c.gauge.Set(off.Seconds())
+		if others := c.fetchClocks(ctx); len(others) > 0 {
+			ahead := ownOffset(others)
+			c.ahead.Store(&ahead)
+			c.gauge.Set(ahead.Seconds())
 		} else {
 			c.ahead.Store(nil)
 			c.gauge.Set(0)
 		}
-		unsure := c.unsure()
-		if day, ok := agreed.check(c.clock.Day(), c.clock.Count(), voters.ahead, voters.all); ok {
-			for _, shard := range unsure {
-				shard.LearnTime(day.UnixMilli())
-			}
-		}
-		backoff := clockEvery
-		if len(unsure) > 0 {
-			backoff = clockSoon
-		}
+
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(backoff):
+		case <-time.After(clockEvery):
 		}
 	}
 }
 
-func (c *Clocks) unsure() (out []*replica.Shard) {
-	for _, shard := range c.shards.All() {
-		if _, sure := shard.Time(); !sure {
-			out = append(out, shard)
-		}
-	}
-	return out
-}
-
-// voterClocks holds by how much the clocks of the voters that responded are ahead of this node's clock, and the number
-// of all voters. This node is included if it is a voter.
-type voterClocks struct {
-	ahead []time.Duration
-	all   int
-}
-
-// fetchClocks queries all other nodes at once, and learns the shard times that they know. ahead says by how much their
-// clocks are ahead of this node's clock.
-func (c *Clocks) fetchClocks(ctx context.Context) (voters voterClocks, ahead []time.Duration) {
+// fetchClocks queries all other nodes at once, and returns by how much their clocks are ahead of this node's clock.
+func (c *Clocks) fetchClocks(ctx context.Context) (ahead []time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, call.StatusTimeout)
 	defer cancel()
-	var mu sync.Mutex // guards the results
+
+	var mu sync.Mutex // guards ahead
 	var wg sync.WaitGroup
-	for _, n := range c.shards.State().GetNodes() {
-		if n.GetRemoved() {
+	for _, node := range c.shards.State().GetNodes() {
+		if node.GetRemoved() || node.GetId() == c.shards.Self().GetId() {
 			continue
 		}
-		if n.GetVoter() {
-			voters.all++
-		}
-		if n.GetId() == c.shards.Self().GetId() {
-			mu.Lock()
-			if n.GetVoter() {
-				voters.ahead = append(voters.ahead, 0)
-			}
-			mu.Unlock()
-			continue
-		}
+
 		wg.Go(func() {
-			off, err := c.fetchClock(ctx, n)
+			offset, err := c.fetchClock(ctx, node)
 			if err != nil {
 				return // it is down, or of an older version
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
-			ahead = append(ahead, off)
-			if n.GetVoter() {
-				voters.ahead = append(voters.ahead, off)
-			}
+			ahead = append(ahead, offset)
 		})
 	}
 	wg.Wait()
-	return voters, ahead
+	return ahead
 }
 
 func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Duration, err error) {
@@ -159,11 +112,6 @@ func (c *Clocks) fetchClock(ctx context.Context, n *rpc.Node) (ahead time.Durati
 		return 0, err
 	}
 	day, took := c.clock.Day(), c.clock.Count()-began
-	for _, t := range res.GetTimes() {
-		if shard := c.shards.Get(t.GetShard()); shard != nil {
-			shard.LearnTime(t.GetTimeMs())
-		}
-	}
 	return time.UnixMicro(res.GetDayUs()).Sub(day.Add(-took / 2)), nil
 }
 
@@ -179,38 +127,4 @@ func ownOffset(others []time.Duration) time.Duration {
 func median(of []time.Duration) time.Duration {
 	of = slices.Sorted(slices.Values(of))
 	return (of[(len(of)-1)/2] + of[len(of)/2]) / 2
-}
-
-// An agreement is a time of day on which a quorum of the voters agrees. It ends when that time jumps.
-type agreement struct {
-	began time.Duration // when the agreement began, by the monotonic counter
-	zero  time.Time     // the agreed time of day at which the counter was 0
-	holds bool
-}
-
-// check returns the agreed time of day once the agreement has lasted for clockSettle. ahead says by how much the
-// clocks of the voters that responded are ahead of day.
-func (a *agreement) check(day time.Time, count time.Duration, ahead []time.Duration, voters int) (time.Time, bool) {
-	off, ok := quorumOffset(ahead, voters)
-	if !ok {
-		a.holds = false
-		return time.Time{}, false
-	}
-	day = day.Round(0).Add(off) // Round(0) removes the monotonic reading, which is of another counter
-	zero := day.Add(-count)
-	if !a.holds || zero.Sub(a.zero).Abs() > clockAgree {
-		*a = agreement{began: count, zero: zero, holds: true}
-	}
-	return day, count-a.began >= clockSettle
-}
-
-// quorumOffset returns the median of the clocks that agree, if they are a quorum of the voters.
-func quorumOffset(ahead []time.Duration, voters int) (time.Duration, bool) {
-	sorted, need := slices.Sorted(slices.Values(ahead)), voters/2+1
-	for i := 0; i+need <= len(sorted); i++ {
-		if group := sorted[i : i+need]; group[need-1]-group[0] <= clockAgree {
-			return median(group), true
-		}
-	}
-	return 0, false
 }

@@ -26,6 +26,7 @@ type Core struct {
 	mu          sync.Mutex // guards everything below
 	changed     chan struct{}
 	state       *rpc.ControlState
+	controlTime int64
 	policy      *rpc.Policy // of the shards
 	shards      map[uint32]*shard
 	index       uint64             // of the last entry of any shard
@@ -171,7 +172,7 @@ func (c *Core) editState(edit func(*rpc.ControlState)) {
 		c.state.Version++
 		edit(c.state)
 		for _, a := range c.attach {
-			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.state}})
+			a.send(&rpc.AttachResponse{Frame: &rpc.AttachResponse_State{State: c.state}, ControlTimeMs: c.controlTime})
 		}
 	})
 }
@@ -291,6 +292,13 @@ func (c *Core) PutEdge(e *rpc.Edge) {
 // PutDrill replaces the current drill.
 func (c *Core) PutDrill(d *rpc.Drill) {
 	c.editState(func(s *rpc.ControlState) { s.Drill = d })
+}
+
+// SetControlTime sets the time that comes with later states.
+func (c *Core) SetControlTime(ms int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.controlTime = ms
 }
 
 // PutRegions replaces the operators' settings for regions.

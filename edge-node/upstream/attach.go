@@ -98,6 +98,7 @@ func (c *Client) receiveLanes(ctx context.Context, l *link) error {
 			return fmt.Errorf("receive from core: %w", err)
 		}
 		l.hears()
+		c.control.set(m.GetControlTimeMs(), time.Now())
 		if m.GetFrame() == nil || m.GetShare() != nil { // a beat
 			c.load.setQuota(m.GetDrainQuota())
 		}

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"sync"
 	"time"
 
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -21,6 +22,8 @@ const maxDrift = 1000
 type shardTime struct {
 	ms    int64 // 0: not known yet
 	heard time.Time
+	// outdated is set by a new link. All core nodes may have been down, and may have left that time uncounted.
+	outdated bool
 }
 
 func (t *shardTime) known() bool { return t.ms != 0 }
@@ -43,13 +46,18 @@ func (t *shardTime) hear(ms int64, now time.Time) {
 	}
 }
 
+// follow is hear for a time that core has just read. It also notices if the shard's time has gone back.
+func (t *shardTime) follow(ms int64, now time.Time) {
+	if t.outdated || t.at(now, now)-ms > maxResponseTime.Milliseconds() {
+		*t = shardTime{}
+	}
+	t.hear(ms, now)
+}
+
 // observe updates the estimate from the results of the shard's leader.
 func (t *shardTime) observe(r *rpc.ProposalResults, now time.Time) {
 	if ms := r.GetTimeMs(); ms != 0 {
-		if t.at(now, now)-ms > maxResponseTime.Milliseconds() {
-			t.ms = 0 // the shard's time went back, because all core nodes were down for an unknown time
-		}
-		t.hear(ms, now)
+		t.follow(ms, now)
 		return
 	}
 	for _, res := range r.GetResults() { // older core nodes send the time in each result
@@ -62,6 +70,8 @@ func (t *shardTime) welcome(shard uint32, l *link) {
 	if l == nil {
 		return
 	}
+
+	t.outdated = true
 	for _, s := range l.welcome.GetTimes() {
 		if s.GetShard() == shard {
 			t.hear(s.GetTimeMs(), l.welcomed)
@@ -69,23 +79,37 @@ func (t *shardTime) welcome(shard uint32, l *link) {
 	}
 }
 
+// A controlClock is an edge's estimate of the control shard's time.
+type controlClock struct {
+	mu   sync.Mutex // guards time
+	time shardTime
+}
+
+// welcome starts over, because the link may lead to a restored cluster.
+func (c *controlClock) welcome(l *link) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.time = shardTime{}
+	c.time.welcome(0, l)
+}
+
+// set takes the time of a frame, which is 0 if it has none.
+func (c *controlClock) set(ms int64, now time.Time) {
+	if ms == 0 {
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.time.follow(ms, now)
+}
+
 // ControlTime returns the time that the control state's times refer to, in Unix
 // milliseconds.
 func (c *Client) ControlTime() int64 {
-	var t shardTime
-	t.welcome(0, c.link.Load())
-	now := time.Now()
-	return t.at(now, now)
-}
+	c.control.mu.Lock()
+	defer c.control.mu.Unlock()
 
-// DrillTime is ControlTime for the current drill. Core does not send its time while it is unsure how long it
-// was down, and that time may then be hours behind. The drill says by how much.
-func (c *Client) DrillTime() int64 {
-	var t shardTime
-	t.welcome(0, c.link.Load())
 	now := time.Now()
-	if d := c.State().GetDrill(); !t.known() && d.GetDayMs() != 0 {
-		return d.GetBeginsMs() + now.UnixMilli() - d.GetDayMs()
-	}
-	return t.at(now, now)
+	return c.control.time.at(now, now)
 }

@@ -97,3 +97,17 @@ func TestFasterClockDoesNotRunAhead(t *testing.T) {
 		}
 	}
 }
+
+// After a short outage that core has not counted, deadlines would otherwise be too late by its length.
+func TestClockGoesBackOnANewLink(t *testing.T) {
+	var s shardTime
+	s.observe(&rpc.ProposalResults{TimeMs: 7000}, t0)
+
+	later := t0.Add(maxResponseTime / 2)
+	s.welcome(1, &link{welcomed: later})
+	s.observe(&rpc.ProposalResults{TimeMs: 7000}, later)
+
+	if got := s.at(later, later); got != 7000 {
+		t.Errorf("got %d, want 7000", got)
+	}
+}

@@ -21,6 +21,7 @@ type Follower struct {
 	PendingSnapshot uint64    // the index of the snapshot that it is being sent; 0: none
 	Confirmed       time.Time // when the latest request was sent that it has accepted
 	MaxRequest      int       // bytes of entries that one request may have while it catches up
+	Heartbeats      uint64    // how many it was sent
 	Unreachable     bool      // the latest heartbeat got no response
 	Unfit           bool      // it asks not to be made the leader
 }
@@ -49,6 +50,7 @@ func (f *Followers) record(id raft.ServerID, req *raft.AppendEntriesRequest, res
 	f.Update(req.Term, id, func(one *Follower) {
 		beat := IsHeartbeat(req)
 		if beat {
+			one.Heartbeats++
 			one.Unreachable, one.Unfit = err != nil, err == nil && reportsUnfit(resp)
 		}
 		switch {

@@ -1,0 +1,64 @@
+package election
+
+import (
+	"cmp"
+	"slices"
+)
+
+// agreeMS is the largest difference between estimates that agree.
+const agreeMS = 2000
+
+// A Reading is what a voter knows of its shard's time, in Unix milliseconds.
+type Reading struct {
+	Term   uint64 // the newest term whose time the voter has seen
+	TimeMS int64  // a lower bound of that term's time
+	Sure   bool   // the voter has counted all the time, so the bound is close
+
+	// EstimateMS is that term's time according to the voter's time of day, which may be wrong. 0: there is none.
+	EstimateMS int64
+}
+
+// After returns the reading as it will be some milliseconds later.
+func (r Reading) After(ms int64) Reading {
+	r.TimeMS += ms
+	if r.EstimateMS != 0 {
+		r.EstimateMS += ms
+	}
+	return r
+}
+
+// StartTime returns the time at which a new leader resumes, from its own reading and those that came with its votes.
+// complete is false if that leaves out an outage of unknown length.
+func StartTime(readings []Reading, voters int) (ms int64, complete bool) {
+	// An older term's time may include an outage that a later leader has left out. Adding it now would shorten every
+	// duration that has begun since.
+	newestTerm := slices.MaxFunc(readings, func(a, b Reading) int { return cmp.Compare(a.Term, b.Term) }).Term
+	newest := slices.DeleteFunc(slices.Clone(readings), func(r Reading) bool { return r.Term != newestTerm })
+
+	for _, reading := range newest {
+		ms = max(ms, reading.TimeMS)
+		complete = complete || reading.Sure
+	}
+	if complete {
+		return ms, true
+	}
+
+	// Nobody has counted, so only the time of day can tell. One clock is never enough to delete messages.
+	quorum := max(voters/2+1, 2)
+	for _, reading := range newest {
+		if agreeing := estimatesNear(readings, reading.EstimateMS); len(agreeing) >= quorum {
+			return max(ms, slices.Min(agreeing)), true
+		}
+	}
+	return ms, false
+}
+
+func estimatesNear(readings []Reading, ms int64) []int64 {
+	var estimates []int64
+	for _, reading := range readings {
+		if reading.EstimateMS != 0 && max(reading.EstimateMS-ms, ms-reading.EstimateMS) <= agreeMS {
+			estimates = append(estimates, reading.EstimateMS)
+		}
+	}
+	return estimates
+}
