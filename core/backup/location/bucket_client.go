@@ -39,6 +39,10 @@ func openBucket(name string) (*bucketClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("AWS_ENDPOINT_URL: %w", err)
 	}
+	lookup, err := bucketLookup(os.Getenv("AWS_S3_ADDRESSING_STYLE"), endpoint, p.bucket)
+	if err != nil {
+		return nil, fmt.Errorf("AWS_S3_ADDRESSING_STYLE: %w", err)
+	}
 	region := cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
 	provider, err := findCredentials(region)
 	if err != nil {
@@ -50,6 +54,7 @@ func openBucket(name string) (*bucketClient, error) {
 	}
 	s3, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: credentials.New(provider), Secure: endpoint.Scheme == "https", Region: region, Transport: transport,
+		BucketLookup: lookup,
 	})
 	return &bucketClient{p, s3, transport}, err
 }
@@ -121,6 +126,7 @@ var remedies = map[string]string{
 	"InvalidAccessKeyId":           "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL",
 	"NoSuchBucket":                 "check the name and AWS_ENDPOINT_URL, or create the bucket",
 	"NoSuchKey":                    "check the name, or give only the prefix for the newest backups",
+	"PathStyleDomainForbidden":     "set AWS_S3_ADDRESSING_STYLE=virtual",
 	"PermanentRedirect":            "set AWS_REGION to the bucket's region",
 	"RequestTimeTooSkewed":         "correct this machine's clock",
 	"SignatureDoesNotMatch":        "check AWS_SECRET_ACCESS_KEY",
