@@ -38,6 +38,10 @@ func (p parts) warnings() (warnings []string) {
 			warnings = append(warnings, s.Key+" has no effect, because tls is "+p.cfg.tlsMode())
 		}
 	}
+	if p.cfg.imports() && p.m.Import != "" && p.m.Stage == stageDone {
+		warnings = append(warnings, "this restore or adoption has already finished, so the machine keeps its present data; "+
+			"to replace the data again, stop the server, and move "+p.m.path(coreDir)+" away")
+	}
 	if err := preflight.WritableDir(p.cfg.Backup.To); err != nil && !location.IsBucket(p.cfg.Backup.To) { // must not stop the chat
 		warnings = append(warnings, "backups will fail: "+err.Error())
 	}
@@ -69,17 +73,28 @@ func (c Config) load() (parts, error) {
 	if c.tlsMode() == tlsACME {
 		errs = append(errs, inSection("acme", c.ACME.CheckFiles()))
 	}
+	if m.Stage == stageFounding || m.Stage == stageImporting {
+		errs = append(errs, checkKeyPairs(m))
+	}
+	if m.Stage == stageImporting { // afterwards, the sources may be gone
+		errs = append(errs, c.checkSources())
+	}
+	return p, errors.Join(errs...)
+}
+
+func (c Config) checkSources() error {
+	var errs []error
 	if c.Adopt != "" {
-		_, err = dev.CoreDirs(c.Adopt)
+		_, err := dev.CoreDirs(c.Adopt)
 		errs = append(errs, inSection("adopt", err))
 	}
 	for _, source := range c.Restore {
 		if !strings.Contains(source, "://") {
-			_, err = os.Stat(source)
+			_, err := os.Stat(source)
 			errs = append(errs, inSection("restore", err))
 		}
 	}
-	return p, errors.Join(errs...)
+	return errors.Join(errs...)
 }
 
 func checkKeys(m machine) error {

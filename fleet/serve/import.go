@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +35,12 @@ type importer struct {
 	parts
 	out     io.Writer
 	newKeys bool // the machine had none
+}
+
+// importID identifies what the configuration asks to import. It is a digest, because a signed URL is a secret.
+func (c Config) importID() string {
+	request := fmt.Sprintf("%q %q", c.Adopt, c.Restore)
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(request)))
 }
 
 // begin marks the machine as importing, and creates the core node's data. If that fails, it removes the mark, so that

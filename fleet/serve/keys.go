@@ -1,10 +1,14 @@
 package serve
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/barrage-im/barrage/fleet/stack"
+	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
@@ -40,6 +44,35 @@ func createKeys(m machine) error {
 		}
 	}
 	return stack.EnsureSecret(m.key(webhookSecret))
+}
+
+// checkKeyPairs returns an error if createKeys cannot complete the files that exist.
+func checkKeyPairs(m machine) error {
+	err := stack.CheckCA(m.path(keysDir))
+	for _, name := range signingKeys {
+		err = errors.Join(err, stack.CheckKey(m.key(name)))
+	}
+	return err
+}
+
+// checkNoOtherKeys returns an error if a joining machine has key files that those of the cluster would replace.
+func checkNoOtherKeys(m machine, files map[string][]byte) error {
+	var differing []string
+	for _, name := range keyFiles(m.Role) {
+		own, err := os.ReadFile(m.key(name))
+		switch {
+		case errors.Is(err, os.ErrNotExist):
+		case err != nil:
+			return err
+		case !bytes.Equal(own, files[name]):
+			differing = append(differing, name)
+		}
+	}
+
+	if len(differing) > 0 {
+		return ops.Usagef("%s has other keys than the cluster (%s); move them away, and repeat this command", m.path(keysDir), strings.Join(differing, ", "))
+	}
+	return nil
 }
 
 func readKeys(m machine, role pki.Role) (map[string][]byte, error) {

@@ -47,6 +47,8 @@ type machine struct {
 	Cluster string   `json:"cluster,omitempty"` // id of the one that it has joined
 	Peers   []string `json:"peers,omitempty"`   // addresses of the other core nodes
 
+	Import string `json:"import,omitempty"` // Config.importID of the restore or adoption that its data comes from
+
 	dir string
 }
 
@@ -61,7 +63,7 @@ func (m machine) certificate(role pki.Role) string {
 }
 
 func (m machine) hasCoreData() bool {
-	return exists(filepath.Join(m.path(coreDir), datadir.MemberFile))
+	return stack.Exists(filepath.Join(m.path(coreDir), datadir.MemberFile))
 }
 
 // checkCluster returns an error if an edge machine has reached another cluster than it joined. Core accepts its
@@ -75,11 +77,6 @@ func (m machine) checkCluster(reached string) error {
 
 func notInRestoredCluster(dir string, role pki.Role) error {
 	return enroll.Rejection("the cluster was restored, so this machine is not a member; move " + dir + " away, and join again with a token from barrage serve invite --role " + string(role))
-}
-
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return !errors.Is(err, fs.ErrNotExist)
 }
 
 func (m machine) save() error {
@@ -106,6 +103,7 @@ func (c Config) newMachine() machine {
 		m.Role, m.Stage, m.Token, m.Cluster, m.Peers = t.Role, stageJoining, t.ID, t.Cluster, t.Cores
 	} else if c.imports() {
 		m.Stage = stageImporting
+		m.Import = c.importID()
 	}
 	return m
 }
@@ -116,7 +114,7 @@ func (c Config) machine() (machine, error) {
 	fresh.Stage = cmp.Or(fresh.Stage, stageFounding)
 	m, err := readMachine(c.dir())
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && (exists(m.path(stack.OperatorDir)) || exists(m.path(datadir.MemberFile)) || m.hasCoreData()):
+	case errors.Is(err, fs.ErrNotExist) && (stack.Exists(m.path(stack.OperatorDir)) || stack.Exists(m.path(datadir.MemberFile)) || m.hasCoreData()):
 		return m, fmt.Errorf("%s has data, but no %s; name an empty directory with --data, and copy this data with --adopt (barrage dev) or --restore (a core node)", m.dir, machineFile)
 	case errors.Is(err, fs.ErrNotExist):
 		return fresh, nil
@@ -133,10 +131,13 @@ func (c Config) machine() (machine, error) {
 		return m, fmt.Errorf("%s belongs to the machine %s, whose name cannot change; remove name", m.dir, m.Name)
 	case c.Join != "" && fresh.Token != m.Token:
 		return m, fmt.Errorf("%s already belongs to a cluster; remove join, or stop using that cluster and move the directory away", m.dir)
+	case c.imports() && m.Stage == stageDone && m.hasCoreData() && m.Import == fresh.Import:
+		// A container repeats its command line at every start. See parts.warnings.
 	case c.imports() && m.Stage != stageImporting && (m.hasCoreData() || m.Role == pki.Edge):
 		return m, fmt.Errorf("%s already has data; remove adopt and restore, or move %s away to replace the data", m.dir, m.path(coreDir))
 	case c.imports():
 		m.Stage, m.Peers = stageImporting, nil
+		m.Import = fresh.Import
 	case m.Role == pki.Core && !m.hasCoreData() && len(m.Peers) == 0:
 		return m, fmt.Errorf("%s has no data, and the cluster has no other machine; put it back, or start with --restore BACKUP", m.path(coreDir))
 	}

@@ -56,6 +56,9 @@ func (ms *membership) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := checkNoOtherKeys(ms.m, grant.Keys); err != nil {
+		return err
+	}
 	if err := errors.Join(writeKeys(ms.m, grant.Keys), grant.Edge.Write(ms.m.certificate(pki.Edge))); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -61,17 +62,78 @@ func ReadOrCreate(path string, content func() ([]byte, error)) ([]byte, error) {
 	return text, durable.Write(path, 0o600, text)
 }
 
-// EnsureCA loads the CA in a folder, or creates it.
+// pendingCA has the certificate of a new CA until its key is written. It tells an interrupted start from a lost file.
+const pendingCA = pki.FileCA + ".pending"
+
+// EnsureCA loads the CA in a folder, or creates it. It replaces neither of its files.
 func EnsureCA(dir, cluster string) (*pki.CA, error) {
-	ca, err := pki.LoadCA(dir)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return ca, err
-	}
-	if ca, err = pki.NewCA(cluster, time.Now()); err != nil {
+	if err := CheckCA(dir); err != nil {
 		return nil, err
 	}
-	return ca, ca.Write(dir)
+	if !Exists(filepath.Join(dir, pki.FileCAKey)) {
+		if err := createPendingCA(dir, cluster); err != nil {
+			return nil, err
+		}
+	}
+
+	if certificate := filepath.Join(dir, pki.FileCA); !Exists(certificate) {
+		if err := os.Rename(filepath.Join(dir, pendingCA), certificate); err != nil {
+			return nil, err
+		}
+		if err := durable.SyncDir(dir); err != nil {
+			return nil, err
+		}
+	}
+	return pki.LoadCA(dir)
 }
+
+func createPendingCA(dir, cluster string) error {
+	ca, err := pki.NewCA(cluster, time.Now())
+	if err != nil {
+		return err
+	}
+	key, err := ca.KeyPEM()
+	if err != nil {
+		return err
+	}
+
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := durable.Write(filepath.Join(dir, pendingCA), 0o600, ca.CertPEM()); err != nil {
+		return err
+	}
+	return durable.Write(filepath.Join(dir, pki.FileCAKey), 0o600, key)
+}
+
+// CheckCA returns an error if a folder has half of a CA, which EnsureCA cannot complete.
+func CheckCA(dir string) error {
+	certificate := filepath.Join(dir, pki.FileCA)
+	key := filepath.Join(dir, pki.FileCAKey)
+	if Exists(certificate) || Exists(filepath.Join(dir, pendingCA)) {
+		return checkPair(certificate, key)
+	}
+	return checkPair(key, certificate)
+}
+
+// CheckKey returns an error if only the public half of a signing key exists, which EnsureKey cannot complete.
+func CheckKey(path string) error { return checkPair(PublicPath(path), path) }
+
+func checkPair(file, counterpart string) error {
+	if Exists(file) && !Exists(counterpart) {
+		return fmt.Errorf("%s is missing; put it back, or move %s away to get a new pair", counterpart, file)
+	}
+	return nil
+}
+
+// Exists reports whether a file exists, or might: one that cannot be examined must not be replaced.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// PublicPath returns the file that lists the trusted public keys for a signing key.
+func PublicPath(key string) string { return strings.TrimSuffix(key, filepath.Ext(key)) + ".pub" }
 
 // EnsureSecret creates a file with a random secret, unless it exists.
 func EnsureSecret(path string) error {
@@ -79,8 +141,12 @@ func EnsureSecret(path string) error {
 	return err
 }
 
-// EnsureKey loads a signing key or creates it. It writes the public key beside it, with the extension .pub.
+// EnsureKey loads a signing key or creates it. It writes the file at PublicPath only if that is missing, because
+// operators add and withdraw keys there.
 func EnsureKey(path string) (ed25519.PrivateKey, error) {
+	if err := CheckKey(path); err != nil {
+		return nil, err
+	}
 	if _, err := ReadOrCreate(path, func() ([]byte, error) {
 		private, _, err := token.NewKey(token.EdDSA)
 		return private, err
@@ -91,11 +157,11 @@ func EnsureKey(path string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	public, err := bundle.MarshalPublicKey(key.Public().(ed25519.PublicKey))
-	if err != nil {
-		return nil, err
-	}
-	return key, durable.Write(path[:len(path)-len(filepath.Ext(path))]+".pub", 0o600, public)
+
+	_, err = ReadOrCreate(PublicPath(path), func() ([]byte, error) {
+		return bundle.MarshalPublicKey(key.Public().(ed25519.PublicKey))
+	})
+	return key, err
 }
 
 // ReadKey reads a key of EnsureKey.
