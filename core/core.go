@@ -74,11 +74,20 @@ func Run(ctx context.Context, cfg Config, stdout io.Writer) error {
 	relaxTimers()
 	reload := ops.StayUp()
 	log := ops.NewLogger(stdout, cfg.Log)
+	return RestartAfterFullDisk(ctx, func() error { return runOnce(ctx, cfg, reload, log) })
+}
+
+func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, log *slog.Logger) error {
 	status, err := ops.Start(cfg.Ops, log) // metrics stay available while leadership is transferred
 	if err != nil {
 		return fmt.Errorf("start ops listener: %w", err)
 	}
 	defer func() { _ = status.Close() }()
+
+	status.SetReady("core", errors.New("waiting for free disk space"))
+	if !AwaitSpace(ctx, cfg.Data, log) {
+		return nil
+	}
 	status.SetReady("core", errors.New("starting"))
 
 	c, err := Start(ctx, cfg, Options{Log: log, Registry: status.Registry(), waiting: func(err error) { status.SetReady("core", err) }})

@@ -68,6 +68,7 @@
 //	backup    the file format; backup/location has files, folders, URLs and encryption
 //	restore   makes a new cluster from backups and from the directories of stopped nodes
 //	datadir   whose a data directory is, and how its data is replaced safely
+//	diskspace how much of a disk must stay free
 //
 // # Versions
 //

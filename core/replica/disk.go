@@ -6,28 +6,47 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 
-	"golang.org/x/sys/unix"
+	"github.com/barrage-im/barrage/core/diskspace"
 )
 
 // diskGuard limits the effects of a full disk. First, new content is rejected, and other voters lead if they can. If
 // the disk gets even fuller, this node stops voting: a leader that cannot write would be elected again and again.
+// When there is space again, it asks to be reopened.
 type diskGuard struct {
 	node        *Node
 	opened      os.FileInfo // the data directory; nil if os.Stat failed
 	free, total atomic.Uint64
 	refuse      atomic.Bool
 	stopped     atomic.Bool // this node no longer votes
+	reopen      sync.Once
 }
 
 const ballastFile = "BALLAST"
+
+// errSpaceFreed ends a node that has stopped voting, because a Raft instance cannot be started twice.
+var errSpaceFreed = errors.New("this node stopped on a full disk, which has space again: restart it")
+
+// ShouldReopen reports whether a node has ended only to be opened again, and has released its files. err joins the
+// errors of Config.Fatal and Close.
+func ShouldReopen(err error) bool {
+	return errors.Is(err, errSpaceFreed) && !errors.Is(err, errAbandoned)
+}
+
+// RemoveBallast frees the space that a data directory has set aside for a full disk.
+func RemoveBallast(dir string) {
+	_ = os.Remove(filepath.Join(dir, ballastFile)) // there may be none
+}
 
 func newDiskGuard(n *Node) *diskGuard {
 	d := &diskGuard{node: n}
 	d.opened, _ = os.Stat(n.cfg.Dir)
 	d.measure()
-	if n.cfg.Disk.Ballast > 0 && !d.refuse.Load() {
+
+	// A ballast that does not fit would stop the node, be removed, and be created again at the restart.
+	if n.cfg.Disk.Ballast > 0 && d.lacks(uint64(n.cfg.Disk.Ballast)) == 0 {
 		if err := d.layBallast(); err != nil {
 			n.log.Warn("could not create the ballast file", "error", err)
 		}
@@ -57,6 +76,11 @@ func (l DiskLimits) floor(total uint64) uint64 {
 	return min(uint64(l.StopFraction*float64(total)), l.StopBytes)
 }
 
+// midpoint returns the free bytes halfway between the floor and the reserve.
+func (l DiskLimits) midpoint(total uint64) uint64 {
+	return (l.floor(total) + l.reserve(total)) / 2
+}
+
 // lacks returns how many bytes must be freed before size bytes can be written without reaching the first limit.
 func (d *diskGuard) lacks(size uint64) uint64 {
 	need := size + d.node.cfg.Disk.reserve(d.total.Load())
@@ -70,7 +94,7 @@ func (d *diskGuard) admitsCopy(s *Shard) bool {
 	free, total, err := d.statfs()
 	limit := d.node.cfg.Disk.reserve(total)
 	if s != nil && s.AppliedIndex() > 0 {
-		limit = (limit + d.node.cfg.Disk.floor(total)) / 2
+		limit = d.node.cfg.Disk.midpoint(total)
 	}
 	return err != nil || free >= limit // measure reports the error
 }
@@ -88,11 +112,7 @@ func (d *diskGuard) statfs() (free, total uint64, err error) {
 		free, total = request()
 		return free, total, nil
 	}
-	var st unix.Statfs_t
-	if err := unix.Statfs(d.node.cfg.Dir, &st); err != nil {
-		return 0, 0, err
-	}
-	return st.Bavail * uint64(st.Bsize), st.Blocks * uint64(st.Bsize), nil
+	return diskspace.Measure(d.node.cfg.Dir)
 }
 
 // measure reads the free space, and returns whether this node should stop voting.
@@ -109,8 +129,7 @@ func (d *diskGuard) measure() (stop bool) {
 	refuse := free < d.node.cfg.Disk.reserve(total)
 	if refuse != d.refuse.Load() {
 		if refuse {
-			// The file may not exist. It is removed before the first message is rejected.
-			_ = os.Remove(filepath.Join(d.node.cfg.Dir, ballastFile))
+			RemoveBallast(d.node.cfg.Dir) // before the first message is rejected
 			d.node.log.Error("disk nearly full: rejecting new messages", "free", free, "total", total)
 		} else {
 			d.node.log.Info("the disk has free space again: accepting messages", "free", free, "total", total)
@@ -126,10 +145,24 @@ func (d *diskGuard) check() {
 		d.node.fatal(why)
 		return
 	}
-	if !d.measure() || d.stopped.Swap(true) {
+
+	full := d.measure()
+	free := d.free.Load()
+
+	// The distance from the floor keeps a node from stopping again at once. It need not wait for the whole reserve,
+	// because only a running node can delete data.
+	needed := d.node.cfg.Disk.midpoint(d.total.Load())
+	if d.stopped.Load() && !full && free >= needed {
+		d.reopen.Do(func() {
+			d.node.log.Info("the disk is no longer full: restarting this node", "free", free)
+			d.node.cfg.Fatal(errSpaceFreed) // not Node.fatal, after which Close would not wait for the store
+		})
+	}
+
+	if !full || d.stopped.Swap(true) {
 		return
 	}
-	d.node.log.Error("disk full: this node has stopped voting; free some space, then restart it", "free", d.free.Load())
+	d.node.log.Error("disk full: this node has stopped voting; free some space, and it restarts by itself", "free", free, "needed", needed)
 	for _, s := range d.node.Shards() {
 		s.run(func(context.Context) { s.leave(fmt.Errorf("%w: this node has stopped voting", ErrDiskFull)) })
 	}

@@ -361,6 +361,28 @@ func TestNewShardNeverReplacesData(t *testing.T) {
 	})
 }
 
+func TestStoppedNodeAsksToBeReopenedWithEnoughSpace(t *testing.T) {
+	t.Parallel()
+	withIdleReplica(t, "space returns", func(r *idleReplica) {
+		for _, free := range []uint64{0, 600 << 20} {
+			r.diskUsed.Store(idleDiskSize - free)
+			r.node.disk.check()
+			if len(r.host.fatal) > 0 {
+				r.t.Fatalf("with %d free bytes, the node has ended: %v", free, <-r.host.fatal)
+			}
+		}
+
+		r.diskUsed.Store(idleDiskSize - 3<<30)
+		r.node.disk.check()
+		if len(r.host.fatal) == 0 {
+			r.t.Fatal("the node stays stopped")
+		}
+		if err := <-r.host.fatal; !ShouldReopen(err) {
+			r.t.Errorf("got %v, want a request to reopen the node", err)
+		}
+	})
+}
+
 // The last free bytes are needed to keep the existing data readable.
 func TestNothingIsAddedToAFullDisk(t *testing.T) {
 	t.Parallel()

@@ -21,6 +21,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/barrage-im/barrage/core/diskspace"
 	"github.com/barrage-im/barrage/core/machine"
 	"github.com/barrage-im/barrage/core/replica/internal/integrity"
 	"github.com/barrage-im/barrage/core/replica/raftnet"
@@ -140,6 +141,7 @@ type Config struct {
 	// Fatal is called once, from any goroutine, when the process must end because it can no longer work correctly: a
 	// disk write has failed or hangs, a record is damaged, or a leader cannot lead. Fatal should not return. If it
 	// does, the shards stay stopped.
+	// It is also called when a node that stopped on a full disk can be opened again: see ShouldReopen.
 	Fatal func(error)
 
 	salvage bool // open a damaged log as far as it can be read; only for the copy that OpenCopy makes
@@ -211,10 +213,10 @@ func (c *Config) defaults() error {
 	setDefault(&c.LogBytes, defaultLogBytes)
 	setDefault(&c.LogAge, defaultLogAge)
 	setDefault(&c.CacheBytes, defaultCacheBytes)
-	setDefault(&c.Disk.RefuseFraction, 0.10)
-	setDefault(&c.Disk.RefuseBytes, 4<<30)
-	setDefault(&c.Disk.StopFraction, 0.03)
-	setDefault(&c.Disk.StopBytes, 512<<20)
+	setDefault(&c.Disk.RefuseFraction, diskspace.ReserveFraction)
+	setDefault(&c.Disk.RefuseBytes, diskspace.ReserveBytes)
+	setDefault(&c.Disk.StopFraction, diskspace.FloorFraction)
+	setDefault(&c.Disk.StopBytes, diskspace.FloorBytes)
 	return nil
 }
 

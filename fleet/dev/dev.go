@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/barrage-im/barrage/core"
 	"github.com/barrage-im/barrage/fleet/stack"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
@@ -107,12 +108,22 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	if len(cfg.Regions) > 1 && !cfg.json {
 		fmt.Fprintf(stdout, "starting %d regions …\n", len(cfg.Regions))
 	}
-	f, err := start(ctx, cfg, ca, log)
-	if err != nil {
-		return err
+	if !core.AwaitSpace(ctx, cfg.Data, log) {
+		return nil
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
-	greet(stdout, cfg, f, temporary)
+	return core.RestartAfterFullDisk(ctx, func() error {
+		f, err := start(ctx, cfg, ca, log)
+		if err != nil {
+			return err
+		}
+		greet(stdout, cfg, f, temporary)
+		err = f.wait(ctx, hangup, terminal)
+		return errors.Join(err, f.close())
+	})
+}
+
+// wait returns when a part fails, ctx ends, or the terminal in which the server was started is closed.
+func (f *federation) wait(ctx context.Context, hangup <-chan os.Signal, terminal bool) error {
 	for {
 		select {
 		case err := <-f.stack.Failed():
@@ -121,7 +132,7 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 			if terminal && !term.IsTerminal(int(os.Stdin.Fd())) {
 				return nil // the terminal was closed; without it, the process would only block the ports
 			}
-			log.Info("SIGHUP ignored: there are no files to read again")
+			f.log.Info("SIGHUP ignored: there are no files to read again")
 		case <-ctx.Done():
 			return nil
 		}

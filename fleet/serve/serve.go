@@ -49,8 +49,13 @@ type server struct {
 }
 
 // Run runs a machine until ctx ends. It writes the next steps to stdout, and the log to stderr.
-func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) {
+func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) error {
 	reload := ops.StayUp()
+	log := ops.NewLogger(stderr, cfg.Log)
+	return core.RestartAfterFullDisk(ctx, func() error { return runOnce(ctx, cfg, reload, stdout, log) })
+}
+
+func runOnce(ctx context.Context, cfg Config, reload <-chan os.Signal, stdout io.Writer, log *slog.Logger) (err error) {
 	if cfg.Data, err = filepath.Abs(cfg.dir()); err != nil {
 		return err
 	}
@@ -62,7 +67,11 @@ func Run(ctx context.Context, cfg Config, stdout, stderr io.Writer) (err error) 
 	}
 	defer lock.Close()
 	defer func() { err = suggestChown(err, cfg.Data) }()
-	s := &server{out: stdout, log: ops.NewLogger(stderr, cfg.Log)}
+	if !core.AwaitSpace(ctx, filepath.Join(cfg.Data, coreDir), log) {
+		return nil
+	}
+
+	s := &server{out: stdout, log: log}
 	if s.parts, err = cfg.load(); err != nil {
 		return preflight.Classify(err)
 	}

@@ -56,11 +56,7 @@ func nearlyFillDisk(t *testing.T, s *search, p *rig.Process) func() {
 }
 
 func fillDisk(t *testing.T, s *search, p *rig.Process) func() {
-	remove := s.leaveFree(t, p, fullPercent)
-	return func() {
-		remove()
-		p.Kill() // the runbook requires a restart
-	}
+	return s.leaveFree(t, p, fullPercent)
 }
 
 // nearlyFillRegion leaves no voter of control and of the default placement with space. The operator must still be able
