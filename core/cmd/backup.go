@@ -107,7 +107,7 @@ func takeBackup(ctx context.Context, c *cli.Call, o *backupOptions) error {
 			if len(errs) > 0 {
 				c.Warnf("another node was used: %v", errors.Join(errs...))
 			}
-			return t.report()
+			return errors.Join(t.report(), t.pruneErr)
 		}
 		errs = append(errs, err)
 		if t.begun.Load() || ctx.Err() != nil {
@@ -131,8 +131,9 @@ type taking struct {
 	copyTo   io.Writer // gets what is received
 	received int64
 
-	source *restore.Source
-	took   time.Duration
+	source   *restore.Source
+	took     time.Duration
+	pruneErr error // the backup counts in spite of it
 }
 
 // run gives up when nothing has moved for the timeout. Writes to files and pipes cannot be interrupted, so it may leave
@@ -192,6 +193,10 @@ func (t *taking) store(ctx context.Context, core rpc.BackupsClient) (err error) 
 		}
 		return err
 	})
+	if errors.Is(err, location.ErrNotPruned) {
+		t.pruneErr = err
+		err = nil
+	}
 	if err == nil {
 		t.source.Name = name
 	}

@@ -19,7 +19,8 @@ const (
 	// lastBackupFile names the target of the last backup, and has its time. So restarts neither delay backups, nor push
 	// older ones out.
 	lastBackupFile = "last-backup"
-	backupRetry    = time.Minute
+	// backupRetry is the wait after a first failure. It doubles with each further one, up to backup.every.
+	backupRetry = time.Minute
 )
 
 // BackupConfig schedules backups.
@@ -55,20 +56,32 @@ type backupSchedule struct{ parts }
 
 // run takes backups until ctx ends.
 func (b backupSchedule) run(ctx context.Context, problem *lastError, log *slog.Logger) {
-	for wait := b.untilNext(); ; {
+	repeatBackups(ctx, b.untilNext(), b.cfg.Backup.Every, func() bool {
+		stored, err := b.take(ctx, log)
+		if ctx.Err() == nil {
+			problem.set(err, log)
+		}
+		return stored
+	})
+}
+
+// repeatBackups calls take after wait, and then at an interval. It retries failures sooner, with exponential backoff,
+// because each attempt may read and send all data.
+func repeatBackups(ctx context.Context, wait, interval time.Duration, take func() (stored bool)) {
+	retry := backupRetry
+	for {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
 			return
 		}
-		err := b.take(ctx, log)
-		if ctx.Err() != nil {
-			return
-		}
-		problem.set(inSection("the backup to "+b.cfg.Backup.To+" failed", err), log)
-		wait = b.cfg.Backup.Every
-		if err != nil {
-			wait = min(wait, backupRetry)
+
+		if take() {
+			wait = interval
+			retry = backupRetry
+		} else {
+			wait = min(retry, interval)
+			retry = 2 * wait
 		}
 	}
 }
@@ -93,7 +106,8 @@ func (b backupSchedule) untilNext() time.Duration {
 	return min(every-time.Since(at), every)
 }
 
-func (b backupSchedule) take(ctx context.Context, log *slog.Logger) error {
+// take takes one backup. It can return an error although the backup is stored, if a later step has failed.
+func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool, _ error) {
 	c, node := b.cfg.Backup, b.operator()
 	if _, ok := b.last(); !ok {
 		c.Keep = 0 // delete nothing: the operator may have restored the wrong backup, or started empty by mistake
@@ -103,12 +117,16 @@ func (b backupSchedule) take(ctx context.Context, log *slog.Logger) error {
 		args = append(args, "--encrypt-to", key)
 	}
 	var warnings strings.Builder
-	if err := corecmd.Command().Run(ctx, args, io.Discard, &warnings); err != nil {
-		return err
+	err := corecmd.Command().Run(ctx, args, io.Discard, &warnings)
+	if err != nil && !errors.Is(err, location.ErrNotPruned) {
+		return false, fmt.Errorf("the backup to %s failed: %w", c.To, err)
 	}
+
 	if warnings.Len() > 0 {
 		log.Warn("the backup has warnings", "text", warnings.String())
 	}
 	log.Info("stored a backup", "to", c.To)
-	return durable.Write(b.m.path(lastBackupFile), 0o600, []byte(c.To))
+
+	recordErr := durable.Write(b.m.path(lastBackupFile), 0o600, []byte(c.To))
+	return true, errors.Join(err, inSection("the backup is complete, but its time could not be saved", recordErr))
 }

@@ -20,6 +20,9 @@ import (
 // Pipe is the name of standard input and output.
 const Pipe = "-"
 
+// ErrNotPruned means that a backup was stored, and only the removal of expired ones has failed.
+var ErrNotPruned = errors.New("older backups could not be removed")
+
 // A Target is where a backup goes.
 type Target struct {
 	Name       string // a file, a folder, s3://BUCKET/PREFIX/, a URL or Pipe
@@ -50,7 +53,8 @@ func (t Target) isFolder() bool {
 	return !isURL(t.Name) && (strings.HasSuffix(t.Name, "/") || err == nil && info.IsDir())
 }
 
-// Store stores what write writes, and returns where, without secrets. After an error, no file has changed.
+// Store stores what write writes, and returns where, without secrets. After an error other than ErrNotPruned, no file
+// has changed.
 func (t Target) Store(ctx context.Context, h backup.Header, write func(io.Writer) error) (string, error) {
 	write = t.Recipients.encrypting(write)
 	switch info, err := os.Stat(t.Name); {
@@ -89,7 +93,7 @@ func (t Target) storeFile(path string, write func(io.Writer) error) error {
 		return err
 	}
 	written, read := sha256.New(), sha256.New()
-	if err = write(io.MultiWriter(f, written)); err == nil {
+	if err = write(io.MultiWriter(sparingReserve(f), written)); err == nil {
 		err = f.Sync()
 	}
 	if err == nil {
@@ -122,7 +126,7 @@ func notRemoved(stored string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%s is complete, but older backups could not be removed: %w", stored, err)
+	return fmt.Errorf("%s is complete, but %w: %w", stored, ErrNotPruned, err)
 }
 
 func (t Target) warn(warnings []string) {

@@ -54,7 +54,7 @@ func (t Target) put(ctx context.Context, name string, write func(io.Writer) erro
 		return "", fmt.Errorf("%w; an upload needs room for the backup in TMPDIR", err)
 	}
 	defer func() { _ = f.Close() }()
-	if err := errors.Join(os.Remove(f.Name()), write(f)); err != nil {
+	if err := errors.Join(os.Remove(f.Name()), write(sparingReserve(f))); err != nil {
 		return "", err
 	}
 	size, err := f.Seek(0, io.SeekCurrent)
