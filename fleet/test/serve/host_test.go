@@ -126,3 +126,10 @@ func read(t *testing.T, path ...string) string {
 	}
 	return string(text)
 }
+
+func succeed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

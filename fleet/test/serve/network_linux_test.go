@@ -117,10 +117,3 @@ func tempFile(t *testing.T, name, text string) string {
 	succeed(t, os.WriteFile(path, []byte(text), 0o600))
 	return path
 }
-
-func succeed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}

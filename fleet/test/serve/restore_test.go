@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -122,5 +123,60 @@ func TestRootLeavesFilesToTheOwner(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestFinishedRestoreCanBeRepeated(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	a := newHost(t, "a").start()
+	backup := a.backup()
+	a.loseData().start("--restore", backup).publish(a.userToken(), "newer", stored)
+	a.Kill()
+
+	moved := backup + ".moved"
+	succeed(t, os.Rename(backup, moved))
+	a.refuses(2, "already has data", "--restore", moved)
+	a.start("--restore", backup).prints("newer", "room", "history", "lobby")
+	a.await("keeps its present data", a.log)
+
+	succeed(t, os.Rename(moved, backup))
+	a.loseData().start("--restore", backup)
+	if rooms := a.run("room", "list"); strings.Contains(rooms, "lobby") {
+		t.Errorf("the second restore has kept newer data:\n%s", rooms)
+	}
+}
+
+func TestJoinReplacesNoKey(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	token := newHost(t, "a").start().run("serve", "invite", "--role", "edge")
+	b := newHost(t, "b")
+	own := filepath.Join(b.dir, "keys", "tokens.pub")
+	succeed(t, os.MkdirAll(filepath.Dir(own), 0o700))
+	succeed(t, os.WriteFile(own, []byte("another key"), 0o600))
+
+	b.refuses(2, "other keys than the cluster (tokens.pub)", "--join", token)
+	succeed(t, os.Remove(own))
+	b.start("--join", token)
+}
+
+func TestBackupCountsIfPruningFails(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	backups := t.TempDir()
+	a := newHost(t, "a").start()
+	a.run("core", "backup", "--out", backups)
+	a.Kill()
+
+	// Not even root can remove a folder that has content.
+	files, err := os.ReadDir(backups)
+	succeed(t, err)
+	older := regexp.MustCompile(`\d{8}T`).ReplaceAllString(files[0].Name(), "20200101T")
+	succeed(t, os.MkdirAll(filepath.Join(backups, older, "content"), 0o700))
+
+	a.start("--backup-to", backups, "--backup-keep", "1", "--backup-every", "1s").await("could not be removed", a.log)
+	if count := strings.Count(read(t, a.LogFile), "stored a backup"); count < 2 {
+		t.Errorf("%d backups count, want also the second, which is the first to prune", count)
 	}
 }
