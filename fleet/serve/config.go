@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core"
+	"github.com/barrage-im/barrage/core/restore"
 	edgenode "github.com/barrage-im/barrage/edge-node"
 	"github.com/barrage-im/barrage/edge-node/admission"
 	"github.com/barrage-im/barrage/edge-node/auth"
@@ -46,10 +47,11 @@ type Config struct {
 	Region string `yaml:"region" value:"NAME" help:"region of this machine; empty: as at the last start, or local"`
 	TLS    string `yaml:"tls" value:"MODE" help:"acme, files (listen.cert and listen.key), or proxy if a reverse proxy terminates TLS; empty: files if listen.cert is set, otherwise acme"`
 
-	Join     string   `yaml:"join" value:"TOKEN" help:"first start: join a cluster, with a token from barrage serve invite"`
-	Adopt    string   `yaml:"adopt" value:"DIR" help:"first start: copy the data of barrage dev, without its keys"`
-	Restore  []string `yaml:"restore" value:"SOURCE" help:"first start: restore these backups or core directories"`
-	Identity string   `yaml:"restore_identity" value:"FILE" help:"age identity file that decrypts the backups"`
+	Join        string   `yaml:"join" value:"TOKEN" help:"first start: join a cluster, with a token from barrage serve invite"`
+	Adopt       string   `yaml:"adopt" value:"DIR" help:"first start: copy the data of barrage dev, without its keys"`
+	Restore     []string `yaml:"restore" value:"SOURCE" help:"first start: restore these backups or core directories"`
+	Identity    string   `yaml:"restore_identity" value:"FILE" help:"age identity file that decrypts the backups"`
+	RestoreTime string   `yaml:"restore_time" value:"TIME" help:"time at which restored or adopted data resumes: now, backup, or an RFC 3339 time; empty: now"`
 
 	CertificateLife time.Duration `yaml:"certificate_life" help:"lifetime of the certificates between machines; they are renewed after a third of it"`
 
@@ -145,6 +147,12 @@ func (c Config) Validate() error {
 	}
 	if c.Identity != "" && len(c.Restore) == 0 {
 		bad("restore_identity has no effect without restore; remove it")
+	}
+	if c.RestoreTime != "" && !c.imports() {
+		bad("restore_time has no effect without restore or adopt; remove it")
+	}
+	if _, err := restore.ParseTime(c.RestoreTime, time.Now()); err != nil {
+		bad("restore_time: %w", err)
 	}
 	if _, err := enroll.ParseToken(c.Join); c.Join != "" && err != nil {
 		bad("join: %w", err)

@@ -46,6 +46,8 @@ func TestInvalidConfiguration(t *testing.T) {
 		"a.example --backup-to s3:/bucket":         "use a folder",
 		"a.example --backup-every 1h":              "without backup.to",
 		"a.example --adopt x":                      "no readable data",
+		"a.example --restore-time backup":          "without restore or adopt",
+		"a.example --adopt x --restore-time soon":  "restore_time: ",
 		"a.example --core-learner":                 "must be a voter",
 		"a.example --join x":                       "not a complete join token",
 	} {

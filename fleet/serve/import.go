@@ -39,7 +39,7 @@ type importer struct {
 
 // importID identifies what the configuration asks to import. It is a digest, because a signed URL is a secret.
 func (c Config) importID() string {
-	request := fmt.Sprintf("%q %q", c.Adopt, c.Restore)
+	request := fmt.Sprintf("%q %q %q", c.Adopt, c.Restore, c.RestoreTime)
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(request)))
 }
 
@@ -86,7 +86,7 @@ func (x importer) restore(ctx context.Context) (err error) {
 		return err
 	}
 	err = corecmd.Command().Run(ctx, []string{
-		"restore", "--yes", "--from", strings.Join(sources, ","), "--identity", x.cfg.Identity,
+		"restore", "--yes", "--from", strings.Join(sources, ","), "--identity", x.cfg.Identity, "--time", x.cfg.RestoreTime,
 		"--data", x.m.path(coreDir), "--node", x.m.Name, "--advertise", x.advertisedCore(),
 	}, io.Discard, x.out)
 	if fork, ok := errors.AsType[*restore.ForkError](err); ok {

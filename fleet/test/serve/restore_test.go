@@ -140,7 +140,9 @@ func TestFinishedRestoreCanBeRepeated(t *testing.T) {
 	a.start("--restore", backup).prints("newer", "room", "history", "lobby")
 	a.await("keeps its present data", a.log)
 
+	a.Kill()
 	succeed(t, os.Rename(moved, backup))
+	a.refuses(2, "already has data", "--restore", backup, "--restore-time", "backup")
 	a.loseData().start("--restore", backup)
 	if rooms := a.run("room", "list"); strings.Contains(rooms, "lobby") {
 		t.Errorf("the second restore has kept newer data:\n%s", rooms)
