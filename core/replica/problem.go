@@ -9,7 +9,7 @@ import (
 
 // Errors of Shard.Problem.
 var (
-	ErrStopped  = errors.New("this node has stopped voting because its disk was full: free some space, then restart it")
+	ErrStopped  = errors.New("this node has stopped voting because its disk was full: free some space, and it restarts by itself")
 	ErrDiffers  = errors.New("this replica's state differs from that of the others: keep its data directory, and follow the runbook replica-differs")
 	ErrNoLeader = errors.New("no leader: too few core nodes reach each other")
 	ErrSlowDisk = errors.New("the disk is slow")
