@@ -233,6 +233,38 @@ func TestOldNodesCannotTakeARenewedClusterOver(t *testing.T) {
 	}
 }
 
+// A learner starts no election, so Raft never makes it dial the node that has replaced its cluster.
+func TestOldLearnerExitsAfterRestore(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	c := startCluster(t, 1)
+	voter := c.nodes[0]
+	learner := &node{cfg: c.config(2)}
+	learner.cfg.Learner = true
+	c.nodes = append(c.nodes, learner)
+	c.start(learner)
+	c.ready(learner)
+
+	voter.kill(t)
+	restored := filepath.Join(t.TempDir(), "new")
+	offline(t, "renew", "--data", voter.cfg.Data, "--to", restored)
+	voter.cfg.Data = restored
+	c.start(voter)
+
+	expectExit := func(what string) {
+		eventually(t, what, func() bool { return len(learner.Failed()) > 0 })
+		err := <-learner.Failed()
+		if !errors.As(err, new(*core.Mismatch)) {
+			t.Fatalf("%s: got %v, want a mismatch", what, err)
+		}
+	}
+	expectExit("the running learner exits")
+
+	learner.kill(t)
+	c.start(learner)
+	expectExit("the restarted learner exits")
+}
+
 func TestAuthorizationDependsOnClusterID(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 0)

@@ -146,7 +146,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.tables = task.NewTables(s.shards, log)
 	s.members = members.New(members.Config{
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
-		IsSuccessor: s.port.IsSuccessor,
+		IsSuccessor: s.port.IsSuccessor, DialRaft: s.port.DialRaft,
 		Dial: func(address string) (*grpc.ClientConn, error) {
 			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
 		},
@@ -184,6 +184,7 @@ func (s *Server) Start(node *replica.Node) {
 	s.wg.Go(func() { s.startup.Run(s.ctx, empty) })
 	s.wg.Go(func() { s.shards.Follow(s.ctx, s.peers.Prune) })
 	s.wg.Go(func() { s.directory.Run(s.ctx) })
+	s.wg.Go(func() { s.members.WatchForSuccessor(s.ctx) })
 	s.wg.Go(func() { s.followDirectory(s.ctx) })
 	s.wg.Go(func() { s.staffReads.Run(s.ctx) })
 	s.wg.Go(func() { s.clocks.Run(s.ctx) })

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -49,6 +50,8 @@ type Config struct {
 	OtherCluster func(who, cluster string) error
 	// IsSuccessor reports whether the node at address belongs to a cluster that was restored from this one.
 	IsSuccessor func(ctx context.Context, address string) bool
+	// DialRaft connects to a member as Raft does. It stops this node if it finds such a cluster there.
+	DialRaft func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // A Manager makes this node a member of its cluster, and adds and removes other nodes. It starts no goroutine that
