@@ -28,6 +28,10 @@ type possibility struct {
 // Assess returns the impact of the change. A shard that is not counted is assumed to have every room that it could have.
 func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 	out := &rpc.PolicyImpact{Warnings: unreachable(c.after.policies)}
+	for _, policy := range c.removed {
+		out.RemovedPatterns = append(out.RemovedPatterns, policy.GetPattern())
+	}
+
 	possible, complete := c.possibilities()
 	requested := slices.DeleteFunc(slices.Clone(rpc.RoomShards(c.before.state)), func(shard uint32) bool {
 		return complete && !slices.ContainsFunc(possible, func(p possibility) bool { return slices.Contains(p.shards, shard) })
@@ -52,6 +56,7 @@ func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 	}
 	all := tally.Effects()
 	out.Effects = all[:min(len(all), maxEffects)]
+	c.addChanges(out.Effects)
 	out.OmittedEffects = uint32(len(all) - len(out.Effects))
 	out.NeedsConfirmation = slices.ContainsFunc(all, (*rpc.PolicyEffect).GetNeedsConfirmation)
 	if !complete {
@@ -59,6 +64,25 @@ func (c *Change) Assess(count Counter) *rpc.PolicyImpact {
 		out.NeedsConfirmation = out.NeedsConfirmation || len(out.UncountedShards) > 0 || c.changesConfinedPatterns()
 	}
 	return out
+}
+
+// addChanges adds the changed keys to effects. They follow from the patterns, so shards do not send them.
+func (c *Change) addChanges(effects []*rpc.PolicyEffect) {
+	versions := map[string]bool{}
+	for _, node := range c.before.state.GetNodes() {
+		if !node.GetRemoved() {
+			versions[node.GetVersion()] = true
+		}
+	}
+
+	for _, e := range effects {
+		e.Changes = c.transition(c.before.policy(e.FromPattern), c.after.policy(e.ToPattern)).changes
+
+		// Nodes of 0.4.0 count only the rooms that lose something or move.
+		if len(versions) > 1 && !losesOrMoves(e) {
+			e.Incomplete = true
+		}
+	}
 }
 
 // possibilities returns the possible effects. complete is false if the patterns are too complex to find them all.
@@ -82,7 +106,7 @@ func (c *Change) possibilities() (all []possibility, complete bool) {
 	for name, shards := range samples {
 		for _, kept := range []bool{false, true} {
 			if e, t := c.effectOn(name, kept); e != nil && (!kept || e.EndsForever && !protocol.IsFeed(name)) {
-				listed := !kept && (e.ToPlacement != "" || e.LostChecks != nil)
+				listed := !kept && (e.ToPlacement != "" || t.changesPolicyOf(name))
 				all = append(all, possibility{effect: e, shards: shards, risky: t.mayNeedConfirmation(e), listed: listed})
 			}
 		}

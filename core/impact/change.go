@@ -44,6 +44,14 @@ func newSide(state *rpc.ControlState) side {
 	return s
 }
 
+// policy returns the policy with exactly this pattern, or nil.
+func (s side) policy(pattern string) *rpc.Policy {
+	if i, ok := s.index[pattern]; ok {
+		return s.policies[i]
+	}
+	return nil
+}
+
 // Query returns what a shard needs to know about the change.
 func (c *Change) Query() *rpc.PlanQuery {
 	strip := func(s *rpc.ControlState) *rpc.ControlState {
@@ -85,7 +93,7 @@ func (c *Change) effectOn(name string, kept bool) (*rpc.PolicyEffect, *transitio
 		e.LostChecks = t.lostChecks
 		c.addMove(e, t, name)
 	}
-	if !shortens(e) && e.LostChecks == nil && e.ToPlacement == "" {
+	if !losesOrMoves(e) && !t.changesPolicyOf(name) {
 		return nil, t
 	}
 	return e, t
@@ -104,6 +112,11 @@ func (c *Change) addMove(e *rpc.PolicyEffect, t *transition, name string) {
 	e.LeavesRegions = allowed
 	explicit := t.to.GetPlacement() == to && t.from.GetPlacement() != to && spellsOut(c, t.from, t.to, (*rpc.Policy).GetPlacement)
 	e.NeedsConfirmation = !explicit
+}
+
+// losesOrMoves reports whether an effect can delete messages, weakens a check or moves rooms.
+func losesOrMoves(e *rpc.PolicyEffect) bool {
+	return shortens(e) || len(e.GetLostChecks()) > 0 || e.GetToPlacement() != ""
 }
 
 // shortens reports whether an effect can delete messages.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/encoding/prototext"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/barrage-im/barrage/core/impact"
 	"github.com/barrage-im/barrage/protocol/rpc"
@@ -45,19 +46,22 @@ func TestAssess(t *testing.T) {
 		onlyIfDown    bool   // a confirmation is needed if it does not
 		want          string // in the plan
 	}{
-		"longer":             {before: "*", after: "*" + long},
+		"longer":             {before: "*", after: "*" + long, want: "retain_messages 1000 -> 9000"},
+		"no change":          {before: "*", after: "* retain_messages:1000"},
+		"only the pattern":   {before: "live:*", want: `1 room (live:1), policy "live:*" -> none: same values`},
+		"feeds":              {before: "mod:*", after: "mod:*" + long, want: "retain_messages 1000 -> 9000"},
 		"spelled out":        {before: "*" + long, after: "* retain_messages:10", want: "delete: 1490"},
 		"first policy":       {after: "* retain_messages:10", want: "delete: 990"},
 		"narrower policy":    {before: "*" + long, after: "live:* retain_messages:10; *" + long, want: "delete: 1490"},
 		"harmless default":   {before: "* retain_bytes:9000000", after: "* retain_messages:10", onlyIfDown: true, want: "delete: 990"},
 		"key left out":       {before: "*" + long, after: "* retain_age_ms:5000", confirm: true, want: "delete: 500"},
 		"only a placement":   {before: "*" + long, after: "live:* placement:'eu'; *" + long, confirm: true, want: "delete: 500"},
-		"no such room":       {before: "*" + long, after: "jp-*; *" + long, onlyIfDown: true},
+		"no such room":       {before: "*" + long, after: "jp-*; *" + long, onlyIfDown: true, want: `future rooms, policy "*" -> "jp-*"`},
 		"typo":               {before: "live:*; * retain_messages:10", after: "lvie:*; * retain_messages:10", confirm: true, want: "delete: 990"},
 		"typo widens":        {before: "load* retain_messages:10", after: "l* retain_messages:10", confirm: true, want: "delete: 990"},
 		"hidden":             {before: "live:*", after: "* retain_messages:10; live:*", confirm: true, want: `"live:*" is unreachable`},
 		"loses later":        {before: "live:* retain_age_ms:999000000", confirm: true, want: "lower retain_age_ms"},
-		"track stays kept":   {before: track, kept: true, onlyIfDown: true},
+		"track stays kept":   {before: track, kept: true, onlyIfDown: true, want: `1 room (live:1), policy "live:*" -> none: changes: track "on" -> unset`},
 		"not marked as kept": {before: "live:* keep:'forever'", confirm: true, want: "no longer kept forever"},
 		"track released":     {before: track + "; * keep:'retention'", after: "* keep:'retention'", kept: true, confirm: true, want: "delete: 500"},
 		"formerly a track":   {before: "*" + long, after: "* keep:'retention'" + long, kept: true, confirm: true, want: "no longer kept forever"},
@@ -118,5 +122,70 @@ func TestComplexPatternsHideNoLoss(t *testing.T) {
 		if got := impact.New(before, stateOf(t, first+others.String())).Assess(noResponse); got.GetNeedsConfirmation() != want {
 			t.Errorf("%s: %v", first, got)
 		}
+	}
+}
+
+// planText returns the effects of a change in a cluster without rooms.
+func planText(before, after *rpc.ControlState) string {
+	noRooms := func([]uint32) map[uint32][]*rpc.PolicyEffect { return map[uint32][]*rpc.PolicyEffect{1: nil} }
+
+	var lines []string
+	for _, e := range impact.New(before, after).Assess(noRooms).GetEffects() {
+		lines = append(lines, effect.Describe(e))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestPlanShowsEveryKey(t *testing.T) {
+	samples := map[protoreflect.Kind]string{
+		protoreflect.StringKind: "'eu'", protoreflect.BoolKind: "true", protoreflect.MessageKind: "{}",
+		protoreflect.Uint32Kind: "3", protoreflect.Uint64Kind: "3",
+	}
+	fields := new(rpc.Policy).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		if field.Name() == "pattern" {
+			continue
+		}
+		without := stateOf(t, "live:*")
+		with := stateOf(t, fmt.Sprintf("live:* %s:%s", field.Name(), samples[field.Kind()]))
+
+		want := fmt.Sprintf("changes: %s ", field.Name())
+		for _, got := range []string{planText(without, with), planText(with, without)} {
+			if !strings.Contains(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	}
+}
+
+func TestPlanShowsTheDifferenceOfLongLists(t *testing.T) {
+	policy := "live:*"
+	for i := range 99 {
+		policy += fmt.Sprintf(" moderators:'user%d'", i)
+	}
+
+	got := planText(stateOf(t, policy), stateOf(t, policy+" moderators:'mia'"))
+
+	if want := `moderators [99 not shown] -> ["mia", 99 not shown]`; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestPlanNamesRemovedPatterns(t *testing.T) {
+	got := impact.New(stateOf(t, "video:*; *; hidden"), stateOf(t, "*")).Assess(noResponse).GetRemovedPatterns()
+	if want := "[video:* hidden]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
+func TestCountsAreIncompleteDuringUpgrade(t *testing.T) {
+	before := stateOf(t, "live:*")
+	before.Nodes = []*rpc.Node{{Version: "v0.4.0"}, {Version: "v0.5.0"}}
+
+	got := planText(before, stateOf(t, "live:* user_rate:1"))
+
+	if want := "an unknown number of rooms"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -3,6 +3,7 @@ package impact
 import (
 	"slices"
 
+	"github.com/barrage-im/barrage/protocol"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
@@ -15,6 +16,7 @@ type transition struct {
 	lowered    []string    // the limits that go down
 	implied    int         // how many of them were not spelled out
 	lostChecks []string
+	changes    []*rpc.KeyChange
 }
 
 func (c *Change) transition(from, to *rpc.Policy) *transition {
@@ -29,8 +31,20 @@ func (c *Change) transition(from, to *rpc.Policy) *transition {
 		RetainAgeMs:    compareLimit(c, t, "retain_age_ms", (*rpc.Policy).GetRetainAgeMs),
 	}
 	t.lostChecks = lostChecks(t.old, t.next)
+	t.changes = changedKeys(t.old, t.next)
 	c.transitions[key] = t
 	return t
+}
+
+// changesPolicyOf reports whether a room gets another pattern or other values. A moderation feed counts only under a
+// policy that was written for feeds; otherwise a change of "*" would list each room twice.
+func (t *transition) changesPolicyOf(room string) bool {
+	from := t.from.GetPattern()
+	to := t.to.GetPattern()
+	if protocol.IsFeed(room) && !protocol.IsFeed(from) && !protocol.IsFeed(to) {
+		return false
+	}
+	return from != to || len(t.changes) > 0
 }
 
 // compareLimit notes a limit that goes down, and returns its value for transition.requested.
@@ -58,7 +72,8 @@ func (t *transition) fallsThrough() bool {
 	return t.from.GetPattern() != t.to.GetPattern() && t.implied == len(t.lowered)
 }
 
-// lostChecks returns the keys by which the next policy protects a room less than the old one.
+// lostChecks returns the keys by which the next policy protects a room less than the old one. They only add a warning:
+// changedKeys decides what the plan lists.
 func lostChecks(old, next *rpc.Policy) (keys []string) {
 	strength := map[string]int{"open": 1, "closed": 2}
 	laxity := map[string]int{"report": 1, "off": 2}

@@ -14,6 +14,7 @@ type PolicyPlan struct {
 	OmittedEffects    uint32         `json:"omitted_effects,omitempty" doc:"how many more there are"`
 	UncountedShards   []uint32       `json:"uncounted_shards,omitempty" doc:"they did not respond in time, so the numbers lack their rooms"`
 	NewShards         uint32         `json:"new_shards,omitempty" doc:"how many shards the moves can add"`
+	RemovedPatterns   []string       `json:"removed_patterns,omitempty" doc:"of the policies that the change removes"`
 	Warnings          []string       `json:"warnings,omitempty" doc:"for people"`
 }
 
@@ -33,6 +34,15 @@ type PolicyEffect struct {
 	ToPlacement       string     `json:"to_placement,omitempty"`
 	LeavesRegions     []string   `json:"leaves_regions,omitempty" doc:"the regions to which the rooms are no longer confined"`
 	NeedsConfirmation bool       `json:"needs_confirmation"`
+
+	Changes []KeyChange `json:"changes,omitempty" doc:"every key in which the two policies differ"`
+}
+
+// KeyChange is one changed key of a PolicyEffect.
+type KeyChange struct {
+	Key  string `json:"key"`
+	From string `json:"from" doc:"for people; long lists are abbreviated"`
+	To   string `json:"to"`
 }
 
 // RoomLoss is one room of a PolicyEffect.
@@ -49,7 +59,7 @@ func OfPlan(plan *rpc.PolicyPlan) *PolicyPlan {
 	}
 	v := &PolicyPlan{
 		NeedsConfirmation: impact.NeedsConfirmation, Effects: []PolicyEffect{}, OmittedEffects: impact.OmittedEffects,
-		UncountedShards: impact.UncountedShards, NewShards: plan.GetNewShards(),
+		UncountedShards: impact.UncountedShards, NewShards: plan.GetNewShards(), RemovedPatterns: impact.RemovedPatterns,
 	}
 	if len(v.UncountedShards) > 0 {
 		v.Warnings = append(v.Warnings, fmt.Sprintf("the rooms of the shards %v could not be counted, so more may be lost than the plan says; see barrage core status", v.UncountedShards))
@@ -63,6 +73,9 @@ func OfPlan(plan *rpc.PolicyPlan) *PolicyPlan {
 		}
 		for _, r := range e.Examples {
 			shown.Examples = append(shown.Examples, RoomLoss{r.Room, r.LostMessages})
+		}
+		for _, change := range e.Changes {
+			shown.Changes = append(shown.Changes, KeyChange{Key: change.Key, From: change.From, To: change.To})
 		}
 		v.Effects = append(v.Effects, shown)
 	}

@@ -41,6 +41,9 @@ func Lines(plan *rpc.PolicyPlan, applied bool) string {
 	if v == nil {
 		return b.String()
 	}
+	for _, pattern := range v.RemovedPatterns {
+		fmt.Fprintf(&b, "\nthe change removes the policy %q", pattern)
+	}
 	for _, e := range v.Effects {
 		mark := "-"
 		if e.NeedsConfirmation {
