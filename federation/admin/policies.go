@@ -59,6 +59,26 @@ func (a *API) planPolicies(ctx context.Context, in *policyChange) (*service.Poli
 	return service.OfPlan(res.Plan), nil
 }
 
+type applyPoliciesIn struct {
+	Policies   []service.Policy `json:"policies" doc:"each replaces the policy with the same pattern; a new one goes before the first that matches all its rooms, or else last"`
+	Version    *uint64          `json:"version,omitempty" doc:"change the policies only if this is still their version"`
+	AcceptLoss bool             `json:"accept_loss,omitempty" doc:"confirms that rooms lose messages or confinement, as the plan says"`
+	DryRun     bool             `json:"dry_run,omitempty" doc:"only return the plan"`
+}
+
+type appliedPolicies struct {
+	Version uint64              `json:"version,omitempty" doc:"the new one; absent after a dry run"`
+	Plan    *service.PolicyPlan `json:"plan,omitempty" doc:"what the change does to rooms"`
+}
+
+func (a *API) applyPolicies(ctx context.Context, in *applyPoliciesIn) (*appliedPolicies, error) {
+	res, err := service.ApplyPolicies(ctx, a.core, service.PolicyChange{Policies: in.Policies, Version: in.Version, AcceptLoss: in.AcceptLoss, DryRun: in.DryRun})
+	if err != nil {
+		return nil, err
+	}
+	return &appliedPolicies{Version: res.Table.GetVersion(), Plan: service.OfPlan(res.Plan)}, nil
+}
+
 func (a *API) policyHistory(ctx context.Context, _ *nothing) (*service.PolicyHistory, error) {
 	return service.ReadPolicyHistory(ctx, a.core)
 }

@@ -72,7 +72,7 @@ var conflictHints = map[service.Conflict]string{
 	service.DrainObstacles:   `clear them, or set "force": true`,
 	service.DrainCannotWait:  "force does not override this; see GET /v1/capacity",
 	service.PlacementExists:  "change it, or choose another name",
-	service.Unconfirmed:      "POST /v1/policies/plan, or dry_run for a placement, returns the whole plan",
+	service.Unconfirmed:      "POST /v1/policies/plan, or dry_run where the request has it, returns the whole plan",
 	service.DrillRunning:     "wait until it has ended; see GET /v1/drill",
 	service.NoRoom:           "add edges in other regions, or set force to run the drill anyway",
 	service.NodesDown:        "see GET /v1/replicas",

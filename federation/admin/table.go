@@ -78,6 +78,7 @@ func (a *API) table() []route {
 
 		op(access.Viewer, "GET /v1/policies", "Policies of rooms, by patterns of names.", a.policies),
 		op(access.Admin, "PUT /v1/policies", "Replace the policies, unless their version has changed in the meantime. Rooms follow their placements afterwards: see GET /v1/placements.", a.setPolicies),
+		strictOp(access.Admin, "PATCH /v1/policies", "Add or replace the policies of some patterns, and keep the others.", a.applyPolicies),
 		op(access.Admin, "POST /v1/policies/plan", "What PUT /v1/policies would do to rooms with the same body. It changes nothing.", a.planPolicies),
 		op(access.Moderator, "GET /v1/policies/versions", "The stored versions of the policies, and who set them.", a.policyHistory),
 		op(access.Viewer, "GET /v1/policies/versions/{version}", "The policies of one version.", a.policyVersion),

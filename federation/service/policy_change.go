@@ -12,10 +12,10 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
-// A PolicyChange replaces the whole table of policies.
+// A PolicyChange is the argument of SetPolicies and ApplyPolicies.
 type PolicyChange struct {
 	Policies []Policy
-	// Version is the version to replace; nil: the current one. The admin API requires it.
+	// Version is the version to replace; nil: the current one.
 	Version *uint64
 	// AcceptLoss confirms that rooms lose messages or confinement.
 	AcceptLoss bool
@@ -32,15 +32,14 @@ type PolicyResult struct {
 	Plan  *rpc.PolicyPlan // nil if core has not computed it
 }
 
-// SetPolicies applies a change. If core refuses it, the result may still have the plan.
+// SetPolicies replaces the whole table. If core refuses it, the result may still have the plan.
 func SetPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChange) (PolicyResult, error) {
-	var out PolicyResult
 	var current *rpc.Policies
 	var err error
 	if change.Version == nil || change.PlanMoves {
 		current, err = core.GetPolicies(ctx, &rpc.StatusRequest{})
 		if err != nil {
-			return out, err
+			return PolicyResult{}, err
 		}
 	}
 	put := &rpc.PutPolicies{Expect: current.GetVersion(), AcceptLoss: change.AcceptLoss}
@@ -50,7 +49,11 @@ func SetPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChan
 	for i := range change.Policies {
 		put.Policies = append(put.Policies, change.Policies[i].Wire())
 	}
+	return putPolicies(ctx, core, change, current, put)
+}
 
+// putPolicies plans or stores a table, as the options of change say. current is the table that it replaces.
+func putPolicies(ctx context.Context, core rpc.OperatorClient, change PolicyChange, current *rpc.Policies, put *rpc.PutPolicies) (out PolicyResult, err error) {
 	if change.DryRun {
 		out.Plan, err = core.PlanPolicies(ctx, put)
 		return out, callError(out.Plan.GetResult(), err)

@@ -112,20 +112,17 @@ func DiffPolicyVersions(ctx context.Context, core rpc.OperatorClient, from, to *
 
 // DiffPolicies compares two lists of policies by pattern.
 func DiffPolicies(old, next []*rpc.Policy) []PolicyDifference {
-	find := func(list []*rpc.Policy, p *rpc.Policy) int {
-		return slices.IndexFunc(list, func(q *rpc.Policy) bool { return q.GetPattern() == p.GetPattern() })
-	}
 	all := []PolicyDifference{}
 	var common []int // indexes in old of the policies that stay, and that are not compared yet
 	for i, p := range old {
-		if find(next, p) >= 0 {
+		if indexOfPattern(next, p.GetPattern()) >= 0 {
 			common = append(common, i)
 		} else {
 			all = append(all, PolicyDifference{Pattern: p.GetPattern(), Change: "removed", FromPosition: i + 1, Keys: diffKeys(p, nil)})
 		}
 	}
 	for j, p := range next {
-		i := find(old, p)
+		i := indexOfPattern(old, p.GetPattern())
 		d := PolicyDifference{Pattern: p.GetPattern(), FromPosition: i + 1, ToPosition: j + 1}
 		switch slices.Index(common, i) {
 		case -1:

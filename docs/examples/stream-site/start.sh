@@ -15,7 +15,7 @@ cp "$site/index.html" "$site/style.css" "$work"
 running=$!
 until grep -qs Ctrl-C "$work/log"; do kill -0 $running; sleep 0.1; done
 printed() { sed -n "s|.*$1\([^ ]*\).*|\1|p" "$work/log"; }
-"$BARRAGE" room policy set "$site/policies.yaml" --server "$(printed CORE_SERVER=)" --tls "$work/data/operator" >/dev/null
+"$BARRAGE" room policy apply "$site/policies.yaml" --server "$(printed CORE_SERVER=)" --tls "$work/data/operator" >/dev/null
 echo "console  $(printed '  console  *')"
 EDGE=$(printed '  open  *') TOKEN_KEY=$work/data/visitors/token.key node "$work/server.mjs" &
 running="$running $!"

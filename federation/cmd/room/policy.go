@@ -72,24 +72,53 @@ type policyOptions struct {
 // setPolicies replaces the whole table. If the file has a version, it does so only if
 // the table has not been changed since that version.
 func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
-	path, file := c.Args[0], policyFile{Version: noVersion}
+	change, err := o.readChange(c.Args[0])
+	if err != nil {
+		return err
+	}
+	if change.Policies == nil { // the file is empty or incomplete
+		return ops.Usagef("%s has no policies, so nothing was changed. To remove all of them, write: policies: []", c.Args[0])
+	}
+
+	res, err := service.SetPolicies(ctx, c.Core, change)
+	return printPolicyResult(c, change, res, err)
+}
+
+// applyPolicies adds or replaces the policies in a file, and keeps the others.
+func applyPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
+	change, err := o.readChange(c.Args[0])
+	if err != nil {
+		return err
+	}
+
+	res, err := service.ApplyPolicies(ctx, c.Core, change)
+	return printPolicyResult(c, change, res, err)
+}
+
+func (o *policyOptions) readChange(path string) (service.PolicyChange, error) {
+	file := policyFile{Version: noVersion}
 	if err := config.ReadYAML(path, &file); err != nil {
-		return &ops.UsageError{Err: err}
+		return service.PolicyChange{}, &ops.UsageError{Err: err}
 	}
-	if file.Policies == nil { // the file is empty or incomplete
-		return ops.Usagef("%s has no policies, so nothing was changed. To remove all of them, write: policies: []", path)
-	}
+
 	change := service.PolicyChange{Policies: file.Policies, AcceptLoss: o.AcceptLoss, DryRun: o.DryRun, PlanMoves: true}
 	if file.Version != noVersion {
 		change.Version = &file.Version
 	}
-	res, err := service.SetPolicies(ctx, c.Core, change)
+	return change, nil
+}
+
+// printPolicyResult prints the plan of a change, and explains its error.
+func printPolicyResult(c operator.Call, change service.PolicyChange, res service.PolicyResult, err error) error {
+	path := c.Args[0]
 	plan := res.Plan
 	plantext.Warn(c, plan)
 	refusal, refused := errors.AsType[*protocol.Error](err)
 	switch {
-	case o.DryRun && status.Code(err) == codes.Unimplemented:
+	case change.DryRun && status.Code(err) == codes.Unimplemented:
 		return errors.New("--dry-run works once the core nodes are upgraded; nothing was changed")
+	case refused && refusal.Code == protocol.EpochChanged && change.Version == nil:
+		return fmt.Errorf("another user has changed the policies meanwhile, so nothing was changed: %s. Repeat the command", refusal.Message)
 	case refused && refusal.Code == protocol.EpochChanged:
 		return fmt.Errorf("%s: another user has changed the policies, or the file is from another cluster: %s. To replace them anyway, remove its line \"version:\"", path, refusal.Message)
 	case refused && refusal.Code == protocol.BadArgument:
@@ -97,7 +126,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	case err != nil:
 		return plantext.Explain(c, plan, err)
 	}
-	result := map[string]any{"count": len(file.Policies)}
+	result := map[string]any{"count": len(change.Policies)}
 	if shown := service.OfPlan(plan); shown != nil {
 		result["plan"] = shown
 	} else {
@@ -106,7 +135,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	if len(plan.GetPlacements()) > 0 {
 		result["moves_rooms"], result["placements"], result["new_shards"] = true, plan.GetPlacements(), plan.GetNewShards()
 	}
-	if o.DryRun {
+	if change.DryRun {
 		return c.Printf(result, "the policies are valid; nothing was changed%s", plantext.Lines(plan, false))
 	}
 	result["version"] = res.Table.GetVersion()
@@ -114,7 +143,7 @@ func setPolicies(ctx context.Context, c operator.Call, o *policyOptions) error {
 	for _, name := range plan.GetPlacements() {
 		note += fmt.Sprintf("\nfollow the move with barrage placement show %s --wait", operator.Printable(name))
 	}
-	return c.Printf(result, "%s in force, version %d%s", human.Count(len(file.Policies), "policy is", "policies are"), res.Table.GetVersion(), note)
+	return c.Printf(result, "%s in force, version %d%s", human.Count(len(res.Table.GetPolicies()), "policy is", "policies are"), res.Table.GetVersion(), note)
 }
 
 // writePolicies prints a file that "set" accepts. It has only the values that were

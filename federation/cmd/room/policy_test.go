@@ -195,3 +195,16 @@ func TestBadPolicyFiles(t *testing.T) {
 		t.Error("a bad file changed the policies")
 	}
 }
+
+func TestApplyKeepsOtherPolicies(t *testing.T) {
+	k := &keeper{table: &rpc.Policies{Version: 4, Policies: []*rpc.Policy{{Pattern: "video:*"}}}}
+
+	out, err := run(t, operatortest.Serve(t, k), "policy", "apply", file(t, "policies: [{pattern: 'live:*'}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if want := "2 policies are in force, version 5"; !strings.Contains(out, want) {
+		t.Errorf("got %q, want %q", out, want)
+	}
+}

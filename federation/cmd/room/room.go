@@ -68,6 +68,12 @@ func Command() *cli.Command {
 					Examples: "barrage room policy diff\nbarrage room policy diff 3 5", Action: operator.Do(plain, diffPolicies),
 				},
 				{
+					Name: "apply", Args: "FILE", Summary: "Add or replace the policies in a YAML file, and keep the others",
+					About:    "Each policy replaces the whole policy with the same pattern. A new one goes before the first\npolicy that matches all of its rooms, or else last. Otherwise the command works like set.",
+					Examples: "barrage room policy apply live.yaml",
+					Action:   operator.Do(policyOptions{Options: plain}, applyPolicies),
+				},
+				{
 					Name: "set", Args: "FILE", Summary: "Replace all policies with those in a YAML file",
 					About:    "If the file has a version, the command fails when the policies have changed since then.\nRooms move if they get another placement. That can add shards, which are never merged.\nA change needs --accept-loss if rooms would lose messages or confinement as a side effect.",
 					Examples: "barrage room policy set policies.yaml --dry-run\nbarrage room policy set policies.yaml",

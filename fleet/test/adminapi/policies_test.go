@@ -39,6 +39,13 @@ func policyPlans(t *testing.T, o *office) {
 	expect("viewer", fmt.Sprint("GET /v1/policies/diff?from=", first), nil, http.StatusOK, "changes:[]")
 	expect("viewer", "GET /v1/policies/diff?to=last", nil, http.StatusBadRequest, "not a version")
 
+	one := map[string]any{"policies": []any{map[string]any{"pattern": "lobby", "user_rate": 7}}, "dry_run": true}
+	expect("admin", "PATCH /v1/policies", one, http.StatusOK, "key:user_rate to:7")
+	expect("viewer", fmt.Sprint("GET /v1/policies/diff?from=", first), nil, http.StatusOK, "changes:[]")
+	one["dry_run"] = false
+	table["version"] = expect("admin", "PATCH /v1/policies", one, http.StatusOK, "1 room (lobby)")["version"]
+	expect("admin", "PUT /v1/policies", table, http.StatusOK, "removed_patterns:[lobby]")
+
 	move := map[string]any{"rooms": []string{"lob*"}, "voters": 0, "dry_run": true}
 	expect("operator", "PATCH /v1/placements/default", move, http.StatusForbidden, "admin")
 	expect("admin", "POST /v1/placements/other", move, http.StatusOK, "rooms:1 summary:1 room (lobby)")
