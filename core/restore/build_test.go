@@ -59,7 +59,7 @@ func TestRestoreFailsIfTheSourceChangesAfterPlanning(t *testing.T) {
 	defer node.Close()
 
 	emptied := &Part{source: &Source{}, read: func(visitor) error { return nil }}
-	build := &Build{Plan: &Plan{}}
+	build := &Build{Plan: &Plan{Shards: []Choice{{settings: emptied}}}}
 	_, err = build.fillRooms(t.Context(), node, Choice{ID: 1, Counts: Counts{Rooms: 1}, history: emptied, settings: emptied})
 	if err == nil || !strings.Contains(err.Error(), "differs from its source") {
 		t.Errorf("room shard: got %v, want an error about the difference", err)
