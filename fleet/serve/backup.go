@@ -122,8 +122,9 @@ func (b backupSchedule) take(ctx context.Context, log *slog.Logger) (stored bool
 		return false, fmt.Errorf("the backup to %s failed: %w", c.To, err)
 	}
 
+	// Each warning needs an operator, who may never read the log.
 	if warnings.Len() > 0 {
-		log.Warn("the backup has warnings", "text", warnings.String())
+		err = errors.Join(err, fmt.Errorf("the backup to %s is complete, but needs attention: %s", c.To, strings.TrimSpace(warnings.String())))
 	}
 	log.Info("stored a backup", "to", c.To)
 

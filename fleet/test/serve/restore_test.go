@@ -95,6 +95,18 @@ func TestRestoreIsFollowedByABackup(t *testing.T) {
 	}
 }
 
+func TestBackupsOfAReplacedClusterAreReported(t *testing.T) {
+	need.Tier(t, need.Slow)
+	t.Parallel()
+	backups := t.TempDir()
+	if err := os.WriteFile(filepath.Join(backups, "barrage-all-20010101T000000Z-REPLACED.backup"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	a := newHost(t, "a", "--backup-to", backups, "--backup-keep", "1", "--backup-every", "1s").start()
+	a.await("delete barrage-*-REPLACED.backup", a.log)
+}
+
 func TestRootLeavesFilesToTheOwner(t *testing.T) {
 	need.Tier(t, need.Slow)
 	need.Root(t, "to give files to another user")
