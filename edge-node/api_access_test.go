@@ -23,7 +23,7 @@ func TestRevocationEndsARunningExport(t *testing.T) {
 	// The edge learns of the revocation while it waits for the first page.
 	core.WhileReading(func() {
 		revocation := &rpc.Disconnect{User: "shop", Version: 1, BeforeMs: time.Now().Add(time.Minute).UnixMilli(), UntilMs: time.Hour.Milliseconds()}
-		api.edge.revoked.Learn(&rpc.Disconnects{Disconnects: []*rpc.Disconnect{revocation}}, time.Now())
+		api.edge.revoked.Learn(api.edge.Cluster(), &rpc.Disconnects{Disconnects: []*rpc.Disconnect{revocation}}, time.Now())
 	})
 
 	url := "http://" + api.edge.listeners.api.Addr().String() + "/v1/rooms/lobby/export"

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -21,27 +22,45 @@ type Revocations struct {
 }
 
 type revocation struct {
+	cluster string
 	version uint64
 	made    int64     // rpc.Disconnect.made_ms
 	before  time.Time // tokens made before this are refused; zero: none are
 	until   time.Time // expires after this; by the steady clock
 }
 
+// covers reports whether d is this entry or an earlier one. The entries of two clusters
+// have no order, because a restore can set both the version and the time back.
+func (e revocation) covers(cluster string, d *rpc.Disconnect) bool {
+	order := cmp.Or(cmp.Compare(d.GetMadeMs(), e.made), cmp.Compare(d.GetVersion(), e.version))
+	return order == 0 || order < 0 && cluster == e.cluster
+}
+
 // Learn stores what core has sent. It returns the entries that are new for this edge, by
 // user. After an attach, core repeats the old ones.
-func (r *Revocations) Learn(news *rpc.Disconnects, now time.Time) map[string]*rpc.Disconnect {
+func (r *Revocations) Learn(cluster string, news *rpc.Disconnects, now time.Time) map[string]*rpc.Disconnect {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.removeExpired(now)
 	fresh := make(map[string]*rpc.Disconnect)
 	for _, d := range news.GetDisconnects() {
-		if old := r.of[d.GetUser()]; d.GetMadeMs() < old.made || d.GetMadeMs() == old.made && d.GetVersion() <= old.version {
+		old := r.of[d.GetUser()]
+		if old.covers(cluster, d) {
 			continue
 		}
-		e := revocation{version: d.GetVersion(), made: d.GetMadeMs(), until: now.Add(time.Duration(d.GetUntilMs()-news.GetTimeMs()) * time.Millisecond)}
+
+		left := time.Duration(d.GetUntilMs()-news.GetTimeMs()) * time.Millisecond
+		e := revocation{cluster: cluster, version: d.GetVersion(), made: d.GetMadeMs(), until: now.Add(left)}
 		if d.GetBeforeMs() != 0 {
 			e.before = time.UnixMilli(d.GetBeforeMs())
 		}
+
+		// A restored cluster may not know of a revocation, and must not lift it.
+		if old.before.After(e.before) {
+			e.before = old.before
+			e.until = now.Add(max(left, old.until.Sub(now)))
+		}
+
 		if r.of == nil {
 			r.of = make(map[string]revocation)
 		}

@@ -14,7 +14,7 @@ func TestOlderDisconnectDoesNotUndoARevocation(t *testing.T) {
 	learn := func(d *rpc.Disconnect) {
 		d.User = "eve"
 		d.UntilMs = time.Hour.Milliseconds()
-		revocations.Learn(&rpc.Disconnects{Disconnects: []*rpc.Disconnect{d}}, now)
+		revocations.Learn("cluster", &rpc.Disconnects{Disconnects: []*rpc.Disconnect{d}}, now)
 	}
 
 	learn(&rpc.Disconnect{Version: 2, MadeMs: 20, BeforeMs: now.UnixMilli()})
@@ -22,5 +22,34 @@ func TestOlderDisconnectDoesNotUndoARevocation(t *testing.T) {
 
 	if !revocations.Refuses(&Claims{User: "eve", Issued: now.Add(-time.Minute)}) {
 		t.Error("the revoked token is accepted again")
+	}
+}
+
+// An edge outlives a restore, and the new cluster's time may be far behind the old one's.
+func TestDisconnectsOfARestoredCluster(t *testing.T) {
+	now := time.Now()
+	var revocations Revocations
+	learn := func(cluster string, d *rpc.Disconnect) (isNew bool) {
+		d.User = "eve"
+		d.UntilMs = time.Hour.Milliseconds()
+		return len(revocations.Learn(cluster, &rpc.Disconnects{Disconnects: []*rpc.Disconnect{d}}, now)) > 0
+	}
+
+	original := &rpc.Disconnect{Version: 9, MadeMs: 900, BeforeMs: now.Add(-time.Hour).UnixMilli()}
+	learn("old", original)
+	if learn("restored", original) {
+		t.Error("a disconnect from the backup is carried out twice")
+	}
+
+	if !learn("restored", &rpc.Disconnect{Version: 1, MadeMs: 10}) {
+		t.Error("the restored cluster's disconnect is ignored")
+	}
+	if !revocations.Refuses(&Claims{User: "eve", Issued: now.Add(-2 * time.Hour)}) {
+		t.Error("that disconnect has undone the old cluster's revocation")
+	}
+
+	learn("restored", &rpc.Disconnect{Version: 2, MadeMs: 20, BeforeMs: now.UnixMilli()})
+	if !revocations.Refuses(&Claims{User: "eve", Issued: now.Add(-time.Minute)}) {
+		t.Error("the restored cluster's revocation is ignored")
 	}
 }

@@ -33,7 +33,7 @@ func (s *Server) watchDisconnects() {
 // disconnect ends the connections of users. If this edge receives a disconnect late, the user
 // may have connected again since then, so only revoked tokens matter.
 func (s *Server) disconnect(news *rpc.Disconnects) {
-	fresh := s.Revoked.Learn(news, time.Now())
+	fresh := s.Revoked.Learn(s.Core.State().GetCluster(), news, time.Now())
 	if len(fresh) == 0 {
 		return
 	}
