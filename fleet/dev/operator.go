@@ -1,10 +1,13 @@
 package dev
 
 import (
+	"crypto/ed25519"
 	"path/filepath"
 	"time"
 
+	"github.com/barrage-im/barrage/filter/bundle"
 	"github.com/barrage-im/barrage/fleet/stack"
+	"github.com/barrage-im/barrage/protocol/ops/durable"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
 )
 
@@ -22,8 +25,18 @@ func makeOperator(ca *pki.CA, dir string, life time.Duration) error {
 	if err := certificate.Write(dir); err != nil {
 		return err
 	}
-	_, err = stack.EnsureKey(filepath.Join(dir, stack.FilterKey))
-	return err
+
+	key, err := stack.EnsurePrivateKey(filepath.Join(dir, stack.FilterKey))
+	if err != nil {
+		return err
+	}
+
+	// A developer may have replaced or deleted the key, and the edges must trust the current one.
+	publicKey, err := bundle.MarshalPublicKey(key.Public().(ed25519.PublicKey))
+	if err != nil {
+		return err
+	}
+	return durable.Write(filepath.Join(dir, stack.FilterPublic), 0o600, publicKey)
 }
 
 // publicKey is the file with the key that edges trust for filter rules.

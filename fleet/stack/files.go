@@ -147,13 +147,7 @@ func EnsureKey(path string) (ed25519.PrivateKey, error) {
 	if err := CheckKey(path); err != nil {
 		return nil, err
 	}
-	if _, err := ReadOrCreate(path, func() ([]byte, error) {
-		private, _, err := token.NewKey(token.EdDSA)
-		return private, err
-	}); err != nil {
-		return nil, err
-	}
-	key, err := ReadKey(path)
+	key, err := EnsurePrivateKey(path)
 	if err != nil {
 		return nil, err
 	}
@@ -162,6 +156,17 @@ func EnsureKey(path string) (ed25519.PrivateKey, error) {
 		return bundle.MarshalPublicKey(key.Public().(ed25519.PublicKey))
 	})
 	return key, err
+}
+
+// EnsurePrivateKey is EnsureKey, but leaves the file at PublicPath to the caller.
+func EnsurePrivateKey(path string) (ed25519.PrivateKey, error) {
+	if _, err := ReadOrCreate(path, func() ([]byte, error) {
+		private, _, err := token.NewKey(token.EdDSA)
+		return private, err
+	}); err != nil {
+		return nil, err
+	}
+	return ReadKey(path)
 }
 
 // ReadKey reads a key of EnsureKey.
