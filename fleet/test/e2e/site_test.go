@@ -324,7 +324,7 @@ func (s *streamingSite) testReview(t *testing.T) {
 	if reported := s.person(t, 0, "bob", token.Claims{}).does(protocol.OK, `moderate {room: "d" action: "report" seq: %d}`, seq).GetModerated(); reported.GetItem() != nil {
 		t.Errorf("a reporter sees %v", reported)
 	}
-	s.CLI(t, 0).Run(t, "room", "erase", "eve", "--room", "d")
+	s.CLI(t, 0).Run(t, "room", "erase", "eve", "d")
 	one.until(`review {room: "d" state: "decided"}`, "", "report")
 	for _, state := range []string{"waiting", "decided"} {
 		if page := one.does(protocol.OK, `review {room: "d" state: %q}`, state).String(); strings.Contains(page, "UNDS") || strings.Contains(page, "rude") {
