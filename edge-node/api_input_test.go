@@ -81,6 +81,7 @@ func TestAPIRefusesBadInput(t *testing.T) {
 		}
 	}
 	b.post("/v1/users/bob/disconnect", `{"revoke":true,"before_ms":1790000000}`).want(t, 400, "bad_argument", "not seconds")
+	b.post("/v1/users/bob/erase", `{"rooms":""}`).want(t, 400, "bad_argument", "rooms is empty")
 }
 
 // Python's urllib and PHP send the whole request before they read the response.

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/httpapi/rest"
 )
 
 type banIn struct {
@@ -49,10 +50,10 @@ func (a *API) sanctionUser(ctx context.Context, action string, in *banIn) (*user
 }
 
 type eraseIn struct {
-	User   string `path:"user" max:"user"`
-	Rooms  string `json:"rooms,omitempty" doc:"a pattern; default: all rooms in which the token has manage"`
-	Reason string `json:"reason,omitempty" max:"reason" doc:"for the audit log"`
-	Cursor string `json:"cursor,omitempty" max:"room" doc:"cursor of the previous response"`
+	User   string  `path:"user" max:"user"`
+	Rooms  *string `json:"rooms,omitempty" doc:"a pattern; default: all rooms in which the token has manage"`
+	Reason string  `json:"reason,omitempty" max:"reason" doc:"for the audit log"`
+	Cursor string  `json:"cursor,omitempty" max:"room" doc:"cursor of the previous response"`
 }
 
 type erased struct {
@@ -62,7 +63,15 @@ type erased struct {
 }
 
 func (a *API) eraseUser(ctx context.Context, in *eraseIn) (*erased, error) {
-	scope, err := a.backend.UserIn(claimsOf(ctx), in.User, in.Rooms)
+	pattern := ""
+	if in.Rooms != nil {
+		pattern = *in.Rooms
+		if pattern == "" { // a caller's unset variable must not widen the erasure
+			return nil, rest.Invalid("rooms is empty, so nothing was erased; to erase in all of your rooms, leave it out")
+		}
+	}
+
+	scope, err := a.backend.UserIn(claimsOf(ctx), in.User, pattern)
 	if err != nil {
 		return nil, err
 	}

@@ -259,6 +259,7 @@ func TestInvalidRequestsAreRejected(t *testing.T) {
 		{"POST", "/v1/rooms/lobby/moderation", `{"action":"kick"}`, 400, "must be retract"},
 		{"POST", "/v1/rooms/a%20b/moderation", `{"action":"mute","user":"ann"}`, 400, "room name"},
 		{"POST", "/v1/users/a%20b/erase", `{}`, 400, "needs a user id"},
+		{"POST", "/v1/users/bob/erase", `{"rooms":""}`, 400, "rooms is empty"},
 		{"GET", "/v1/policies", "", 503, "connection refused"},
 		{"POST", "/v1/users/a%20b/disconnect", "", 400, "not a user id"},
 		{"POST", "/v1/users/bob/disconnect", "", 503, "upgrade all core nodes"},
