@@ -131,6 +131,8 @@ linters:
       - path: _test\.go$
         linters: [unparam] # a helper's parameter documents the case even when all cases agree
         text: always receives
+      - linters: [unparam] # a function literal has the signature of the place where it is used
+        text: ^\S+\$\d+ -
 
 formatters:
   enable:

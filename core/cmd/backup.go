@@ -169,7 +169,7 @@ func (t *taking) run(ctx context.Context) error {
 	}
 	cancel()
 	select {
-	case <-done: //nolint:errcheck // it only says that it was cancelled
+	case <-done: // it only says that it was cancelled
 	case <-time.After(cleanUpFor):
 	}
 	return err

@@ -283,7 +283,7 @@ func (c *Client) handle(l *connection, f *wire.ServerFrame, size int) error {
 		}
 		return c.batchLocked(l, body.Batch, size)
 	case *wire.ServerFrame_Gap:
-		return c.gapLocked(l, body.Gap)
+		c.gapLocked(l, body.Gap)
 	case *wire.ServerFrame_Presence:
 		c.presenceLocked(l, body.Presence)
 	case *wire.ServerFrame_Room:

@@ -77,19 +77,18 @@ func (r *Room) deliverLocked(ms []*wire.Message, explained uint64, size int) err
 	return nil
 }
 
-func (c *Client) gapLocked(l *connection, g *wire.Gap) error {
+func (c *Client) gapLocked(l *connection, g *wire.Gap) {
 	r := c.pushedRoomLocked(l, g.GetRoom())
 	if r == nil {
-		return nil
+		return
 	}
 	if e := g.GetEpoch(); e != "" && e != r.pos.Epoch {
 		r.changeEpochLocked(e, g.GetLast())
-		return nil
+		return
 	}
 	if gap, news := r.skipGapLocked(g); news {
 		r.gapEventLocked(gap)
 	}
-	return nil
 }
 
 func (c *Client) presenceLocked(l *connection, m *wire.Presence) {
