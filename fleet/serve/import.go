@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -30,6 +31,9 @@ import (
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 
+// peerProbeTimeout is how long a repeated restore waits for each other machine.
+const peerProbeTimeout = 3 * time.Second
+
 // An importer fills a machine from backups or from a dev server's data. It changes no source.
 type importer struct {
 	parts
@@ -47,6 +51,10 @@ func (c Config) importID() string {
 // the machine can still start as before.
 func (x importer) begin(ctx context.Context) error {
 	before, missing := readMachine(x.m.dir)
+	if err := x.checkNotLeftOver(ctx, before); err != nil {
+		return err
+	}
+
 	if err := x.m.save(); err != nil {
 		return err
 	}
@@ -58,6 +66,24 @@ func (x importer) begin(ctx context.Context) error {
 	default:
 		return errors.Join(err, before.save())
 	}
+}
+
+// checkNotLeftOver refuses to repeat a finished import while other machines of its cluster run. The flag may be left over
+// in a container's command line, and the other machines have newer data.
+func (x importer) checkNotLeftOver(ctx context.Context, previous machine) error {
+	if previous.Stage != stageDone || previous.Import != x.m.Import {
+		return nil
+	}
+
+	dialer := net.Dialer{Timeout: peerProbeTimeout}
+	for _, address := range previous.Peers {
+		if conn, err := dialer.DialContext(ctx, "tcp", address); err == nil {
+			_ = conn.Close()
+			return ops.Usagef("this restore has already finished, and its cluster still runs at %s; "+
+				"remove restore and adopt to get the data from there, or stop the other machines to restore again", address)
+		}
+	}
+	return nil
 }
 
 func (x importer) restore(ctx context.Context) (err error) {
