@@ -288,6 +288,8 @@ func (c *Core) becomeMember(ctx context.Context) {
 			c.log.Warn("could not record that the cluster was created; retrying at the next start", "error", err)
 		}
 	}
+
+	c.server.Members().RemoveOtherIDs(ctx, c.member.Cluster)
 }
 
 // backoff waits until the time most has passed, or until this node is a member. It returns false when the node

@@ -356,3 +356,30 @@ func TestClosingALeaderTransfersItsLeaderships(t *testing.T) {
 		})
 	}
 }
+
+// A node has started without its volume, and has begun to join under a new id. Its own log knows nothing of that.
+func TestNodeThatFindsItsVolumeAgainRemovesItsOtherId(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	returning := c.nodes[2]
+	if err := returning.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	other := &rpc.Node{Id: "n3.2", Address: "127.0.0.1:1", Region: "local", Level: rpc.Level}
+	isRecorded := func() bool {
+		state, _ := c.nodes[0].State()
+		return slices.ContainsFunc(state.GetNodes(), func(n *rpc.Node) bool { return n.GetId() == other.Id && !n.GetRemoved() })
+	}
+	eventually(t, "the other id is recorded", func() bool {
+		for _, n := range c.nodes[:2] {
+			_, _ = rpc.NewPeerClient(c.dial(n, pki.Core, "n3")).Propose(t.Context(), members.PutNode("test", other))
+		}
+		return isRecorded()
+	})
+
+	c.start(returning)
+
+	eventually(t, "the other id is removed", func() bool { return !isRecorded() })
+	c.ready(returning)
+}

@@ -146,7 +146,7 @@ func New(cfg Config, log *slog.Logger, reg prometheus.Registerer) (_ *Server, er
 	s.tables = task.NewTables(s.shards, log)
 	s.members = members.New(members.Config{
 		Actor: self, Record: s.level.Record, Leader: s.directory.Leader, Statuses: s.callAll, OtherCluster: s.port.OtherCluster,
-		IsSuccessor: s.port.IsSuccessor, DialRaft: s.port.DialRaft,
+		IsSuccessor: s.port.IsSuccessor, DialRaft: s.port.DialRaft, CatchUp: s.catchUpWithControl,
 		Dial: func(address string) (*grpc.ClientConn, error) {
 			return peers.Dial(address, cfg.Credentials, cfg.Dial, ownCluster...)
 		},

@@ -122,8 +122,10 @@ func (m *Manager) reach(ctx context.Context, node *rpc.Node) error {
 }
 
 // predecessors returns the earlier IDs of the same node, whose data is lost.
-func (m *Manager) predecessors(node *rpc.Node) (ids []string) {
-	for _, n := range m.shards.State().GetNodes() {
+func (m *Manager) predecessors(node *rpc.Node) []string { return otherIDs(m.shards.State(), node) }
+
+func otherIDs(state *rpc.ControlState, node *rpc.Node) (ids []string) {
+	for _, n := range state.GetNodes() {
 		if !n.GetRemoved() && n.GetId() != node.GetId() && shards.BaseName(n.GetId()) == shards.BaseName(node.GetId()) {
 			ids = append(ids, n.GetId())
 		}

@@ -50,6 +50,8 @@ type Config struct {
 	OtherCluster func(who, cluster string) error
 	// IsSuccessor reports whether the node at address belongs to a cluster that was restored from this one.
 	IsSuccessor func(ctx context.Context, address string) bool
+	// CatchUp waits until this node has all that control has committed.
+	CatchUp func(context.Context) error
 	// DialRaft connects to a member as Raft does. It stops this node if it finds such a cluster there.
 	DialRaft func(ctx context.Context, address string) (net.Conn, error)
 }
