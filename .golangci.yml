@@ -112,7 +112,7 @@ linters:
     presets:
       - std-error-handling # a Close after reading, or a print to a terminal, has nobody to tell
     rules:
-      - path-except: ^((core/(machine|room|control|replica/election)|protocol/history|filter/(fold|bundle|corpus)|predictor/(emd|arima|forecast)|fleet/render|federation/region)/|filter/[^/]+\.go$)
+      - path-except: ^((core/(machine|room|control|replica/election)|protocol/history|filter/(fold|bundle|corpus)|predictor/(emd|arima|forecast)|fleet/gitops/render|federation/region)/|filter/[^/]+\.go$)
         linters: [forbidigo]
         text: pure code takes the time
       - path: _test\.go$

@@ -10,15 +10,15 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/barrage-im/barrage/fleet/render"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 
 // The processes themselves take the configurations that a fleet renders.
 func TestRenderedConfigurationsAreTaken(t *testing.T) {
 	need.Tier(t, need.Slow)
-	text, err := os.ReadFile("fleet/spec/testdata/fleet.yaml")
+	text, err := os.ReadFile("fleet/gitops/spec/testdata/fleet.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
 
 // reportProblems tells core what needs an operator, until ctx ends. A healthy edge sends nothing. embedder is

@@ -42,5 +42,5 @@
 // admin API. Webhooks are managed by package webhook, because that needs this process's keys.
 //
 // "barrage core" and "barrage filter" belong to parts that cannot import this one. What they share
-// with the admin API is in core itself, and in protocol/rpc, protocol/rpc/survey and filter/remote.
+// with the admin API is in core itself, and in protocol/rpc, protocol/cluster/survey and filter/remote.
 package federation

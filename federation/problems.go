@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
 )
 
 // A problemReporter tells core what needs an operator in this process.

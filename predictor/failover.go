@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 )
 
 // Values of Config.Failover.

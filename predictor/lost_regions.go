@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 )
 
 // lossWindow reaches back to before a region failed. Its edges stay in the reports until their leases expire, one by

@@ -11,10 +11,10 @@ import (
 
 	"github.com/barrage-im/barrage/predictor/demand"
 	"github.com/barrage-im/barrage/predictor/keda"
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/format/outlook"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/preflight"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
 )
 
 // Run runs a predictor until ctx ends.

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/format/outlook"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
 )
 
 // reportSteps is how much of the history a report has.

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 	"github.com/barrage-im/barrage/protocol/format/outlook"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
 )
 
 func TestReportContinuesHistoryWithForecast(t *testing.T) {

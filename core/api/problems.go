@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/replica"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
 )
 
 // knownProblems returns this node's part of the cluster's list of problems.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/barrage-im/barrage/core/call"
 	"github.com/barrage-im/barrage/core/control"
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
-	"github.com/barrage-im/barrage/protocol/peer/share"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/share"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

@@ -35,12 +35,12 @@ import (
 	"github.com/barrage-im/barrage/core/task"
 	"github.com/barrage-im/barrage/core/tracing"
 	"github.com/barrage-im/barrage/core/tracks"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
+	"github.com/barrage-im/barrage/protocol/cluster/share"
 	"github.com/barrage-im/barrage/protocol/peer/dialer"
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/peer/pki"
-	"github.com/barrage-im/barrage/protocol/peer/share"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
 )
 
 // Config is what a Server needs.

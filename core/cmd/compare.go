@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"text/tabwriter"
 
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
-	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
 
 // compare prints the checksums of all replicas. It fails unless they are all there and equal.

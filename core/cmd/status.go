@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/core/plan"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
-	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
 
 // A StatusSection adds a table to "barrage core status", from a part that core cannot import. Tabs separate its columns.

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/barrage-im/barrage/core/impact"
+	"github.com/barrage-im/barrage/protocol/cluster/effect"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/effect"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // class is what an edge knows about one class of connections.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // Estimate is what a class tells its members about their network.

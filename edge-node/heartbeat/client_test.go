@@ -7,7 +7,7 @@ import (
 	"unsafe"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 var start = time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC)

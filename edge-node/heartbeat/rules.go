@@ -3,7 +3,7 @@ package heartbeat
 import (
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // Rules are the limits from the transport and the operator.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 func TestRulesKeepWithinWhatWorks(t *testing.T) {

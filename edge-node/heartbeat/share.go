@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // An Entry has the counts of one class.

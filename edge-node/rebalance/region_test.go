@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/edge-node/rebalance"
-	"github.com/barrage-im/barrage/protocol/peer/share"
+	"github.com/barrage-im/barrage/protocol/cluster/share"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

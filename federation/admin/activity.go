@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/federation/region"
-	problems "github.com/barrage-im/barrage/protocol/rpc/problem"
+	problems "github.com/barrage-im/barrage/protocol/cluster/problem"
 )
 
 // problemsPage serves the list of problems.

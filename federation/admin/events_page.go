@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/service"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 	"github.com/barrage-im/barrage/protocol/format/schedule"
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
 )
 
 // eventsCacheTime is how long all requests for /events get the same response, also if it is an error.

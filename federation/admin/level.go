@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/barrage-im/barrage/federation/service"
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/survey"
 )
 
 type clusterLevel struct {

@@ -14,9 +14,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/format/outlook"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
 )
 
 // The health of a region.

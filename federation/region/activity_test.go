@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
 )
 
 // A scene is a region ap with one core node and one edge, beside a healthy region eu.

@@ -3,8 +3,8 @@ package region
 import (
 	"fmt"
 
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/barrage-im/barrage/federation/region"
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/headroom"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

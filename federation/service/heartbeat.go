@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

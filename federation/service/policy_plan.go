@@ -3,8 +3,8 @@ package service
 import (
 	"fmt"
 
+	"github.com/barrage-im/barrage/protocol/cluster/effect"
 	"github.com/barrage-im/barrage/protocol/rpc"
-	"github.com/barrage-im/barrage/protocol/rpc/effect"
 )
 
 // PolicyPlan says what a change of the policies, or of a placement's patterns, does to rooms.

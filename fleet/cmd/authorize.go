@@ -8,8 +8,8 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/barrage-im/barrage/fleet/access"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/access"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 )

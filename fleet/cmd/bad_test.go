@@ -12,9 +12,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/gitrepo"
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 

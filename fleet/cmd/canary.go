@@ -8,9 +8,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/barrage-im/barrage/fleet/bench/canary"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/canary"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/token"
 )
 

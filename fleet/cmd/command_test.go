@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 )
 
 func run(t *testing.T, args ...string) (string, error) {
@@ -108,7 +108,7 @@ func TestInvalidArguments(t *testing.T) {
 }
 
 func TestLocalCommandsPrintJSON(t *testing.T) {
-	fleetFile, err := os.ReadFile("../spec/testdata/fleet.yaml")
+	fleetFile, err := os.ReadFile("../gitops/spec/testdata/fleet.yaml")
 	t.Chdir(t.TempDir())
 	if err := errors.Join(err, os.WriteFile("fleet.yaml", fleetFile, 0o600)); err != nil {
 		t.Fatal(err)

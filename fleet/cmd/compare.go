@@ -14,8 +14,8 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 
-	"github.com/barrage-im/barrage/fleet/change"
-	"github.com/barrage-im/barrage/fleet/render"
+	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
 	"github.com/barrage-im/barrage/protocol/ops/durable"
 )
 

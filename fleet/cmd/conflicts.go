@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/barrage-im/barrage/fleet/observe"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // conflicts returns an error if the fleet file would harm what runs in a cluster. It

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/barrage-im/barrage/fleet/reach"
+	"github.com/barrage-im/barrage/fleet/gitops/reach"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/observe/observetest"
+	"github.com/barrage-im/barrage/fleet/gitops/observe/observetest"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
 	"github.com/barrage-im/barrage/protocol/rpc/operator/operatortest"
@@ -57,7 +57,7 @@ func TestConnectCarriesAnOperatorsCalls(t *testing.T) {
 		"FILE --release chat":     "name either",
 		"FILE" + place:            "are for --release",
 	} {
-		args := strings.Fields("connect -o json --listen 127.0.0.1:0 " + strings.Replace(line, "FILE", "../spec/testdata/fleet.yaml", 1))
+		args := strings.Fields("connect -o json --listen 127.0.0.1:0 " + strings.Replace(line, "FILE", "../gitops/spec/testdata/fleet.yaml", 1))
 		ctx, stop := context.WithCancel(t.Context())
 		printed, stdout := io.Pipe()
 		ended := make(chan error, 1)

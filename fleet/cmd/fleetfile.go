@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"encoding/json"
 
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // onlyVersion reports whether two fleet files differ only in the image's tag and

@@ -12,7 +12,7 @@ import (
 	registry "github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // imageTimeout limits the request that checks whether an image exists.

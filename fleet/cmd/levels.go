@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"github.com/barrage-im/barrage/fleet/observe"
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // levels queries the core nodes of all clusters for their levels. Nodes that do not

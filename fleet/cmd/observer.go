@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // observer reads the state of a fleet file's clusters. It evaluates the clusters that a

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // A version that breaks a bound is rolled back, also if it keeps the canary from connecting.

@@ -3,7 +3,7 @@ package cmd
 import (
 	"strings"
 
-	"github.com/barrage-im/barrage/fleet/change"
+	"github.com/barrage-im/barrage/fleet/gitops/change"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/change"
+	"github.com/barrage-im/barrage/fleet/gitops/change"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 

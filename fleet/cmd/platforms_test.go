@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/render"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 func TestInitRendersWhatPlatformsNeed(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic"
 
-	"github.com/barrage-im/barrage/fleet/observe"
-	"github.com/barrage-im/barrage/fleet/quorum"
-	"github.com/barrage-im/barrage/fleet/render"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // fleetPods is rollout.Pods on Kubernetes.

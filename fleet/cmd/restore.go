@@ -11,7 +11,7 @@ import (
 
 	"github.com/barrage-im/barrage/core/backup/location"
 	corerestore "github.com/barrage-im/barrage/core/restore"
-	"github.com/barrage-im/barrage/fleet/restore"
+	"github.com/barrage-im/barrage/fleet/gitops/restore"
 	"github.com/barrage-im/barrage/protocol/format/textfile"
 	"github.com/barrage-im/barrage/protocol/ops"
 	"github.com/barrage-im/barrage/protocol/ops/cli"

@@ -7,7 +7,7 @@ import (
 )
 
 func TestRestoreRefusesBadFlags(t *testing.T) {
-	const file = "../spec/testdata/fleet.yaml "
+	const file = "../gitops/spec/testdata/fleet.yaml "
 	for line, want := range map[string]string{
 		"":                                    "name either",
 		file + "--release b":                  "name either",

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/change"
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/change"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 )
 
 // errOldPlan stops a first wave whose files were made from an older commit. They have the nodes and

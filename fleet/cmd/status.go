@@ -11,10 +11,10 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/observe"
-	"github.com/barrage-im/barrage/fleet/render"
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/spec"
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 )

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/observe/observetest"
-	"github.com/barrage-im/barrage/fleet/rollout"
-	"github.com/barrage-im/barrage/fleet/rollout/gittest"
+	"github.com/barrage-im/barrage/fleet/gitops/observe/observetest"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout"
+	"github.com/barrage-im/barrage/fleet/gitops/rollout/gittest"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 	bad  = "sha256:bad0000000000000000000000000000000000000000000000000000000000000"
 )
 
-const example = "../spec/testdata/fleet.yaml"
+const example = "../gitops/spec/testdata/fleet.yaml"
 
 const forbidden = "forbidden"
 

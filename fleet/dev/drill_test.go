@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/bench/drill"
+	"github.com/barrage-im/barrage/fleet/drill"
 	"github.com/barrage-im/barrage/protocol/testkit/await"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/protocol"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

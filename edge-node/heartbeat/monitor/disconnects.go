@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/ops/steady"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/wire"
 )
 

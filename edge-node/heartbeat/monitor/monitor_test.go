@@ -7,7 +7,7 @@ import (
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
 	"github.com/barrage-im/barrage/edge-node/upstream"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/transport"
 	"github.com/barrage-im/barrage/protocol/wire"
 )

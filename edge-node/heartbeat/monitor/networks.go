@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // networks maps the prefixes of clients' networks to the names that operators gave them.

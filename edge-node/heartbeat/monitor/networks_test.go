@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 func TestNetworksGoByTheirNameOrPrefix(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 	"github.com/barrage-im/barrage/protocol/wire"

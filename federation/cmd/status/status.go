@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
 	"github.com/barrage-im/barrage/protocol/ops/human"
 	"github.com/barrage-im/barrage/protocol/rpc"
 	"github.com/barrage-im/barrage/protocol/rpc/operator"
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
 )
 
 // Command returns the command "barrage status".

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/federation/service"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/ops/cli"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
 	"github.com/barrage-im/barrage/protocol/rpc"
 )
 

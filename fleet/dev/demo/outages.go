@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/barrage-im/barrage/fleet/bench/drill"
 	"github.com/barrage-im/barrage/fleet/bench/soak"
+	"github.com/barrage-im/barrage/fleet/drill"
 )
 
 // outageLength is long enough to look at the viewers after they have moved.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/barrage-im/barrage/fleet/bench/drill"
+	"github.com/barrage-im/barrage/fleet/drill"
 )
 
 func TestDescribeResult(t *testing.T) {

@@ -25,7 +25,7 @@ var embedded = []struct {
 	{barrage + "filter/fold", "OpenCC data", "Apache-2.0", "filter/fold/gen/data/LICENSE.opencc"},
 	{barrage + "filter/corpus", "jieba dictionary", "MIT", "filter/corpus/data/LICENSE.jieba"},
 	{barrage + "filter/corpus", "SCOWL word lists", ownTerms + "SCOWL", "filter/corpus/data/LICENSE.scowl"},
-	{barrage + "fleet/flux", "Flux manifests", "Apache-2.0", "LICENSE"}, // Flux has the same licence text as Barrage
+	{barrage + "fleet/gitops/flux", "Flux manifests", "Apache-2.0", "LICENSE"}, // Flux has the same licence text as Barrage
 	{"golang.org/x/image/font/gofont/goregular", "Go fonts", "BSD-3-Clause", "font/gofont/ttfs/README"},
 }
 

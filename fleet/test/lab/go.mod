@@ -1,5 +1,5 @@
 // The lab and all that it runs in one build list: Kubernetes and Flux's controllers, of
-// the release that package fleet/flux renders, share their libraries, which are then
+// the release that package fleet/gitops/flux renders, share their libraries, which are then
 // compiled once. Never "go mod tidy": it follows the test dependencies of the
 // controllers, some of which cannot be had.
 module github.com/barrage-im/barrage/fleet/test/lab

@@ -30,7 +30,7 @@ func (f *fleet) installsNeighbour() {
 	f.t.Helper()
 	url := strings.TrimSpace(f.lab("repository", "shop"))
 	f.sh(`(git clone --quiet ` + url + ` shop && cd shop
-zcat ` + f.root + `/fleet/flux/usual.yaml.gz | sed -e 's|registry.placeholder.invalid|` + plan.Registry + `/fluxcd|' -e '/^      imagePullSecrets:/,+1d' \
+zcat ` + f.root + `/fleet/gitops/flux/usual.yaml.gz | sed -e 's|registry.placeholder.invalid|` + plan.Registry + `/fluxcd|' -e '/^      imagePullSecrets:/,+1d' \
   -e '/--events-addr/a\        - --requeue-dependency=5s' > flux.yaml
 cat > sync.yaml <<END
 apiVersion: source.toolkit.fluxcd.io/v1

@@ -100,7 +100,7 @@ var standalone = []string{"core/replica/election"}
 
 // allowedImporters are the only folders that import a large dependency, so that it can be replaced there.
 var allowedImporters = map[string][]string{
-	"filippo.io/age":                          {"core/backup/location", "core", "fleet/restore"}, // the last two only in tests
+	"filippo.io/age":                          {"core/backup/location", "core", "fleet/gitops/restore"}, // the last two only in tests
 	"go.mongodb.org/mongo-driver":             {"protocol/format/comments"},
 	"github.com/minio/minio-go":               {"core/backup/location"},
 	"github.com/KimMachineGun/automemlimit":   {"edge-node"},
@@ -117,9 +117,9 @@ var allowedImporters = map[string][]string{
 	"gonum.org/v1/gonum":                      {"predictor"},
 	"golang.org/x/image":                      {"predictor/study/plot"},
 	"github.com/prometheus/client_golang/api": {"predictor/demand"},
-	"github.com/go-git":                       {"fleet/gitrepo", "fleet/rollout/gittest"},
-	"github.com/fluxcd":                       {"fleet/flux/gen"},
-	"sigs.k8s.io/kustomize":                   {"fleet/render"},
+	"github.com/go-git":                       {"fleet/gitops/gitrepo", "fleet/gitops/rollout/gittest"},
+	"github.com/fluxcd":                       {"fleet/gitops/flux/gen"},
+	"sigs.k8s.io/kustomize":                   {"fleet/gitops/render"},
 	"github.com/google/go-containerregistry":  {"fleet"},
 	"github.com/google/licensecheck":          {"fleet/release/pack"},
 	"github.com/aymanbagabas/go-udiff":        {"fleet"},

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/barrage-im/barrage/protocol/rpc/problem"
-	"github.com/barrage-im/barrage/protocol/rpc/problem/watch"
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/cluster/problem/watch"
 )
 
 // onlyKubernetes are the alerts of the rollout controller, whose state is in Kubernetes and Git.
@@ -23,7 +23,7 @@ func TestEveryAlertHasAKindOfProblem(t *testing.T) {
 		return string(text)
 	}
 	kinds := slices.Clone(onlyKubernetes)
-	for _, m := range regexp.MustCompile(`Kind = "(.+)"`).FindAllStringSubmatch(read("protocol/rpc/problem/kind.go"), -1) {
+	for _, m := range regexp.MustCompile(`Kind = "(.+)"`).FindAllStringSubmatch(read("protocol/cluster/problem/kind.go"), -1) {
 		kinds = append(kinds, problem.Kind(m[1]))
 	}
 	alerts := map[problem.Kind]string{}

@@ -14,7 +14,7 @@ import (
 )
 
 // frontEnds are the folders that act for operators.
-var frontEnds = []string{"federation", "core/cmd", "filter/cmd", "fleet/cmd", "fleet/bench/drill"}
+var frontEnds = []string{"federation", "core/cmd", "filter/cmd", "fleet/cmd", "fleet/drill"}
 
 // readOnlyCalls may be made from anywhere. A new call counts as a change until it is listed here.
 var readOnlyCalls = []string{

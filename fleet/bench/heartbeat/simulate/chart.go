@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/predictor/study/plot"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // Parameters of the search in the chart.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 )
 
 // Parameters of simulated classes. The networks of a class differ a little, and some

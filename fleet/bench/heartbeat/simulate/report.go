@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/edge-node/heartbeat"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/ops/human"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
 )
 
 // A Line has the results of one rule without other clients, for each kind of NAT.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/barrage-im/barrage/fleet/bench/heartbeat/simulate"
-	"github.com/barrage-im/barrage/protocol/peer/idle"
+	"github.com/barrage-im/barrage/protocol/cluster/idle"
 	"github.com/barrage-im/barrage/protocol/testkit/need"
 )
 

@@ -16,8 +16,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// rendered is a cluster with all options, from the test data of fleet/render.
-const rendered = "../../../render/testdata/options/clusters/eu/eu-1/*/objects.yaml"
+// rendered is a cluster with all options, from the test data of fleet/gitops/render.
+const rendered = "../../../gitops/render/testdata/options/clusters/eu/eu-1/*/objects.yaml"
 
 const separator = "\n---\n"
 

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// rendered is a cluster with all options, from the test data of fleet/render.
-const rendered = "../../../render/testdata/options/clusters/eu/eu-1/"
+// rendered is a cluster with all options, from the test data of fleet/gitops/render.
+const rendered = "../../../gitops/render/testdata/options/clusters/eu/eu-1/"
 
 // An edge of the production binary follows a real istiod, with the objects and the
 // bootstrap from docs/guide/mesh.md.

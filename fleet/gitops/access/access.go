@@ -1,0 +1,152 @@
+// Package access gives the rollout controller its kubeconfig, with a ServiceAccount token for each
+// cluster. It grants no rights: the roles are rendered, and Flux applies them.
+package access
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/barrage-im/barrage/fleet/gitops/observe"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+)
+
+const (
+	tokenSecret = "controller-token"
+	// Kubernetes fills in a token shortly after its Secret is created.
+	tokenPoll, tokenTimeout = 200 * time.Millisecond, 30 * time.Second
+	// podAccount is where a pod finds its own token.
+	podAccount = "/var/run/secrets/kubernetes.io/serviceaccount/"
+)
+
+// A Kubeconfig is the controller's kubeconfig. It keeps earlier contexts, because a cluster
+// may be unreachable for now, or may still have to be removed.
+type Kubeconfig struct {
+	namespace string
+	secrets   dynamic.ResourceInterface // in the controller's cluster
+	config    *api.Config
+}
+
+// Load reads the kubeconfig from the controller's cluster, or begins a new one. In that cluster's
+// context, the controller uses its pod's token.
+func Load(ctx context.Context, admin *rest.Config, namespace, kubeContext string) (*Kubeconfig, error) {
+	k := &Kubeconfig{namespace: namespace}
+	var err error
+	if k.secrets, err = k.resource(admin, "secrets"); err != nil {
+		return nil, err
+	}
+	text, err := readEntry(ctx, k.secrets, render.KubeconfigSecret, render.KubeconfigEntry)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return nil, err
+	}
+	if k.config, err = clientcmd.Load(text); err != nil {
+		return nil, fmt.Errorf("the Secret %s is not a kubeconfig; delete it, and run this again", render.KubeconfigSecret)
+	}
+	k.set(kubeContext, &api.Cluster{Server: "https://kubernetes.default.svc", CertificateAuthority: podAccount + "ca.crt"}, &api.AuthInfo{TokenFile: podAccount + "token"})
+	return k, nil
+}
+
+// Add adds the context of another cluster. Of admin, it copies only the server's address and CA.
+func (k *Kubeconfig) Add(ctx context.Context, admin *rest.Config, kubeContext string) error {
+	token, err := k.token(ctx, admin)
+	if err != nil {
+		return err
+	}
+	own := rest.AnonymousClientConfig(admin)
+	own.BearerToken = token
+	if err := rest.LoadTLSFiles(own); err != nil {
+		return err
+	}
+	pods, err := k.resource(own, "pods")
+	if err == nil {
+		_, err = pods.List(ctx, metav1.ListOptions{Limit: 1})
+	}
+	if err != nil {
+		return fmt.Errorf("try the controller's token: %w; if %s is a login proxy, use a kubeconfig with the API server's own address", err, own.Host)
+	}
+	k.set(kubeContext, &api.Cluster{
+		Server: own.Host, TLSServerName: own.ServerName, CertificateAuthorityData: own.CAData, InsecureSkipTLSVerify: own.Insecure,
+	}, &api.AuthInfo{Token: token})
+	return nil
+}
+
+// Save writes the Secret that the controller mounts.
+func (k *Kubeconfig) Save(ctx context.Context) error {
+	text, err := clientcmd.Write(*k.config)
+	if err != nil {
+		return err
+	}
+	return apply(ctx, k.secrets, render.KubeconfigSecret, map[string]any{"data": map[string]any{render.KubeconfigEntry: base64.StdEncoding.EncodeToString(text)}})
+}
+
+func (k *Kubeconfig) set(name string, cluster *api.Cluster, user *api.AuthInfo) {
+	k.config.Clusters[name], k.config.AuthInfos[name], k.config.Contexts[name] = cluster, user, &api.Context{Cluster: name, AuthInfo: name}
+}
+
+// token returns the token of the controller's account in a cluster, and creates it if necessary.
+func (k *Kubeconfig) token(ctx context.Context, admin *rest.Config) (string, error) {
+	accounts, err := k.resource(admin, "serviceaccounts")
+	if err == nil {
+		_, err = accounts.Get(ctx, render.ControllerAccount, metav1.GetOptions{})
+	}
+	if apierrors.IsNotFound(err) {
+		return "", fmt.Errorf("there is no ServiceAccount %s yet; first run barrage fleet rollout with this fleet file", render.ControllerAccount)
+	} else if err != nil {
+		return "", err
+	}
+	secrets, err := k.resource(admin, "secrets")
+	if err != nil {
+		return "", err
+	}
+	if err := apply(ctx, secrets, tokenSecret, map[string]any{
+		"type":     string(corev1.SecretTypeServiceAccountToken),
+		"metadata": map[string]any{"annotations": map[string]any{corev1.ServiceAccountNameKey: render.ControllerAccount}},
+	}); err != nil {
+		return "", err
+	}
+	var token []byte
+	if err := wait.PollUntilContextTimeout(ctx, tokenPoll, tokenTimeout, true, func(ctx context.Context) (bool, error) {
+		token, err = readEntry(ctx, secrets, tokenSecret, corev1.ServiceAccountTokenKey)
+		return len(token) > 0, err
+	}); err != nil {
+		return "", fmt.Errorf("wait for Kubernetes to put a token into the Secret %s: %w", tokenSecret, err)
+	}
+	return string(token), nil
+}
+
+func (k *Kubeconfig) resource(cfg *rest.Config, name string) (dynamic.ResourceInterface, error) {
+	client, err := dynamic.NewForConfig(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return client.Resource(corev1.SchemeGroupVersion.WithResource(name)).Namespace(k.namespace), nil
+}
+
+func readEntry(ctx context.Context, secrets dynamic.ResourceInterface, name, entry string) ([]byte, error) {
+	secret, err := secrets.Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("read the Secret %s: %w", name, err)
+	}
+	return base64.StdEncoding.DecodeString(observe.Text(secret, "data", entry))
+}
+
+func apply(ctx context.Context, secrets dynamic.ResourceInterface, name string, fields map[string]any) error {
+	secret := &unstructured.Unstructured{Object: fields}
+	secret.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind("Secret"))
+	secret.SetName(name)
+	if _, err := secrets.Apply(ctx, name, secret, metav1.ApplyOptions{FieldManager: "barrage", Force: true}); err != nil {
+		return fmt.Errorf("write the Secret %s: %w", name, err)
+	}
+	return nil
+}

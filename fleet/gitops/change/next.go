@@ -1,0 +1,257 @@
+package change
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	regions "github.com/barrage-im/barrage/federation/region"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/protocol/cluster/headroom"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Kind of an action.
+type Kind int
+
+// Kinds of actions. Each can be repeated.
+const (
+	Wait        Kind = iota
+	WaitForUser      // without a time limit
+	Commit           // the files of Action.Files
+	Enlarge          // the claim of the node Name, to Size
+	Orphan           // delete the StatefulSet Name, and leave its pods
+	Release          // the volume of the node Name, so that it gets an empty one
+	Mark             // the claim of the node Name with Member
+	Drop             // Member
+	SetRegion
+	SetPlacement
+	Done
+)
+
+// An Action is the next step of reshaping a fleet.
+type Action struct {
+	Kind                  Kind
+	Text                  string // for people
+	Cluster, Name, Member string
+	Size                  int64
+	Region                *rpc.PutRegion
+	Placement             *rpc.ChangePlacement
+	Files                 func() (render.Files, error) // whole folders
+}
+
+// drainReason tells a rollout's drain from an operator's.
+const drainReason = "it leaves the fleet"
+
+func waitf(format string, args ...any) *Action {
+	return &Action{Kind: Wait, Text: "waiting: " + fmt.Sprintf(format, args...)}
+}
+
+// Next returns what to do after the waves. Each phase is reached only if the earlier ones have
+// nothing left to do.
+func (c *Change) Next(l Live) *Action {
+	phases := []func(Live) *Action{c.visible, c.disks, c.adopted, c.place, c.placed, c.shrink, c.settled}
+	if c.needsCore() {
+		phases = []func(Live) *Action{c.visible, c.disks, c.grow, c.adopted, c.joined, c.place, c.drain, c.drop, c.placed, c.shrink, c.settled, c.removeRegions}
+	}
+	for _, phase := range phases {
+		if a := phase(l); a != nil {
+			return a
+		}
+	}
+	return &Action{Kind: Done, Text: "nodes, regions and disks are as described" + map[bool]string{true: ", and so are the placements"}[len(c.in.Want.Placements) > 0]}
+}
+
+func (c *Change) visible(l Live) *Action {
+	for _, cl := range c.Clusters().Clusters() {
+		if seen := l.Clusters[cl.Name]; seen.Foreign || seen.Storage == nil {
+			return waitf("%s cannot be read: %s", cl.Name, cmp.Or(seen.NoStorage, seen.Unknown))
+		}
+	}
+	return nil
+}
+
+// disks does not need a healthy core, because a full disk may be the reason for the change.
+func (c *Change) disks(l Live) (wait *Action) {
+	larger := growing(c.have, c.want)
+	for _, name := range larger {
+		to := c.want[name].storage
+		for _, n := range c.want[name].nodes {
+			switch claim := l.Clusters[name].Storage.Claims[n.Name]; {
+			case !c.have.has(n.Name) || claim.Capacity == 0 || claim.Capacity >= to:
+			case claim.Requested < to:
+				return &Action{Kind: Enlarge, Cluster: name, Name: n.Name, Size: to, Text: fmt.Sprintf("enlarge the volume of %s to %s", n.Name, size(to))}
+			default:
+				wait = waitf("the volume of %s still has %s; see kubectl describe pvc data-%[1]s", n.Name, size(claim.Capacity))
+			}
+		}
+	}
+	if len(larger) > 0 {
+		return cmp.Or(wait, c.commit(false, "use the larger disks in "+strings.Join(larger, ", ")))
+	}
+	for _, name := range sorted(c.have) {
+		for _, set := range c.have[name].sets {
+			seen := l.Clusters[name]
+			switch to, _ := Disk(set); {
+			case seen.Storage == nil || seen.Storage.Sets[set.Name] == 0 || seen.Storage.Sets[set.Name] >= to:
+			case !seen.Fetched: // Flux would create the old one again
+				wait = waitf("the Flux of %s has not fetched the larger disks, or is suspended", name)
+			default:
+				return &Action{Kind: Orphan, Cluster: name, Name: set.Name, Text: "replace the StatefulSet " + set.Name + "; its pods keep running"}
+			}
+		}
+	}
+	return wait
+}
+
+func (c *Change) commit(grown bool, text string) *Action {
+	return &Action{Kind: Commit, Text: text, Files: func() (render.Files, error) { return render.Render(c.between(true, grown), c.in.Components) }}
+}
+
+// grow starts all new nodes at once. Core admits one at a time, and gives it a vote when it has caught up.
+func (c *Change) grow(l Live) *Action {
+	if why := l.noCore(); why != "" {
+		return waitf("core's members are not known: %s", why)
+	}
+	for _, n := range c.want.nodes() {
+		claim, exists := l.Clusters[n.Cluster].Storage.Claims[n.Name]
+		if slices.Contains(l.members(), claim.Leaving) && !l.inAllShards(n.Name) {
+			return &Action{Kind: Drop, Member: claim.Leaving, Text: "finish the removal of " + claim.Leaving + ", so that it can join again"}
+		}
+		if exists && !l.isMember(n.Name) && (!c.have.has(n.Name) || claim.Leaving != "") {
+			return &Action{Kind: Release, Cluster: n.Cluster, Name: n.Name, Text: "give " + n.Name + " an empty volume; its old one is retained"}
+		}
+	}
+	if added := c.want.without(c.have); len(added) > 0 {
+		return c.commit(true, "start "+names(added))
+	}
+	return nil
+}
+
+// adopted waits for replaced StatefulSets. Nothing would stop the pods of one that is not there.
+func (c *Change) adopted(l Live) *Action {
+	for _, name := range sorted(c.have) {
+		for _, set := range c.have[name].sets {
+			if s := l.Clusters[name].Storage; s != nil && s.Sets[set.Name] == 0 && slices.Contains(s.Pods, set.Name+"-0") {
+				return waitf("Flux has not created the StatefulSet %s again", set.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// joined waits until everything that stays can carry the load.
+func (c *Change) joined(l Live) *Action {
+	for _, n := range c.want.nodes() {
+		if why := l.Clusters[n.Cluster].Unknown; why != "" && !l.isMember(n.Name) {
+			return &Action{Kind: WaitForUser, Text: fmt.Sprintf("waiting for the Flux of %s: %s", n.Cluster, c.startFlux(n.Cluster))}
+		}
+	}
+	for _, n := range c.want.nodes() {
+		if why := l.unready(n); why != "" {
+			return waitf("%s", why)
+		}
+	}
+	if all := c.returning(l); len(all) > 0 {
+		return setRegion(all[0], &rpc.Region{Name: all[0].GetName(), State: rpc.RegionActive, Endpoints: all[0].GetEndpoints()}, "return region %s to service")
+	}
+	for _, name := range sorted(c.want) {
+		// The pod of a removed member is not ready, so a cluster that loses nodes cannot settle yet.
+		if why := l.Clusters[name].Unsettled; why != "" && len(c.have[name].nodes) == len(c.want[name].nodes) && len(c.leaving) > 0 {
+			return waitf("%s", why)
+		}
+	}
+	return nil
+}
+
+func setRegion(was, is *rpc.Region, format string) *Action {
+	return &Action{Kind: SetRegion, Region: &rpc.PutRegion{Region: is, Expect: cmp.Or(was.GetState(), rpc.RegionActive)}, Text: fmt.Sprintf(format, is.GetName())}
+}
+
+func (c *Change) drain(l Live) *Action {
+	state, leaving := l.Core.GetState(), c.leavingRegions()
+	for _, name := range leaving {
+		if was := rpc.RegionOf(state, name); l.inUse(name) && rpc.InActiveRegion(state, name) {
+			return setRegion(was, &rpc.Region{Name: name, State: rpc.RegionDraining, Reason: drainReason, Endpoints: was.GetEndpoints()}, "drain region %s")
+		}
+	}
+	for _, e := range state.GetEdges() {
+		if slices.Contains(leaving, e.GetRegion()) && (!e.GetDraining() || e.GetSessions() > 0) {
+			balance := regions.DescribeBalance(headroom.New(state).Without(e.GetRegion()))
+			return waitf("region %s still has clients (%s); see barrage region show %[1]s", e.GetRegion(), balance)
+		}
+	}
+	return nil
+}
+
+// drop first marks a member's volume. If the change is turned back, the mark tells that volume from a new one.
+func (c *Change) drop(l Live) *Action {
+	ids, _ := c.surplus(l)
+	if len(ids) == 0 {
+		return nil
+	}
+	id, n := ids[0], c.have.node(nameOf(ids[0]))
+	// Its shards need their quorum again before the next node goes. One that is down may be what they wait for.
+	if wait := c.placed(l); wait != nil && l.status(nameOf(id)) != nil && !l.removed(id) {
+		return wait
+	}
+	if s := l.Clusters[n.Cluster].Storage; s != nil {
+		if claim, exists := s.Claims[n.Name]; exists && claim.Leaving != id {
+			return &Action{Kind: Mark, Cluster: n.Cluster, Name: n.Name, Member: id, Text: "mark the volume of " + id}
+		}
+	}
+	return &Action{Kind: Drop, Member: id, Text: "remove the member " + id}
+}
+
+func (c *Change) shrink(Live) *Action {
+	if maps.EqualFunc(within(c.in.Files, FoldersOf(c.final)...), c.final, bytes.Equal) {
+		return nil
+	}
+	text := "apply the rest of the fleet file"
+	if gone := c.have.without(c.want); len(gone) > 0 {
+		text = "stop " + names(gone)
+	}
+	return &Action{Kind: Commit, Text: text, Files: func() (render.Files, error) { return c.final, nil }}
+}
+
+// FoldersOf returns the clusters' folders among rendered files.
+func FoldersOf(files render.Files) (dirs []string) {
+	for _, name := range sorted(files) {
+		if path.Base(name) == "barrage.yaml" {
+			dirs = append(dirs, path.Dir(name))
+		}
+	}
+	return dirs
+}
+
+func (c *Change) settled(l Live) *Action {
+	for _, cl := range c.Clusters().Clusters() {
+		seen, stays := l.Clusters[cl.Name], c.want[cl.Name] != nil
+		if stays && seen.Unsettled != "" {
+			return waitf("%s", seen.Unsettled)
+		}
+		for _, pod := range seen.Storage.Pods {
+			if !stays || podName.MatchString(pod) && !c.want.has(pod) {
+				return waitf("%s still runs in %s", pod, cl.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// removeRegions deletes the records of regions that have left: core keeps none that only says "active".
+func (c *Change) removeRegions(l Live) *Action {
+	for _, name := range c.leavingRegions() {
+		if l.inUse(name) {
+			return waitf("core still knows edges or nodes in region %s", name)
+		}
+		if was := rpc.RegionOf(l.Core.GetState(), name); was != nil {
+			return setRegion(was, &rpc.Region{Name: name, State: rpc.RegionActive}, "forget region %s")
+		}
+	}
+	return nil
+}

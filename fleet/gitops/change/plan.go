@@ -1,0 +1,275 @@
+package change
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// A Plan tells an operator what a rollout will do.
+type Plan struct {
+	Keys    []Key    `json:"keys"`
+	Steps   []Step   `json:"steps"`
+	Notes   []string `json:"notes"`
+	Unseen  []string `json:"unseen"` // what could not be compared
+	Refused Refusals `json:"refused"`
+
+	// What the steps include.
+	Waves      bool `json:"-"`
+	Reshapes   bool `json:"-"`
+	Members    bool `json:"-"`
+	Placements bool `json:"-"`
+}
+
+// A Step is one line of a plan.
+type Step struct {
+	Do       string   `json:"do"`
+	Restarts []string `json:"restarts,omitempty"` // CLUSTER/WORKLOAD
+	Clients  string   `json:"clients,omitempty"`  // what they notice
+}
+
+// Plan compares the change with what runs.
+func (c *Change) Plan(l Live) (*Plan, error) {
+	p := &Plan{Keys: []Key{}, Steps: []Step{}, Notes: []string{}, Unseen: []string{}, Refused: append(Refusals{}, c.refused...)}
+	surplus, foreign := c.surplus(l)
+	if len(c.have) > 0 {
+		p.Members = c.needsCore() || len(surplus) > 0 && l.noCore() == ""
+		p.Reshapes = p.Members || c.NeedsStorage() || len(c.wishes(l)) > 0
+		p.Placements = c.movesHome() || len(c.wishes(l)) > 0
+		// A change of members waits for core anyway.
+		if actual := l.placement(); actual != nil || !p.Members || c.in.Began == nil {
+			p.Refused.placement(c.have, c.want, c.in.Want, actual)
+		}
+		if was := c.earlier(func(*spec.Fleet) bool { return true }); was == nil {
+			p.Unseen = append(p.Unseen, "the earlier fleet file: the repository has no valid fleet/fleet.yaml, so only the rendered files are compared")
+		} else {
+			p.Keys = c.changedKeys(was)
+			p.Refused.fixed("name", cmp.Or(c.have[sorted(c.have)[0]].fixed["name"], was.Name), c.in.Want.Name)
+		}
+	}
+	c.checkPlacements(p, l)
+	for _, id := range foreign {
+		p.Notes = append(p.Notes, fmt.Sprintf("the member %s is in no cluster of the fleet, and stays; if it is gone: barrage core remove %[1]s", id))
+	}
+	if len(p.Refused) == 0 {
+		now, err := Read(c.nowFiles)
+		if err != nil {
+			return nil, err
+		}
+		p.Notes = append(p.Notes, firstServices(c.have, now)...)
+		c.planWaves(p, now, l)
+		if p.Reshapes {
+			c.planReshape(p, now, l, surplus)
+		}
+	}
+	if slices.ContainsFunc(p.Refused, func(r Refusal) bool { return r.Key == "namespace" }) {
+		return p, nil // l was read in the new namespace, where nothing runs
+	}
+	c.checkCore(p, l)
+	for _, cl := range c.Clusters().Clusters() {
+		c.checkCluster(p, cl.Name, l)
+		c.checkBackupClaim(p, cl.Name, l.Clusters[cl.Name])
+	}
+	return p, nil
+}
+
+// restarts returns the workloads of a cluster whose pods are replaced.
+func restarts(from, to Layout, cluster string) (list []string) {
+	if from[cluster] == nil || to[cluster] == nil {
+		return nil
+	}
+	for _, id := range sorted(to[cluster].objects) {
+		was, is := at(from[cluster].objects[id], "spec", "template"), at(to[cluster].objects[id], "spec", "template")
+		if _, name, _ := strings.Cut(id, "/"); was != nil && !reflect.DeepEqual(was, is) {
+			list = append(list, cluster+"/"+name)
+		}
+	}
+	return list
+}
+
+func (c *Change) planWaves(p *Plan, now Layout, l Live) {
+	f, files := c.Waves()
+	voters := Voters(c.have, now, l)
+	for i, w := range f.Waves {
+		var step Step
+		var changed, voting, notice []string
+		for _, region := range w.Regions {
+			for _, cl := range f.Region(region).Clusters {
+				dir, replaced := render.Dir(region, cl.Name), restarts(c.have, now, cl.Name)
+				// Waves cannot pass a half-added node. So while reshaping, what restarts nothing goes with its commits.
+				if maps.EqualFunc(within(c.in.Files, dir), within(files, dir), bytes.Equal) || c.in.Began != nil && len(replaced) == 0 {
+					continue
+				}
+				changed, step.Restarts = append(changed, cl.Name), append(step.Restarts, replaced...)
+				notice = append(notice, losses(cl.Name, c.have[cl.Name], now[cl.Name])...)
+				if slices.Contains(replaced, cl.Name+"/edge") {
+					notice = append(notice, "those of "+cl.Name+" reconnect and resume")
+				}
+				if slices.Contains(replaced, cl.Name+"/core-"+cl.Name) {
+					voting = append(voting, cl.Name)
+				}
+			}
+		}
+		if len(changed) > 0 {
+			notice = append(notice, c.planRestarts(p, voters, voting)...)
+			step.Do = fmt.Sprintf("wave %d: update %s, and soak for %s", i+1, strings.Join(changed, ", "), w.Soak)
+			step.Clients = strings.Join(slices.Compact(slices.Sorted(slices.Values(notice))), "; ")
+			p.Steps, p.Waves = append(p.Steps, step), true
+		}
+	}
+}
+
+func (c *Change) planReshape(p *Plan, now Layout, l Live, surplus []string) {
+	stepf := func(clients, format string, args ...any) {
+		p.Steps = append(p.Steps, Step{Do: fmt.Sprintf(format, args...), Clients: clients})
+	}
+	for _, name := range growing(c.have, c.want) {
+		stepf("", "enlarge the volumes of %s from %s to %s, and replace its StatefulSets without their pods", name, size(c.have[name].storage), size(c.want[name].storage))
+	}
+	for _, name := range sorted(c.want) {
+		if c.have[name] == nil {
+			stepf("", "add the folder of %s; it needs its Secrets, and unless its Flux runs: %s", name, c.startFlux(name))
+		}
+	}
+	for _, n := range c.want.without(c.have) {
+		stepf("", "start %s with the Secret %[1]s-tls, and wait until it has joined at %s", n.Name, n.Address)
+	}
+	for _, n := range c.want.nodes() {
+		if s := l.Clusters[n.Cluster].Storage; s != nil && c.have.has(n.Name) && l.Core != nil && s.Claims[n.Name].Leaving != "" && !l.inAllShards(n.Name) {
+			p.Steps = append(p.Steps, Step{Do: "let the removed member " + n.Name + " join again, with an empty volume", Restarts: []string{n.Cluster + "/" + n.Name}})
+		}
+	}
+	for _, r := range c.returning(l) {
+		stepf("they come back within ten minutes", "return region %s to service", r.GetName())
+	}
+	for _, w := range c.wishes(l) {
+		stepf("publishes wait for a moment when a leader changes or a shard is split", "%s", w.text)
+	}
+	for _, region := range c.leavingRegions() {
+		stepf("those of "+region+" move to other regions and resume", "drain region %s", region)
+	}
+	gone := c.have.without(c.want)
+	for _, n := range gone {
+		stepf(map[bool]string{true: leaderChange}[n.Votes], "remove the member %s", n.Name)
+	}
+	for _, id := range surplus {
+		if !c.have.has(nameOf(id)) {
+			stepf("", "remove the member %s, which has no pod", id)
+		}
+	}
+	if len(gone) > 0 {
+		stepf("", "stop %s; the volumes stay", names(gone))
+	}
+	for _, name := range c.leaving {
+		stepf("any that are still there reconnect and resume", "empty the folder of %s, so that Flux stops its processes", name)
+	}
+	if c.backupGrowsFrom() > 0 {
+		stepf("", "enlarge the volume of the backups")
+	}
+	last := Step{Do: "wait until every cluster is ready"}
+	for _, name := range sorted(c.want) {
+		last.Restarts = append(last.Restarts, restarts(now, c.want, name)...)
+	}
+	p.Steps = append(p.Steps, last)
+}
+
+func (c *Change) checkCore(p *Plan, l Live) {
+	switch why := l.noCore(); {
+	case why != "" && p.Members && (c.in.Began == nil || l.Core == nil):
+		p.Refused.addf("regions", "this needs a core with a majority, and an operator's certificate in --tls", "the members have to change, but cannot be read: %s", why)
+	case why != "":
+		p.Unseen = append(p.Unseen, "core's members: "+why)
+	default:
+		for _, n := range c.have.nodes() {
+			if why := l.unready(n); why != "" {
+				p.Notes = append(p.Notes, why)
+			}
+			if !c.responds(n.Cluster) && l.status(n.Name) != nil {
+				p.Notes = append(p.Notes, n.Name+" answers, although --lost names its cluster")
+			}
+		}
+	}
+}
+
+func (c *Change) checkCluster(p *Plan, name string, l Live) {
+	seen, have, want := l.Clusters[name], c.have[name], c.want[name]
+	switch {
+	case seen.Foreign && p.Reshapes:
+		p.Refused.addf("regions.clusters.context", "a cluster cannot be renamed while it runs", "%s: %s", name, seen.Unknown)
+	case seen.Storage == nil && c.NeedsStorage():
+		remedy := "check its context, and your rights there"
+		if want == nil {
+			remedy += "; if it is gone for good, add --lost " + name
+		}
+		p.Refused.addf("regions.clusters.context", remedy, "the volumes of %s cannot be read: %s", name, seen.NoStorage)
+	case have == nil:
+	case seen.Unknown != "":
+		p.Unseen = append(p.Unseen, name+": "+seen.Unknown)
+		if !seen.Foreign {
+			p.Refused.sameFlux(have, want)
+		}
+	default:
+		if seen.Unsettled != "" {
+			p.Notes = append(p.Notes, seen.Unsettled)
+		}
+		for _, set := range have.sets {
+			if n := *cmp.Or(set.Spec.Replicas, new(int32(1))); seen.Replicas[set.Name] != int64(n) {
+				p.Notes = append(p.Notes, fmt.Sprintf("%s has %d replicas, but %d in the repository", set.Name, seen.Replicas[set.Name], n))
+			}
+		}
+	}
+	if seen.Storage == nil || want == nil {
+		return
+	}
+	for _, n := range want.nodes {
+		switch claim, exists := seen.Storage.Claims[n.Name]; {
+		case !exists:
+		case !c.have.has(n.Name):
+			if !l.isMember(n.Name) {
+				p.Notes = append(p.Notes, n.Name+" has a volume from before; it gets an empty one, and the old one is retained")
+			}
+		case name == c.in.Want.Backup.Cluster && c.backupGrowsFrom() > 0 && claim.Fixed != "": // both have the cluster's class
+			p.Refused.addf("backup.storage", ownClaim, "the volume cannot grow: %s", claim.Fixed)
+		case want.storage > max(have.storage, claim.Capacity) && claim.Fixed != "":
+			p.Refused.addf("core.storage", "set allowVolumeExpansion if the driver supports it, or remove the cluster and add it again with a class that does"+lendVoters, "the volume of %s cannot grow: %s", n.Name, claim.Fixed)
+		}
+	}
+}
+
+func (c *Change) checkBackupClaim(p *Plan, name string, seen Cluster) {
+	switch {
+	case !c.AddsBackupClaim(name):
+	case seen.Storage == nil:
+		p.Unseen = append(p.Unseen, "whether "+name+" has a claim backups from before: "+seen.NoStorage)
+	case seen.Storage.Backups != nil:
+		p.Refused.retained(name, *seen.Storage.Backups, c.want[name].objects[backupClaim])
+	}
+}
+
+// Lines returns the plan for people, without the refusals.
+func (p *Plan) Lines() (lines []string) {
+	for _, k := range p.Keys {
+		lines = append(lines, "changed: "+k.Key+": "+k.Effect)
+	}
+	for i, s := range p.Steps {
+		lines = append(lines, fmt.Sprintf("%d. %s", i+1, s.Do),
+			fmt.Sprintf("   restarts: %s; clients: %s", cmp.Or(strings.Join(s.Restarts, ", "), "nothing"), cmp.Or(s.Clients, "notice nothing")))
+	}
+	if len(p.Steps)+len(p.Refused) == 0 {
+		lines = append(lines, "no steps: this fleet file changes nothing in the clusters")
+	}
+	for _, note := range p.Notes {
+		lines = append(lines, "note: "+note)
+	}
+	for _, what := range p.Unseen {
+		lines = append(lines, "not seen: "+what)
+	}
+	return lines
+}

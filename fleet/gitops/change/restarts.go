@@ -1,0 +1,53 @@
+package change
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+)
+
+const (
+	leaderChange = "publishes wait for a moment when a leader changes"
+	smallShard   = "rooms of shards with one or two voters accept no messages while a voter restarts"
+)
+
+// planRestarts notes what the voters of a wave's clusters wait for, and returns what clients notice.
+func (c *Change) planRestarts(p *Plan, now quorum.State, clusters []string) (notice []string) {
+	// A node that stays may recover, but waiting for one that leaves would never end.
+	recovered := quorum.State{Voters: slices.Clone(now.Voters), Shards: now.Shards}
+	var leaving []string
+	for i, v := range now.Voters {
+		if v.Health == quorum.Down && !c.want.has(v.Name) {
+			leaving = append(leaving, v.Name)
+		} else {
+			recovered.Voters[i].Health = quorum.Up
+		}
+	}
+	if !slices.ContainsFunc(now.Voters, func(v quorum.Voter) bool { return v.Health != quorum.Unknown }) {
+		now = recovered // nothing could be read, as in a pull request, and the plan says so
+	}
+	split := false
+	for _, name := range clusters {
+		waits, never := now.Check(name), recovered.Check(name)
+		switch {
+		case waits != nil && never != nil && len(leaving) > 0:
+			p.Refused.addf("regions", "first roll out only the change of nodes, or run barrage core remove for "+strings.Join(leaving, ", "), "%v", never)
+		case waits != nil:
+			p.Notes = append(p.Notes, fmt.Sprintf("%s has to wait, because %v; repair that first, or use --ignore-quorum", name, waits))
+		case now.Check(name, clusters...) != nil:
+			split = true
+		}
+		if now.Interrupts(name) {
+			notice = append(notice, smallShard)
+			p.Notes = append(p.Notes, fmt.Sprintf("the update of %s interrupts a shard with one or two voters; three voters would avoid that", name))
+		} else {
+			notice = append(notice, leaderChange)
+		}
+	}
+	if split {
+		p.Notes = append(p.Notes, fmt.Sprintf("the wave of %s is split, because their voters must not all restart together", strings.Join(clusters, ", ")))
+	}
+	return notice
+}

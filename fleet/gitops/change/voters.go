@@ -1,0 +1,153 @@
+package change
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+	"github.com/barrage-im/barrage/fleet/gitops/render"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// CorePods is what Kubernetes reports about the core nodes of one cluster.
+type CorePods struct {
+	Pods  map[string]Pod   // by name; empty if they cannot be listed
+	Ready map[string]int64 // by StatefulSet; nil if the cluster cannot be read
+}
+
+// A Pod runs a core node.
+type Pod struct {
+	Ready, Stopping bool
+	Template        corev1.PodTemplateSpec
+}
+
+// ReadCore is Read for the core nodes alone, which is all that Voters needs.
+func ReadCore(files render.Files) (Layout, error) {
+	files = maps.Clone(files)
+	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !strings.HasSuffix(name, coreFile) })
+	return Read(files)
+}
+
+// Voters returns the health of the voters, and which of them a change from now to target restarts.
+func Voters(now, target Layout, l Live) (s quorum.State) {
+	for _, n := range now.nodes() {
+		if !n.Votes {
+			continue
+		}
+		set, seen := "core-"+n.Cluster, l.Clusters[n.Cluster].CorePods
+		was, is := now[n.Cluster].template(set), target[n.Cluster].template(set)
+		changes := !reflect.DeepEqual(was, is) || now[n.Cluster].held() && !target[n.Cluster].held()
+		pod, listed := seen.Pods[n.Name]
+		s.Voters = append(s.Voters, quorum.Voter{
+			Name: n.Name, Group: n.Cluster, Listed: listed, Stopping: pod.Stopping, VotesIn: l.votesIn(n.Name),
+			Health:   l.health(n.Name, seen.health(n.Name, set, now[n.Cluster].voters), pod.Stopping),
+			Restarts: !target.has(n.Name) || changes && !pod.runs(is),
+		})
+	}
+	if !l.hasControl() { // the node that answered may have old members
+		return s
+	}
+	for _, id := range l.members() {
+		if name := nameOf(id); !now.node(name).Votes {
+			s.Voters = append(s.Voters, quorum.Voter{Name: name, Health: l.health(name, quorum.Unknown, false)})
+		}
+	}
+	for _, shard := range l.shards() {
+		voters := slices.Clone(shard.GetVoters())
+		for i, id := range voters {
+			voters[i] = nameOf(id)
+			if node := l.status(voters[i]); node != nil && node.GetNode().GetId() != id {
+				voters[i] = "the former member " + id
+			}
+		}
+		s.Shards = append(s.Shards, quorum.Shard{ID: shard.GetShard(), Voters: voters})
+	}
+	return s
+}
+
+// hasControl reports whether the leader of the control shard has answered.
+func (l Live) hasControl() bool {
+	return slices.ContainsFunc(l.shards(), func(s *rpc.ShardStatus) bool { return s.GetShard() == 0 && s.GetState() == "leader" })
+}
+
+// health combines core's view of a node with that of Kubernetes, which is slower.
+func (l Live) health(node string, pod quorum.Health, stopping bool) quorum.Health {
+	status := l.status(node)
+	serves := func(s *rpc.ShardStatus) bool { return s.GetProblem() == "" }
+	switch {
+	case stopping:
+		return quorum.Down
+	case len(l.shards()) == 0:
+		return pod
+	case status == nil && (pod == quorum.Down || pod == quorum.Unknown && l.hasControl()):
+		return quorum.Down
+	case status == nil: // perhaps only the node that answered cannot reach it
+		return quorum.Unknown
+	case status.GetProblem() == "":
+		return quorum.Up
+	case slices.ContainsFunc(status.GetShards(), serves):
+		return quorum.Degraded
+	}
+	return quorum.Down
+}
+
+// votesIn returns the shards whose majority may depend on a node. A replica that is slow or behind still votes.
+func (l Live) votesIn(node string) (shards []uint32) {
+	for _, s := range l.status(node).GetShards() {
+		if s.GetLeader() != "" && s.GetState() != "stopped" && s.GetState() != "learner" && !s.GetAbstains() {
+			shards = append(shards, s.GetShard())
+		}
+	}
+	return shards
+}
+
+func (c CorePods) health(node, set string, replicas int) quorum.Health {
+	pod, exists := c.Pods[node]
+	switch {
+	case pod.Ready:
+		return quorum.Up
+	case exists, c.Ready != nil && c.Ready[set] == 0:
+		return quorum.Down
+	case c.Ready[set] >= int64(replicas):
+		return quorum.Up
+	case len(c.Pods) > 0:
+		return quorum.Down
+	}
+	return quorum.Unknown
+}
+
+// held reports whether pods may differ from their template for good, as after render.HoldCore.
+func (f *folder) held() bool {
+	return f != nil && len(f.sets) > 0 && f.sets[0].Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType
+}
+
+func (f *folder) template(set string) corev1.PodTemplateSpec {
+	if f != nil {
+		for _, s := range f.sets {
+			if s.Name == set {
+				return s.Spec.Template
+			}
+		}
+	}
+	return corev1.PodTemplateSpec{}
+}
+
+// runs reports whether the pod was made from a template. The templates of earlier releases have no
+// hash, so settings and image are compared too. A webhook may have changed the image's registry.
+func (p Pod) runs(template corev1.PodTemplateSpec) bool {
+	identity := func(t corev1.PodTemplateSpec) [3]string {
+		var digest string
+		for _, c := range t.Spec.Containers {
+			if c.Name == "core" {
+				digest = c.Image[strings.LastIndex(c.Image, ":")+1:]
+			}
+		}
+		return [3]string{t.Annotations[render.TemplateAnnotation], t.Annotations[render.ConfigAnnotation], digest}
+	}
+	return identity(p.Template) == identity(template)
+}

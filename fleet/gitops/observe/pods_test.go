@@ -1,0 +1,60 @@
+package observe
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/barrage-im/barrage/fleet/gitops/observe/observetest"
+)
+
+const edgePage = "# TYPE barrage_edge_published_total counter\nbarrage_edge_published_total 1\n"
+
+func TestSamplesSkipOnlyDeadPods(t *testing.T) {
+	const conditions = `"phase":"Running","conditions":[{"type":"Ready","status":%q},{"type":"ContainersReady","status":%q}]`
+	for name, c := range map[string]struct {
+		status            string
+		vanishes, skipped bool
+	}{
+		"evicted":      {`"phase":"Failed","reason":"Evicted"`, false, true},
+		"shut down":    {`"phase":"Succeeded"`, false, true},
+		"starting":     {`"phase":"Pending"`, false, true},
+		"dead machine": {fmt.Sprintf(conditions, "False", "True"), false, true},
+		"deleted":      {fmt.Sprintf(conditions, "True", "True"), true, true},
+		"crashing":     {fmt.Sprintf(conditions, "False", "False"), false, false},
+		"silent":       {fmt.Sprintf(conditions, "True", "True"), false, false},
+	} {
+		var gone atomic.Bool
+		samples, err := served(t, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case strings.HasSuffix(r.URL.Path, "/good/portforward"):
+				observetest.Forward(w, r, func(w io.Writer) { _, _ = io.WriteString(w, edgePage) })
+			case strings.HasSuffix(r.URL.Path, "/portforward"):
+				gone.Store(c.vanishes)
+				http.NotFound(w, r)
+			default:
+				items := `{"metadata":{"name":"good","uid":"1"},"status":{"podIP":"10.0.0.1"}}`
+				if !gone.Load() {
+					items += `,{"metadata":{"name":"other","uid":"2"},"status":{"podIP":"10.0.0.2",` + c.status + `}}`
+				}
+				w.Header().Set("Content-Type", "application/json")
+				fmt.Fprintf(w, `{"kind":"PodList","apiVersion":"v1","items":[%s]}`, items)
+			}
+		}).Samples(t.Context(), 8090)
+		if (err == nil) != c.skipped || len(samples) != 1 {
+			t.Errorf("%s: %d samples, %v", name, len(samples), err)
+		}
+	}
+}
+
+func TestEdgeWithoutCoreIsCutOff(t *testing.T) {
+	for gauge, want := range map[string]bool{"connected 1": false, "connected 0": true, "useless 0": false, "useless 1": true} {
+		s, err := readSample(fmt.Appendf(nil, "%s# TYPE barrage_edge_core_%s gauge\nbarrage_edge_core_%s\n", edgePage, strings.Fields(gauge)[0], gauge))
+		if err != nil || s.CutOff != want {
+			t.Errorf("%s: %+v, %v", gauge, s, err)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package reach
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+var errNoPod = errors.New("no core pod answers")
+
+// A link is a connection to a pod that has begun to respond.
+type link struct {
+	*Port
+	pod      string
+	response []byte // what has been read already
+}
+
+// A finding is the result of listing a cluster's pods, or of trying one pod.
+type finding struct {
+	source string
+	pods   []pod
+	link   *link
+	err    error
+}
+
+// search sends hello to one pod after the other, and returns the first that responds. Without
+// a hello, it returns the first to which a port may be forwarded. Ready pods come first.
+// Whatever is silent is not given up, but the next pod is tried beside it.
+//
+// The caller must cancel ctx, which ends the link. Attempts that lost are cancelled at once,
+// but not waited for: client-go cannot interrupt all of its steps.
+func (c *Core) search(ctx context.Context, hello []byte) (*link, error) {
+	findings := make(chan finding)
+	running := map[string]context.CancelFunc{}
+	defer func() {
+		for _, cancel := range running {
+			cancel()
+		}
+	}()
+	problems := map[string]string{}
+	start := func(source string, find func(context.Context) finding) {
+		ctx, cancel := context.WithCancel(ctx)
+		running[source], problems[source] = cancel, "no answer"
+		go func() {
+			f := find(ctx)
+			f.source = source
+			select {
+			case findings <- f:
+			case <-ctx.Done():
+			}
+		}()
+	}
+	for _, one := range c.clusters {
+		start(one.name, func(ctx context.Context) finding {
+			pods, err := one.pods(ctx, c.Only)
+			return finding{pods: pods, err: err}
+		})
+	}
+	var waiting []pod
+	seen := map[string]bool{}
+	newest := "" // the source of the newest attempt
+	tick, end := time.NewTicker(c.hedgeDelay), time.After(searchTimeout)
+	defer tick.Stop()
+	for len(running) > 0 {
+		overdue := false
+		select {
+		case f := <-findings:
+			delete(running, f.source)
+			delete(problems, f.source)
+			if f.link != nil {
+				return f.link, nil
+			}
+			if f.err != nil {
+				problems[f.source] = f.err.Error()
+			}
+			for _, p := range f.pods {
+				if !seen[p.name] { // two contexts may lead to one cluster
+					waiting, seen[p.name] = append(waiting, p), true
+				}
+			}
+		case <-tick.C:
+			overdue = true
+		case <-end:
+			return nil, noPod(problems)
+		case <-ctx.Done():
+			return nil, noPod(problems)
+		}
+		if len(waiting) == 0 {
+			continue
+		}
+		at := max(0, slices.IndexFunc(waiting, func(p pod) bool { return p.ready }))
+		if p := waiting[at]; overdue || len(running) == 0 || p.ready && running[newest] == nil {
+			waiting, newest = slices.Delete(waiting, at, at+1), "pod "+p.name
+			start(newest, func(ctx context.Context) finding { return p.greet(ctx, hello) })
+			tick.Reset(c.hedgeDelay)
+		}
+	}
+	return nil, noPod(problems)
+}
+
+func noPod(problems map[string]string) error {
+	var all []string
+	for _, source := range slices.Sorted(maps.Keys(problems)) {
+		all = append(all, source+": "+problems[source])
+	}
+	return fmt.Errorf("%w: %s", errNoPod, strings.Join(all, "; "))
+}
+
+// greet waits for the first byte of a response, because only that shows that a process listens.
+func (p pod) greet(ctx context.Context, hello []byte) finding {
+	port, err := OpenPort(ctx, p.cfg, p.namespace, p.name, spec.CorePort)
+	if err != nil {
+		return finding{err: err}
+	}
+	l := &link{Port: port, pod: p.name}
+	if hello != nil {
+		_, _ = port.Write(hello) // if this fails, so does reading, with the better reason
+		l.response = make([]byte, 1)
+		if _, err := io.ReadFull(port, l.response); err != nil {
+			defer port.Close()
+			return finding{err: port.Cause(err)}
+		}
+	}
+	return finding{link: l}
+}

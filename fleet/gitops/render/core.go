@@ -1,0 +1,156 @@
+package render
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/fleet/manifests"
+)
+
+// coreProcess returns the settings of the cluster's core nodes.
+func (c *cluster) coreProcess() *process {
+	conf := object{
+		"region": c.region.Name, "data": "/var/lib/barrage/core", "listen": listenOn(spec.CorePort),
+		"join": c.addresses(), "shards": c.f.Core.Shards, "survive": c.f.Core.Survive,
+		"storage": object{"cache": fmt.Sprintf("%dMiB", max(int64(c.f.Core.Memory)>>22, 64)), "ballast": "256MiB"},
+	}
+	if c.takesBackups() {
+		conf["backup"] = c.backupAges()
+	}
+	setText(conf, "home", c.f.Core.Home)
+	setText(conf, "bootstrap_node", c.f.Core.Bootstrap)
+	p := c.process("core", conf, c.environment(int64(c.f.Core.Memory)))
+	for _, n := range c.nodes() {
+		if n.Balanced { // pods of a StatefulSet differ only in their names
+			p.files[n.Name+".yaml"] = string(text(spec.Merge(p.conf, object{"advertise": n.Address})))
+		}
+	}
+	if len(p.files) > 0 {
+		p.file = ""
+	}
+	return p
+}
+
+// nodes returns the cluster's own core nodes.
+func (c *cluster) nodes() []spec.Node {
+	return slices.DeleteFunc(c.f.Nodes(), func(n spec.Node) bool { return n.Cluster != c.c.Name })
+}
+
+// core has a StatefulSet of the cluster's voters, and one of its learners.
+func (c *cluster) core() (part, error) {
+	process := c.coreProcess()
+	p := part{name: "core", after: []string{"base"}, objects: process.objects(), beside: map[string]object{levelPinFile: levelPin(c.f.Namespace, "")}}
+	for _, n := range c.nodes() {
+		if n.Balanced {
+			p.objects = append(p.objects, c.nodeService(n))
+		}
+		p.objects = append(p.objects, c.certificate(n.Name+"-tls", "core", n.Name)...)
+	}
+	claim := corev1.PersistentVolumeClaimSpec{
+		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{"storage": quantity(int64(cmp.Or(c.c.Storage, c.f.Core.Storage)))}},
+	}
+	if c.c.StorageClass != "" {
+		claim.StorageClassName = &c.c.StorageClass
+	}
+	set := func(base, name string, replicas int, learner bool) {
+		pod := corev1.PodSpec{
+			Containers: []corev1.Container{{
+				Name: "core", Args: c.coreArgs(learner),
+				Resources: resources(c.f.Core.CPU, int64(c.f.Core.Memory)),
+			}},
+			Volumes: []corev1.Volume{{Name: "tls", VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{DefaultMode: new(int32(0o440)), Sources: certificates(name)}}}},
+		}
+		meta := c.annotated("core", []int{spec.OpsPort}, process.confWithout("join", "bootstrap_node", "home", "shards", "survive"))
+		s := object{
+			"replicas": replicas, "volumeClaimTemplates": list{object{"metadata": object{"name": "data"}, "spec": claim}},
+			"template": object{"metadata": meta, "spec": process.pod(pod)},
+		}
+		if learner && c.c.LabelLearners {
+			own := object{LearnerLabel: "true"}
+			others, _ := meta["labels"].(object)
+			meta["labels"], s["selector"] = spec.Merge(others, own), object{"matchLabels": own}
+		}
+		p.patches = append(p.patches, patch{"StatefulSet", base, made("apps/v1", "StatefulSet", name, s)})
+	}
+	switch {
+	case c.c.Learner == 0:
+		set("core", "core-"+c.c.Name, c.c.Voters, false)
+	case c.c.Voters == 0:
+		set("core", "learner-"+c.c.Name, c.c.Learner, true)
+	default: // the base has one StatefulSet
+		second, err := learners()
+		if err != nil {
+			return part{}, err
+		}
+		p.objects = append(p.objects, second)
+		set("core", "core-"+c.c.Name, c.c.Voters, false)
+		set("learner", "learner-"+c.c.Name, c.c.Learner, true)
+	}
+	p.objects = append(p.objects, c.corePolicy()...)
+	p.outside = append(p.outside, c.quorumGuard()...)
+	return p, nil
+}
+
+// certificates has the Secrets of all pods that a StatefulSet can ever have, so that more or
+// fewer replicas do not restart the others.
+func certificates(set string) (sources []corev1.VolumeProjection) {
+	for i := range spec.MaxNodes {
+		node := fmt.Sprint(set, "-", i)
+		secret := &corev1.SecretProjection{LocalObjectReference: corev1.LocalObjectReference{Name: node + "-tls"}}
+		if i > 0 {
+			secret.Optional = new(true)
+		}
+		for _, file := range []string{"ca.crt", "tls.crt", "tls.key"} {
+			secret.Items = append(secret.Items, corev1.KeyToPath{Key: file, Path: node + "/" + file})
+		}
+		sources = append(sources, corev1.VolumeProjection{Secret: secret})
+	}
+	return sources
+}
+
+// LearnerLabel marks the learners of a cluster that had voters when it got them. It may be
+// missing, because a StatefulSet also knows its pods by their names.
+const LearnerLabel = "barrage.im/learner"
+
+// learners returns a copy of the base's StatefulSet, called learner. Its pods have the
+// same labels as the voters, so that Services, policies and budgets cover them.
+func learners() (object, error) {
+	b, err := manifests.Bases.ReadFile("core/core.yaml")
+	if err != nil {
+		return nil, err
+	}
+	for text := range strings.SplitSeq(string(b), "\n---\n") {
+		var o object
+		if err := yaml.Unmarshal([]byte(text), &o); err != nil {
+			return nil, err
+		}
+		if o["kind"] != "StatefulSet" {
+			continue
+		}
+		o["metadata"].(object)["name"] = "learner"
+		return o, nil
+	}
+	return nil, errors.New("the base of core has no StatefulSet")
+}
+
+// coreArgs are the arguments of the base, and those that depend on the cluster.
+func (c *cluster) coreArgs(learner bool) []string {
+	args := []string{"core", "--node=$(POD_NAME)", "--tls=/etc/barrage/tls/$(POD_NAME)", "--ops-listen=:8090"}
+	if len(c.c.Core) > 0 {
+		args = append(args, "--config=/etc/barrage/core/$(POD_NAME).yaml")
+	} else {
+		args = append(args, "--config=/etc/barrage/core/core.yaml", fmt.Sprintf("--advertise=$(POD_NAME).%s:%d", c.f.CoreDomain(c.c), spec.CorePort))
+	}
+	if learner {
+		args = append(args, "--learner")
+	}
+	return args
+}

@@ -1,0 +1,93 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// solverPort is where cert-manager's pods answer HTTP-01 challenges.
+const solverPort = 8089
+
+// certificate requests an identity from cert-manager, or from the cluster's job, which needs no object.
+func (c *cluster) certificate(secret, role, name string) []object {
+	c.holders = append(c.holders, holder{secret, role, name})
+	if c.f.Secrets.Certificates != spec.ByCertManager {
+		return nil
+	}
+	return []object{made("cert-manager.io/v1", "Certificate", secret, object{
+		"secretName": secret, "duration": "720h", "renewBefore": "240h", "commonName": name,
+		"uris":       list{fmt.Sprintf("spiffe://barrage/%s/%s/%s", c.f.Name, role, name)},
+		"usages":     list{"digital signature", "server auth", "client auth"},
+		"privateKey": object{"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
+		"issuerRef":  object{"name": c.f.Secrets.Issuer, "kind": cmp.Or(c.f.Secrets.IssuerKind, spec.ClusterIssuer), "group": "cert-manager.io"},
+	})}
+}
+
+// publicCertificate requests the certificate that clients see, for the hosts of the endpoints.
+func (c *cluster) publicCertificate() []object {
+	if c.f.Secrets.PublicIssuer == "" {
+		return nil
+	}
+	// An Ingress in this namespace can use the same issuer.
+	solver := made("networking.k8s.io/v1", "NetworkPolicy", "acme-solver", networkingv1.NetworkPolicySpec{
+		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"acme.cert-manager.io/http01-solver": "true"}},
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: ports(corev1.ProtocolTCP, solverPort)}},
+	})
+	if !c.f.Edge.TLS {
+		return []object{solver}
+	}
+	s := object{"secretName": "edge-public-tls", "issuerRef": object{"name": c.f.Secrets.PublicIssuer, "kind": "ClusterIssuer", "group": "cert-manager.io"}}
+	for _, e := range c.region.Endpoints {
+		u, _ := url.Parse(e) // spec.Parse has checked it
+		key := "dnsNames"
+		if _, err := netip.ParseAddr(u.Hostname()); err == nil {
+			key = "ipAddresses"
+		}
+		if hosts, _ := s[key].([]string); !slices.Contains(hosts, u.Hostname()) {
+			s[key] = append(hosts, u.Hostname())
+		}
+	}
+	return []object{made("cert-manager.io/v1", "Certificate", "edge-public-tls", s), solver}
+}
+
+// verify returns a process's configuration for verifying tokens, and the files with
+// the keys, which are mounted in dir.
+func verify(dir string, t spec.Tokens) (auth object, files map[string]string) {
+	files = map[string]string{}
+	signer := func(s spec.Signer) object {
+		var paths []string
+		for _, k := range s.Keys {
+			file := fmt.Sprintf("key-%d.pem", len(files))
+			files[file] = k.PEM
+			id := k.Algorithm
+			if k.ID != "" {
+				id += "@" + k.ID
+			}
+			paths = append(paths, id+":"+dir+file)
+		}
+		o := object{}
+		setList(o, "keys", paths)
+		setText(o, "jwks_url", s.JWKS)
+		setText(o, "issuer", s.Issuer)
+		setList(o, "audience", s.Audience)
+		setList(o, "jwks_allow", t.JWKSAllow)
+		return o
+	}
+	auth = signer(t.Signer)
+	var more list
+	for _, s := range t.Issuers {
+		more = append(more, signer(s))
+	}
+	setList(auth, "issuers", more)
+	return auth, files
+}

@@ -1,0 +1,73 @@
+package render
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/format/schedule"
+)
+
+// forecastService is the headless Service through which federation processes read the forecasts.
+const forecastService = "predictor-ops"
+
+// eventsService is the Service through which predictors read the admin API's events.
+const eventsService = "federation-ops"
+
+// events returns the predictor's settings and files for announced events. The file is there even if
+// it is empty, so that a new event does not replace the pods.
+func (c *cluster) events() (settings object, files map[string]string) {
+	settings = object{}
+	if c.f.Federation.Replicas > 0 {
+		settings["events_url"] = fmt.Sprintf("http://%s.%s.svc:%d/events", eventsService, c.f.Namespace, spec.OpsPort)
+	}
+	edges := 0
+	for _, other := range c.region.Clusters {
+		edges += other.Max
+	}
+	if edges > c.c.Max {
+		settings["events_share"] = float64(c.c.Max) / float64(edges)
+	}
+	here := slices.DeleteFunc(append([]schedule.Event{}, c.f.Predictor.Events...), func(e schedule.Event) bool {
+		return e.Region != "" && e.Region != c.region.Name
+	})
+	return settings, map[string]string{"events.yaml": string(text(schedule.List{Events: here}))}
+}
+
+// reachEvents lets the predictor connect to the ops listeners of the cluster's federation processes.
+func (c *cluster) reachEvents() []object {
+	return c.reachOps("predictor", "federation", "events", eventsService, "")
+}
+
+// reachForecasts is reachEvents in the other direction.
+func (c *cluster) reachForecasts() []object {
+	return c.reachOps("federation", "predictor", "forecasts", forecastService, corev1.ClusterIPNone)
+}
+
+func (c *cluster) reachOps(from, to, purpose, service, clusterIP string) []object {
+	if c.f.Federation.Replicas == 0 {
+		return nil
+	}
+	pods := func(part string) []networkingv1.NetworkPolicyPeer {
+		return []networkingv1.NetworkPolicyPeer{{PodSelector: &metav1.LabelSelector{MatchLabels: labelled(part)}}}
+	}
+	port := ports(corev1.ProtocolTCP, spec.OpsPort)
+	return []object{
+		made("v1", "Service", service, corev1.ServiceSpec{
+			ClusterIP: clusterIP,
+			Selector:  labelled(to),
+			Ports:     []corev1.ServicePort{{Name: "http-ops", Port: spec.OpsPort, TargetPort: intstr.FromString("ops"), Protocol: corev1.ProtocolTCP}},
+		}),
+		allow(from, purpose, networkingv1.NetworkPolicyEgressRule{To: pods(to), Ports: port}),
+		made("networking.k8s.io/v1", "NetworkPolicy", to+"-from-"+from, networkingv1.NetworkPolicySpec{
+			PodSelector: metav1.LabelSelector{MatchLabels: labelled(to)},
+			PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+			Ingress:     []networkingv1.NetworkPolicyIngressRule{{From: pods(from), Ports: port}},
+		}),
+	}
+}

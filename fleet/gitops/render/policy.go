@@ -1,0 +1,145 @@
+package render
+
+import (
+	"cmp"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// others returns the networks of the other clusters; nil if there are no other clusters.
+// If one of them has no peers, the list is empty, which allows every peer. A block of all
+// addresses would not do: a mesh of clusters such as Cilium's identifies pods by name,
+// and no block matches them.
+func (c *cluster) others() []networkingv1.NetworkPolicyPeer {
+	var blocks []networkingv1.NetworkPolicyPeer
+	for _, r := range c.f.Regions {
+		for _, o := range r.Clusters {
+			if o.Name == c.c.Name {
+				continue
+			}
+			if len(o.Peers) == 0 {
+				return []networkingv1.NetworkPolicyPeer{}
+			}
+			blocks = append(blocks, networks(o.Peers)...)
+		}
+	}
+	return blocks
+}
+
+// ports is one port of a NetworkPolicy, or all ports if number is 0.
+func ports(protocol corev1.Protocol, number int) []networkingv1.NetworkPolicyPort {
+	p := networkingv1.NetworkPolicyPort{Protocol: &protocol}
+	if number > 0 {
+		p.Port = new(intstr.FromInt32(int32(number)))
+	}
+	return []networkingv1.NetworkPolicyPort{p}
+}
+
+func networks(cidrs []string) (peers []networkingv1.NetworkPolicyPeer) {
+	for _, cidr := range cidrs {
+		peers = append(peers, networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr}})
+	}
+	return peers
+}
+
+func namespacesWith(label, value string) []networkingv1.NetworkPolicyPeer {
+	return []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{label: value}}}}
+}
+
+// callers returns who may connect to the pods of a Service that is private by default: namespaces
+// with a label, and its sources. A load balancer may hide addresses, so it checks the sources itself.
+func callers(s spec.Service, label string) []networkingv1.NetworkPolicyPeer {
+	if s.Type == spec.LoadBalancer || s.Type == spec.NodePort && len(s.Sources) == 0 {
+		return nil
+	}
+	return append(namespacesWith(label, "true"), networks(s.Sources)...)
+}
+
+// admit sets who may connect to a part's pods, in the policy of its base.
+func admit(part string, in ...networkingv1.NetworkPolicyIngressRule) patch {
+	return patch{"NetworkPolicy", part, made("networking.k8s.io/v1", "NetworkPolicy", part, networkingv1.NetworkPolicySpec{Ingress: in})}
+}
+
+// allow is a NetworkPolicy that lets a part's pods connect to others.
+func allow(part, what string, out ...networkingv1.NetworkPolicyEgressRule) object {
+	return made("networking.k8s.io/v1", "NetworkPolicy", part+"-"+what, egress(part, out))
+}
+
+func egress(part string, out []networkingv1.NetworkPolicyEgressRule) networkingv1.NetworkPolicySpec {
+	return networkingv1.NetworkPolicySpec{
+		PodSelector: metav1.LabelSelector{MatchLabels: labelled(part)}, PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress}, Egress: out,
+	}
+}
+
+// toNodes allows connections to the core nodes in other clusters, and to those behind load
+// balancers. A balancer's address is not among the peers, and may change.
+func (c *cluster) toNodes() (out []networkingv1.NetworkPolicyEgressRule) {
+	var balanced []int
+	for _, n := range c.f.Nodes() {
+		if _, port := spec.HostPort(n.Address); n.Balanced {
+			balanced = append(balanced, port)
+		} else if n.Cluster != c.c.Name {
+			out = []networkingv1.NetworkPolicyEgressRule{{To: c.others(), Ports: ports(corev1.ProtocolTCP, port)}}
+		}
+	}
+	slices.Sort(balanced)
+	for _, port := range slices.Compact(balanced) {
+		out = append(out, networkingv1.NetworkPolicyEgressRule{Ports: ports(corev1.ProtocolTCP, port)})
+	}
+	return out
+}
+
+// reachOthers allows a part's pods to connect to core nodes in other clusters.
+func (c *cluster) reachOthers(part string) []object {
+	if out := c.toNodes(); out != nil {
+		return []object{allow(part, "other-clusters", out...)}
+	}
+	return nil
+}
+
+// corePolicy connects the cluster's core nodes with other clusters, in both directions.
+func (c *cluster) corePolicy() []object {
+	s := egress("core", c.toNodes())
+	if s.Egress == nil {
+		return nil
+	}
+	in := networkingv1.NetworkPolicyIngressRule{Ports: ports(corev1.ProtocolTCP, spec.CorePort)}
+	if !slices.ContainsFunc(c.nodes(), func(n spec.Node) bool { return n.Balanced && c.f.Service(c.c, "core", n.Name).Type != spec.ClusterIP }) {
+		in.From = c.others() // otherwise the pods do not see the callers' addresses
+	}
+	s.PolicyTypes, s.Ingress = []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress}, []networkingv1.NetworkPolicyIngressRule{in}
+	return []object{made("networking.k8s.io/v1", "NetworkPolicy", "core-other-clusters", s)}
+}
+
+// toAddress allows connections to the port of a URL or of host:port, on every host, because a
+// NetworkPolicy cannot contain DNS names. A policy sees the port behind a Service, which is not
+// known here. So if the host can be a Service, all TCP ports of its namespace are allowed too.
+func toAddress(address, namespace string) []networkingv1.NetworkPolicyEgressRule {
+	if !strings.Contains(address, "://") {
+		address = "https://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" {
+		return nil
+	}
+	port, _ := strconv.Atoi(u.Port())
+	out := []networkingv1.NetworkPolicyEgressRule{{Ports: ports(corev1.ProtocolTCP, cmp.Or(port, map[string]int{"http": 80}[u.Scheme], 443))}}
+	labels := strings.Split(u.Hostname(), ".")
+	if _, err := netip.ParseAddr(u.Hostname()); err == nil || len(labels) > 2 && labels[2] != "svc" {
+		return out
+	}
+	if len(labels) > 1 {
+		namespace = labels[1]
+	}
+	return append(out, networkingv1.NetworkPolicyEgressRule{To: namespacesWith(corev1.LabelMetadataName, namespace), Ports: ports(corev1.ProtocolTCP, 0)})
+}

@@ -1,0 +1,180 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/protocol/ops/config"
+)
+
+// secretsDir is where the user's Secrets are mounted.
+const secretsDir = "/etc/barrage/secrets/"
+
+// A process has the settings of a part's processes in one cluster, with those of the user. Ports
+// and policies follow from it, so they also fit what the user has changed.
+type process struct {
+	part, namespace string
+	own             spec.Process
+	conf            object
+	file            string            // of conf; empty if each pod has its own among files
+	files           map[string]string // beside it
+	env             []corev1.EnvVar
+}
+
+// process adds the user's settings to a configuration and to variables.
+func (c *cluster) process(part string, conf object, env []corev1.EnvVar) *process {
+	own := c.f.Process(c.c, part)
+	conf["log"] = object{"format": "json"}
+	byName := map[string]corev1.EnvVar{}
+	for _, e := range env {
+		byName[e.Name] = e
+	}
+	for name, value := range own.Env {
+		byName[name] = corev1.EnvVar{Name: name, Value: value}
+	}
+	for name, from := range own.SecretEnv {
+		secret, entry, _ := strings.Cut(from, "/")
+		ref := &corev1.SecretKeySelector{LocalObjectReference: corev1.LocalObjectReference{Name: secret}, Key: entry}
+		byName[name] = corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{SecretKeyRef: ref}}
+	}
+	return &process{
+		part: part, namespace: c.f.Namespace, own: own, conf: spec.Merge(conf, own.Config), file: part + ".yaml", files: map[string]string{},
+		env: slices.SortedFunc(maps.Values(byName), func(a, b corev1.EnvVar) int { return cmp.Compare(a.Name, b.Name) }),
+	}
+}
+
+// variables passes settings that older versions do not know, unless the user has set them. Those
+// versions refuse unknown keys, but ignore unknown variables outside their sections.
+func (c *cluster) variables(part string, settings object) (env []corev1.EnvVar) {
+	for key, value := range settings {
+		if lookUp(c.f.Process(c.c, part).Config, key) == nil {
+			env = append(env, corev1.EnvVar{Name: config.Variable(key), Value: fmt.Sprint(value)})
+		}
+	}
+	return env
+}
+
+// confWithout returns the settings whose change restarts the pods. It leaves out keys that only
+// lead a process to its cluster, unless the user has set them: core tells it about other nodes.
+func (p *process) confWithout(keys ...string) object {
+	conf := maps.Clone(p.conf)
+	maps.DeleteFunc(conf, func(key string, _ any) bool { return slices.Contains(keys, key) && p.own.Config[key] == nil })
+	return conf
+}
+
+// lookUp returns the value of a key such as listen.http, or nil.
+func lookUp(conf any, key string) any {
+	for name := range strings.SplitSeq(key, ".") {
+		section, _ := conf.(object)
+		conf = section[name]
+	}
+	return conf
+}
+
+func (p *process) text(key string) string {
+	s, _ := lookUp(p.conf, key).(string)
+	return s
+}
+
+// port returns the port of a listener; 0 if it is off.
+func (p *process) port(key string) int {
+	_, port := spec.HostPort(p.text(key))
+	return port
+}
+
+func listenOn(port int) string { return fmt.Sprintf(":%d", port) }
+
+// setText and setList leave out keys that are not set, because an older version may not know them.
+func setText(o object, key, value string) {
+	if value != "" {
+		o[key] = value
+	}
+}
+
+func setList[E any](o object, key string, values []E) {
+	if len(values) > 0 {
+		o[key] = values
+	}
+}
+
+// objects returns the process's ConfigMap, and the policies for the addresses in its settings.
+func (p *process) objects() []object {
+	data := maps.Clone(p.files)
+	if p.file != "" {
+		data[p.file] = string(text(p.conf))
+	}
+	objects := []object{{"apiVersion": "v1", "kind": "ConfigMap", "metadata": object{"name": p.part}, "data": data}}
+	called := p.called()
+	for _, what := range slices.Sorted(maps.Keys(called)) {
+		var out []networkingv1.NetworkPolicyEgressRule
+		for _, value := range called[what] {
+			address, _ := value.(string)
+			out = append(out, toAddress(address, p.namespace)...)
+		}
+		if out != nil {
+			objects = append(objects, allow(p.part, what, out...))
+		}
+	}
+	return objects
+}
+
+// called returns the addresses that the process connects to, by the name of their policy.
+func (p *process) called() map[string]list {
+	called := map[string]list{
+		"keys": {p.text("auth.jwks_url")}, "admission": {p.text("admission.address")}, "hook": {p.text("filter.hook.address")},
+		"prometheus": {p.text("demand.prometheus")}, "events-url": {p.own.Config["events_url"]}, "sign-in": {p.text("oidc.issuer")},
+	}
+	issuers, _ := lookUp(p.conf, "auth.issuers").(list)
+	for _, issuer := range issuers {
+		called["keys"] = append(called["keys"], lookUp(issuer, "jwks_url"))
+	}
+	for _, e := range p.env {
+		switch strings.ToUpper(e.Name) {
+		case "OTEL_EXPORTER_OTLP_ENDPOINT", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT":
+			called["collector"] = append(called["collector"], e.Value)
+		case "HTTP_PROXY", "HTTPS_PROXY":
+			called["proxy"] = append(called["proxy"], e.Value)
+		}
+	}
+	return called
+}
+
+// pod adds the variables, Secrets and scheduling keys to a patch of the process's pod.
+func (p *process) pod(pod corev1.PodSpec) any {
+	pod.Containers[0].Env, pod.NodeSelector = p.env, p.own.NodeSelector
+	for i, name := range slices.Compact(slices.Sorted(slices.Values(p.own.Secrets))) {
+		mount(&pod, fmt.Sprint("secret-", i), name, secretsDir+name)
+	}
+	for i, t := range p.own.Tolerations {
+		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Key: t.Key, Operator: corev1.TolerationOperator(t.Operator), Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
+		if t.Seconds > 0 {
+			pod.Tolerations[i].TolerationSeconds = &t.Seconds
+		}
+	}
+	return plain(pod)
+}
+
+// mount adds a Secret to a pod's only container.
+func mount(pod *corev1.PodSpec, volume, secret, dir string) {
+	c := &pod.Containers[0]
+	c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: volume, MountPath: dir, ReadOnly: true})
+	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: volume, VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: secret, DefaultMode: new(int32(0o440))}}})
+}
+
+// afterDrain is the margin in a pod's grace period for connections that do not move when asked.
+const afterDrain = 30 * time.Second
+
+// balancedPod is a pod that waits for load balancers before it drains.
+func (c *cluster) balancedPod(container corev1.Container, drain time.Duration) corev1.PodSpec {
+	wait := c.f.Edge.BeforeDrain
+	container.Lifecycle = &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: int64(wait / time.Second)}}}
+	return corev1.PodSpec{TerminationGracePeriodSeconds: new(int64((wait + drain + afterDrain) / time.Second)), Containers: []corev1.Container{container}}
+}

@@ -1,0 +1,296 @@
+// Package render turns a fleet file into the files of the repository that
+// Flux reads. It is pure: the same fleet file gives the same bytes.
+//
+// Each cluster has its own folder with everything that it runs; folders share
+// nothing. So a commit changes a cluster only if it changes files in the cluster's
+// folder, and a version moves from region to region folder by folder.
+//
+//	clusters/REGION/CLUSTER/flux-system/   Flux itself, and what it reads
+//	clusters/REGION/CLUSTER/barrage.yaml   the parts, in their order
+//	clusters/REGION/CLUSTER/PART/          base, core, edge, federation, predictor, controller, backup, extra
+package render
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+
+	"sigs.k8s.io/kustomize/kyaml/filesys"
+	"sigs.k8s.io/kustomize/kyaml/resid"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+	"github.com/barrage-im/barrage/fleet/manifests"
+)
+
+// Files are paths of the repository and their contents.
+type Files map[string][]byte
+
+// Dir is the folder of a cluster.
+func Dir(region, cluster string) string { return path.Join("clusters", region, cluster) }
+
+// Components is Flux's own manifest, gotk-components.yaml. Usual is for every
+// cluster. Images also has the controllers that look for new images, which at most
+// one cluster runs.
+type Components struct{ Usual, Images []byte }
+
+// Render makes the files of all clusters.
+func Render(f *spec.Fleet, components Components) (Files, error) {
+	files, patched := Files{}, map[string]bool{}
+	for _, c := range clusters(f) {
+		c.files, c.patched = files, patched
+		if err := c.render(components); err != nil {
+			return nil, fmt.Errorf("render cluster %s: %w", c.c.Name, err)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(patched)) {
+		if !patched[key] && !f.Partial {
+			return nil, f.Errorf(key, "no object matches the patch; barrage fleet render shows the kinds and names, in clusters/REGION/CLUSTER/PART/objects.yaml")
+		}
+	}
+	return files, nil
+}
+
+// Emptied returns the folder of a cluster that has left the fleet. It keeps Flux and the
+// namespace, so Flux prunes the other parts. Without a folder, Flux would only report an error.
+func Emptied(f *spec.Fleet, name string, components Components) (Files, error) {
+	quiet := *f
+	quiet.Flux.Images, quiet.Flux.Alerts, quiet.Secrets.Decryption = false, "", ""
+	c := &cluster{f: &quiet, files: Files{}, patched: map[string]bool{}}
+	c.region, c.c = f.Cluster(name)
+	c.flux([]part{c.base()}, components.Usual)
+	return c.files, c.build(c.base())
+}
+
+func clusters(f *spec.Fleet) (list []*cluster) {
+	for _, c := range f.Clusters() {
+		region, _ := f.Cluster(c.Name)
+		list = append(list, &cluster{f: f, region: region, c: c, direct: map[string][]int{}})
+	}
+	return list
+}
+
+// object is a Kubernetes object, or a part of one.
+type object = map[string]any
+
+type list = []any
+
+// cluster renders one cluster.
+type cluster struct {
+	f      *spec.Fleet
+	region *spec.Region
+	c      *spec.Cluster
+	files  Files
+
+	patched map[string]bool // whether a patch of the user has matched an object, by its key
+	ids     []resid.ResId   // of the objects rendered so far
+
+	holders []holder         // of the certificates that the parts so far need from the cluster's job
+	direct  map[string][]int // the ports without the mesh's TLS, by part
+	mistake error            // in the fleet file, found while a part was put together
+}
+
+func (c *cluster) render(components Components) error {
+	core, err := c.core()
+	if err != nil {
+		return fmt.Errorf("core: %w", err)
+	}
+	parts := []part{c.base(), core, c.edge()}
+	if c.f.Federation.Replicas > 0 {
+		parts = append(parts, c.federation())
+	}
+	if c.f.Predictor.Mode != spec.Off {
+		parts = append(parts, c.predictor())
+	}
+	if c.f.Controller.Cluster == c.c.Name {
+		parts = append(parts, c.controller())
+	}
+	if c.f.Options.ServiceMonitor {
+		p, err := c.monitoring(parts[1:]) // all but base run processes
+		if err != nil {
+			return err
+		}
+		parts = append(parts, p)
+	}
+	if c.takesBackups() {
+		parts = append(parts, c.backup())
+	}
+	if c.f.Options.Istio {
+		parts = append(parts, c.istio())
+	}
+	if c.f.Secrets.Certificates == spec.ByJob {
+		parts = append(parts, c.renewal())
+	}
+	if c.mistake != nil {
+		return c.mistake
+	}
+	for _, p := range parts {
+		if err := c.build(p); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	if len(c.f.Objects)+len(c.c.Objects) > 0 {
+		p, err := c.extra()
+		if err != nil {
+			return err
+		}
+		parts = append(parts, p)
+	}
+	if c.watches() {
+		c.flux(parts, components.Images)
+	} else {
+		c.flux(parts, components.Usual)
+	}
+	return nil
+}
+
+// FleetAnnotation has the fleet's name, on its namespace.
+const FleetAnnotation = "barrage.im/fleet"
+
+// base is the namespace and the policies for everything in it.
+func (c *cluster) base() part {
+	p := part{name: "base", outside: c.controllerAccess()}
+	meta := object{"name": c.f.Namespace, "annotations": object{FleetAnnotation: c.f.Name}}
+	labels := object{}
+	if c.f.Options.Sidecars() {
+		labels["istio-injection"] = "enabled"
+	}
+	for _, gate := range c.f.ReadinessGates(c.c) {
+		labels[gate] = "enabled"
+	}
+	meta["labels"] = labels
+	p.patches = append(p.patches, patch{"Namespace", "barrage", object{"apiVersion": "v1", "kind": "Namespace", "metadata": meta}})
+	return p
+}
+
+// A part is a base of the manifests with patches and additional objects.
+type part struct {
+	name    string
+	objects []object          // in addition to the base
+	patches []patch           // of the base
+	outside []object          // in other namespaces
+	beside  map[string]object // in separate files, by name
+	after   []string          // parts that must be ready first
+}
+
+type patch struct {
+	kind, name string
+	of         object
+}
+
+// build completes a base, and writes the part's folder.
+func (c *cluster) build(p part) error {
+	mem := filesys.MakeFsInMemory()
+	err := fs.WalkDir(manifests.Bases, p.name, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := manifests.Bases.ReadFile(name)
+		if err != nil {
+			return err
+		}
+		return mem.WriteFile(path.Join("/bases", name), b)
+	})
+	if err != nil {
+		return err
+	}
+	k := object{
+		"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "namespace": c.f.Namespace,
+		"resources": list{"../bases/" + p.name},
+		"images":    list{object{"name": "barrage", "newName": c.f.Version.Image, "digest": c.f.Version.Digest}},
+		"labels": list{object{"includeTemplates": true, "pairs": object{
+			"barrage.im/region": c.region.Name, "barrage.im/cluster": c.c.Name,
+		}}},
+	}
+	if len(p.objects) > 0 {
+		if err := mem.WriteFile(workDir+"/objects.yaml", appendObjects(nil, p.objects)); err != nil {
+			return err
+		}
+		k["resources"] = append(k["resources"].(list), "objects.yaml")
+	}
+	var patches list
+	for i, q := range p.patches {
+		file := fmt.Sprintf("patch-%d.yaml", i)
+		if err := mem.WriteFile(workDir+"/"+file, text(q.of)); err != nil {
+			return err
+		}
+		patches = append(patches, object{"path": file, "target": object{"kind": q.kind, "name": q.name}, "options": object{"allowNameChange": true}})
+	}
+	if c.f.Flux.Pull != "" {
+		add := object{"op": "add", "path": "/spec/template/spec/imagePullSecrets", "value": list{object{"name": c.f.Flux.Pull}}}
+		patches = append(patches, object{"patch": string(text(list{add})), "target": object{"kind": "Deployment|StatefulSet"}})
+	}
+	if len(patches) > 0 {
+		k["patches"] = patches
+	}
+	built, err := builds.build(mem, k)
+	if err != nil {
+		return err
+	}
+	c.ids = append(c.ids, built.ids...)
+	return c.write(p, appendObjects([]byte(built.yaml), p.outside))
+}
+
+// write applies the user's patches to a part's objects, and writes its folder.
+func (c *cluster) write(p part, objects []byte) error {
+	patched, err := c.applyPatches(objects)
+	if err != nil {
+		return err
+	}
+	objects, config, err := nameConfig(p.name, objects, patched)
+	if err != nil {
+		return err
+	}
+	beside := c.previousConfigs(p.name, config)
+	maps.Copy(beside, p.beside)
+	dir := path.Join(Dir(c.region.Name, c.c.Name), p.name)
+	c.files[path.Join(dir, "objects.yaml")] = objects
+	names := list{"objects.yaml"}
+	for _, name := range slices.Sorted(maps.Keys(beside)) {
+		c.files[path.Join(dir, name)] = text(beside[name])
+		names = append(names, name)
+	}
+	c.put(path.Join(dir, "kustomization.yaml"), kustomizeFile(names...))
+	return nil
+}
+
+// kustomizeFile is the content of a kustomization.yaml.
+func kustomizeFile(resources ...any) object {
+	return object{"apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization", "resources": resources}
+}
+
+// appendObjects appends objects to a YAML stream, which may be empty.
+func appendObjects(stream []byte, objects []object) []byte {
+	for _, o := range objects {
+		if len(stream) > 0 {
+			stream = append(stream, "---\n"...)
+		}
+		stream = append(stream, text(o)...)
+	}
+	return stream
+}
+
+// addresses returns the addresses of the core nodes: first those in this cluster,
+// then those in its region, then the others.
+func (c *cluster) addresses() (out []string) {
+	nodes := c.f.Nodes()
+	near := func(n spec.Node) int {
+		switch {
+		case n.Cluster == c.c.Name:
+			return 0
+		case n.Region == c.region.Name:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(nodes, func(a, b spec.Node) int { return near(a) - near(b) })
+	for _, n := range nodes {
+		address := n.Address
+		if n.Cluster == c.c.Name { // inside the cluster, through the Service
+			address = fmt.Sprintf("%s.core.%s.svc:%d", n.Name, c.f.Namespace, spec.CorePort)
+		}
+		out = append(out, address)
+	}
+	return out
+}

@@ -1,0 +1,52 @@
+package render
+
+import (
+	"math"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/barrage-im/barrage/fleet/gitops/spec"
+)
+
+// IssuesAnnotation lists the Secrets that a CronJob creates.
+const IssuesAnnotation = "barrage.im/issues"
+
+// A holder is a process with a certificate.
+type holder struct{ secret, role, name string }
+
+// renewal creates the certificates that the other parts have requested, and renews them. No part
+// depends on it, because pods wait for their Secrets anyway.
+func (c *cluster) renewal() part {
+	const name, caDir = "certificates", "/etc/barrage/ca"
+	var secrets, identities []string
+	for _, h := range c.holders {
+		secrets, identities = append(secrets, h.secret), append(identities, h.role+"/"+h.name)
+	}
+	pod := c.jobPod(name, resources("10m", 128<<20))
+	pod.AutomountServiceAccountToken, pod.RestartPolicy = new(true), corev1.RestartPolicyOnFailure
+	pod.Containers[0].Args = []string{"fleet", name, "--dir=" + caDir, "--namespace=" + c.f.Namespace, "--issue=" + strings.Join(identities, ",")}
+	mount(&pod, "ca", spec.CASecret, caDir)
+	core := c.f.Process(c.c, "core") // the key stays on the machines that are trusted with the data
+	scheduling := process{own: spec.Process{NodeSelector: core.NodeSelector, Tolerations: core.Tolerations}}
+	job := object{
+		"backoffLimit": math.MaxInt32, // Flux would never retry a failed Job
+		"template":     object{"metadata": outsideMesh(object{"app.kubernetes.io/name": name}), "spec": scheduling.pod(pod)},
+	}
+	daily := object{
+		"schedule": "17 3 * * *", "timeZone": "UTC", "successfulJobsHistoryLimit": 1, "jobTemplate": object{"spec": job},
+		"concurrencyPolicy": "Replace", // a run that cannot start must not block later ones
+	}
+	role := object{
+		"apiVersion": rbacv1.SchemeGroupVersion.String(), "kind": "Role", "metadata": object{"name": name},
+		"rules": []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"secrets"}, ResourceNames: secrets, Verbs: []string{"get", "create", "patch", "update"}}},
+	}
+	// A Job cannot be changed, so its name has a hash. After a change by a patch, Flux replaces it.
+	first := made("batch/v1", "Job", name+"-"+sum(job, c.f.Version.Image, c.f.Version.Digest), job)
+	return part{name: name, after: []string{"base"}, objects: []object{
+		role,
+		annotate(first, "kustomize.toolkit.fluxcd.io/force", "enabled"),
+		annotate(made("batch/v1", "CronJob", name, daily), IssuesAnnotation, strings.Join(secrets, " ")),
+	}}
+}

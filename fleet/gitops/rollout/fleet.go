@@ -1,0 +1,94 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+)
+
+// A Fleet is what rollouts and rollbacks act on.
+type Fleet struct {
+	Repo    *Repo
+	Timeout time.Duration // how long a cluster may take to apply a commit and be ready
+	Folders func(cluster string) string
+	// Observe returns the state of all clusters, except those that are gone for good. It
+	// evaluates the gates of moved.
+	Observe func(ctx context.Context, moved []Moved) map[string]Observation
+	// Voters says which voters work, and which of them other files would restart; nil: quorums are not checked.
+	Voters func(ctx context.Context, now, target map[string][]byte) quorum.State
+	// IgnoreQuorum lets voters restart even if that costs a quorum. A rollback still replaces broken ones first.
+	IgnoreQuorum bool
+	// Pods is used by rollbacks; nil: they only restore files.
+	Pods Pods
+	// Levels returns the levels of the core nodes; nil: they are not checked.
+	Levels func(ctx context.Context) Levels
+	Logf   func(format string, args ...any)
+	Now    func() time.Time
+
+	logged string // what the last step waited for
+}
+
+// A StepFunc acts once, and returns what it waits for; empty: there is nothing left to do.
+type StepFunc func(context.Context) (waits string, err error)
+
+// Repeat calls step until it fails or waits for nothing.
+func Repeat(ctx context.Context, every time.Duration, step StepFunc) error {
+	for {
+		next, err := step(ctx)
+		switch {
+		case ctx.Err() != nil && (err != nil || next != ""):
+			return fmt.Errorf("stopped; run the same command again to continue from here: %w", ctx.Err())
+		case err != nil:
+			return err
+		case next == "":
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(every):
+		}
+	}
+}
+
+// maxConflicts is how often a step is repeated at once.
+const maxConflicts = 3
+
+// run runs a step on the newest commits, and logs what it waits for.
+func (f *Fleet) run(ctx context.Context, step StepFunc) (waits string, err error) {
+	for range maxConflicts {
+		if err = f.Repo.Fetch(ctx); err == nil {
+			err = f.Repo.invalid
+		}
+		if err == nil {
+			waits, err = step(ctx)
+		}
+		if !errors.Is(err, gitrepo.ErrConflict) {
+			break
+		}
+		f.Logf("another commit was pushed in the meantime; trying again")
+	}
+	if Temporary(err) {
+		waits, err = err.Error(), nil
+	}
+	if waits != f.logged && waits != "" {
+		f.Logf("%s", waits)
+	}
+	f.logged = waits
+	return waits, err
+}
+
+// Temporary reports whether a step should be retried after an error of the repository.
+func Temporary(err error) bool {
+	return errors.Is(err, gitrepo.ErrConflict) || errors.Is(err, gitrepo.ErrUnreachable)
+}
+
+func (f *Fleet) levels(ctx context.Context) Levels {
+	if f.Levels == nil {
+		return Levels{}
+	}
+	return f.Levels(ctx)
+}

@@ -1,0 +1,110 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+)
+
+// The folder of a cluster's core nodes, and its Kustomization.
+const (
+	coreFolder = "core"
+	corePart   = "barrage-core"
+)
+
+// A guard decides which core nodes may restart. The zero guard allows all.
+type guard struct {
+	state        quorum.State
+	busy         []string
+	seen         map[string]Observation
+	ignoreQuorum bool
+}
+
+// guard reads the voters before some clusters get the target's files.
+func (f *Fleet) guard(ctx context.Context, candidates []string, target map[string][]byte, seen map[string]Observation) (guard, error) {
+	if f.Voters == nil || len(candidates) == 0 {
+		return guard{}, nil
+	}
+	now, err := f.Repo.Files(f.Repo.Head())
+	if err != nil {
+		return guard{}, err
+	}
+	busy, err := f.busy(seen)
+	if err != nil {
+		return guard{}, err
+	}
+	after := maps.Clone(now)
+	maps.Copy(after, target)
+	return guard{f.Voters(ctx, now, after), busy, seen, f.IgnoreQuorum}, nil
+}
+
+// admit returns those of the clusters whose core nodes can get the target's files at the same time
+// without the loss of a quorum, and why one of the others cannot.
+func (g guard) admit(candidates []string) (admitted []string, why string) {
+	for _, c := range candidates {
+		others := slices.DeleteFunc(slices.Concat(g.busy, admitted), func(other string) bool { return other == c })
+		slices.Sort(others)
+		if err := g.state.Check(c, slices.Compact(others)...); err != nil && !g.ignoreQuorum {
+			why = cmp.Or(why, fmt.Sprintf("the core nodes of %s wait: %v (if that lasts, see docs/guide/rollouts.md#troubleshooting-a-rollout)", c, err))
+		} else {
+			admitted = append(admitted, c)
+		}
+	}
+	for _, c := range slices.Sorted(maps.Keys(g.seen)) {
+		if why != "" && !g.seen[c].Known {
+			why += fmt.Sprintf("; %s is unknown: %s", c, g.seen[c].Why)
+		}
+	}
+	return admitted, why
+}
+
+// checkDeletion says why the pod of a broken voter must not be deleted now. Without core's status, pods
+// that are not ready may still vote in some shards, so those of a cluster stop one at a time.
+func (g guard) checkDeletion(v quorum.Voter) error {
+	if g.ignoreQuorum {
+		return nil
+	}
+	for _, other := range g.state.Group(v.Group) {
+		if other.Stopping && len(g.state.Shards) == 0 {
+			return fmt.Errorf("%s waits while %s is stopping", v.Name, other.Name)
+		}
+	}
+	return g.state.CheckVoter(v, g.busy...)
+}
+
+// mayStall reports whether a rolling update may never reach a cluster's broken voter. A StatefulSet
+// replaces its pods from the highest number down, and waits for each. An update that is still
+// running may break a voter at any time.
+func (g guard) mayStall(cluster string) bool {
+	voters := g.state.Group(cluster)
+	running := slices.Contains(g.busy, cluster) && slices.ContainsFunc(g.seen[cluster].Parts, func(p Part) bool { return p.Name == corePart && !p.Failed })
+	if running && len(voters) > 1 {
+		return true
+	}
+	affected := slices.DeleteFunc(voters, func(v quorum.Voter) bool { return v.Health == quorum.Up && !v.Restarts })
+	return len(affected) > 1 && len(g.state.Broken(cluster)) > 0
+}
+
+// hasUnready reports whether a voter keeps Flux from applying the parts that depend on core.
+func (g guard) hasUnready(cluster string) bool {
+	return g.seen[cluster].Known && slices.ContainsFunc(g.state.Group(cluster), quorum.Voter.Unready)
+}
+
+// busy returns the clusters in which an earlier commit may still restart a core node.
+func (f *Fleet) busy(seen map[string]Observation) (list []string, err error) {
+	for c, o := range seen {
+		current, err := f.Repo.Current(path.Join(f.Folders(c), coreFolder))
+		if err != nil {
+			return nil, err
+		}
+		if !o.Known || slices.ContainsFunc(o.Parts, func(p Part) bool { return p.Name == corePart && !slices.Contains(current.Revisions, p.Applied) }) {
+			list = append(list, c)
+		}
+	}
+	return list, nil
+}

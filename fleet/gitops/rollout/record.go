@@ -1,0 +1,105 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/fleet/gitops/gitrepo"
+)
+
+// A Record is one rollout, as recorded in the commits of the repository.
+type Record struct {
+	ID, Title, Version string
+	Base               string // commit before the first wave
+	Moved              []Moved
+	Waves              int // number of waves in total
+	Level              int // level that the previous version understands; 0: not known
+	// Reshapes says that it changes members or disks. Moved are then its commits, and
+	// a Rollback must not be used: it would stop nodes that vote.
+	Reshapes bool
+
+	// The commits that ended the rollout and kept the version, that began a rollback, and that
+	// completed it. All three may exist; empty: there is none.
+	Done, Reverting, Reverted string
+	Restored                  bool   // the rollback has restored all files
+	Failed                    bool   // the version was unhealthy, or was rolled back by hand
+	Evidence                  string // from the message of Reverting, or else of Done
+
+	Newest  string    // commit
+	Updated time.Time // of that commit
+}
+
+// UnderWay reports whether the rollout or its rollback has not ended.
+func (r *Record) UnderWay() bool {
+	return r != nil && r.Reverted == "" && (r.Done == "" || r.Reverting != "")
+}
+
+// WaveTimes returns when each wave began.
+func (r *Record) WaveTimes() (times []time.Time) {
+	for i, m := range r.Moved {
+		if i == 0 || m.Wave != r.Moved[i-1].Wave {
+			times = append(times, m.At)
+		}
+	}
+	return times
+}
+
+// ending returns the trailers of a commit that moves no wave.
+func (r *Record) ending(end, cause string) Trailers {
+	return Trailers{Rollout: r.ID, Title: r.Title, Version: r.Version, End: end, Cause: cause}
+}
+
+// Rollouts returns the rollouts in the repository's history, the newest first.
+func (r *Repo) Rollouts() ([]*Record, error) { return r.records, r.invalid }
+
+// Unfinished returns the newest rollout if its waves or their rollback have not ended, or else nil.
+func (r *Repo) Unfinished() *Record {
+	if len(r.records) == 0 || !r.records[0].UnderWay() || r.records[0].Reshapes {
+		return nil
+	}
+	return r.records[0]
+}
+
+// readRecords leaves out commits that are not trusted, because a record decides which files a rollback signs.
+func readRecords(log []gitrepo.Commit, trusted func(commit string) bool) (records []*Record, err error) {
+	byID := map[string]*Record{}
+	for _, commit := range slices.Backward(log) {
+		t, body, err := parseMessage(commit.Message)
+		if t.Rollout == "" || !trusted(commit.Hash) {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("commit %s of rollout %s: %w; it may have been written by hand", commit.Hash, t.Rollout, err)
+		}
+		rec := byID[t.Rollout]
+		if t.End == "" && t.Wave == 0 && (rec == nil || rec.Done != "" || rec.Reverting != "") { // an id can repeat within a second
+			rec = &Record{ID: t.Rollout, Title: t.Title, Base: commit.Parent(), Level: t.Level, Reshapes: t.Reshapes}
+			byID[rec.ID] = rec
+		}
+		if rec != nil { // otherwise it began before the log
+			rec.add(commit, t, body)
+			records = append(slices.DeleteFunc(records, func(o *Record) bool { return o == rec }), rec)
+		}
+	}
+	slices.Reverse(records)
+	return records, nil
+}
+
+// add adds the next commit.
+func (r *Record) add(commit gitrepo.Commit, t Trailers, body string) {
+	r.Title, r.Version, r.Newest, r.Updated = t.Title, t.Version, commit.Hash, commit.Time
+	switch {
+	case t.End == "":
+		r.Waves = max(r.Waves, t.Waves)
+		r.Moved = append(r.Moved, Moved{Wave: t.Wave, Clusters: t.Clusters, Commit: commit.Hash, At: commit.Time})
+	case t.End == endDone:
+		r.Done, r.Evidence, r.Failed = commit.Hash, body, t.Cause == causeFailed
+	case r.Reverting == "":
+		r.Reverting, r.Evidence, r.Failed = commit.Hash, body, t.Cause != causeWithdrawn
+	}
+	r.Restored = t.End == endRestored || t.End == endReverted
+	if t.End == endReverted {
+		r.Reverted = commit.Hash
+	}
+}

@@ -1,0 +1,160 @@
+package rollout
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/barrage-im/barrage/fleet/gitops/quorum"
+)
+
+// Pods is what a rollback needs for the pods of the newer version. Edits are files, by path.
+type Pods interface {
+	// Keep returns the edits of the old files that those pods need until they are replaced.
+	Keep(old, newer map[string][]byte) (edits map[string][]byte, err error)
+	// Hold returns the edits of a restored core folder with which only deleted pods are replaced.
+	Hold(dir string, restored, now map[string][]byte) (edits map[string][]byte, err error)
+	// Delete deletes the pod of a voter, unless it is ready or stopping.
+	Delete(ctx context.Context, v quorum.Voter) error
+}
+
+// quorumRemedy follows the reason why a rollback cannot restart a voter.
+const quorumRemedy = "; all other files are restored. If a voter is gone for good, run barrage core remove for it, and then barrage fleet rollback with --tls;" +
+	" or use --ignore-quorum, and accept that rooms pause"
+
+// A restoration has the files of the folders that a rollback restores.
+type restoration struct {
+	signed        string            // the newest commit that needs no review
+	now           map[string][]byte // at that commit
+	old, restored map[string][]byte // before the rollout; without and with the edits of Pods.Keep
+	left          []string          // clusters whose core has not gone back
+	cores         map[string]string // their core folders
+}
+
+func (b *Rollback) restoration(rec *Record, folders []string) (*restoration, error) {
+	unsigned, err := b.Repo.unsigned(b.Repo.Branch)
+	if err != nil {
+		return nil, err
+	}
+	now, errNow := b.Repo.git.Files(unsigned.since, folders...)
+	old, errOld := b.Repo.git.Files(rec.Base, folders...)
+	newer, errNewer := b.Repo.git.Files(rec.Moved[len(rec.Moved)-1].Commit, folders...)
+	if err := cmp.Or(errNow, errOld, errNewer); err != nil {
+		return nil, err
+	}
+	r := &restoration{signed: unsigned.since, now: now, old: old, restored: maps.Clone(old), cores: map[string]string{}}
+	if b.Pods != nil {
+		edits, err := b.Pods.Keep(old, newer)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(r.restored, edits)
+	}
+	for _, folder := range slices.Backward(folders) { // the last one that moved is the likeliest to be broken
+		if core := path.Join(folder, coreFolder); !r.has(core, r.restored) && !r.has(core, old) {
+			r.left, r.cores[path.Base(folder)] = append(r.left, path.Base(folder)), core
+		}
+	}
+	return r, nil
+}
+
+// has reports whether a folder is now as it is in files.
+func (r *restoration) has(folder string, files map[string][]byte) bool {
+	return maps.EqualFunc(within(r.now, folder), within(files, folder), bytes.Equal)
+}
+
+// restore commits as many of the old files as the quorums allow.
+func (b *Rollback) restore(ctx context.Context, rec *Record, folders []string, seen map[string]Observation) (waits string, err error) {
+	r, err := b.restoration(rec, folders)
+	if err != nil {
+		return "", err
+	}
+	g, err := b.guard(ctx, r.left, r.old, seen)
+	if err != nil {
+		return "", err
+	}
+	canHold := func(cluster string) bool { return b.Pods != nil && len(within(r.old, r.cores[cluster])) > 0 }
+	mustHold := func(cluster string) bool { return canHold(cluster) && g.mayStall(cluster) }
+	admitted, why := g.admit(slices.DeleteFunc(slices.Clone(r.left), mustHold))
+	c := Change{Copies: map[string]string{}, Edits: maps.Clone(r.restored)}
+	var held, newlyHeld []string
+	for _, cluster := range r.left {
+		switch core := r.cores[cluster]; {
+		case slices.Contains(admitted, cluster):
+		case mustHold(cluster), canHold(cluster) && g.hasUnready(cluster):
+			edits, err := b.Pods.Hold(core, r.restored, r.now)
+			if err != nil {
+				return "", err
+			}
+			maps.Copy(c.Edits, edits)
+			held = append(held, cluster)
+			if !r.has(core, c.Edits) {
+				newlyHeld = append(newlyHeld, cluster)
+			}
+		default:
+			c.Copies[core] = r.signed
+			maps.DeleteFunc(c.Edits, func(name string, _ []byte) bool { return inside([]string{core}, name) })
+		}
+	}
+	switch {
+	case rec.Reverting == "":
+		c.Subject, waits = fmt.Sprintf("fleet: begin to roll back %s from %s", rec.Title, clusterNames(folders)), b.Evidence
+		if err := b.restoreFleetFile(rec, c.Copies); err != nil {
+			return "", err
+		}
+	case len(admitted) > 0 || len(r.left) == 0:
+		c.Subject = fmt.Sprintf("fleet: roll back the core nodes of %s from %s", clusterNames(admitted), rec.Title)
+		waits = "restored the core nodes' files of " + clusterNames(admitted)
+	case len(newlyHeld) > 0:
+		c.Subject = fmt.Sprintf("fleet: stop the update of the core nodes of %s to %s", clusterNames(newlyHeld), rec.Title)
+		waits = "stopped the update of the core nodes of " + clusterNames(newlyHeld)
+	default:
+		return cmp.Or(b.replaceBroken(ctx, g, held), why+quorumRemedy), nil
+	}
+	for _, folder := range folders {
+		c.Copies[folder] = rec.Base
+	}
+	maps.DeleteFunc(c.Edits, func(name string, content []byte) bool { return bytes.Equal(content, r.old[name]) })
+	return waits, b.commit(ctx, rec, progress(len(admitted) == len(r.left)), c)
+}
+
+// replaceBroken deletes the pod of one broken voter in the clusters that are held. It returns what
+// those clusters wait for; empty if they wait only for a quorum.
+func (b *Rollback) replaceBroken(ctx context.Context, g guard, held []string) (waits string) {
+	for _, cluster := range held {
+		if slices.Contains(g.busy, cluster) { // a new pod would get the newer template again
+			waits = cmp.Or(waits, cluster+" has not applied the files of its core nodes yet; see barrage fleet status")
+			continue
+		}
+		for _, v := range g.state.Broken(cluster) {
+			if err := g.checkDeletion(v); err != nil {
+				waits = cmp.Or(waits, err.Error()+quorumRemedy)
+				continue
+			}
+			if err := b.Pods.Delete(ctx, v); err != nil {
+				return err.Error()
+			}
+			return "replacing " + v.Name + ", which is not ready"
+		}
+	}
+	return waits
+}
+
+// complete records that the clusters run the old version, and removes what the newer pods needed.
+func (b *Rollback) complete(ctx context.Context, rec *Record, folders []string) error {
+	r, err := b.restoration(rec, folders)
+	if err != nil {
+		return err
+	}
+	c := Change{Subject: fmt.Sprintf("fleet: %s was rolled back from %s", rec.Title, clusterNames(folders)), Copies: map[string]string{}}
+	for _, folder := range folders {
+		if r.has(folder, r.restored) { // a repair by hand stays
+			c.Copies[folder] = rec.Base
+		}
+	}
+	return b.commit(ctx, rec, endReverted, c)
+}

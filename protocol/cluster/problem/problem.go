@@ -1,0 +1,201 @@
+// Package problem computes the list of everything in a cluster that needs an operator. "barrage status", the admin API
+// and the console show it. Its only input is the status of the core nodes, which needs no quorum.
+//
+// What only one process can know is found by package watch, and reaches that status through Activity.ReportProblems.
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+const (
+	// ReportEvery is the time between two reports of a process.
+	ReportEvery = 5 * time.Second
+	// ReportStale is the age at which a report no longer counts.
+	ReportStale = 3 * ReportEvery
+	// FederationSource begins the source in the report of a federation process.
+	FederationSource = "federation "
+
+	// maxOutOfService is how long a region may be out of service before it counts as forgotten.
+	maxOutOfService = 24 * time.Hour
+)
+
+// An Item is one problem in the list.
+type Item struct {
+	Kind    Kind   `json:"kind" doc:"the name of its runbook"`
+	Region  string `json:"region,omitempty" doc:"absent: it affects the whole cluster"`
+	Source  string `json:"source,omitempty" doc:"the process that has it"`
+	Cause   string `json:"cause"`
+	Runbook string `json:"runbook" doc:"URL of the page that says what to do"`
+}
+
+// String returns the source and the cause.
+func (e Item) String() string {
+	if e.Source == "" {
+		return e.Cause
+	}
+	return e.Source + ": " + e.Cause
+}
+
+// Unreachable reports whether the item only says that a core node or an edge does not respond.
+func (e Item) Unreachable() bool { return e.Kind == ReplicaMissing || e.Cause == silentEdge }
+
+const silentEdge = "it does not report to any core node that can be reached"
+
+// A Summary is the condition of a cluster.
+type Summary struct {
+	Cluster  string `json:"cluster"`
+	Survives string `json:"survives" doc:"which further loss the cluster survives now, for people"`
+	Problems []Item `json:"problems" doc:"those of the whole cluster first, then by region and source"`
+}
+
+// Summarize evaluates the status of a cluster.
+func Summarize(st *rpc.ClusterStatusResponse, now time.Time) Summary {
+	return Summary{Cluster: st.GetState().GetCluster(), Survives: Survives(st), Problems: List(st, now)}
+}
+
+// List returns the problems of a cluster. The result is never nil.
+func List(st *rpc.ClusterStatusResponse, now time.Time) []Item {
+	l := list{}
+	l.addNodes(st)
+	if st.GetState().GetCluster() != "" {
+		l.addShards(st)
+		l.addEdges(st)
+		l.addMachines(st.GetState())
+		l.addFederation(st, now)
+	}
+	for _, r := range st.GetState().GetRegions() {
+		since := time.UnixMilli(r.GetSinceMs())
+		hasEdges := slices.ContainsFunc(st.GetState().GetEdges(), func(e *rpc.Edge) bool { return e.GetRegion() == r.GetName() })
+		if hasEdges && r.GetState() != rpc.RegionActive && now.Sub(since) > maxOutOfService {
+			l.add(r.GetName(), "", RegionOutOfService.Because("region %s has been %s since %s", r.GetName(), r.GetState(), since.UTC().Format(time.RFC3339)))
+		}
+	}
+	slices.SortFunc(l, func(a, b Item) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Source, b.Source), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Cause, b.Cause))
+	})
+	return slices.Compact(l) // several nodes may have the same report
+}
+
+type list []Item
+
+func (l *list) add(region, source string, problems ...*rpc.Problem) {
+	for _, p := range problems {
+		kind := Kind(p.GetKind())
+		*l = append(*l, Item{Kind: kind, Region: region, Source: source, Cause: p.GetCause(), Runbook: kind.Runbook()})
+	}
+}
+
+func (l *list) addNodes(st *rpc.ClusterStatusResponse) {
+	for _, n := range st.GetState().GetNodes() {
+		if !n.GetRemoved() && survey.Node(st.GetNodes(), n.GetId()) == nil {
+			l.add(n.GetRegion(), "core node "+n.GetId(), ReplicaMissing.Because("it cannot be reached at %s", n.GetAddress()))
+		}
+	}
+	for _, n := range st.GetNodes() {
+		region, source := n.GetNode().GetRegion(), "core node "+n.GetNode().GetId()
+		if n.GetKnownProblems() == nil { // an older node has only a text
+			if text := survey.Problems(n); text != "" {
+				l.add(region, source, ProcessDown.Because("%s", text))
+			}
+			continue
+		}
+		for kind, cause := range map[Kind]string{DiskSlow: survey.SlowWrite(n), ClocksDiffer: survey.WrongClock(n)} {
+			if cause != "" {
+				l.add(region, source, kind.Because("%s", cause))
+			}
+		}
+		for _, p := range n.GetKnownProblems().GetOwn() {
+			if slices.Contains([]Kind{BackupTooOld, PlacementBlocked, ShardNearlyFull}, Kind(p.GetKind())) { // not the fault of this node
+				l.add("", "", p)
+			} else {
+				l.add(region, source, p)
+			}
+		}
+		for _, r := range n.GetKnownProblems().GetReports() {
+			l.add(r.GetRegion(), r.GetSource(), r.GetProblems()...)
+		}
+	}
+}
+
+func (l *list) addShards(st *rpc.ClusterStatusResponse) {
+	working, lost := splitByQuorum(st)
+	for _, s := range working {
+		if s.GetLeader() == "" {
+			l.add("", "", CoreHasNoLeader.Because("shard %s has no leader, so it accepts no writes", survey.ShardName(s.GetShard())))
+		}
+	}
+	if len(lost) == 0 {
+		return
+	}
+
+	// While control works, single shards can be recovered, and the cluster needs no restore.
+	kind := LostMajority
+	if slices.ContainsFunc(working, isControl) {
+		kind = LostZone
+	}
+	l.add("", "", kind.Because("too few voters can be reached, so these shards accept no writes: %s", shardNames(lost)))
+}
+
+func (l *list) addEdges(st *rpc.ClusterStatusResponse) {
+	if len(st.GetState().GetEdges()) == 0 {
+		l.add("", "", ProcessesMissing.Because("no edge is attached to core, so no client can chat"))
+	}
+	reporting, complete := map[uint64]bool{}, true
+	for _, n := range st.GetNodes() {
+		complete = complete && n.GetKnownProblems() != nil
+		for _, incarnation := range n.GetKnownProblems().GetReportingEdges() {
+			reporting[incarnation] = true
+		}
+	}
+	for _, e := range st.GetState().GetEdges() {
+		source := "edge " + e.GetName()
+		if complete && !reporting[e.GetIncarnation()] && rpc.EdgeLevel(e) >= rpc.LevelSettings {
+			l.add(e.GetRegion(), source, EdgeWithoutCore.Because(silentEdge))
+		}
+		for _, f := range e.GetFilters() {
+			if f.GetProblem() == "" {
+				continue
+			}
+			effect := "so it does not filter these words at all"
+			if f.GetVersion() > 0 {
+				effect = fmt.Sprintf("so it still uses version %d", f.GetVersion())
+			}
+			l.add(e.GetRegion(), source, FilterRefused.Because("it cannot load the word list %s, %s: %s", f.GetName(), effect, f.GetProblem()))
+		}
+	}
+}
+
+// addMachines reports the machines of "barrage serve" that have used a token, but take no part.
+func (l *list) addMachines(state *rpc.ControlState) {
+	for _, m := range state.GetMachines() {
+		if rpc.MachineJoining(state.GetNodes(), m) {
+			l.add("", "core node "+m.GetName(), ProcessesMissing.Because("it has not finished joining; check its core.advertise and its firewall, or run barrage serve remove %s", m.GetName()))
+		}
+		if !m.GetCore() && m.GetRemovedMs() == 0 && !slices.ContainsFunc(state.GetEdges(), func(e *rpc.Edge) bool { return e.GetName() == m.GetName() }) {
+			l.add("", "edge "+m.GetName(), ProcessesMissing.Because("it is not attached to core; start it, or run barrage serve remove %s", m.GetName()))
+		}
+	}
+}
+
+// addFederation reports webhooks that nothing delivers. Without webhooks, a cluster needs no federation process.
+func (l *list) addFederation(st *rpc.ClusterStatusResponse, now time.Time) {
+	wouldKnow := false
+	for _, n := range st.GetNodes() {
+		known := n.GetKnownProblems()
+		if known == nil || slices.ContainsFunc(known.GetReports(), func(r *rpc.ProblemReport) bool { return strings.HasPrefix(r.GetSource(), FederationSource) }) {
+			return
+		}
+		wouldKnow = wouldKnow || now.Sub(time.UnixMilli(n.GetStartedMs())) > ReportStale
+	}
+	if wouldKnow && len(st.GetState().GetWebhooks().GetWebhooks()) > 0 {
+		l.add("", "", ProcessesMissing.Because("webhooks need a federation process, but none reports: it is down, or not upgraded yet"))
+	}
+}

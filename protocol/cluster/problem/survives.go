@@ -1,0 +1,123 @@
+package problem
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/barrage-im/barrage/protocol/cluster/survey"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+// Survives completes the sentence "The cluster survives ...". It describes the weakest shard, and counts only the voters
+// that work now.
+func Survives(st *rpc.ClusterStatusResponse) string {
+	shards := rpc.AllShards(st.GetState(), st.GetNodes())
+	if st.GetState().GetCluster() == "" || len(shards) == 0 {
+		return "nothing yet: this core node is not a member of a cluster"
+	}
+
+	// Rooms still accept messages if control and their own shard have a quorum.
+	working, lost := splitByQuorum(st)
+	if len(lost) > 0 && len(working) > 1 && slices.ContainsFunc(working, isControl) {
+		return fmt.Sprintf("only in part: some shards (%s) accept no writes. The others work, and survive %s", shardNames(lost), weakestSurvives(st, working))
+	}
+	return weakestSurvives(st, shards)
+}
+
+// weakestSurvives describes what the weakest of one or more shards survives.
+func weakestSurvives(st *rpc.ClusterStatusResponse, shards []*rpc.ShardStatus) string {
+	var weakest *rpc.ShardStatus
+	spare, down, regional := math.MaxInt, 0, 0
+	for _, s := range shards {
+		working := workingVoters(st, s)
+		n := spareVoters(s, working)
+		if n < spare {
+			weakest, spare, down = s, n, len(s.GetVoters())-len(working)
+		}
+		if n >= largestRegion(working) {
+			regional++
+		}
+	}
+	voters := len(weakest.GetVoters())
+	already := fmt.Sprintf("only %d of %d voting core nodes can vote", voters-down, voters)
+	switch {
+	case spare < 0:
+		return "nothing: " + already + ", so writes have stopped"
+	case spare == 0 && down > 0:
+		return "no further loss: " + already + ", and losing another stops writes"
+	case voters == 1 && len(weakest.GetNonvoters()) > 0:
+		return "no loss of core node " + weakest.GetVoters()[0] + ": data is copied to other nodes, but only this one votes, so losing it stops writes"
+	case voters == 1:
+		return "a restart, but no loss of a node: data is on one core node, and only a backup can replace it"
+	case voters == 2:
+		return "no loss of a node without downtime: data is on both core nodes, but losing either stops writes; add a third"
+	}
+	text := "the loss of any one core node"
+	if spare > 1 {
+		text = fmt.Sprintf("the loss of any %d core nodes", spare)
+	}
+	switch {
+	case regional == len(shards):
+		text += ", or of any one region"
+	case regional > 0:
+		text += "; only some shards survive the loss of a region"
+	default:
+		text += ", but not of a region"
+	}
+	if down > 0 {
+		text += "; " + already
+	}
+	return text
+}
+
+// splitByQuorum returns the shards in which a majority of the voters works, and the others.
+func splitByQuorum(st *rpc.ClusterStatusResponse) (working, lost []*rpc.ShardStatus) {
+	for _, shard := range rpc.AllShards(st.GetState(), st.GetNodes()) {
+		if spareVoters(shard, workingVoters(st, shard)) < 0 {
+			lost = append(lost, shard)
+		} else {
+			working = append(working, shard)
+		}
+	}
+	return working, lost
+}
+
+func isControl(shard *rpc.ShardStatus) bool { return shard.GetShard() == 0 }
+
+func shardNames(shards []*rpc.ShardStatus) string {
+	var names []string
+	for _, shard := range shards {
+		names = append(names, survey.ShardName(shard.GetShard()))
+	}
+	return strings.Join(names, ", ")
+}
+
+// workingVoters returns the voters of a shard that respond and can vote.
+func workingVoters(st *rpc.ClusterStatusResponse, shard *rpc.ShardStatus) (working []*rpc.Node) {
+	for _, id := range shard.GetVoters() {
+		n := survey.Node(st.GetNodes(), id)
+		if slices.ContainsFunc(n.GetShards(), func(s *rpc.ShardStatus) bool {
+			return s.GetShard() == shard.GetShard() && !s.GetAbstains() && s.GetState() != "stopped"
+		}) {
+			working = append(working, n.GetNode())
+		}
+	}
+	return working
+}
+
+// spareVoters returns how many more voters a shard can lose. It is negative if the shard has no majority.
+func spareVoters(shard *rpc.ShardStatus, working []*rpc.Node) int {
+	return len(working) - (len(shard.GetVoters())/2 + 1)
+}
+
+// largestRegion returns the highest number of nodes that are in one region.
+func largestRegion(nodes []*rpc.Node) (largest int) {
+	counts := map[string]int{}
+	for _, n := range nodes {
+		counts[n.GetRegion()]++
+		largest = max(largest, counts[n.GetRegion()])
+	}
+	return largest
+}

@@ -1,0 +1,184 @@
+package watch
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+)
+
+// A Rule is the counterpart of an alert for one process. It looks at the last minute only, so a problem appears and
+// disappears sooner than its alert.
+type Rule struct {
+	Kind    problem.Kind
+	Metrics []string // the rule applies only if the first one exists
+
+	by     string        // a label; the rule is evaluated for each of its values, which replaces %s in cause
+	except []string      // values of that label to which the rule does not apply
+	hold   time.Duration // for how long the condition must be true
+	keep   time.Duration // for how long the problem stays afterwards, because its events are rare
+	cause  string
+	when   func(m []series) bool // gets a series for each of Metrics
+}
+
+func (r Rule) causes(w window) (causes []string) {
+	first := series{window: w, name: r.Metrics[0]}
+	var groups []string
+	for _, m := range first.in(first.newest()) {
+		if group := labelValue(m, r.by); !slices.Contains(r.except, group) {
+			groups = append(groups, group)
+		}
+	}
+	slices.Sort(groups)
+	for _, group := range slices.Compact(groups) {
+		var all []series
+		for _, name := range r.Metrics {
+			all = append(all, series{window: w, name: name}.where(r.by, group))
+		}
+		switch {
+		case !r.when(all):
+		case r.by == "":
+			causes = append(causes, r.cause)
+		default:
+			causes = append(causes, fmt.Sprintf(r.cause, group))
+		}
+	}
+	return causes
+}
+
+func exceeds(limit float64) func([]series) bool {
+	return func(m []series) bool { return m[0].value() > limit }
+}
+
+func increases(label, value string) func([]series) bool {
+	return func(m []series) bool { return m[0].where(label, value).increase() > 0 }
+}
+
+// sustained is longer than a single burst stays in the window, such as the errors during an election.
+const sustained = windowLength + 30*time.Second
+
+// Rules has the conditions that a process finds in its metrics. It must not be changed.
+var Rules = []Rule{
+	{
+		Kind: problem.BackupTooOld, Metrics: []string{"barrage_core_backup_max_age_seconds", "barrage_core_backup_last_timestamp_seconds"}, by: "content",
+		hold:  sustained, // a server that has just started is still taking the backup that is due
+		cause: "the last good backup (content: %s) is older than its configured maximum age, or there is none",
+		when:  func(m []series) bool { return float64(m[0].newest().at.Unix())-m[1].value() > m[0].value() },
+	},
+	{
+		Kind: problem.DiskNearlyFull, Metrics: []string{"barrage_replica_disk_free_bytes", "barrage_replica_disk_total_bytes"}, hold: sustained,
+		cause: "less than 20% and less than 8 GiB of its disk is free",
+		when:  func(m []series) bool { return m[0].value() < min(0.2*m[1].value(), 8<<30) },
+	},
+	{
+		Kind: problem.PlacementBlocked, Metrics: []string{"barrage_core_placement_blocked"}, by: "placement", hold: sustained,
+		cause: "the next step of placement %s needs an operator",
+		when:  exceeds(0),
+	},
+	{
+		Kind: problem.ReplicaBehind, Metrics: []string{"barrage_replica_log_overruns_total"}, by: "shard", keep: 30 * time.Minute,
+		cause: "it had to delete entries of shard %s that a follower still needs",
+		when:  func(m []series) bool { return m[0].increase() > 0 },
+	},
+	{
+		Kind: problem.ShardNearlyFull, Metrics: []string{"barrage_replica_rooms"}, by: "shard",
+		cause: "shard %s has more than 800,000 rooms, and will soon refuse new ones",
+		when:  exceeds(800_000),
+	},
+	{
+		Kind: problem.ShardNearlyFull, Metrics: []string{"barrage_replica_apply_seconds"}, by: "shard", hold: 10 * time.Minute,
+		except: []string{"0"}, // the remedy is a split, and the control shard cannot be split
+		cause:  "shard %s is busy more than 70%% of the time",
+		when:   func(m []series) bool { return m[0].increase() > 0.7*windowLength.Seconds() },
+	},
+	{
+		Kind: problem.AcknowledgementsSlow, Metrics: []string{"barrage_edge_publish_seconds"}, hold: sustained,
+		cause: "more than 1% of its messages take over a second to be acknowledged",
+		when: func(m []series) bool {
+			slow, total := m[0].above(1)
+			return total > windowLength.Seconds() && slow > 0.01*total
+		},
+	},
+	{
+		Kind: problem.PublishesRefused, Metrics: []string{"barrage_edge_refused_total", "barrage_edge_published_total"}, hold: sustained,
+		cause: "more than 1% of its messages are refused through no fault of their senders",
+		when: func(m []series) bool {
+			refused := m[0].where("reason", "overloaded", "unavailable", "timeout", "corrupt", "disk_full", "keys_full").increase()
+			return refused > 0.01*(refused+m[1].increase())
+		},
+	},
+	{
+		Kind: problem.EdgeWithoutCore, Metrics: []string{"barrage_edge_core_useless"}, hold: sustained,
+		cause: "its core node cannot serve some of its rooms",
+		when:  func(m []series) bool { return m[0].mean() > 0.25 },
+	},
+	{
+		Kind: problem.EdgesAtMaximum, Metrics: []string{"barrage_edge_closed_total"},
+		cause: "it is full, and refuses clients",
+		when:  increases("reason", "edge_full"),
+	},
+	{
+		Kind: problem.EdgeOverloaded, Metrics: []string{"barrage_edge_overloaded"}, hold: 30 * time.Second,
+		cause: "it is short of CPU time or memory, and sheds work",
+		when:  func(m []series) bool { return m[0].mean() > 0.5 },
+	},
+	{
+		Kind: problem.ChatIsLate, Metrics: []string{"barrage_edge_delivery_age_seconds"}, hold: sustained,
+		cause: "it delivers more than 10% of its messages over 2 s late",
+		when: func(m []series) bool {
+			late, total := m[0].above(2)
+			return late > 0.1*total
+		},
+	},
+	{
+		Kind: problem.SlowConsumers, Metrics: []string{"barrage_edge_closed_total", "barrage_edge_connections"}, hold: sustained,
+		cause: "it disconnects many clients because they read too slowly",
+		when:  func(m []series) bool { return m[0].where("reason", "slow_consumer").increase() > 1+0.001*m[1].value() },
+	},
+	{
+		Kind: problem.HookNotAnswering, Metrics: []string{"barrage_filter_hook_open"},
+		cause: "the moderation hook does not respond",
+		when:  exceeds(0),
+	},
+	{
+		Kind: problem.AdmissionNotAnswering, Metrics: []string{"barrage_admission_open"},
+		cause: "the application's admission check does not respond",
+		when:  exceeds(0),
+	},
+	{
+		Kind: problem.WebhookBehind, Metrics: []string{"barrage_webhook_behind_seconds"}, by: "webhook",
+		cause: "webhook %s has undelivered events that are more than 10 minutes old",
+		when:  func(m []series) bool { return m[0].peak() > 600 },
+	},
+	{
+		Kind: problem.PredictorBlind, Metrics: []string{"barrage_predictor_fresh_ratio"}, hold: 5 * time.Minute,
+		cause: "it has no current measurement of the load",
+		when:  func(m []series) bool { return m[0].value() < 1 },
+	},
+	{
+		Kind: problem.PredictorLoadCut, Metrics: []string{"barrage_predictor_cut_load", "barrage_predictor_published_load"}, hold: sustained,
+		cause: "the expected load is above plan.max",
+		when:  func(m []series) bool { return m[0].value() > 0 && m[1].value() > 0 },
+	},
+	{
+		Kind: problem.PredictorPartialLoad, Metrics: []string{"barrage_predictor_errors_total"}, hold: 5 * time.Minute,
+		cause: "it cannot measure a part of the load",
+		when:  func(m []series) bool { return m[0].where("kind", "partial", "cpu").increase() > 3 },
+	},
+	{
+		Kind: problem.PredictorCannotScale, Metrics: []string{"barrage_predictor_errors_total"}, keep: 5 * time.Minute,
+		cause: "it could not add the planned edges",
+		when:  increases("kind", "scale"),
+	},
+	{
+		Kind: problem.PredictorHistoryNotSaved, Metrics: []string{"barrage_predictor_errors_total"}, keep: 10 * time.Minute,
+		cause: "it could not save its history",
+		when:  increases("kind", "state"),
+	},
+	{
+		Kind: problem.PredictorEventsOld, Metrics: []string{"barrage_predictor_events_age_seconds"},
+		cause: "it has not read the announced events for 5 minutes",
+		when:  exceeds(300),
+	},
+}

@@ -1,0 +1,226 @@
+package watch
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+)
+
+// In a ruleCase, a process has the same readings at every evaluation. They are separated by commas, and leave out the
+// prefix barrage_:
+//
+//	replica_rooms shard=1 is 5              a gauge
+//	edge_published_total adds 100           a counter
+//	edge_publish_seconds observes 0.5       a histogram, ten times
+type ruleCase struct {
+	kind   problem.Kind
+	firing string
+	quiet  []string
+}
+
+var ruleCases = []ruleCase{
+	{
+		kind:   problem.BackupTooOld,
+		firing: "core_backup_max_age_seconds content=all is 3600, core_backup_last_timestamp_seconds content=all is 996000",
+		quiet:  []string{"core_backup_max_age_seconds content=all is 3600, core_backup_last_timestamp_seconds content=all is 999000"},
+	},
+	{
+		kind:   problem.DiskNearlyFull,
+		firing: "replica_disk_free_bytes is 1.9e9, replica_disk_total_bytes is 10e9",
+		quiet: []string{
+			"replica_disk_free_bytes is 2.1e9, replica_disk_total_bytes is 10e9",
+			"replica_disk_free_bytes is 9e9, replica_disk_total_bytes is 1000e9",
+		},
+	},
+	{
+		kind:   problem.PlacementBlocked,
+		firing: "core_placement_blocked placement=eu is 1",
+		quiet:  []string{"core_placement_blocked placement=eu is 0"},
+	},
+	{
+		kind:   problem.ReplicaBehind,
+		firing: "replica_log_overruns_total shard=1 adds 1",
+		quiet:  []string{"replica_log_overruns_total shard=1 is 7"},
+	},
+	{
+		kind:   problem.ShardNearlyFull,
+		firing: "replica_rooms shard=1 is 800001",
+		quiet:  []string{"replica_rooms shard=1 is 800000, replica_rooms shard=2 is 800000"},
+	},
+	{
+		kind:   problem.ShardNearlyFull,
+		firing: "replica_apply_seconds shard=1 observes 0.36",
+		quiet: []string{
+			"replica_apply_seconds shard=1 observes 0.34",
+			"replica_apply_seconds shard=0 observes 0.36",
+		},
+	},
+	{
+		kind:   problem.AcknowledgementsSlow,
+		firing: "edge_publish_seconds observes 1.1",
+		quiet:  []string{"edge_publish_seconds observes 0.9"},
+	},
+	{
+		kind:   problem.PublishesRefused,
+		firing: "edge_refused_total reason=disk_full adds 2, edge_published_total adds 100",
+		quiet: []string{
+			"edge_refused_total reason=disk_full adds 1, edge_published_total adds 100",
+			"edge_refused_total reason=banned adds 50, edge_published_total adds 100",
+		},
+	},
+	{
+		kind:   problem.EdgeWithoutCore,
+		firing: "edge_core_useless is 1",
+		quiet:  []string{"edge_core_useless is 0"},
+	},
+	{
+		kind:   problem.EdgesAtMaximum,
+		firing: "edge_closed_total reason=edge_full adds 1",
+		quiet:  []string{"edge_closed_total reason=idle adds 1"},
+	},
+	{
+		kind:   problem.EdgeOverloaded,
+		firing: "edge_overloaded is 1",
+		quiet:  []string{"edge_overloaded is 0"},
+	},
+	{
+		kind:   problem.ChatIsLate,
+		firing: "edge_delivery_age_seconds observes 2.1",
+		quiet:  []string{"edge_delivery_age_seconds observes 1.9"},
+	},
+	{
+		kind:   problem.SlowConsumers,
+		firing: "edge_closed_total reason=slow_consumer adds 1, edge_connections is 10000",
+		quiet:  []string{"edge_closed_total reason=slow_consumer adds 1, edge_connections is 12000"},
+	},
+	{
+		kind:   problem.HookNotAnswering,
+		firing: "filter_hook_open is 1",
+		quiet:  []string{"filter_hook_open is 0"},
+	},
+	{
+		kind:   problem.AdmissionNotAnswering,
+		firing: "admission_open is 1",
+		quiet:  []string{"admission_open is 0"},
+	},
+	{
+		kind:   problem.WebhookBehind,
+		firing: "webhook_behind_seconds webhook=app is 601",
+		quiet:  []string{"webhook_behind_seconds webhook=app is 600"},
+	},
+	{
+		kind:   problem.PredictorBlind,
+		firing: "predictor_fresh_ratio is 0.9",
+		quiet:  []string{"predictor_fresh_ratio is 1"},
+	},
+	{
+		kind:   problem.PredictorLoadCut,
+		firing: "predictor_cut_load is 5, predictor_published_load is 100",
+		quiet: []string{
+			"predictor_cut_load is 0, predictor_published_load is 100",
+			"predictor_cut_load is 5, predictor_published_load is 0",
+		},
+	},
+	{
+		kind:   problem.PredictorPartialLoad,
+		firing: "predictor_errors_total kind=partial adds 1",
+		quiet:  []string{"predictor_errors_total kind=partial adds 0.25"},
+	},
+	{
+		kind:   problem.PredictorCannotScale,
+		firing: "predictor_errors_total kind=scale adds 1",
+		quiet:  []string{"predictor_errors_total kind=scale is 7"},
+	},
+	{
+		kind:   problem.PredictorHistoryNotSaved,
+		firing: "predictor_errors_total kind=state adds 1",
+		quiet:  []string{"predictor_errors_total kind=state is 7"},
+	},
+	{
+		kind:   problem.PredictorEventsOld,
+		firing: "predictor_events_age_seconds is 301",
+		quiet:  []string{"predictor_events_age_seconds is 300"},
+	},
+}
+
+func TestEachRuleFiresAndStaysQuiet(t *testing.T) {
+	fired := map[int]bool{}
+	for _, tc := range ruleCases {
+		monitor := monitorWith(t, tc.firing)
+		if got := monitor.Problems(); len(got) != 1 || got[0].GetKind() != string(tc.kind) {
+			t.Errorf("%s: got %v, want %s", tc.firing, got, tc.kind)
+		}
+		for f := range monitor.found {
+			fired[f.rule] = true
+		}
+
+		for _, readings := range tc.quiet {
+			if got := monitorWith(t, readings).Problems(); len(got) != 0 {
+				t.Errorf("%s: got %v, want no problem", readings, got)
+			}
+		}
+	}
+
+	for i, rule := range Rules {
+		if !fired[i] {
+			t.Errorf("no case fires the rule for %s that reads %s", rule.Kind, rule.Metrics[0])
+		}
+	}
+}
+
+// monitorWith returns a monitor that has seen the readings for longer than any rule waits.
+func monitorWith(t *testing.T, readings string) *Monitor {
+	t.Helper()
+	monitor := New(prometheus.NewRegistry())
+	var updates []func()
+	for reading := range strings.SplitSeq(readings, ",") {
+		updates = append(updates, register(t, monitor, reading))
+	}
+
+	start := time.Unix(1_000_000, 0)
+	for elapsed := time.Duration(0); elapsed < 12*time.Minute; elapsed += problem.ReportEvery {
+		for _, update := range updates {
+			update()
+		}
+		monitor.evaluate(start.Add(elapsed))
+	}
+	return monitor
+}
+
+// register creates the metric of a reading, and returns the function that updates it.
+func register(t *testing.T, monitor *Monitor, reading string) (update func()) {
+	t.Helper()
+	words := strings.Fields(reading)
+	name := "barrage_" + words[0]
+	labels := prometheus.Labels{}
+	if label, value, ok := strings.Cut(words[1], "="); ok {
+		labels[label] = value
+	}
+	number, err := strconv.ParseFloat(words[len(words)-1], 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	factory := promauto.With(monitor)
+	switch words[len(words)-2] {
+	case "adds":
+		counter := factory.NewCounter(prometheus.CounterOpts{Name: name, ConstLabels: labels})
+		return func() { counter.Add(number) }
+	case "observes":
+		histogram := factory.NewHistogram(prometheus.HistogramOpts{Name: name, ConstLabels: labels, Buckets: []float64{1, 2}})
+		return func() {
+			for range 10 {
+				histogram.Observe(number)
+			}
+		}
+	default:
+		gauge := factory.NewGauge(prometheus.GaugeOpts{Name: name, ConstLabels: labels})
+		return func() { gauge.Set(number) }
+	}
+}

@@ -1,0 +1,77 @@
+package watch
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/barrage-im/barrage/protocol/cluster/problem"
+	"github.com/barrage-im/barrage/protocol/rpc"
+)
+
+func TestProblemsFollowMetrics(t *testing.T) {
+	m, now := New(prometheus.NewRegistry()), time.Unix(0, 0)
+	with := promauto.With(m)
+	hook := with.NewGauge(prometheus.GaugeOpts{Name: "barrage_filter_hook_open"})
+	refused := with.NewCounterVec(prometheus.CounterOpts{Name: "barrage_edge_refused_total"}, []string{"reason"})
+	failures := with.NewCounterVec(prometheus.CounterOpts{Name: "barrage_predictor_errors_total"}, []string{"kind"})
+	age := with.NewHistogram(prometheus.HistogramOpts{Name: "barrage_edge_delivery_age_seconds", Buckets: []float64{1, 2, 5}})
+	idle := func() {}
+	for _, step := range []struct {
+		name    string
+		samples int
+		each    func()
+		want    problem.Kind
+	}{
+		{"rate limits", 30, refused.WithLabelValues("rate_limited").Inc, ""},
+		{"hook fails", 1, hook.Inc, problem.HookNotAnswering},
+		{"hook recovers", 1, hook.Dec, ""},
+		{"a burst of timeouts", 2, refused.WithLabelValues("timeout").Inc, ""},
+		{"lasting timeouts", 30, refused.WithLabelValues("timeout").Inc, problem.PublishesRefused},
+		{"timely delivery", 30, func() { age.Observe(1.5) }, ""},
+		{"late delivery", 30, func() { age.Observe(3) }, problem.ChatIsLate},
+		{"quiet", 13, idle, ""},
+		{"a rare failure", 1, failures.WithLabelValues("state").Inc, problem.PredictorHistoryNotSaved},
+		{"it is kept", 60, idle, problem.PredictorHistoryNotSaved},
+		{"it expires", 80, idle, ""},
+	} {
+		for range step.samples {
+			step.each()
+			now = now.Add(problem.ReportEvery)
+			m.evaluate(now)
+		}
+		var got []string
+		for _, p := range m.Problems() {
+			got = append(got, p.GetKind())
+		}
+		if strings.Join(got, " ") != string(step.want) {
+			t.Errorf("%s: got %q, want %q", step.name, got, step.want)
+		}
+	}
+}
+
+func TestLongProblemsFitIntoAReport(t *testing.T) {
+	long := problem.BackupTooOld.Because("%s", strings.Repeat("語", 1000))
+	all := New(prometheus.NewRegistry()).Problems(slices.Repeat([]*rpc.Problem{long}, 100)...)
+	if data, err := proto.Marshal(&rpc.ProblemReport{Problems: all}); err != nil || len(data) > 15<<10 {
+		t.Errorf("the report has %d bytes, error %v", len(data), err)
+	}
+}
+
+func TestFirstBackupHasTimeToFinish(t *testing.T) {
+	m, start := New(prometheus.NewRegistry()), time.Unix(1e9, 0)
+	promauto.With(m).NewGaugeVec(prometheus.GaugeOpts{Name: "barrage_core_backup_max_age_seconds"}, []string{"content"}).WithLabelValues("all").Set(3600)
+	m.evaluate(start)
+	if got := m.Problems(); len(got) != 0 {
+		t.Errorf("at the start: got %v, want no problem", got)
+	}
+	m.evaluate(start.Add(2 * time.Minute))
+	if got := m.Problems(); len(got) != 1 {
+		t.Errorf("later: got %v, want the missing backup", got)
+	}
+}
