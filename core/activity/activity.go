@@ -3,9 +3,7 @@
 package activity
 
 import (
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,15 +18,11 @@ const (
 	maxReport  = 1 << 10 // bytes; with all latency buckets a report has about half of it
 )
 
+var edgeLimits = limits{capacity: maxReports, ttl: rpc.ActivityStale}
+
 // Edges are the newest reports of the edges. The zero value is ready to use.
 type Edges struct {
-	mu      sync.Mutex        // guards the field below
-	reports map[uint64]report // by incarnation
-}
-
-type report struct {
-	figures *rpc.EdgeActivity
-	at      time.Time
+	reports store[uint64, *rpc.EdgeActivity] // by incarnation
 }
 
 // Record replaces an edge's report. Its error is a gRPC status.
@@ -36,42 +30,29 @@ func (e *Edges) Record(figures *rpc.EdgeActivity, now time.Time) error {
 	if proto.Size(figures) > maxReport {
 		return status.Errorf(codes.InvalidArgument, "a report has at most %d bytes", maxReport)
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if _, known := e.reports[figures.GetIncarnation()]; !known {
-		e.expire(now)
-		if len(e.reports) >= maxReports {
-			return status.Errorf(codes.ResourceExhausted, "this node keeps the reports of at most %d edges", maxReports)
-		}
+
+	report := entry[*rpc.EdgeActivity]{report: figures, cost: 1, received: now}
+	if !e.reports.put(figures.GetIncarnation(), report, edgeLimits) {
+		return status.Errorf(codes.ResourceExhausted, "this node keeps the reports of at most %d edges", maxReports)
 	}
-	if e.reports == nil {
-		e.reports = map[uint64]report{}
-	}
-	e.reports[figures.GetIncarnation()] = report{figures, now}
 	return nil
 }
 
 // Fresh returns copies of the reports that still count, with their ages.
 func (e *Edges) Fresh(now time.Time) (all []*rpc.EdgeActivity) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.expire(now)
-	for _, r := range e.reports {
-		figures := proto.CloneOf(r.figures)
-		figures.AgeMs = uint32(max(now.Sub(r.at).Milliseconds(), 0))
+	for _, stored := range e.reports.fresh(now, edgeLimits) {
+		figures := proto.CloneOf(stored.report)
+		figures.AgeMs = stored.ageMS(now)
 		all = append(all, figures)
 	}
 	return all
 }
 
-// Reporting returns the incarnations of the edges whose reports still count.
-func (e *Edges) Reporting(now time.Time) []uint64 {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.expire(now)
-	return slices.Sorted(maps.Keys(e.reports))
-}
-
-func (e *Edges) expire(now time.Time) {
-	maps.DeleteFunc(e.reports, func(_ uint64, r report) bool { return now.Sub(r.at) > rpc.ActivityStale })
+// Reporting returns the sorted incarnations of the edges whose reports still count.
+func (e *Edges) Reporting(now time.Time) (incarnations []uint64) {
+	for _, stored := range e.reports.fresh(now, edgeLimits) {
+		incarnations = append(incarnations, stored.report.GetIncarnation())
+	}
+	slices.Sort(incarnations)
+	return incarnations
 }

@@ -1,7 +1,6 @@
 package activity
 
 import (
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -17,16 +16,11 @@ const (
 	maxProblemBytes  = 128 << 10 // of all reports; the statuses of all nodes must fit into one response
 )
 
+var problemLimits = limits{capacity: maxProblemBytes, ttl: problem.ReportStale}
+
 // Problems are the newest problem reports of other processes. The zero value is ready to use.
 type Problems struct {
-	mu   sync.Mutex                 // guards the field below
-	kept map[[2]string]keptProblems // by region and source
-}
-
-type keptProblems struct {
-	report *rpc.ProblemReport
-	size   int
-	at     time.Time
+	reports store[[2]string, *rpc.ProblemReport] // by region and source
 }
 
 // Record replaces the report of a process. Its error is a gRPC status.
@@ -35,39 +29,18 @@ func (p *Problems) Record(in *rpc.ProblemReport, now time.Time) error {
 	if in.GetSource() == "" || size > maxProblemReport {
 		return status.Errorf(codes.InvalidArgument, "a report of problems needs a source, and must have at most %d bytes", maxProblemReport)
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	key := [2]string{in.GetRegion(), in.GetSource()}
-	used := p.expire(now)
-	if used-p.kept[key].size+size > maxProblemBytes {
+
+	source := [2]string{in.GetRegion(), in.GetSource()}
+	if !p.reports.put(source, entry[*rpc.ProblemReport]{report: in, cost: size, received: now}, problemLimits) {
 		return status.Errorf(codes.ResourceExhausted, "this node keeps at most %d bytes of problems", maxProblemBytes)
 	}
-	if p.kept == nil {
-		p.kept = map[[2]string]keptProblems{}
-	}
-	p.kept[key] = keptProblems{in, size, now}
 	return nil
 }
 
 // Fresh returns the reports that still count. They are shared and read only.
 func (p *Problems) Fresh(now time.Time) (all []*rpc.ProblemReport) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.expire(now)
-	for _, k := range p.kept {
-		all = append(all, k.report)
+	for _, stored := range p.reports.fresh(now, problemLimits) {
+		all = append(all, stored.report)
 	}
 	return all
-}
-
-// expire deletes stale reports, and returns the size of the others.
-func (p *Problems) expire(now time.Time) (size int) {
-	for key, k := range p.kept {
-		if now.Sub(k.at) > problem.ReportStale {
-			delete(p.kept, key)
-		} else {
-			size += k.size
-		}
-	}
-	return size
 }
